@@ -1,22 +1,26 @@
 #!/usr/bin/env bash
 # Installs the servers and tools that tests start: brokers and stores by apt (as root, never by sudo), newer versions of
-# them next to these, MongoDB and a kubelet from conda-forge, Kubernetes, kwok and an S3 server built from Go modules,
-# and Python tools by pip. Everything is cached by version, so that a second run is quick. Options: `--download` only fetches the
+# them next to these, MongoDB and Kubernetes from conda-forge, kwok and an S3 server built from Go modules, and Python
+# tools by pip. With TESTKIT_KUBERNETES=1.35.4, that version is built from its Go module, which takes a quarter of an
+# hour. Everything is cached by version, so that a second run is quick. Options: `--download` only fetches the
 # modules to build; `--scaling` also installs the adapter and exporters of Prometheus for the scaling scenarios, and
-# `--adapter` only the adapter. Exits with 3 if something is missing that the script may not install, and lists it.
+# `--adapter` only the adapter; `--kubernetes-folder` only prints the folder of its programs.
+# Exits with 3 if something is missing that the script may not install, and lists it.
 set -euo pipefail
 [[ ${1:-} != -h && ${1:-} != --help ]] || { sed -n '2,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"; exit 0; }
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cache=${MAREA_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/marea}
-kubernetes=1.35.4
+packaged_kubernetes=1.34.3
+built_kubernetes=1.35.4
+kubernetes=${TESTKIT_KUBERNETES:-$packaged_kubernetes}
 kwok=v0.8.0
 versitygw=v1.8.0
 schemathesis=4.32.5
 mongodb=8.3.7
 nodejs=22
 # May be up to three minor versions older than the API server.
-kubelet=1.34.3
+kubelet=$packaged_kubernetes
 # Debian release of the newer servers: RabbitMQ 4.0 and Valkey 8.1.
 newer=trixie
 missing=()
@@ -201,26 +205,58 @@ needs_go() {
   return 1
 }
 
-install_kubernetes() {
-  local folder=$cache/kubernetes-$kubernetes program package wanted=() flags module=k8s.io/component-base/version
-  for program in kube-apiserver kube-controller-manager kube-scheduler kubectl; do
-    [[ -x $folder/$program ]] || wanted+=("$program")
-  done
-  [[ $(uname) != Linux || -x $folder/network-policies ]] || wanted+=(network-policies)
-  [[ ${#wanted[@]} -gt 0 ]] || return 0
-  needs_go "${wanted[@]}" || return 0
-  # Built in a copy, because `-mod=mod` may write to the module's files.
-  mkdir -p "$folder/src"
-  cp -R "$here"/kubernetes/* "$folder/src/"
+kubernetes_programs=(kube-apiserver kube-controller-manager kube-scheduler kubectl)
+
+# Copies the module with Kubernetes and the enforcer of network policies, because `-mod=mod` may write to its files.
+copy_kubernetes_module() {
+  mkdir -p "$cache/module-kubernetes"
+  cp -R "$here"/kubernetes/* "$cache/module-kubernetes/"
+}
+
+build_kubernetes() {
+  local folder=$1 program flags module=k8s.io/component-base/version
+  needs_go "Kubernetes $kubernetes" || return 0
+  copy_kubernetes_module
+  mkdir -p "$folder"
   flags="-s -w -X $module.gitVersion=v$kubernetes -X $module.gitMajor=1 -X $module.gitMinor=${kubernetes:2:2}"
-  for program in "${wanted[@]}"; do
+  for program in "${kubernetes_programs[@]}"; do
+    [[ ! -x $folder/$program ]] || continue
     say "building $program $kubernetes (minutes, once)"
-    package=k8s.io/kubernetes/cmd/$program
-    [[ ! -d $here/kubernetes/$program ]] || package=./$program
-    go_static -C "$folder/src" build -mod=mod -ldflags "$flags" -o "$folder/$program.new" "$package"
-    [[ $package != ./* ]] || go_static -C "$folder/src" vet -mod=mod "$package"
+    go_static -C "$cache/module-kubernetes" build -mod=mod -ldflags "$flags" -o "$folder/$program.new" \
+      "k8s.io/kubernetes/cmd/$program"
     mv "$folder/$program.new" "$folder/$program"
   done
+}
+
+download_kubernetes() {
+  local folder=$1 program
+  has micromamba || { missing+=("Kubernetes: needs micromamba, which installs it from conda-forge"); return; }
+  say "installing Kubernetes $kubernetes"
+  rm -rf "$folder"
+  micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$folder/conda" \
+    "kubernetes-server=$kubernetes" "kubernetes-client=$kubernetes" >&2
+  for program in "${kubernetes_programs[@]}"; do ln -s "conda/bin/$program" "$folder/$program"; done
+}
+
+install_kubernetes() {
+  local folder=$cache/kubernetes-$kubernetes
+  [[ ! -x $folder/${kubernetes_programs[-1]} ]] || return 0
+  case $kubernetes in
+    "$packaged_kubernetes") download_kubernetes "$folder" ;;
+    "$built_kubernetes") build_kubernetes "$folder" ;;
+    *) say "TESTKIT_KUBERNETES is $kubernetes; expected $packaged_kubernetes or $built_kubernetes"; exit 2 ;;
+  esac
+}
+
+install_network_policies() {
+  local program=$cache/bin/network-policies
+  [[ $(uname) == Linux && ! -x $program ]] || return 0
+  needs_go network-policies || return 0
+  say "building network-policies (minutes, once)"
+  copy_kubernetes_module
+  go_static -C "$cache/module-kubernetes" build -mod=mod -ldflags '-s -w' -o "$program.new" ./network-policies
+  go_static -C "$cache/module-kubernetes" vet -mod=mod ./network-policies
+  mv "$program.new" "$program"
 }
 
 # install_module PROGRAM PACKAGE: builds a program by the go.mod next to this script. `go install` cannot: one module
@@ -301,18 +337,16 @@ install_nodejs() {
 # Fetches the modules to build. This needs hardly any CPU time.
 download() {
   has go || return 0
-  if [[ ! -x $cache/kubernetes-$kubernetes/kubectl ]]; then
-    mkdir -p "$cache/kubernetes-$kubernetes/src"
-    cp "$here/kubernetes/go.mod" "$here/kubernetes/go.sum" "$cache/kubernetes-$kubernetes/src/"
-    (cd "$cache/kubernetes-$kubernetes/src" && go list -mod=mod -deps k8s.io/kubernetes/cmd/kube-apiserver \
-      k8s.io/kubernetes/cmd/kube-controller-manager k8s.io/kubernetes/cmd/kube-scheduler \
-      k8s.io/kubernetes/cmd/kubectl >/dev/null)
+  if [[ ! -x $cache/bin/network-policies ]]; then
+    copy_kubernetes_module
+    go -C "$cache/module-kubernetes" list -mod=mod -deps ./network-policies >/dev/null
   fi
   [[ -x $cache/bin/kwok ]] || go mod download "sigs.k8s.io/kwok@$kwok"
   [[ -x $cache/bin/versitygw ]] || go mod download "github.com/versity/versitygw@$versitygw"
 }
 
 # --- Main ---------------------------------------------------------------------------------
+[[ ${1:-} != --kubernetes-folder ]] || { echo "$cache/kubernetes-$kubernetes"; exit 0; }
 mkdir -p "$cache/bin"
 if has flock; then
   exec 9>"$cache/.lock"
@@ -327,6 +361,7 @@ install_newer
 install_mongodb
 install_node
 install_kubernetes
+install_network_policies
 install_go kwok sigs.k8s.io/kwok/cmd/kwok $kwok
 install_go versitygw github.com/versity/versitygw/cmd/versitygw $versitygw
 install_python schemathesis schemathesis $schemathesis

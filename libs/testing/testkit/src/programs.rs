@@ -6,8 +6,8 @@ mod tests;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 
-/// Version of Kubernetes in `servers/kubernetes/go.mod`.
-pub(crate) const KUBERNETES_VERSION: &str = "1.35.4";
+/// Version of Kubernetes that `servers/install.sh` installs by default.
+const DEFAULT_KUBERNETES: &str = "1.34.3";
 
 /// Folders that may not be on `PATH`. RabbitMQ's own folder is first, because the wrapper in `/usr/sbin` changes the
 /// user, which works only for the system's service.
@@ -27,6 +27,12 @@ pub(crate) fn uses_trixie() -> bool {
         Ok("trixie") => true,
         Ok(other) => panic!("{SERVERS} is `{other}`; expected `trixie`, or nothing for the installed servers"),
     }
+}
+
+/// Returns the version of Kubernetes that tests use: that in `TESTKIT_KUBERNETES`, or the default.
+pub fn kubernetes_version() -> String {
+    let chosen = std::env::var("TESTKIT_KUBERNETES").ok().filter(|version| !version.is_empty());
+    chosen.unwrap_or_else(|| DEFAULT_KUBERNETES.to_owned())
 }
 
 /// Returns true if this run must not skip any test.
@@ -76,7 +82,7 @@ pub fn find_programs<const N: usize>(names: [&str; N]) -> Option<[PathBuf; N]> {
 fn find_program(name: &str) -> Option<PathBuf> {
     let cache = cache_folder();
     let path = std::env::var_os("PATH").unwrap_or_default();
-    let built = [cache.join(format!("kubernetes-{KUBERNETES_VERSION}")), cache.join("bin")];
+    let built = [cache.join(format!("kubernetes-{}", kubernetes_version())), cache.join("bin")];
     let folders = built.into_iter().chain(SYSTEM_FOLDERS.map(PathBuf::from)).chain(std::env::split_paths(&path));
     folders.map(|folder| folder.join(name)).find(|path| is_executable(path))
 }

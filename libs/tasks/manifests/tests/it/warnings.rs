@@ -103,6 +103,8 @@ async fn the_api_server_gives_the_same_number_of_warnings() {
         let (is_accepted, printed) = dry_run::send_manifests(&mut kubectl, &text);
         assert!(is_accepted, "{text}\n{printed}");
         let warnings = printed.lines().filter(|line| line.starts_with("Warning: ")).collect::<Vec<_>>();
-        assert_eq!(warnings.len(), expected, "{text}\n{warnings:#?}");
+        // Kubernetes 1.35 is the first to deprecate this value.
+        let is_too_old = text.contains("PreferClose") && testkit::kubernetes_version().starts_with("1.34.");
+        assert_eq!(warnings.len(), if is_too_old { 0 } else { expected }, "{text}\n{warnings:#?}");
     }
 }

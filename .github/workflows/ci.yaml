@@ -58,7 +58,7 @@ jobs:
           path: |
             /usr/local/cargo/registry
             target
-          key: cargo-${{ runner.arch }}-1.95-${{ hashFiles('Cargo.lock', '.cargo/config.toml') }}
+          key: cargo-${{ runner.arch }}-1.95-${{ hashFiles('Cargo.lock') }}
           restore-keys: cargo-${{ runner.arch }}-1.95-
       - uses: mamba-org/setup-micromamba@d7c9bd84e824b79d2af72a2d4196c7f4300d3476 # v3.0.0
         with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none}
@@ -99,7 +99,7 @@ jobs:
           path: |
             ~/.cargo/registry
             target
-          key: messaging-1.95-${{ hashFiles('Cargo.lock', '.cargo/config.toml') }}
+          key: messaging-1.95-${{ hashFiles('Cargo.lock') }}
       - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
       - name: Install RabbitMQ ${{ matrix.rabbitmq }} from its image
         run: .github/scripts/broker "${{ matrix.rabbitmq }}" "$MAREA_CACHE/bin"

@@ -3,13 +3,12 @@
 use std::{collections::BTreeSet, fmt::Write as _, fs};
 
 use clap::{Arg, Command, builder::StyledStr};
+use cli_base::options::DEFAULT_SERVER;
 use testkit::manual::{cell, check_names, check_page};
-
-use crate::cli::DEFAULT_SERVER;
 
 /// Returns all commands, with `--help`, `--version` and global options as they are parsed.
 fn build_commands() -> Command {
-    let mut command = crate::build_parser();
+    let mut command = crate::cli::build_parser();
     command.build();
     command
 }

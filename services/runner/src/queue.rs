@@ -54,7 +54,7 @@ pub async fn limit_time<T>(request: impl Future<Output = lapin::Result<T>>) -> R
 impl Queue {
     /// Connects, and declares the queue. The connection has the name of the pod, so the autoscaler spares busy workers.
     pub async fn open(task: &Task) -> Result<Self> {
-        let opening = messaging::rabbitmq::open_connection(&task.amqp_url, &task.pod, task.amqp_certificates.clone());
+        let opening = amqp::open_connection(&task.amqp_url, &task.pod, task.amqp_certificates.clone());
         let connection = opening.await.map_err(|why| anyhow!(why))?;
         let queue = Self { channel: limit_time(connection.create_channel()).await?, _connection: connection };
         limit_time(queue.channel.confirm_select(ConfirmSelectOptions::default())).await?;

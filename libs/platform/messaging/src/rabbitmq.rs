@@ -17,10 +17,7 @@ mod publisher;
 mod read_progress;
 mod register;
 mod suspects;
-mod transport;
 mod verdict;
-
-pub use transport::open_connection;
 
 use std::fmt;
 use std::sync::Arc;

@@ -11,11 +11,11 @@ mod stability;
 mod tests;
 
 pub(crate) use containers::OUT_OF_MEMORY;
+pub use domain::object::STARTING;
 use domain::{Health, ObjectRef, ObjectStatus};
 use jiff::Timestamp;
 pub(crate) use pod_events::needs_events;
 pub(crate) use pods::{EndedContainer, PodProblem, Severity, UNSCHEDULABLE, belongs_to, find_pod_problem};
-pub use rules::is_active;
 pub(crate) use rules::{
     KindRules, PAUSED, REVISION_LABEL, TEMPLATE_LABEL, is_observed, keeps_old_pods, updates_on_delete,
 };
@@ -28,8 +28,6 @@ use crate::view;
 pub const MISSING: &str = "Missing";
 /// Reason shown for an object that waits for others.
 pub const WAITING: &str = "Waiting";
-/// Reason shown for an object whose new containers have not yet passed their probes, or stayed up for long enough.
-pub const STARTING: &str = "Starting";
 
 /// Health of an object, with a reason.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -53,7 +53,7 @@ pub use connect::{Connection, Error as ConnectError, Source, connect};
 pub use credentials::Credentials;
 pub use deletion::Deletion;
 pub use explanation::HealthyObjects;
-pub use health::{MISSING, STARTING, StableTime, WAITING, is_active};
+pub use health::{MISSING, STARTING, StableTime, WAITING};
 pub use job_ttl::JOB_OUTCOME_UNKNOWN;
 pub use logs::LogOptions;
 pub use object_watch::{ObjectWatch, WatchLimits, WatchUpdate};

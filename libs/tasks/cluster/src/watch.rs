@@ -18,7 +18,6 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     Engine,
     api::{Accept, Api, Call, Error, Refusal, SendDeadline, all_namespaces_path, collection_path},
-    health,
     object_watch::{ObjectWatch, WatchLimits, WatchUpdate},
     task::TASK_LABEL,
     view,
@@ -38,7 +37,7 @@ impl Engine {
     pub async fn watch(&self, namespaces: &[String], changed: Sender<TaskKey>, shutdown: CancellationToken) {
         // Kinds without a pod template, such as PersistentVolumeClaim, are not watched, even if they have a health
         // rule. The ClusterRole `marea-applier` does not permit it.
-        let active = ALLOWED_KINDS.iter().filter(|kind| health::is_active(kind.kind) && kind.template.is_some());
+        let active = ALLOWED_KINDS.iter().filter(|kind| kind.id.is_active() && kind.template.is_some());
         let running = active.map(|kind| self.watch_kind(kind, namespaces, &changed));
         shutdown.run_until_cancelled(join_all(running)).await;
     }

@@ -204,6 +204,12 @@ impl Kind {
         if matches!(self, Self::Other) { &EXTRA_KIND } else { &ALLOWED_KINDS[self as usize] }
     }
 
+    /// Returns true if the health of an object can change after the API server has accepted it.
+    pub const fn is_active(self) -> bool {
+        use Kind::{Deployment, Job, Other, PersistentVolumeClaim, Pod, StatefulSet};
+        matches!(self, Deployment | StatefulSet | Pod | Job | PersistentVolumeClaim | Other)
+    }
+
     /// Returns how objects of the kind run pods.
     pub const fn pods(self) -> PodMode {
         self.definition().pods

@@ -51,7 +51,9 @@ pub use otlp::{Otlp, Span};
 pub use pod_runner::PodRunner;
 pub use ports::free_port;
 pub use process::Process;
-pub use programs::{SERVERS, cache_folder, find_programs, is_ci, kubernetes_version, report_skipped, report_unsuitable};
+pub use programs::{
+    SERVERS, cache_folder, find_programs, is_ci, kubernetes_version, report_skipped, report_unsuitable,
+};
 pub use rabbitmq::{QueueDepth, RabbitMq, TlsListener};
 pub use redis::{RedisCluster, RedisServer, SlotMove};
 pub use s3::S3;

@@ -211,6 +211,6 @@ fn sqlite_is_compiled_as_the_workspace_says() {
         database.read(|c| c.query_row("SELECT sqlite_compileoption_used(?)", [option], |row| row.get::<_, bool>(0)))
     };
     for option in ["DEFAULT_MEMSTATUS=0", "LIKE_DOESNT_MATCH_BLOBS", "OMIT_SHARED_CACHE"] {
-        assert!(given(option).unwrap(), "no {option}: run cargo in this folder, so that .cargo/config.toml holds");
+        assert!(given(option).unwrap(), "no {option}: the linker took the SQLite of libsqlite3-sys");
     }
 }

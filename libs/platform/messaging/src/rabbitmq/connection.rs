@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use amqp::HANDSHAKE_TIMEOUT;
 use back_off::Backoff;
 use futures::StreamExt;
 use lapin::protocol::{AMQPErrorKind, AMQPHardError, AMQPSoftError};
@@ -15,7 +16,6 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::transport::{self, HANDSHAKE_TIMEOUT};
 use super::{Config, ConnectError, declare};
 use crate::topology::BrokerNames;
 
@@ -157,10 +157,10 @@ impl Supervisor {
         let url = &self.config.urls[self.node % self.config.urls.len()];
         let lost = |why: String| ConnectionState::Down(why.into());
         let properties = ConnectionProperties::default().with_connection_name(self.connection_name());
-        let mut uri = transport::parse_url(url).map_err(lost)?;
+        let mut uri = amqp::parse_url(url).map_err(lost)?;
         uri.query.heartbeat.get_or_insert(HEARTBEAT_SECONDS);
-        let certificates = transport::read_certificates(url).map_err(lost)?;
-        let connecting = timeout(HANDSHAKE_TIMEOUT, transport::connect(uri, certificates, properties)).await;
+        let certificates = amqp::read_certificates(url).map_err(lost)?;
+        let connecting = timeout(HANDSHAKE_TIMEOUT, amqp::connect(uri, certificates, properties)).await;
         let connection = connecting
             .map_err(|_| lost(format!("no handshake within {HANDSHAKE_TIMEOUT:?}")))?
             .map_err(classify_error)?;
@@ -244,11 +244,11 @@ pub(crate) fn check_urls(config: &Config) -> Result<(), ConnectError> {
         return Err(ConnectError::Url("none is given".to_owned()));
     }
     for url in &config.urls {
-        let scheme = transport::parse_url(url).map_err(ConnectError::Url)?.scheme;
-        if matches!(scheme, AMQPScheme::AMQP) && !transport::find_certificate_files(url).is_empty() {
+        let scheme = amqp::parse_url(url).map_err(ConnectError::Url)?.scheme;
+        if matches!(scheme, AMQPScheme::AMQP) && !amqp::find_certificate_files(url).is_empty() {
             tracing::warn!(server = "RabbitMQ", "{}", CertificateFiles::UNUSED);
         }
-        transport::read_certificates(url).map_err(ConnectError::Url)?;
+        amqp::read_certificates(url).map_err(ConnectError::Url)?;
     }
     Ok(())
 }

@@ -5,7 +5,7 @@ use std::fs::read_to_string;
 use std::process::Command;
 
 use messaging::Bus;
-use messaging::rabbitmq::{Config, ConnectError, RabbitMqBus, open_connection};
+use messaging::rabbitmq::{Config, ConnectError, RabbitMqBus};
 use messaging::topology::YAML_MANAGER;
 use testkit::{Folder, Process, RabbitMq, TlsListener};
 use tls::Certificates;
@@ -43,8 +43,8 @@ async fn check_own_certificates(listener: &TlsListener) {
     let [authorities, certificate, key] =
         [&files.authority, &files.certificate, &files.key].map(|path| Some(read_to_string(path).unwrap()));
     let anonymous = Certificates { authorities, ..Certificates::default() };
-    assert!(open_connection(url, "test", anonymous.clone()).await.is_err());
-    open_connection(url, "test", Certificates { certificate, key, ..anonymous }).await.unwrap();
+    assert!(amqp::open_connection(url, "test", anonymous.clone()).await.is_err());
+    amqp::open_connection(url, "test", Certificates { certificate, key, ..anonymous }).await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -78,11 +78,6 @@ impl KindRules {
     }
 }
 
-/// Returns true if the health of a kind can change after the API server accepted the object.
-pub fn is_active(kind: &str) -> bool {
-    KindRules::of(Kind::named(kind)).assess.is_some()
-}
-
 pub(super) fn apply_rule(live: &Value) -> Assessment {
     if is_terminating(live) {
         return Assessment::progress("Terminating", "is being deleted");
@@ -260,4 +255,16 @@ fn claim(live: &Value) -> Assessment {
 
 fn extra_object(live: &Value) -> Assessment {
     assess_conditions(live, Timestamp::now())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn exactly_the_active_kinds_have_a_rule() {
+        for kind in schema::kinds::ALLOWED_KINDS.iter().map(|known| known.id).chain([Kind::Other]) {
+            assert_eq!(KindRules::of(kind).assess.is_some(), kind.is_active(), "{kind:?}");
+        }
+    }
 }

@@ -1,0 +1,32 @@
+//! Creates the client of a server.
+
+use std::{env, time::Duration};
+
+use client::Client;
+
+use crate::{failure::Failure, options::GlobalOptions, report};
+
+/// Time for which a request is repeated after a 503 or a lost connection; a rolling update of the server takes less.
+pub const RETRY_TIME: Duration = Duration::from_secs(20);
+/// Variables that commands read, without the prefix `MAREA_`.
+const VARIABLES: [&str; 4] = ["SERVER", "TOKEN", "VOTES_CONTEST", "SCORES_CONTEST"];
+
+/// Warns about variables whose names are probably misspelled. Others may be settings of the services.
+fn warn_about_variables() {
+    for name in env::vars_os().filter_map(|(name, _)| name.into_string().ok()) {
+        let Some(key) = name.strip_prefix("MAREA_").filter(|key| !VARIABLES.contains(key)) else { continue };
+        if let Some(meant) = document::find_nearest(key, VARIABLES) {
+            report!("warning: the variable {name} has no effect; did you mean MAREA_{meant}?");
+        }
+    }
+}
+
+/// Creates the client of the server that the options name, with the token of `MAREA_TOKEN`. Also warns about variables
+/// that are probably misspelled.
+pub fn create_client(global: &GlobalOptions) -> Result<Client, Failure> {
+    warn_about_variables();
+    // A token has ASCII characters only: other bytes are replaced, and the client refuses the token.
+    let token = env::var_os("MAREA_TOKEN").map(|token| token.to_string_lossy().into_owned());
+    let token = token.filter(|token| !token.is_empty());
+    Ok(Client::new(&global.server, token)?)
+}

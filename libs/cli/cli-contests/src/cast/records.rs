@@ -1,0 +1,270 @@
+//! Reads the ballots of a file one by one.
+
+use std::{
+    fmt,
+    io::{self, BufRead, BufReader, Read as _},
+};
+
+use cli_base::failure::Failure;
+use document::csv::{read_row, remove_byte_order_mark, split_cells};
+use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
+use serde_json::{Value, value::RawValue};
+
+use super::{
+    Fields,
+    heading::{Column, ExpectedColumns, Heading},
+    text::{TextFile, TextReader},
+    unreadable,
+    values::guess_type,
+};
+use crate::options::FileFormat;
+
+#[cfg(test)]
+mod tests;
+
+/// Maximum size of a JSON array, which is read into memory as a whole.
+const MAX_JSON_BYTES: u64 = 256 << 20;
+
+/// Ballot of a file.
+pub struct FileBallot {
+    /// Line that the ballot begins in, from 1; in a JSON array its position, from 1.
+    pub line: u64,
+    /// The ballot, or its problem; `None` for an empty row.
+    pub ballot: Option<Result<Fields, String>>,
+    /// Original text.
+    pub text: Vec<u8>,
+}
+
+/// Reader of a file's ballots.
+pub struct Records {
+    source: Source,
+    /// Line read last, from 1; in a JSON array the position of the last ballot.
+    line: u64,
+    /// Length of the file in bytes.
+    file_bytes: u64,
+}
+
+enum Source {
+    Lines(BufReader<TextReader>),
+    Table(BufReader<TextReader>, Heading),
+    Array(std::vec::IntoIter<Box<RawValue>>),
+    Empty,
+}
+
+impl Records {
+    /// Opens a file of this format. The heading of a table must match `expected`.
+    ///
+    /// # Errors
+    /// Fails if the heading does not match, a quote is never closed, or an array is not JSON.
+    pub fn open(file: &TextFile, format: FileFormat, expected: &ExpectedColumns<'_>) -> Result<Self, Failure> {
+        let failed = |e: io::Error| unreadable(file.path(), &e);
+        let mut reader = file.open().map_err(failed)?;
+        let mut line = 0;
+        let source = match format {
+            FileFormat::Csv => match Heading::read(file, &mut reader, &mut line, expected)? {
+                Some(heading) => {
+                    refuse_open_quote(file, &heading)?;
+                    Source::Table(reader, heading)
+                }
+                None => Source::Empty,
+            },
+            // A line that begins with `[` is never a ballot.
+            FileFormat::Ndjson if !begins_with(&mut reader, b'[').map_err(failed)? => Source::Lines(reader),
+            FileFormat::Ndjson | FileFormat::Json => Source::Array(read_array(reader).map_err(failed)?.into_iter()),
+        };
+        Ok(Self { source, line, file_bytes: file.bytes })
+    }
+
+    /// Returns the original text of a table's heading.
+    pub fn heading(&self) -> Option<&[u8]> {
+        match &self.source {
+            Source::Table(_, heading) => Some(&heading.text),
+            _ => None,
+        }
+    }
+
+    /// Returns the name of a table's column with ids, as the file spells it.
+    pub fn id_column(&self) -> Option<&str> {
+        match &self.source {
+            Source::Table(_, heading) => heading.id_column.as_deref(),
+            _ => None,
+        }
+    }
+
+    /// Returns true if the file is one JSON array.
+    pub fn is_array(&self) -> bool {
+        matches!(self.source, Source::Array(_))
+    }
+
+    /// Returns the number of bytes read so far. For a JSON array, which is read as a whole, estimates the length of the
+    /// ballots returned so far.
+    pub fn bytes_read(&self) -> u64 {
+        match &self.source {
+            Source::Lines(reader) | Source::Table(reader, _) => reader.get_ref().read,
+            Source::Array(rest) => self.file_bytes * self.line / (self.line + rest.len() as u64).max(1),
+            Source::Empty => 0,
+        }
+    }
+
+    /// Returns the next ballot.
+    pub fn next(&mut self) -> io::Result<Option<FileBallot>> {
+        Ok(match &mut self.source {
+            Source::Empty => None,
+            Source::Lines(reader) => read_line(reader, &mut self.line)?.map(|text| FileBallot {
+                line: self.line,
+                ballot: Some(parse_object(&text)),
+                text,
+            }),
+            Source::Table(reader, heading) => read_row(reader, heading.dialect, &mut self.line)?
+                .map(|row| FileBallot { line: row.line, ballot: parse_row(heading, &row.text), text: row.text }),
+            Source::Array(items) => items.next().map(|item| {
+                self.line += 1;
+                let text = Box::<str>::from(item).into_string().into_bytes();
+                FileBallot { line: self.line, ballot: Some(parse_object(&text)), text }
+            }),
+        })
+    }
+}
+
+/// Returns true if the first character that is not blank is this one.
+fn begins_with(reader: &mut impl BufRead, byte: u8) -> io::Result<bool> {
+    let start = reader.fill_buf()?.trim_ascii_start();
+    Ok(start.first() == Some(&byte))
+}
+
+/// Returns the next line that is not blank.
+fn read_line(reader: &mut impl BufRead, line: &mut u64) -> io::Result<Option<Vec<u8>>> {
+    let mut text = Vec::new();
+    while reader.read_until(b'\n', &mut text)? > 0 {
+        *line += 1;
+        remove_byte_order_mark(&mut text);
+        if !text.trim_ascii().is_empty() {
+            return Ok(Some(text));
+        }
+        text.clear();
+    }
+    Ok(None)
+}
+
+/// Returns the elements of an array, or every value of a file that has no array.
+fn read_array(reader: impl io::Read) -> io::Result<Vec<Box<RawValue>>> {
+    let mut bytes = Vec::new();
+    reader.take(MAX_JSON_BYTES + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > MAX_JSON_BYTES {
+        return Err(io::Error::other("a JSON array is read as a whole, at most 256 MiB; use NDJSON"));
+    }
+    let is_array = bytes.trim_ascii_start().first() == Some(&b'[');
+    let read = match is_array {
+        true => serde_json::from_slice(&bytes),
+        false => serde_json::Deserializer::from_slice(&bytes).into_iter().collect(),
+    };
+    read.map_err(|e| io::Error::other(format!("expected JSON: {e}{}", name_cause(&bytes, &e))))
+}
+
+/// Names what stands at the place of a syntax error, if people often take it for JSON.
+fn name_cause(json: &[u8], error: &serde_json::Error) -> String {
+    let line = json.split(|byte| *byte == b'\n').nth(error.line().saturating_sub(1)).unwrap_or_default();
+    let rest = line.get(error.column().saturating_sub(1)..).unwrap_or_default();
+    let first = rest.utf8_chunks().next().and_then(|chunk| chunk.valid().chars().next()).filter(|_| error.is_syntax());
+    let cause = match first {
+        Some('`') => "remove the lines with ```, which are Markdown".to_owned(),
+        Some('/' | '#') => "JSON has no comments".to_owned(),
+        Some('\'' | '“' | '”') => "write texts in straight double quotes".to_owned(),
+        _ if rest.starts_with(b"NaN") || rest.starts_with(b"Infinity") => "NaN and Infinity are no numbers".to_owned(),
+        _ => match first.and_then(|first| document::find_stray_character(&first.to_string())) {
+            Some(stray) => format!("this is {}", stray.description),
+            None => return String::new(),
+        },
+    };
+    format!("; {cause}")
+}
+
+/// Refuses a table with a quote that is never closed: all rows after it would be read as one cell.
+fn refuse_open_quote(file: &TextFile, heading: &Heading) -> Result<(), Failure> {
+    let failed = |e: io::Error| unreadable(file.path(), &e);
+    let (mut reader, mut lines) = (file.open().map_err(failed)?, 0);
+    while let Some(row) = read_row(&mut reader, heading.dialect, &mut lines).map_err(failed)? {
+        if row.open {
+            let place = format!("{}:{}", file.path().display(), row.line);
+            return Err(Failure::usage(format!(
+                "{place}: a quote opens a text here and is never closed; nothing was cast"
+            ))
+            .hint("close it, or write the quote twice and the whole text in quotes"));
+        }
+    }
+    Ok(())
+}
+
+/// Parses a row of a table. Returns `None` for an empty row. Ignored columns do not count: spreadsheets often have
+/// numbers or times there for rows without a ballot.
+fn parse_row(heading: &Heading, text: &[u8]) -> Option<Result<Fields, String>> {
+    // Joined tables repeat the heading.
+    if text.trim_ascii() == heading.text.trim_ascii() {
+        return None;
+    }
+    let cells = split_cells(&String::from_utf8_lossy(text), heading.dialect);
+    let mut fields = Fields::new();
+    for (at, cell) in cells.into_iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
+        match heading.columns.get(at) {
+            Some(Column::Field(name)) if heading.may_be_thousands(name, &cell) => {
+                let advice = "write numbers without thousands separators, and decimals with the other mark";
+                return Some(Err(format!("{name}: `{cell}` may be thousands or decimals; {advice} [wrong_type]")));
+            }
+            Some(Column::Field(name)) => {
+                let value = if heading.is_typed { cell.into() } else { guess_type(cell) };
+                fields.insert(name.clone(), value);
+            }
+            Some(Column::Ignored) => {}
+            Some(Column::Unnamed) | None => {
+                let message = format!("cell {} has no name above it, found `{cell}` [wrong_cells]", at + 1);
+                return Some(Err(message));
+            }
+        }
+    }
+    (!fields.is_empty()).then_some(Ok(fields))
+}
+
+/// Parses one ballot.
+fn parse_object(json: &[u8]) -> Result<Fields, String> {
+    match serde_json::from_slice(json.trim_ascii_end()) {
+        Ok(ParsedObject(fields)) => fields,
+        Err(error) if error.is_data() => Err("expected a JSON object [not_an_object]".to_owned()),
+        // Only a single line gets here: an array was parsed as a whole.
+        Err(error) => {
+            let message = format!("expected JSON: {error}{} [not_json]", name_cause(json, &error));
+            Err(message.replace(" at line 1 column ", " in column "))
+        }
+    }
+}
+
+/// Fields of an object. An object that has a field twice is refused, because either value could be meant.
+struct ParsedObject(Result<Fields, String>);
+
+impl<'de> Deserialize<'de> for ParsedObject {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        deserializer.deserialize_map(ObjectVisitor)
+    }
+}
+
+struct ObjectVisitor;
+
+impl<'de> Visitor<'de> for ObjectVisitor {
+    type Value = ParsedObject;
+
+    fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str("an object")
+    }
+
+    fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<ParsedObject, A::Error> {
+        let (mut fields, mut twice) = (Fields::new(), None);
+        while let Some((name, value)) = entries.next_entry::<String, Value>()? {
+            if fields.contains_key(&name) {
+                twice.get_or_insert(name);
+            } else {
+                fields.insert(name, value);
+            }
+        }
+        let twice = twice.map(|name| format!("{name}: expected the field once [duplicate_field]"));
+        Ok(ParsedObject(twice.map_or(Ok(fields), Err)))
+    }
+}

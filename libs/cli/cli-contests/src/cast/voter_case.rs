@@ -1,0 +1,51 @@
+//! Warns about voters whose names differ only in letter case, if the contest gives each of them ballots of their own.
+
+use std::collections::HashMap;
+
+use cli_base::{CommandResult, report, ui::count};
+use contests::spelling::normalized;
+use serde_json::Value;
+
+use super::{content::digest_id, heading::ExpectedColumns, records::Records, text::TextFile, unreadable};
+use crate::options::FileFormat;
+
+/// Maximum number of voters that are remembered, which takes about 50 MB.
+const MAX_REMEMBERED_VOTERS: usize = 1_000_000;
+
+/// Prints one warning for the whole file. It names lines instead of voters, who may be hidden.
+pub fn warn_about_letter_case(file: &TextFile, format: FileFormat, expected: &ExpectedColumns<'_>) -> CommandResult {
+    let Some(definition) = expected.definition() else { return Ok(()) };
+    if definition.voters.max_ballots.is_none() || definition.voters.ignores_case || definition.is_secret() {
+        return Ok(());
+    }
+    let mut records = Records::open(file, format, expected)?;
+    // First spelling and its line, by the name in lower case.
+    let mut voters: HashMap<i64, (i64, u64)> = HashMap::new();
+    let (mut first_pair, mut ballots) = (None, 0);
+    while let Some(record) = records.next().map_err(|e| unreadable(file.path(), &e))? {
+        let Some(Ok(ballot)) = &record.ballot else { continue };
+        let Some(voter) = ballot.get("voter").and_then(Value::as_str) else { continue };
+        let voter = normalized(voter.trim());
+        let (key, spelling) = (digest_id(&voter.to_lowercase()), digest_id(&voter));
+        match voters.get(&key).copied() {
+            Some((first, line)) if first != spelling => {
+                first_pair.get_or_insert((line, record.line));
+                ballots += 1;
+            }
+            None if voters.len() < MAX_REMEMBERED_VOTERS => {
+                voters.insert(key, (spelling, record.line));
+            }
+            _ => {}
+        }
+    }
+    if let Some((first, second)) = first_pair {
+        let unit = if records.is_array() { "ballots" } else { "lines" };
+        report!(
+            "warning: {}: voters that differ only in letter case count as different people ({}, first in {unit} {first} \
+             and {second}); to treat them as one, a contest needs `voters: {{ignore_case: true}}` before its first ballot",
+            file.path().display(),
+            count(ballots, "ballot"),
+        );
+    }
+    Ok(())
+}

@@ -1,0 +1,86 @@
+//! Reads a log page by page. Ballots of a secret contest lose their ids, times and order here.
+
+use std::{collections::BTreeMap, iter};
+
+use cli_base::{connect::RETRY_TIME, failure::Failure};
+use client::Client;
+use serde_json::{Map, Value, json};
+
+use crate::contest::check_answer;
+
+/// Maximum number of ballots that the server returns at once.
+const MAX_PAGE: usize = 1_000;
+/// Keys of a ballot that say nothing about its voter.
+const ANONYMOUS_KEYS: [&str; 2] = ["fields", "verdict"];
+
+/// A ballot as the log returns it.
+type LoggedBallot = Map<String, Value>;
+
+/// Reader of a log.
+pub struct Pages<'a> {
+    client: &'a Client,
+    contest: &'a str,
+    filters: Vec<(String, String)>,
+    /// Number of ballots that may still be returned.
+    left: usize,
+    is_secret: bool,
+    cursor: Option<String>,
+    has_ended: bool,
+}
+
+impl<'a> Pages<'a> {
+    /// Prepares to read at most `limit` ballots.
+    pub fn new(
+        client: &'a Client,
+        contest: &'a str,
+        filters: Vec<(String, String)>,
+        limit: usize,
+        is_secret: bool,
+    ) -> Self {
+        Self { client, contest, filters, left: limit, is_secret, cursor: None, has_ended: false }
+    }
+
+    /// Returns the cursor of the page after those that were read.
+    pub fn cursor(&self) -> Option<&str> {
+        self.cursor.as_deref()
+    }
+
+    /// Returns the ballots of the next page. There is at least one page.
+    pub async fn read_next(&mut self) -> Result<Option<Vec<LoggedBallot>>, Failure> {
+        if self.has_ended || self.left == 0 {
+            return Ok(None);
+        }
+        let ballots = match self.is_secret {
+            true => self.read_anonymous().await?,
+            false => self.request_page(self.left.min(MAX_PAGE)).await?,
+        };
+        self.left = self.left.saturating_sub(ballots.len());
+        Ok(Some(ballots))
+    }
+
+    /// Reads the whole log and sorts it by content. The limit applies afterwards, or it would select the newest ballots.
+    async fn read_anonymous(&mut self) -> Result<Vec<LoggedBallot>, Failure> {
+        let mut distinct: BTreeMap<String, (LoggedBallot, usize)> = BTreeMap::new();
+        while !self.has_ended {
+            for mut ballot in self.request_page(MAX_PAGE).await? {
+                ballot.retain(|key, _| ANONYMOUS_KEYS.contains(&key.as_str()));
+                distinct.entry(json!(ballot).to_string()).or_insert((ballot, 0)).1 += 1;
+            }
+        }
+        Ok(distinct.into_values().flat_map(|(ballot, copies)| iter::repeat_n(ballot, copies)).take(self.left).collect())
+    }
+
+    /// Retries while the server restarts, because earlier pages may have been printed already.
+    async fn request_page(&mut self, size: usize) -> Result<Vec<LoggedBallot>, Failure> {
+        let limit = size.to_string();
+        let mut query: Vec<(&str, &str)> = self.filters.iter().map(|(k, v)| (k.as_str(), v.as_str())).collect();
+        query.push(("limit", &limit));
+        query.extend(self.cursor.as_deref().map(|cursor| ("cursor", cursor)));
+        let answer = self.client.clone().retry_for(RETRY_TIME).ballots(self.contest, &query).await;
+        let mut page = check_answer(self.client, self.contest, answer).await?;
+        page.ballots.truncate(size);
+        self.has_ended = page.next.is_none();
+        self.cursor = page.next;
+        Ok(page.ballots)
+    }
+}

@@ -1,0 +1,169 @@
+//! `contest create`, `apply`, `rename` and `withdraw`: change contests on a server.
+
+use std::slice;
+
+use cli_base::{
+    CommandResult,
+    failure::Failure,
+    options::OutputFormat,
+    report,
+    ui::{Ui, escape_controls},
+};
+use cli_platform::{check::print_verdict, sources::Sources};
+use cli_runs::problems::format_problem;
+use client::{Client, ContestSource, Error, PutContestOptions, StoredContest};
+use contests::{
+    Definition,
+    definition::{BallotField, VoterProof},
+    spelling::is_same_text,
+};
+use domain::Problem;
+use serde::Serialize;
+use serde_json::json;
+
+use super::{addresses::PublicPages, check_answer, contest_failure};
+use crate::options::{ApplyContestOptions, CreateContestOptions, RenameOptions};
+
+/// Result of storing a contest, as JSON and YAML show it.
+#[derive(Serialize)]
+struct StoreReport<'a> {
+    #[serde(flatten)]
+    stored: &'a StoredContest,
+    dry_run: bool,
+    #[serde(flatten)]
+    pages: Option<PublicPages>,
+}
+
+pub async fn create(client: &Client, options: &CreateContestOptions, ui: &mut Ui) -> CommandResult {
+    let (name, answers) = (options.name.as_str(), options.to_answers());
+    let definition = answers.to_definition(name).map_err(|problems| Failure::usage(describe_problems(&problems)))?;
+    let put_options = PutContestOptions { is_dry_run: options.dry_run, must_be_new: true };
+    let stored = match client.put_contest(name, ContestSource::Template(&answers), put_options).await {
+        Ok(stored) => stored,
+        Err(error) if error.has_code("name-taken") => return Err(Failure::from(error).hint("choose another name")),
+        Err(error) => return Err(contest_failure(client, name, error).await),
+    };
+    if options.dry_run && matches!(ui.format, OutputFormat::Table | OutputFormat::Wide) {
+        // Only the file goes to stdout, so that it can be saved, edited and applied.
+        report!("would create {name} from this file:");
+        return Ok(ui.print_text(&answers.to_file(name))?);
+    }
+    print_stored(client, &stored, &definition, options.dry_run, ui).await
+}
+
+pub async fn apply(client: &Client, options: &ApplyContestOptions, ui: &mut Ui) -> CommandResult {
+    if options.file.is_dir() {
+        return Err(Failure::usage(format!("{} is a folder; expected one contest file", options.file.display())));
+    }
+    let sources = Sources::read(slice::from_ref(&options.file), false)?;
+    let Some(file) = sources.files.first() else {
+        let problems = sources.problems.iter().map(|problem| sources.locate(problem.clone())).collect();
+        return refuse_file(problems, ui);
+    };
+    let locate = |problems: Vec<Problem>| -> Vec<Problem> {
+        problems.into_iter().map(|problem| sources.locate(Problem { file: file.name.clone(), ..problem })).collect()
+    };
+    let definition = match Definition::parse(&file.content) {
+        Ok(definition) => definition,
+        Err(problems) => return refuse_file(locate(problems), ui),
+    };
+    let put_options = PutContestOptions { is_dry_run: options.dry_run, must_be_new: false };
+    match client.put_contest(&definition.name, ContestSource::File(&file.content), put_options).await {
+        Ok(mut stored) => {
+            stored.warnings = locate(stored.warnings);
+            print_stored(client, &stored, &definition, options.dry_run, ui).await
+        }
+        Err(Error::Refused(refusal)) if refusal.body.errors.iter().any(Problem::is_error) => {
+            refuse_file(locate(refusal.body.errors.clone()), ui)
+        }
+        Err(error) => Err(contest_failure(client, &definition.name, error).await),
+    }
+}
+
+/// Prints the problems of a file like `contest check` does, and fails.
+fn refuse_file(problems: Vec<Problem>, ui: &mut Ui) -> CommandResult {
+    if !ui.print_json_or_yaml(&json!({ "ok": false, "problems": problems }))? {
+        print_verdict(&problems, "1 file", "", ui)?;
+    }
+    Err(Failure::reported())
+}
+
+async fn print_stored(
+    client: &Client,
+    stored: &StoredContest,
+    definition: &Definition,
+    dry_run: bool,
+    ui: &mut Ui,
+) -> CommandResult {
+    stored.warnings.iter().for_each(|warning| report!("{}", format_problem(warning, ui)));
+    let name = definition.name.as_str();
+    let mut lines = vec![match (dry_run, stored.created) {
+        (true, true) => format!("would create {name}"),
+        (true, false) => format!("would update {name}"),
+        (false, true) => format!("created {name}"),
+        (false, false) => format!("updated {name}"),
+    }];
+    let has_pages = definition.audience.is_some() && !dry_run;
+    let pages = if has_pages { Some(PublicPages::find(client, name, ui).await) } else { None };
+    lines.extend(pages.as_ref().map(PublicPages::describe));
+    if has_pages && definition.audience.is_some_and(|audience| audience.voters == VoterProof::Code) {
+        lines.push(format!("voters need codes: {} contest codes {name} --count N", ui.program));
+    }
+    Ok(ui.print_result(&StoreReport { stored, dry_run, pages }, name, lines.join("\n"))?)
+}
+
+pub async fn rename(client: &Client, options: &RenameOptions, ui: &mut Ui) -> CommandResult {
+    let RenameOptions { contest: name, old, new, .. } = options;
+    let (contest, definition) = check_answer(client, name, client.contest_defined(name).await).await?;
+    let field = find_field(&definition, options)?;
+    if contest.owner().is_none() {
+        return Err(Failure::failed(format!(
+            "`{name}` comes from a file on the server, and can only be changed there"
+        ))
+        .hint("in that file, change the choice in `values`, and add `renamed: {OLD: NEW}` to its field"));
+    }
+    let replace = |value: &String| if is_same_text(value, old) { new.clone() } else { value.clone() };
+    let names: Vec<String> = field.field_type.values().iter().map(replace).collect();
+    let renamed = definition.rename(&definition.title, &field.name, &names);
+    let renamed = renamed.map_err(|problems| Failure::failed(describe_problems(&problems)))?;
+    let source = ContestSource::File(renamed.canonical_json());
+    check_answer(client, name, client.put_contest(name, source, PutContestOptions::default()).await).await?;
+    let report = json!({ "contest": name, "field": field.name, "old": old, "new": new });
+    Ok(ui.print_result(&report, name, format_args!("renamed `{old}` to `{new}` in {name}; it keeps its votes"))?)
+}
+
+/// Returns the only field that lists the choice to rename.
+fn find_field<'d>(definition: &'d Definition, options: &RenameOptions) -> Result<&'d BallotField, Failure> {
+    let RenameOptions { contest, old, field: named, .. } = options;
+    let fields = definition.fields.iter().filter(|field| named.as_ref().is_none_or(|name| *name == field.name));
+    let found: Vec<&BallotField> =
+        fields.filter(|field| field.field_type.values().iter().any(|value| is_same_text(value, old))).collect();
+    match found.as_slice() {
+        [field] => Ok(*field),
+        [] => {
+            let place = named.as_ref().map(|name| format!(" in a field `{name}`")).unwrap_or_default();
+            Err(Failure::failed(format!("`{contest}` has no choice `{old}`{place}"))
+                .hint(format_args!("list its choices with `{{marea}} contest show {contest}`")))
+        }
+        several => {
+            let names = several.iter().map(|field| field.name.as_str()).collect::<Vec<_>>().join(", ");
+            Err(Failure::usage(format!("several fields have the choice `{old}`: {names}"))
+                .hint("name one: --field NAME"))
+        }
+    }
+}
+
+pub async fn withdraw(client: &Client, name: &str, ui: &mut Ui) -> CommandResult {
+    check_answer(client, name, client.withdraw_contest(name).await).await?;
+    let sentence = format!("{name} is withdrawn; its ballots and standings stay");
+    Ok(ui.print_result(&json!({ "withdrawn": name }), name, sentence)?)
+}
+
+/// Returns one line per problem of a contest that has no file.
+fn describe_problems(problems: &[Problem]) -> String {
+    let describe = |problem: &Problem| match problem.field.as_str() {
+        "" => escape_controls(&problem.message),
+        field => escape_controls(&format!("{field}: {}", problem.message)),
+    };
+    problems.iter().map(describe).collect::<Vec<_>>().join("\n")
+}

@@ -1,0 +1,231 @@
+//! `contest standings`: prints the ranking once, or whenever it changes.
+
+use std::{
+    io::{self, IsTerminal as _},
+    time::Duration,
+};
+
+use cli_base::{
+    CommandResult,
+    failure::Failure,
+    options::OutputFormat,
+    report,
+    table::{Table, cell},
+    ui::{Tone, Ui, escape_controls},
+};
+use client::Client;
+use contests::{
+    decimal,
+    export::CsvWriter,
+    standings::{MAX_REQUESTED_ROWS, Ranking, Standings},
+};
+use terminal_size::{Height, Width, terminal_size_of};
+use unicode_width::UnicodeWidthStr as _;
+
+use super::{
+    contest_failure,
+    csv::{check_escape_option, warn_about_formulas},
+    show::state_tone,
+};
+use crate::options::StandingsOptions;
+
+#[cfg(test)]
+mod tests;
+
+/// Length of the longest bar, in characters.
+const MAX_BAR_LENGTH: u64 = 30;
+/// Pause before reconnecting to a stream that ended.
+const RECONNECT_PAUSE: Duration = Duration::from_secs(1);
+/// Moves the cursor to the top, and clears the screen.
+const CLEAR_SCREEN: &str = "\x1b[H\x1b[J";
+
+pub async fn run(client: &Client, options: &StandingsOptions, ui: &mut Ui) -> CommandResult {
+    check_escape_option(options.escape_formulas, options.output.is_csv())?;
+    if options.watch && options.output.is_csv() {
+        return Err(
+            Failure::usage("CSV is one table, and cannot show changes").hint("leave out --watch, or use -o json")
+        );
+    }
+    let top = options.top().to_string();
+    let top = (options.top() <= MAX_REQUESTED_ROWS).then_some(("top", top.as_str()));
+    let tally = options.tally.as_deref().map(|tally| ("tally", tally));
+    let query: Vec<(&str, &str)> = top.into_iter().chain(tally).collect();
+    if !options.watch {
+        return match client.standings(&options.contest, &query).await {
+            Ok(standings) => print_standings(standings, options, None, ui),
+            Err(error) => Err(explain_failure(client, error, options).await),
+        };
+    }
+    loop {
+        watch_standings(client, options, &query, ui).await?;
+        // The stream ends when the server restarts. If the server is gone, the next attempt reports it.
+        tokio::time::sleep(RECONNECT_PAUSE).await;
+    }
+}
+
+/// Converts a failed request for standings. If only the tally does not exist, the hint names the command that shows the
+/// contest's tallies.
+async fn explain_failure(client: &Client, error: client::Error, options: &StandingsOptions) -> Failure {
+    let contest = &options.contest;
+    if options.tally.is_some() && error.status() == Some(404) && client.contest(contest).await.is_ok() {
+        return Failure::from(error).hint(format_args!("list its tallies with `{{marea}} contest show {contest}`"));
+    }
+    contest_failure(client, contest, error).await
+}
+
+/// Prints each event until the stream ends.
+async fn watch_standings(
+    client: &Client,
+    options: &StandingsOptions,
+    query: &[(&str, &str)],
+    ui: &mut Ui,
+) -> CommandResult {
+    let client = client.clone().retry_for(cli_base::connect::RETRY_TIME);
+    let mut lines = match client.standings_stream(&options.contest, query).await {
+        Ok(lines) => lines,
+        Err(error) => return Err(explain_failure(&client, error, options).await),
+    };
+    let is_screen = io::stdout().is_terminal() && matches!(ui.format, OutputFormat::Table | OutputFormat::Wide);
+    while let Ok(Some(line)) = lines.next().await {
+        let Some(data) = line.strip_prefix("data:") else { continue };
+        // Skips events that are not standings.
+        let Ok(standings) = serde_json::from_str::<Standings>(data.trim_start()) else { continue };
+        if is_screen {
+            ui.print_text(CLEAR_SCREEN)?;
+        }
+        // Read each time, because the user may resize the terminal.
+        let size = if is_screen { terminal_size_of(io::stdout()) } else { None };
+        print_standings(standings, options, size, ui)?;
+    }
+    Ok(())
+}
+
+/// Prints the standings. If the size of a terminal is given, leaves out the last rows that do not fit on it.
+fn print_standings(
+    mut standings: Standings,
+    options: &StandingsOptions,
+    size: Option<(Width, Height)>,
+    ui: &mut Ui,
+) -> CommandResult {
+    standings.tallies.values_mut().for_each(|ranking| ranking.rows.truncate(options.top()));
+    if ui.print_json_or_yaml(&standings)? {
+        return Ok(());
+    }
+    let tally = options.tally.as_deref().unwrap_or(&standings.board);
+    let ranking = standings.tallies.get(tally).ok_or_else(|| {
+        let known = standings.tallies.keys().map(String::as_str).collect::<Vec<_>>().join(", ");
+        Failure::failed(format!("there is no tally `{tally}`; expected one of {known}"))
+    })?;
+    if options.output.is_csv() {
+        return print_csv(ranking, options.escape_formulas, ui);
+    }
+    if ui.format == OutputFormat::Name {
+        return Ok(ranking.rows.iter().try_for_each(|row| ui.print_line(escape_controls(&row.key.join(" "))))?);
+    }
+    let (heading, heading_width) = format_heading(&standings, tally, ui);
+    ui.print_line(&heading)?;
+    let mut table = ranking_table(ranking);
+    let mut removed = 0;
+    if let Some((Width(columns), Height(lines))) = size {
+        let columns = usize::from(columns);
+        // Besides the table, there are the heading, up to two notes, and the line of the cursor.
+        let others = heading_width.div_ceil(columns) + usize::from(ranking.others.is_some()) + 2;
+        removed = table.shorten(usize::from(lines).saturating_sub(others), columns);
+    }
+    table.print(ui)?;
+    print_notes(ranking, removed, ui)
+}
+
+fn print_csv(ranking: &Ranking, escapes_formulas: bool, ui: &mut Ui) -> CommandResult {
+    let mut writer = CsvWriter::new(escapes_formulas);
+    ui.print_text(&writer.format_ranking(ranking))?;
+    warn_about_formulas(&writer, escapes_formulas);
+    describe_others(ranking).into_iter().for_each(|others| report!("note: the table lacks {others}"));
+    Ok(())
+}
+
+/// Returns the heading, and the number of terminal columns that it takes. Color codes take none.
+fn format_heading(standings: &Standings, tally: &str, ui: &Ui) -> (String, usize) {
+    let totals = &standings.totals;
+    let (tone, state) = match standings.r#final {
+        true => (Tone::Good, "final"),
+        false => (state_tone(standings.state), standings.state.as_str()),
+    };
+    let aside: Vec<String> =
+        [(totals.duplicate, "duplicate"), (totals.over_limit, "over limit"), (totals.dead, "dead")]
+            .into_iter()
+            .filter(|(count, _)| *count > 0)
+            .map(|(count, what)| format!(", {count} {what}"))
+            .collect();
+    let (name, title) = (escape_controls(&standings.contest), escape_controls(&standings.title));
+    let kind = standings.kind.as_str();
+    let ballots = if totals.counted == 1 { kind.trim_end_matches('s') } else { kind };
+    let fill_in =
+        |state: &str| format!("{name}: {title} ({state})  {tally}  {} {ballots}{}", totals.counted, aside.concat());
+    (fill_in(&ui.paint(tone, state)), fill_in(state).width())
+}
+
+fn ranking_table(ranking: &Ranking) -> Table {
+    let mut titles = vec!["RANK".to_owned()];
+    titles.extend(ranking.by.iter().map(|field| field.to_uppercase()));
+    titles.push(describe_values(ranking).to_uppercase());
+    titles.push(String::new());
+    let mut table = Table::new(&titles.iter().map(String::as_str).collect::<Vec<_>>());
+    let most = ranking.rows.iter().map(|r| r.value).max().unwrap_or_default();
+    for row in &ranking.rows {
+        let mut cells = vec![row.rank.to_string().into()];
+        cells.extend(row.key.iter().map(Into::into));
+        // If the lowest value wins, the longest bar would mark the loser.
+        let bar = if ranking.order.is_descending() { draw_bar(row.value, most) } else { String::new() };
+        cells.extend([row.format_value().into(), cell(Tone::Good, bar)]);
+        table.row(cells);
+    }
+    table
+}
+
+/// Returns the heading of a ranking's values, such as `average of stars`.
+fn describe_values(ranking: &Ranking) -> String {
+    let field = ranking.sum.as_ref().or(ranking.average.as_ref()).or(ranking.best.as_ref());
+    let field = field.map(|field| format!(" of {field}")).unwrap_or_default();
+    let order = if ranking.order.is_descending() { "" } else { " (lowest wins)" };
+    format!("{}{field}{order}", ranking.measure_name())
+}
+
+/// Describes the ballots that have no row, because the tally has reached its limit.
+fn describe_others(ranking: &Ranking) -> Option<String> {
+    let others = ranking.others?;
+    let amount = match ranking.rows.first() {
+        Some(row) if ranking.sum.is_some() => decimal::format(others, row.decimals),
+        _ if ranking.average.is_some() || ranking.best.is_some() => format!("{others} ballots"),
+        _ => others.to_string(),
+    };
+    Some(format!("{amount} in rows beyond the limit `max_keys`"))
+}
+
+/// Prints how many rows are not shown. `removed` is the number of rows that did not fit on the terminal.
+fn print_notes(ranking: &Ranking, removed: usize, ui: &mut Ui) -> CommandResult {
+    if let Some(note) = describe_hidden_rows(ranking.size.saturating_sub(ranking.rows.len()), removed) {
+        ui.print_line(ui.paint(Tone::Dim, note))?;
+    }
+    if let Some(others) = describe_others(ranking) {
+        ui.print_line(ui.paint(Tone::Dim, format_args!("and {others}")))?;
+    }
+    Ok(())
+}
+
+/// Describes how to see the rows beyond `--top`, and those that were removed because they did not fit on the terminal.
+fn describe_hidden_rows(beyond_top: usize, removed: usize) -> Option<String> {
+    let advice = match (beyond_top, removed) {
+        (0, 0) => return None,
+        (_, 0) => "--top N".to_owned(),
+        (0, _) => "in a larger window".to_owned(),
+        _ => format!("{removed} in a larger window, {beyond_top} with --top N"),
+    };
+    Some(format!("and {} more ({advice})", beyond_top + removed))
+}
+
+fn draw_bar(value: i64, most: i64) -> String {
+    let (value, most) = (value.max(0).unsigned_abs(), most.max(1).unsigned_abs());
+    let length = u128::from(value) * u128::from(MAX_BAR_LENGTH) / u128::from(most);
+    "█".repeat(usize::try_from(length).unwrap_or_default())
+}

@@ -1,0 +1,10 @@
+//! Options of the commands.
+
+mod contest;
+mod organizer;
+
+pub use contest::{
+    BallotLogOptions, BallotOptions, CastOptions, ContestCommand, ExportOptions, FileFormat, GateOptions,
+    GenerateOptions, InitOptions, KindName, RowSelection, StandingsOptions, parse_pair,
+};
+pub use organizer::{ApplyContestOptions, CodesOptions, CreateContestOptions, RenameOptions};

@@ -1,0 +1,315 @@
+//! Options of the commands for contests and ballots.
+
+use std::path::PathBuf;
+
+use clap::{Args, Subcommand, ValueEnum};
+use cli_base::{
+    options::{CsvOutput, parse_encoding, parse_limit, parse_number},
+    time::parse_time,
+};
+use encoding_rs::Encoding;
+use jiff::Timestamp;
+
+use super::{ApplyContestOptions, CodesOptions, CreateContestOptions, RenameOptions};
+
+/// Default of `--top`.
+const DEFAULT_ROWS: usize = 20;
+/// Default of `--limit`.
+const DEFAULT_BALLOTS: usize = 50;
+
+/// Subcommands of `contest`.
+#[derive(Debug, Subcommand)]
+pub enum ContestCommand {
+    /// Create a contest in which an audience votes on their phones, and print its addresses.
+    ///
+    /// `--voters device` stops casual repeats, but not a private window or a script. Only `--voters code` stops a
+    /// script. The token needs the scope `contests` or `admin`.
+    Create(CreateContestOptions),
+    /// Create or change a contest on the server from a contest file.
+    ///
+    /// The token needs the scope `contests` or `admin`. A name has one owner: a contest that the server reads from its
+    /// own files can only be changed there.
+    Apply(ApplyContestOptions),
+    /// Rename a choice. It keeps its votes, and ballots with the old name still count for it.
+    Rename(RenameOptions),
+    /// Print single-use codes for a contest with `voters: code`, as CSV: number, code and address.
+    ///
+    /// A number always has the same code, so printing it again makes no new one. For further codes, use `--from`.
+    Codes(CodesOptions),
+    /// Withdraw a contest that `create` or `apply` made. It takes no more ballots; its ballots and standings stay.
+    Withdraw {
+        /// Name of the contest.
+        contest: String,
+    },
+    /// Write a commented contest file, NAME.yaml, to start from.
+    Init(InitOptions),
+    /// Check contest files on this computer, by the same rules as the server.
+    ///
+    /// Only the server can check whether a contest that already takes ballots may change as its new file says. `marea
+    /// doctor` reports such problems of `marea up`. With Compose and on Kubernetes, they are in the log of `ingest`.
+    Check {
+        /// Contest files, folders of them, or `-` for stdin.
+        #[arg(required = true, value_name = "FILE|DIR|-")]
+        files: Vec<PathBuf>,
+    },
+    /// Print realistic ballots for a contest.
+    Generate(GenerateOptions),
+    /// List contests.
+    List,
+    /// Show a contest with its definition.
+    Show {
+        /// Name of the contest.
+        contest: String,
+    },
+    /// Open a contest for ballots (its organizers and administrators).
+    ///
+    /// This removes commands that were planned with `--at` for the same time or later, for example to close the contest
+    /// tomorrow. The times in the contest's file still apply. If the contest takes ballots before the time of `--at`,
+    /// for example because it is open already, the output says how to prevent that.
+    Open(GateOptions),
+    /// Close a contest, so that it takes no more ballots (its organizers and administrators).
+    ///
+    /// This removes commands that were planned with `--at` for the same time or later. The times in the contest's file
+    /// still apply: if `open.from` is later, the contest opens then, unless you close it `--at` exactly that time.
+    Close(GateOptions),
+    /// Show the ranking of a contest.
+    Standings(StandingsOptions),
+    /// Print a Grafana dashboard with the standings of a contest, as JSON.
+    ///
+    /// The dashboard has one panel per tally. It has no variables, so Grafana can share it without a login. It reads
+    /// from the Infinity data source with the uid `marea`, which Marea's installations of Grafana have.
+    Dashboard {
+        /// Name of the contest.
+        contest: String,
+    },
+    /// Print ballots, newest first.
+    ///
+    /// If voters are devices or codes, ballots have no id and no time and are sorted by their content, so that nobody
+    /// can link a voter to a choice.
+    Log(BallotLogOptions),
+    /// Show what became of every accepted ballot: counted, duplicate, over the limit, or still queued.
+    Audit {
+        /// Name of the contest.
+        contest: String,
+    },
+    /// Compare the ledger, the log and the counters of a contest (administrators only).
+    Verify {
+        /// Name of the contest.
+        contest: String,
+    },
+    /// Rebuild the counters of a contest from its ledger (administrators only).
+    Rebuild {
+        /// Name of the contest.
+        contest: String,
+    },
+    /// Print every ballot in the log.
+    Export(ExportOptions),
+    /// Explain how to end a contest. Contests cannot be deleted, because their ballots are kept for audits.
+    #[command(hide = true)]
+    Delete {
+        /// Names of contests.
+        contests: Vec<String>,
+    },
+}
+
+/// Options of `contest init`.
+#[derive(Debug, Args)]
+pub struct InitOptions {
+    /// Name of the contest.
+    pub name: String,
+    /// Kind of ballots.
+    #[arg(long, value_enum, default_value_t)]
+    pub kind: KindName,
+    /// Print the file instead of writing it.
+    #[arg(long)]
+    pub print: bool,
+}
+
+/// Kind of ballots that a contest takes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
+pub enum KindName {
+    /// Votes, cast by voters.
+    #[default]
+    Votes,
+    /// Scores, given by judges.
+    Scores,
+}
+
+/// Options of `contest generate`.
+#[derive(Debug, Args)]
+pub struct GenerateOptions {
+    /// Sample contest (bands or olympics), or a contest file.
+    #[arg(value_name = "NAME|FILE")]
+    pub contest: String,
+    /// Number of ballots.
+    #[arg(long, short = 'n', default_value_t = 1_000, value_parser = parse_number::<u64>)]
+    pub count: u64,
+    /// Seed: the same one always gives the same ballots.
+    #[arg(long, default_value_t = 1, value_parser = parse_number::<u64>)]
+    pub seed: u64,
+    /// Make one ballot in ten invalid: broken JSON, wrong types, numbers out of range and more.
+    #[arg(long)]
+    pub hostile: bool,
+    /// Format of the ballots.
+    #[arg(long, value_enum, default_value_t)]
+    pub format: FileFormat,
+}
+
+/// Format of a file of ballots.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
+pub enum FileFormat {
+    /// One JSON object per line.
+    #[default]
+    Ndjson,
+    /// Table with a heading.
+    Csv,
+    /// One JSON array.
+    Json,
+}
+
+/// Options of `contest open` and `contest close`.
+#[derive(Debug, Args)]
+pub struct GateOptions {
+    /// Name of the contest.
+    pub contest: String,
+    /// Time at which to open or close it, for example 2026-12-01T00:00:00Z [default: now].
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    pub at: Option<Timestamp>,
+}
+
+/// Options of `contest standings`.
+#[derive(Debug, Args)]
+pub struct StandingsOptions {
+    /// Name of the contest.
+    pub contest: String,
+    /// Show every change as it happens, until Ctrl-C.
+    #[arg(long, short)]
+    pub watch: bool,
+    /// Tally to show [default: the one that the contest names as its board].
+    #[arg(long)]
+    pub tally: Option<String>,
+    /// Maximum number of rows, 0 for all [default: 20; in CSV, all].
+    #[arg(long, value_name = "N", value_parser = parse_limit)]
+    top: Option<usize>,
+    /// Output format.
+    #[command(flatten)]
+    pub output: CsvOutput,
+    /// In CSV, put an apostrophe before texts that a spreadsheet would run as formulas.
+    #[arg(long)]
+    pub escape_formulas: bool,
+}
+
+impl StandingsOptions {
+    /// Returns the maximum number of rows.
+    pub fn top(&self) -> usize {
+        self.top.unwrap_or(if self.output.is_csv() { usize::MAX } else { DEFAULT_ROWS })
+    }
+}
+
+/// Options of `contest log`.
+#[derive(Debug, Args)]
+pub struct BallotLogOptions {
+    /// Name of the contest.
+    pub contest: String,
+    /// Only ballots with these field values.
+    #[arg(value_name = "FIELD=VALUE", value_parser = parse_pair)]
+    pub filters: Vec<(String, String)>,
+    /// Only ballots cast at or after this time, for example 2026-12-01T00:00:00Z.
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    pub since: Option<Timestamp>,
+    /// Only ballots cast before this time.
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
+    pub until: Option<Timestamp>,
+    /// Only ballots with this verdict.
+    #[arg(long, value_parser = ["counted", "over_limit"])]
+    pub verdict: Option<String>,
+    /// Maximum number of ballots, 0 for all [default: 50; in CSV, all].
+    #[arg(long, value_parser = parse_limit)]
+    limit: Option<usize>,
+    /// Output format.
+    #[command(flatten)]
+    pub output: CsvOutput,
+    /// In CSV, put an apostrophe before texts that a spreadsheet would run as formulas.
+    #[arg(long)]
+    pub escape_formulas: bool,
+}
+
+impl BallotLogOptions {
+    /// Returns the maximum number of ballots.
+    pub fn limit(&self) -> usize {
+        self.limit.unwrap_or(if self.output.is_csv() { usize::MAX } else { DEFAULT_BALLOTS })
+    }
+}
+
+/// Options of `contest export`.
+#[derive(Debug, Args)]
+pub struct ExportOptions {
+    /// Name of the contest.
+    pub contest: String,
+    /// Format of the ballots.
+    #[arg(long, value_enum, default_value_t)]
+    pub format: FileFormat,
+    /// In CSV, put an apostrophe before texts that a spreadsheet would run as formulas.
+    #[arg(long)]
+    pub escape_formulas: bool,
+}
+
+/// Options of `vote` and `score`.
+#[derive(Debug, Args)]
+pub struct BallotOptions {
+    /// Contest [default: MAREA_VOTES_CONTEST or MAREA_SCORES_CONTEST, else the sample], then the fields of the ballot.
+    #[arg(required = true, value_name = "[CONTEST] FIELD=VALUE")]
+    pub words: Vec<String>,
+    /// Name of the voter.
+    #[arg(long)]
+    pub voter: Option<String>,
+    /// Id of the ballot; sent again under the same id, it counts once [default: a new id].
+    #[arg(long)]
+    pub id: Option<String>,
+}
+
+/// Options of `cast`.
+#[derive(Debug, Args)]
+pub struct CastOptions {
+    /// File of ballots: .ndjson, .csv or .xlsx (with a heading), or .json (an array).
+    pub file: PathBuf,
+    /// Name of the contest [default: the file's name up to its first dot].
+    #[arg(long)]
+    pub contest: Option<String>,
+    /// Format of the file [default: by its extension].
+    #[arg(long, value_enum)]
+    pub format: Option<FileFormat>,
+    /// Sheet of an .xlsx workbook, which may have up to 64 MiB [default: the first visible one].
+    #[arg(long, value_name = "NAME")]
+    pub sheet: Option<String>,
+    /// Rows to cast if the file was cast before and has changed since.
+    #[arg(long, value_enum, value_name = "WHICH")]
+    pub rows: Option<RowSelection>,
+    /// Write refused rows to this new file, to be corrected and cast.
+    #[arg(long, value_name = "FILE")]
+    pub rejected: Option<PathBuf>,
+    /// Encoding of the file, for example windows-1252 [default: from the byte-order mark, or UTF-8].
+    #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
+    pub encoding: Option<&'static Encoding>,
+    /// Skip a column that the contest has no field for; may be repeated.
+    #[arg(long = "ignore-column", value_name = "NAME")]
+    pub ignored_columns: Vec<String>,
+    /// Use the numbers in a column `ID` as ids even if the contest has ballots with them; those rows do not count again.
+    #[arg(long)]
+    pub keep_ids: bool,
+}
+
+/// Rows of a file of ballots.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
+pub enum RowSelection {
+    /// Only rows that were not accepted in an earlier cast of this file.
+    New,
+    /// Every row. If the file has changed, rows that were cast before count again.
+    All,
+}
+
+/// Parses `FIELD=VALUE`.
+pub fn parse_pair(text: &str) -> Result<(String, String), String> {
+    let (field, value) = text.split_once('=').ok_or_else(|| format!("`{text}`: expected FIELD=VALUE"))?;
+    Ok((field.to_owned(), value.to_owned()))
+}

@@ -1,0 +1,145 @@
+//! Options of the commands with which organizers create and change contests on a server.
+
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+use cli_base::options::{CsvOutput, parse_number, parse_positive};
+use contests::{
+    definition::{Visibility, VoterProof},
+    templates::{Template, TemplateAnswers},
+};
+
+/// Options of `contest create`.
+#[derive(Debug, Args)]
+pub struct CreateContestOptions {
+    /// Name of the contest, which is part of its address.
+    pub name: String,
+    /// Kind of question.
+    #[arg(long, value_enum, default_value_t)]
+    template: TemplateName,
+    /// The question.
+    #[arg(long)]
+    title: String,
+    /// A choice; repeat it for each one.
+    #[arg(long = "choice", value_name = "TEXT", required = true)]
+    choices: Vec<String>,
+    /// Maximum number of choices per ballot, for several-choices [default: all].
+    #[arg(long, value_name = "N", value_parser = parse_number::<usize>)]
+    max_choices: Option<usize>,
+    /// What identifies a voter.
+    #[arg(long, value_enum, default_value_t)]
+    voters: VoterProofName,
+    /// When the audience sees the standings.
+    #[arg(long, value_enum, default_value_t, value_name = "WHEN")]
+    standings: VisibilityName,
+    /// Check everything and print the contest's file, but create nothing.
+    #[arg(long)]
+    pub dry_run: bool,
+}
+
+impl CreateContestOptions {
+    /// Returns the answers for the template.
+    pub fn to_answers(&self) -> TemplateAnswers {
+        TemplateAnswers {
+            template: match self.template {
+                TemplateName::OneChoice => Template::OneChoice,
+                TemplateName::SeveralChoices => Template::SeveralChoices,
+                TemplateName::Stars => Template::Stars,
+                TemplateName::Judges => Template::Judges,
+            },
+            title: self.title.clone(),
+            choices: self.choices.clone(),
+            max_choices: self.max_choices,
+            voters: match self.voters {
+                VoterProofName::Device => VoterProof::Device,
+                VoterProofName::Code => VoterProof::Code,
+                VoterProofName::Anyone => VoterProof::Anyone,
+            },
+            standings: match self.standings {
+                VisibilityName::Live => Visibility::Live,
+                VisibilityName::AfterClose => Visibility::AfterClose,
+                VisibilityName::Never => Visibility::Never,
+            },
+        }
+    }
+}
+
+/// Kind of question.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
+enum TemplateName {
+    /// Each voter picks one choice; most votes win.
+    #[default]
+    OneChoice,
+    /// Each voter ticks several choices; most votes win.
+    SeveralChoices,
+    /// Each voter gives each choice 1 to 5 stars; the best average wins.
+    Stars,
+    /// Each judge gives each choice 0 to 10 points, with one decimal; the best average wins.
+    Judges,
+}
+
+/// What identifies a voter.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
+enum VoterProofName {
+    /// One vote per browser: stops casual repeats, but not a script.
+    #[default]
+    Device,
+    /// One vote per code that you hand out: the only way to stop a script.
+    Code,
+    /// Every ballot counts.
+    Anyone,
+}
+
+/// When the audience sees the standings.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
+enum VisibilityName {
+    /// At all times.
+    #[default]
+    Live,
+    /// While the contest is closed.
+    #[value(alias = "after_close")]
+    AfterClose,
+    /// Never.
+    Never,
+}
+
+/// Options of `contest apply`.
+#[derive(Debug, Args)]
+pub struct ApplyContestOptions {
+    /// Contest file, or `-` for stdin.
+    #[arg(value_name = "FILE|-")]
+    pub file: PathBuf,
+    /// Check everything, also on the server, but change nothing.
+    #[arg(long)]
+    pub dry_run: bool,
+}
+
+/// Options of `contest rename`.
+#[derive(Debug, Args)]
+pub struct RenameOptions {
+    /// Name of the contest.
+    pub contest: String,
+    /// Current name of the choice.
+    pub old: String,
+    /// New name of the choice.
+    pub new: String,
+    /// Field with the choice [default: the only one that has it].
+    #[arg(long)]
+    pub field: Option<String>,
+}
+
+/// Options of `contest codes`.
+#[derive(Debug, Args)]
+pub struct CodesOptions {
+    /// Name of the contest.
+    pub contest: String,
+    /// Number of codes.
+    #[arg(long, short = 'n', value_name = "N", value_parser = parse_positive)]
+    pub count: u32,
+    /// Number of the first code.
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = parse_positive)]
+    pub from: u32,
+    /// Output format. Tables are CSV, too.
+    #[command(flatten)]
+    pub output: CsvOutput,
+}

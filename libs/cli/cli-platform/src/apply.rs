@@ -1,0 +1,157 @@
+//! `apply`: checks manifests on this computer, sends them, and waits for the result.
+
+use cli_base::{
+    CommandResult,
+    connect::RETRY_TIME,
+    failure::Failure,
+    report,
+    ui::{Ui, escape_controls},
+};
+use cli_runs::problems;
+use cli_runs::{find, progress::KnownObjects, wait};
+use client::{Accepted, Client, Upload};
+use domain::{ExtraKind, Problem, Rendered, Revision, SourceFile, State, TaskName, Tenant, access::Policy};
+use manifests::Defaults;
+use schema::kinds::ALLOWED_KINDS;
+use serde_json::Value;
+
+use crate::{
+    check, diff,
+    options::ApplyOptions,
+    prune_guard,
+    sources::{DefaultName, Sources},
+};
+
+/// Codes of errors that the server may not report: a newer version knows more kinds and fields, and an administrator
+/// may have allowed extra kinds.
+const SERVER_DEPENDENT_PROBLEMS: [&str; 4] = ["api_version", "kind_not_allowed", "unknown_field", "unknown_value"];
+
+/// Runs the command `apply`.
+pub async fn run(client: &Client, options: ApplyOptions, ui: &mut Ui) -> CommandResult {
+    let mut sources = Sources::read(&options.files, options.recursive)?;
+    check::require_text(&sources, ui)?;
+    let rendered = if options.no_check { None } else { check_manifests(&sources, ui)? };
+    let name = options.name.or_else(|| sources.name.take().map(accept_default_name));
+    let (client, found) = match &name {
+        Some(name) => {
+            let found = find::find_task_by_name(client, name.as_str()).await?;
+            (client.clone().retry_for(RETRY_TIME), found)
+        }
+        None => (client.clone(), None),
+    };
+    let live = found.filter(|task| task.state != State::RolledBack);
+    let id = live.as_ref().map(|task| task.id.to_string());
+    if let (None, Some(revision)) = (&id, options.if_revision) {
+        return Err(missing_revision(name.as_ref(), revision));
+    }
+    let upload =
+        Upload { files: sources.files, name, options: options.revision_options.into(), if_match: options.if_revision };
+    if options.dry_run {
+        let plan = client.plan_changes(id.as_deref(), &upload).await?;
+        return diff::show_plan(&plan, ui);
+    }
+    if let Some(task) = &live {
+        prune_guard::check_upload(&client, task, rendered.as_ref(), &upload).await?;
+    }
+    let accepted = send_manifests(&client, id.as_deref(), &upload).await?;
+    if !options.waiting.wait {
+        return wait::print_accepted(&accepted, ui);
+    }
+    let objects = rendered.as_ref().map(KnownObjects::of_revision);
+    let what = wait::Wait { objects, ..wait::Wait::new(&accepted, options.waiting.timeout) };
+    wait::run_until_interrupt(&client, &what, ui).await
+}
+
+/// Returns the default name. Says if it lacks a part of the folder's name, because it may be that of another folder's
+/// task.
+fn accept_default_name(default: DefaultName) -> TaskName {
+    let DefaultName { name, incomplete_form_of } = default;
+    if let Some(original) = incomplete_form_of {
+        report!(
+            "note: the task of `{}` is named `{name}`, because names begin with a letter and contain only a to z, digits \
+             and hyphens; choose another name with --name",
+            escape_controls(&original)
+        );
+    }
+    name
+}
+
+/// Sends a new revision of the task with this id. Without an id, sends a new task, or a revision if somebody has
+/// created a task of this name in the meantime.
+async fn send_manifests(client: &Client, id: Option<&str>, upload: &Upload) -> Result<Accepted, Failure> {
+    if let Some(id) = id {
+        return Ok(client.replace_task(id, upload).await?);
+    }
+    match (client.submit_task(upload).await, &upload.name) {
+        (Err(error), Some(name)) if error.status() == Some(409) => {
+            let task = client.get_status(name.as_str()).await.map_err(|_| error)?;
+            Ok(client.replace_task(&task.id.to_string(), upload).await?)
+        }
+        (answer, _) => Ok(answer?),
+    }
+}
+
+/// Explains why `--if-revision` found nothing to replace. The option never creates a task.
+fn missing_revision(name: Option<&TaskName>, revision: Revision) -> Failure {
+    match name {
+        None => Failure::usage("--if-revision needs the task's name: --name NAME"),
+        Some(name) => Failure::failed(format!("there is no task `{name}` whose revision {revision} could be replaced"))
+            .hint("list tasks with `{marea} list`; to create the task, leave out --if-revision"),
+    }
+}
+
+/// Checks everything that does not depend on the tenant, and returns the objects. Prints errors to stderr.
+fn check_manifests(sources: &Sources, ui: &Ui) -> Result<Option<Rendered>, Failure> {
+    let checked = check::check_sources(sources, &unrestricted_tenant(&sources.files), Defaults::Add);
+    let errors: Vec<&Problem> = checked.problems.iter().filter(|p| p.is_error()).collect();
+    if errors.is_empty() {
+        return Ok(checked.rendered);
+    }
+    for problem in &errors {
+        report!("{}", problems::format_problem(problem, ui));
+    }
+    let failure = Failure::failed(format!("nothing was sent: {}", cli_base::ui::count(errors.len(), "problem")));
+    match errors.iter().all(|problem| SERVER_DEPENDENT_PROBLEMS.contains(&problem.code.as_str())) {
+        true => {
+            Err(failure.hint("the server may accept more than this program knows; to let it decide, add --no-check"))
+        }
+        false => Err(failure),
+    }
+}
+
+/// Returns a tenant with every permission that these files could need. Problems that remain concern every tenant.
+fn unrestricted_tenant(files: &[SourceFile]) -> Tenant {
+    use domain::access::Capability::{
+        AnyIngressHost, ControlPlaneTolerations, ExternalIps, ExternalName, IngressSnippets, LoadBalancer, NodeName,
+        NodePort, PriorityClassName, SchedulerName,
+    };
+    let allow = [
+        AnyIngressHost,
+        ControlPlaneTolerations,
+        ExternalIps,
+        ExternalName,
+        IngressSnippets,
+        LoadBalancer,
+        NodeName,
+        NodePort,
+        PriorityClassName,
+        SchedulerName,
+    ];
+    Tenant { policy: Policy::Privileged, allow: allow.into(), extra_kinds: find_custom_kinds(files), ..Tenant::local() }
+}
+
+/// Returns the custom resources in the files. Only the server knows which of them the tenant may use.
+fn find_custom_kinds(files: &[SourceFile]) -> Vec<ExtraKind> {
+    let define = |object: Value| {
+        let (api_version, kind) = (object["apiVersion"].as_str()?, object["kind"].as_str()?);
+        let (group, _) = api_version.split_once('/')?;
+        let is_custom = group.contains('.') && !group.ends_with(".k8s.io");
+        // Extra kinds cannot have the name of a kind that every task may contain.
+        if !is_custom || ALLOWED_KINDS.iter().any(|known| known.kind == kind) {
+            return None;
+        }
+        let name = format!("{}s.{group}", kind.to_lowercase()).parse().ok()?;
+        Some(ExtraKind { name, kind: kind.to_owned(), api_versions: vec![api_version.to_owned()] })
+    };
+    files.iter().flat_map(|file| manifests::parse_objects(file).objects).filter_map(define).collect()
+}

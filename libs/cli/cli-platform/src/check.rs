@@ -1,0 +1,134 @@
+//! `check`: checks manifests with the server's code on this computer.
+
+use cli_base::{
+    CommandResult,
+    failure::Failure,
+    options::OutputFormat,
+    report,
+    ui::{Tone, Ui, count},
+};
+use cli_runs::{problems::format_problem, progress::placeholder_id};
+use domain::{Problem, Rendered, Tenant, access::Policy};
+use manifests::{Defaults, check_syntax, render};
+use serde_json::json;
+
+use crate::{options::CheckOptions, revision_diff, sources::Sources};
+
+/// Result of checking files.
+pub struct CheckResult {
+    /// Errors and warnings, with the paths of the files on this computer.
+    pub problems: Vec<Problem>,
+    /// Objects that would be applied; `None` if there is an error.
+    pub rendered: Option<Rendered>,
+}
+
+impl CheckResult {
+    /// Returns the number of objects that would be applied.
+    pub fn count_objects(&self) -> usize {
+        self.rendered.as_ref().map_or(0, |r| r.objects.len())
+    }
+}
+
+/// Checks files like the server does for this tenant.
+pub fn check_sources(sources: &Sources, tenant: &Tenant, defaults: Defaults) -> CheckResult {
+    let mut problems = sources.problems.clone();
+    // If no file is readable, its problem is enough; `check_syntax` would add that no files were sent.
+    if !sources.files.is_empty() || problems.is_empty() {
+        problems.extend(check_syntax(&sources.files));
+    }
+    let mut rendered = None;
+    if !problems.iter().any(Problem::is_error) {
+        // Also reports the warnings of `check_syntax`, so its problems replace the earlier ones.
+        let rendering = render(&sources.files, tenant, placeholder_id(), defaults);
+        problems = rendering.problems;
+        rendered = rendering.rendered;
+    }
+    CheckResult { problems: problems.into_iter().map(|p| sources.locate(p)).collect(), rendered }
+}
+
+/// Fails if a file is not readable as text. If `apply` left such a file out, the new revision would delete its objects.
+pub fn require_text(sources: &Sources, ui: &Ui) -> Result<(), Failure> {
+    if sources.problems.is_empty() {
+        return Ok(());
+    }
+    for problem in &sources.problems {
+        report!("{}", format_problem(&sources.locate(problem.clone()), ui));
+    }
+    Err(Failure::failed(format!("nothing was sent: {}", count(sources.problems.len(), "problem"))))
+}
+
+/// Runs the command `check`.
+pub fn run(options: &CheckOptions, ui: &mut Ui) -> CommandResult {
+    let sources = Sources::read(&options.files, options.recursive)?;
+    let tenant = Tenant { policy: options.policy.into(), ..Tenant::local() };
+    let defaults = if options.no_defaults { Defaults::Omit } else { Defaults::Add };
+    let checked = check_sources(&sources, &tenant, defaults);
+    let errors = checked.problems.iter().filter(|p| p.is_error()).count();
+    let added = options.diff.then(|| diff_defaults(&sources, &tenant, &checked)).flatten();
+    if matches!(ui.format, OutputFormat::Json | OutputFormat::Yaml) {
+        let objects = checked.count_objects();
+        ui.print_json_or_yaml(
+            &json!({ "ok": errors == 0, "objects": objects, "problems": checked.problems, "diff": added }),
+        )?;
+    } else {
+        print_manifest_verdict(&checked, added.as_deref(), sources.files.len() + sources.problems.len(), ui)?;
+    }
+    if errors == 0 { Ok(()) } else { Err(Failure::reported()) }
+}
+
+/// Returns the defaults that the server would add, as a unified diff.
+fn diff_defaults(sources: &Sources, tenant: &Tenant, checked: &CheckResult) -> Option<String> {
+    // Without defaults, the tenant's policy would refuse files that lack a setting that it requires.
+    let unrestricted = Tenant { policy: Policy::Privileged, ..tenant.clone() };
+    let plain = check_sources(sources, &unrestricted, Defaults::Omit).rendered?;
+    Some(revision_diff::join_diffs(&revision_diff::compare_revisions(&plain, checked.rendered.as_ref()?)))
+}
+
+/// Prints the result of `marea check`. Unlike [`print_verdict`], always gives the numbers of errors and warnings.
+fn print_manifest_verdict(checked: &CheckResult, added: Option<&str>, files: usize, ui: &mut Ui) -> CommandResult {
+    print_problems(&checked.problems, ui)?;
+    if let Some(added) = added {
+        revision_diff::print_diff("", added, ui)?;
+    }
+    let errors = checked.problems.iter().filter(|p| p.is_error()).count();
+    let warnings = checked.problems.len() - errors;
+    let counted = format!("{}, {}", count(errors, "error"), count(warnings, "warning"));
+    let read = format!("{}, {}", count(files, "file"), count(checked.count_objects(), "object"));
+    match errors {
+        0 => ui.print_line(format_args!("{}: {read}; {counted}", ui.paint(Tone::Good, "ok")))?,
+        _ => ui.print_line(format_args!("{}: {}; {counted}", ui.paint(Tone::Bad, "refused"), count(files, "file")))?,
+    }
+    Ok(())
+}
+
+/// Prints each problem on a line.
+fn print_problems(problems: &[Problem], ui: &mut Ui) -> CommandResult {
+    for problem in problems {
+        let line = format_problem(problem, ui);
+        ui.print_line(line)?;
+    }
+    Ok(())
+}
+
+/// Prints the problems of checked contests or scaling rules, and a last line with the verdict. `files` and `content`
+/// describe the input.
+pub fn print_verdict(problems: &[Problem], files: &str, content: &str, ui: &mut Ui) -> CommandResult {
+    print_problems(problems, ui)?;
+    let verdict = format_verdict(problems, files, content, ui);
+    Ok(ui.print_line(verdict)?)
+}
+
+/// Returns for example `ok: 1 file, 2 rules; 0 errors, 1 warning`. Without warnings, their number is left out; without
+/// any problem, both numbers are.
+pub fn format_verdict(problems: &[Problem], files: &str, content: &str, ui: &Ui) -> String {
+    let errors = problems.iter().filter(|problem| problem.is_error()).count();
+    let counted = match (errors, problems.len() - errors) {
+        (0, 0) => String::new(),
+        (_, 0) => format!("; {}", count(errors, "error")),
+        (_, warnings) => format!("; {}, {}", count(errors, "error"), count(warnings, "warning")),
+    };
+    match errors {
+        0 => format!("{}: {files}{content}{counted}", ui.paint(Tone::Good, "ok")),
+        _ => format!("{}: {files}{counted}", ui.paint(Tone::Bad, "refused")),
+    }
+}

@@ -1,0 +1,11 @@
+//! Options of the commands.
+
+mod admin;
+mod manifests;
+mod scaling;
+mod versions;
+
+pub use admin::{DeadLetterCommand, ScopeName, TenantCommand, TenantOptions, TokenCommand, WITHDRAW_ALL};
+pub use manifests::{ApplyOptions, CheckOptions, DiffOptions, GetOptions, PolicyName, RevertOptions, RotateOptions};
+pub use scaling::{CheckRulesOptions, ExplainOptions, PauseOptions, ReplayOptions, ScalingCommand};
+pub use versions::{RecordOptions, VersionsCommand, VersionsOptions};

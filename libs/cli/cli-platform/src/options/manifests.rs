@@ -1,0 +1,150 @@
+//! Options of the commands that check, apply and compare manifests.
+
+use std::path::PathBuf;
+
+use clap::{Args, ValueEnum};
+use cli_base::options::parse_number;
+use cli_runs::options::{RevisionOptions, WaitOptions};
+use domain::{Revision, TaskName, access::Policy};
+
+/// Options of `apply`.
+#[derive(Debug, Args)]
+pub struct ApplyOptions {
+    /// File, folder, or `-` for stdin; may be repeated.
+    #[arg(long = "filename", short = 'f', required = true, value_name = "DIR|FILE|-")]
+    pub files: Vec<PathBuf>,
+    /// Include subfolders.
+    #[arg(long, short = 'R')]
+    pub recursive: bool,
+    /// Name of the task [default: name of the folder or file; for stdin or several files, a new name each time].
+    #[arg(long)]
+    pub name: Option<TaskName>,
+    /// Replace only this revision; fail if the task is at another one or does not exist.
+    #[arg(long, value_name = "N", value_parser = parse_number::<Revision>)]
+    pub if_revision: Option<Revision>,
+    /// Skip the check on this computer; the server checks in any case.
+    #[arg(long)]
+    pub no_check: bool,
+    /// Show what would change, without changing anything.
+    #[arg(long)]
+    pub dry_run: bool,
+    /// Options of the revision.
+    #[command(flatten)]
+    pub revision_options: RevisionOptions,
+    /// Options for waiting.
+    #[command(flatten)]
+    pub waiting: WaitOptions,
+}
+
+/// Options of `get`.
+#[derive(Debug, Args)]
+pub struct GetOptions {
+    /// Name or id of the task.
+    pub task: String,
+    /// Print the objects as applied, with defaults and labels; values of Secrets are hidden.
+    #[arg(long, conflicts_with = "report")]
+    pub rendered: bool,
+    /// Print the problems that validation found.
+    #[arg(long)]
+    pub report: bool,
+    /// Revision to print [default: the latest].
+    #[arg(long, value_name = "N", value_parser = parse_number::<Revision>)]
+    pub revision: Option<Revision>,
+}
+
+/// Options of `diff`.
+#[derive(Debug, Args)]
+pub struct DiffOptions {
+    /// File, folder, or `-` for stdin that would be applied; may be repeated.
+    #[arg(
+        long = "filename",
+        short = 'f',
+        value_name = "DIR|FILE|-",
+        required_unless_present = "revision",
+        conflicts_with = "revision"
+    )]
+    pub files: Vec<PathBuf>,
+    /// Include subfolders.
+    #[arg(long, short = 'R')]
+    pub recursive: bool,
+    /// Name of the task [default: name of the folder or file; for stdin or several files, a new task].
+    #[arg(long)]
+    pub name: Option<String>,
+    /// Compare this revision with the latest one, instead of files.
+    #[arg(long, value_name = "N", requires = "name", conflicts_with = "RevisionOptions", value_parser = parse_number::<Revision>)]
+    pub revision: Option<Revision>,
+    /// Exit with code 1 if there is a difference.
+    #[arg(long)]
+    pub exit_code: bool,
+    /// Options of the revision.
+    #[command(flatten)]
+    pub revision_options: RevisionOptions,
+}
+
+/// Options of `revert`.
+#[derive(Debug, Args)]
+pub struct RevertOptions {
+    /// Full name or id of the task.
+    pub task: String,
+    /// Revision to return to [default: the last healthy one before the latest].
+    #[arg(long, alias = "revision", value_name = "N", value_parser = parse_number::<Revision>)]
+    pub to: Option<Revision>,
+    /// Options of the revision.
+    #[command(flatten)]
+    pub revision_options: RevisionOptions,
+    /// Options for waiting.
+    #[command(flatten)]
+    pub waiting: WaitOptions,
+}
+
+/// Options of `check`.
+#[derive(Debug, Args)]
+pub struct CheckOptions {
+    /// Files, folders, or `-` for stdin.
+    #[arg(required = true, value_name = "FILE|DIR|-")]
+    pub files: Vec<PathBuf>,
+    /// Include subfolders.
+    #[arg(long, short = 'R')]
+    pub recursive: bool,
+    /// Security rules for pods.
+    #[arg(long, value_enum, default_value_t)]
+    pub policy: PolicyName,
+    /// Do not add missing defaults.
+    #[arg(long)]
+    pub no_defaults: bool,
+    /// Show the defaults that would be added.
+    #[arg(long)]
+    pub diff: bool,
+}
+
+/// Security rules for pods, named after the Pod Security Standards.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
+pub enum PolicyName {
+    /// Pods must follow current hardening practice.
+    Restricted,
+    /// Pods must not use known ways to escalate privileges.
+    #[default]
+    Baseline,
+    /// Everything is allowed.
+    Privileged,
+}
+
+impl From<PolicyName> for Policy {
+    fn from(name: PolicyName) -> Self {
+        match name {
+            PolicyName::Restricted => Self::Restricted,
+            PolicyName::Baseline => Self::Baseline,
+            PolicyName::Privileged => Self::Privileged,
+        }
+    }
+}
+
+/// Options of `rotate`.
+#[derive(Debug, Args)]
+pub struct RotateOptions {
+    /// Full name or id of the task.
+    pub task: String,
+    /// Options for waiting.
+    #[command(flatten)]
+    pub waiting: WaitOptions,
+}

@@ -1,0 +1,37 @@
+//! `revert`: returns a task to an earlier revision.
+
+use cli_base::{
+    CommandResult,
+    failure::Failure,
+    ui::{Tone, Ui},
+};
+use cli_runs::{find, undo, wait};
+use client::{Client, RevisionOptions};
+use domain::TaskStatus;
+
+use crate::{options::RevertOptions, prune_guard};
+
+/// Runs the command `revert`.
+pub async fn run(client: &Client, options: RevertOptions, ui: &mut Ui) -> CommandResult {
+    let (client, status) = find::find_task_to_change(client, &options.task).await?;
+    let to = match options.to {
+        Some(to) => to,
+        None => undo::find_last_healthy_revision(&status).ok_or_else(|| no_healthy_revision(&status))?,
+    };
+    let run_options: RevisionOptions = options.revision_options.into();
+    prune_guard::check_revert(&client, &status, to, &run_options).await?;
+    let accepted = client.revert_task(&status.id.to_string(), to, &run_options).await?;
+    if options.waiting.wait {
+        let what = wait::Wait::new(&accepted, options.waiting.timeout);
+        return wait::run_until_interrupt(&client, &what, ui).await;
+    }
+    let state = ui.paint(Tone::from(accepted.state), accepted.state.as_str());
+    let message = format!("task {} revision {}, as revision {to}: {state}", accepted.name, accepted.revision);
+    Ok(ui.print_result(&accepted, &accepted.name, message)?)
+}
+
+fn no_healthy_revision(status: &TaskStatus) -> Failure {
+    let name = &status.name;
+    Failure::failed(format!("task {name} has no earlier revision that was healthy"))
+        .hint(format_args!("list its revisions with `{{marea}} status {name} --events`, and choose one: --to N"))
+}

@@ -1,0 +1,95 @@
+//! `delete`: deletes tasks and every object they created.
+
+use std::collections::BTreeMap;
+
+use cli_base::{
+    CommandResult,
+    failure::Failure,
+    options::OutputFormat,
+    ui::{Tone, Ui},
+};
+use client::{Accepted, Client};
+use domain::{State, TaskStatus};
+use tokio::time::Instant;
+
+use crate::{find, options::DeleteOptions, progress::KnownObjects, wait};
+
+/// Deletes every task, even if one fails, and returns the first failure. Sends all requests before waiting for the
+/// first task, so that the tasks are deleted at the same time.
+pub async fn run(client: &Client, options: &DeleteOptions, ui: &mut Ui) -> CommandResult {
+    if options.tasks.is_empty() {
+        return Err(Failure::usage("expected the names or ids of tasks to delete")
+            .hint("list tasks with `{marea} list`; in a pipe that may be empty, use `xargs -r {marea} delete`"));
+    }
+    let mut failures = Vec::new();
+    let mut sent = Vec::new();
+    for task in &options.tasks {
+        match request_deletion(client, task, options, ui).await {
+            Ok(accepted) => sent.extend(accepted),
+            Err(failure) => failures.push(failure),
+        }
+    }
+    let several = sent.len() > 1;
+    for SentDeletion { client, accepted, objects, resumed } in sent {
+        if several && matches!(ui.format, OutputFormat::Table | OutputFormat::Wide) {
+            ui.print_line(format_args!("task {}", accepted.name))?;
+        }
+        let what = wait::Wait { objects, resumed, ..wait::Wait::new(&accepted, options.waiting.timeout) };
+        let failure = wait::run_until_interrupt(&client, &what, ui).await.err();
+        let is_interrupted = failure.as_ref().is_some_and(Failure::is_interrupt);
+        failures.extend(failure);
+        if is_interrupted {
+            break;
+        }
+    }
+    let mut failures = failures.into_iter();
+    let first = failures.next();
+    for other in failures {
+        other.report(&ui.program);
+    }
+    first.map_or(Ok(()), Err)
+}
+
+/// Deletion that the command waits for.
+struct SentDeletion {
+    client: Client,
+    accepted: Accepted,
+    /// Objects of the task before the deletion, if its status has all of them.
+    objects: Option<KnownObjects>,
+    /// Blocked deletion that this one resumes, if any.
+    resumed: Option<wait::ResumedDeletion>,
+}
+
+/// Requests the deletion of a task. Returns it if the command is to wait for the end.
+async fn request_deletion(
+    client: &Client,
+    task: &str,
+    options: &DeleteOptions,
+    ui: &mut Ui,
+) -> Result<Option<SentDeletion>, Failure> {
+    let (client, status) = find::find_task_to_change(client, task).await?;
+    let name = &status.name;
+    if status.state == State::RolledBack {
+        ui.print_result(&accepted_deletion(&status), name, format_args!("task {name} was deleted already"))?;
+        return Ok(None);
+    }
+    let accepted = client.delete_task(&status.id.to_string()).await?;
+    if options.waiting.wait {
+        // Only in the state DONE does the status list all objects of the task. After a failure, for example, those of
+        // earlier revisions may be missing.
+        let objects = (status.state == State::Done).then(|| KnownObjects::of_status(&status.objects));
+        let blocked = wait::find_end(&status, accepted.revision).cloned();
+        let resumed = blocked.map(|blocked| wait::ResumedDeletion::new(blocked, Instant::now()));
+        return Ok(Some(SentDeletion { client, accepted, objects, resumed }));
+    }
+    let state = ui.paint(Tone::from(accepted.state), accepted.state.as_str());
+    let message = format!("task {name} ({}) revision {} {state}", accepted.id, accepted.revision);
+    ui.print_result(&accepted, name, message)?;
+    Ok(None)
+}
+
+/// Returns what the server would answer to another request to delete this task, which is already deleted.
+fn accepted_deletion(status: &TaskStatus) -> Accepted {
+    let (id, name, revision, state) = (status.id, status.name.clone(), status.desired_revision, status.state);
+    Accepted { id, name, revision, state, links: BTreeMap::new() }
+}

@@ -1,0 +1,54 @@
+//! Explains why a deleted task leaves volume claims in the cluster.
+
+use cli_base::{
+    CommandResult,
+    options::OutputFormat,
+    ui::{Tone, Ui},
+};
+use domain::ObjectRef;
+
+/// Prints why a deleted task leaves volume claims, and how to delete them, if the output is for people.
+pub fn print_explanation(kept: &[ObjectRef], ui: &mut Ui) -> CommandResult {
+    match explain_claims(kept) {
+        Some(text) if matches!(ui.format, OutputFormat::Table | OutputFormat::Wide) => {
+            Ok(ui.print_line(ui.paint(Tone::Dim, text))?)
+        }
+        _ => Ok(()),
+    }
+}
+
+fn explain_claims(kept: &[ObjectRef]) -> Option<String> {
+    let claims: Vec<&ObjectRef> = kept.iter().filter(|object| object.kind == "PersistentVolumeClaim").collect();
+    let delete = |claims: &[&ObjectRef]| {
+        let names: Vec<&str> = claims.iter().map(|claim| claim.name.as_str()).collect();
+        claims.first().map(|first| format!("kubectl delete pvc -n {} {}", first.namespace, names.join(" ")))
+    };
+    let commands: Vec<String> = claims.chunk_by(|a, b| a.namespace == b.namespace).filter_map(delete).collect();
+    (!commands.is_empty()).then(|| {
+        format!(
+            "volume claims are kept, because they may hold data; delete them with: {}\n\
+             (on the simulated cluster they are empty, and can stay)",
+            commands.join("; ")
+        )
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn kept_volume_claims_are_explained_with_the_command_that_deletes_them() {
+        let object = |namespace: &str, kind: &str, name: &str| {
+            let (namespace, kind, name) = (namespace.to_owned(), kind.to_owned(), name.to_owned());
+            ObjectRef { namespace, kind, name, ..ObjectRef::default() }
+        };
+        let claim = |namespace: &str, name: &str| object(namespace, "PersistentVolumeClaim", name);
+        let settings = object("default", "ConfigMap", "settings");
+        assert_eq!(explain_claims(std::slice::from_ref(&settings)), None);
+        let kept = [settings, claim("default", "data-db-0"), claim("default", "data-db-1"), claim("jobs", "data-q-0")];
+        let text = explain_claims(&kept).expect("claims");
+        let commands = "kubectl delete pvc -n default data-db-0 data-db-1; kubectl delete pvc -n jobs data-q-0\n";
+        assert!(text.contains("because they may hold data") && text.contains(commands), "{text}");
+    }
+}

@@ -1,0 +1,18 @@
+//! The commands of the light `marea`: they run computations, and follow, fetch and delete runs and tasks.
+//!
+//! They talk to a server only through `client`. Runs on this computer are the work of the crate `pieces`.
+
+pub mod delete;
+pub mod find;
+mod kept_claims;
+pub mod list;
+pub mod logs;
+pub mod options;
+pub mod problems;
+pub mod progress;
+pub mod result;
+pub mod run;
+pub mod runs;
+pub mod status;
+pub mod undo;
+pub mod wait;

@@ -1,0 +1,153 @@
+//! `list`: lists tasks, newest first.
+
+use std::collections::BTreeMap;
+
+use cli_base::{
+    CommandResult,
+    failure::Failure,
+    options::OutputFormat,
+    report,
+    table::{Table, cell},
+    time::format_age,
+    ui::{Tone, Ui},
+};
+use client::{Client, TaskFilter};
+use domain::{State, TaskStatus};
+use jiff::Timestamp;
+use serde_json::json;
+
+use crate::{
+    find::{self, MAX_TASKS_PER_REQUEST},
+    options::ListOptions,
+    progress,
+};
+
+/// Runs the command `list`.
+pub async fn run(client: &Client, options: &ListOptions, ui: &mut Ui) -> CommandResult {
+    let (tasks, more) = read_tasks(client, options).await?;
+    if ui.print_json_or_yaml(&json!({ "tasks": tasks, "more": more }))? {
+        return Ok(());
+    }
+    if ui.format == OutputFormat::Name {
+        for name in list_names(client, &tasks, options.state.is_some()).await? {
+            ui.print_line(name)?;
+        }
+    } else if tasks.is_empty() {
+        let nothing = empty_message(options, &ui.program);
+        ui.print_line(nothing)?;
+    } else {
+        task_table(&tasks, ui.format == OutputFormat::Wide).print(ui)?;
+        if tasks.iter().any(|task| task.state == State::RolledBack) {
+            ui.print_line(ui.paint(Tone::Dim, explain_deleted(options, &ui.program)))?;
+        }
+    }
+    if more {
+        // Not on stdout, where each name may become an argument of another command.
+        let text =
+            format!("showing the newest {} tasks; for all, add `--limit 0` to `{} list`", tasks.len(), ui.program);
+        match ui.format {
+            OutputFormat::Name => report!("{text}"),
+            _ => ui.print_line(ui.paint(Tone::Dim, text))?,
+        }
+    }
+    Ok(())
+}
+
+/// Explains the state of deleted tasks. Must stay one line with the word `ROLLED_BACK`: the completion scripts that
+/// earlier builds installed read `marea list --limit 0`, take the first word of each line as the name of a task, and skip
+/// only lines with this word.
+fn explain_deleted(options: &ListOptions, program: &str) -> String {
+    let hint = match options.state {
+        None => format!("; hide deleted tasks: {program} list --hide-deleted"),
+        Some(_) => String::new(),
+    };
+    format!("ROLLED_BACK: the task was deleted, and its name is free again{hint}")
+}
+
+fn empty_message(options: &ListOptions, program: &str) -> String {
+    match (&options.name, options.state) {
+        (None, None) => format!("no tasks; create one: {program} apply -f DIR --wait"),
+        (Some(name), None) if options.hide_deleted => format!("no existing task has `{name}` in its name"),
+        (Some(name), None) => format!("no task has `{name}` in its name"),
+        (None, Some(state)) => format!("no task is {state}"),
+        (Some(name), Some(state)) => format!("no task with `{name}` in its name is {state}"),
+    }
+}
+
+/// Returns arguments for other commands: the name of each task, or its id if a newer task has the same name.
+async fn list_names(client: &Client, tasks: &[TaskStatus], only_one_state: bool) -> Result<Vec<String>, Failure> {
+    // Id of the task that each name refers to.
+    let mut id_by_name = BTreeMap::new();
+    let mut names = Vec::with_capacity(tasks.len());
+    for task in tasks {
+        // Only a deleted task can share its name with a newer one. The newer task comes first in the list. A list of
+        // one state may lack it, so the server is asked.
+        if only_one_state && task.state == State::RolledBack && !id_by_name.contains_key(&task.name) {
+            let named = find::find_task_by_name(client, task.name.as_str()).await?;
+            id_by_name.extend(named.map(|named| (named.name, named.id)));
+        }
+        let named_id = *id_by_name.entry(task.name.clone()).or_insert(task.id);
+        names.push(if named_id == task.id { task.name.to_string() } else { task.id.to_string() });
+    }
+    Ok(names)
+}
+
+/// Returns the tasks, and whether there are more.
+async fn read_tasks(client: &Client, options: &ListOptions) -> Result<(Vec<TaskStatus>, bool), Failure> {
+    let limit = options.limit;
+    let wanted = TaskFilter { state: options.state, name: options.name.as_deref() };
+    let is_shown = |task: &TaskStatus| !options.hide_deleted || task.state != State::RolledBack;
+    // With `--hide-deleted`, most tasks of a page may be left out, so each request asks for `MAX_TASKS_PER_REQUEST`.
+    // Without it, one task more than the limit shows that there are more.
+    let page_size = if options.hide_deleted { MAX_TASKS_PER_REQUEST } else { limit.saturating_add(1) };
+    let (mut tasks, mut cursor) = (Vec::new(), None);
+    loop {
+        let page = client.list_tasks(wanted, cursor.as_deref(), page_size.min(MAX_TASKS_PER_REQUEST)).await?;
+        tasks.extend(page.tasks.into_iter().filter(is_shown));
+        cursor = page.next;
+        let more = tasks.len() > limit;
+        if more || cursor.is_none() {
+            tasks.truncate(limit);
+            return Ok((tasks, more));
+        }
+    }
+}
+
+fn task_table(tasks: &[TaskStatus], wide: bool) -> Table {
+    let mut columns = vec!["NAME", "STATE", "HEALTH", "REVISION", "OBJECTS", "AGE"];
+    if wide {
+        columns.extend(["ID", "LIVE", "CREATED"]);
+    }
+    let has_notes = tasks.iter().any(|task| task.describe_automatic_revert().is_some());
+    columns.extend(has_notes.then_some("NOTE"));
+    let mut table = Table::new(&columns);
+    let now = Timestamp::now();
+    for task in tasks {
+        let mut row = vec![
+            task.name.as_str().into(),
+            cell(task.state, task.state.as_str()),
+            cell(task.health, health(task)),
+            task.desired_revision.to_string().into(),
+            // Healthy objects and all objects, for example `2 of 3 objects`.
+            progress::describe_healthy(&task.objects).replace(" healthy", "").into(),
+            format_age(task.created, now).into(),
+        ];
+        if wide {
+            let live = task.live_revision.map_or("-".to_owned(), |n| n.to_string());
+            row.extend([task.id.to_string().into(), live.into(), task.created.to_string().into()]);
+        }
+        row.extend(has_notes.then(|| task.describe_automatic_revert().unwrap_or_default().into()));
+        table.row(row);
+    }
+    table
+}
+
+/// Returns the health of a task in one word, or `-` if it has no objects.
+pub fn health(task: &TaskStatus) -> &'static str {
+    match task.health {
+        _ if task.objects.is_empty() => "-",
+        domain::Health::Healthy => "healthy",
+        domain::Health::Progressing => "progressing",
+        domain::Health::Degraded => "degraded",
+    }
+}

@@ -1,0 +1,195 @@
+//! `result`: prints or saves the result of a computation.
+
+use std::{
+    fs::{self, Permissions},
+    io::{self, IsTerminal as _, Write},
+    os::unix::fs::PermissionsExt as _,
+    path::{Path, PathBuf},
+};
+
+use cli_base::{
+    CommandResult,
+    failure::{Exit, Failure},
+    options::{GlobalOptions, OutputTarget},
+    report,
+    shell::quote_path,
+    ui::{Ui, escape_controls},
+};
+use client::{Client, ComputationResult, Error, RunOutput};
+use domain::{State, TaskStatus};
+use futures::TryStreamExt as _;
+use pieces::{RunStatus, format::format_count};
+
+use crate::{
+    options::ResultOptions,
+    runs::{Found, Run, find_task_or_run, refuse_incomplete},
+};
+
+#[cfg(test)]
+mod tests;
+
+/// Media types of text, besides `text/…`.
+const TEXT_TYPES: [&str; 3] = ["application/json", "application/yaml", "application/x-ndjson"];
+
+/// Runs the command `result`.
+pub async fn run(options: &ResultOptions, global: &GlobalOptions, ui: &mut Ui) -> CommandResult {
+    match find_task_or_run(&options.task, options.local, global).await? {
+        Found::Local(folder) => deliver_run(&Run::Local(folder.clone()), &folder.read_status()?, options, ui).await,
+        Found::Task(client, task) => match client.find_progress(&task).await? {
+            Some(status) => deliver_run(&Run::Remote(client, task.id.to_string()), &status, options, ui).await,
+            None => deliver_file(&client, &task, options, ui).await,
+        },
+    }
+}
+
+/// Prints the output of a run of pieces, or saves it and its files.
+async fn deliver_run(run: &Run, status: &RunStatus, options: &ResultOptions, ui: &mut Ui) -> CommandResult {
+    if status.total == 0 {
+        let reason = status.error.as_deref().unwrap_or("it has not listed its pieces yet");
+        return Err(Failure::failed(format!("the run {} has no result: {}", status.name, escape_controls(reason))));
+    }
+    match (&options.output, &options.saving.save) {
+        (Some(OutputTarget::File(path)), _) if path != Path::new("-") => {
+            write_file(path, true, ui, async |file| run.write(RunOutput::Text, file).await).await?;
+        }
+        (Some(OutputTarget::File(_)), _) => run.write(RunOutput::Text, ui.writer()).await?,
+        (_, None) => run.print(RunOutput::Text, ui).await?,
+        (_, Some(_)) => {}
+    }
+    match &options.saving.save {
+        Some(folder) => run.save(status, folder, options.saving.overwrite).await?,
+        None if status.file_count > 0 => {
+            report!("the result has {}; write them with --save DIR", format_count(status.file_count, "file"))
+        }
+        None => {}
+    }
+    refuse_incomplete(run, status)
+}
+
+/// Prints or saves the file that a joiner has stored.
+async fn deliver_file(client: &Client, task: &TaskStatus, options: &ResultOptions, ui: &mut Ui) -> CommandResult {
+    if options.saving.save.is_some() {
+        return Err(Failure::usage(format!(
+            "the task {} runs no command over pieces, so it has no files for --save",
+            task.name
+        ))
+        .hint("save its result with -o FILE"));
+    }
+    let result = client.get_result(&task.id.to_string()).await.map_err(|error| explain_failure(error, task))?;
+    warn_about_age(task);
+    match &options.output {
+        Some(OutputTarget::File(path)) if path != Path::new("-") => save(result, path, true, ui).await,
+        None | Some(OutputTarget::Format(_)) if io::stdout().is_terminal() => show(result, task, ui).await,
+        _ => copy_result(result, ui.writer()).await,
+    }
+}
+
+/// Converts a failed request. If there is no result yet, the hint shows how far the task is.
+fn explain_failure(error: Error, task: &TaskStatus) -> Failure {
+    let is_missing = error.status() == Some(404);
+    let failure = Failure::from(error);
+    if is_missing { failure.hint(format_args!("see `{{marea}} status {}`", task.name)) } else { failure }
+}
+
+/// Warns if a newer run is not done. The result of the last run stays until a joiner replaces it.
+fn warn_about_age(task: &TaskStatus) {
+    let TaskStatus { name, state, desired_revision, .. } = task;
+    if *state != State::Done && *desired_revision > 1 {
+        let state = state.as_str();
+        report!("warning: revision {desired_revision} of the task {name} is {state}, so this may be an earlier result");
+    }
+}
+
+/// Prints a text to the terminal, and saves other results in a new file.
+async fn show(result: ComputationResult, task: &TaskStatus, ui: &mut Ui) -> CommandResult {
+    let media_type = result.content_type.split(';').next().unwrap_or_default().trim();
+    if !media_type.starts_with("text/") && !TEXT_TYPES.contains(&media_type) {
+        let extension = Path::new(&result.name).extension().map(|text| format!(".{}", text.to_string_lossy()));
+        let path = PathBuf::from(format!("{}-result{}", task.name, extension.unwrap_or_default()));
+        return save(result, &path, false, ui).await;
+    }
+    let mut lines = result.into_lines();
+    while let Some(line) = lines.next().await? {
+        ui.print_line(escape_controls(&line))?;
+    }
+    Ok(())
+}
+
+async fn save(result: ComputationResult, path: &Path, overwrite: bool, ui: &mut Ui) -> CommandResult {
+    let failed = |error| write_failure(path, &error);
+    write_file(path, overwrite, ui, async |file| copy(result, file).await.map_err(|error| error.describe(failed))).await
+}
+
+fn write_failure(path: &Path, error: &io::Error) -> Failure {
+    Failure::failed(format!("cannot write {}: {error}", path.display()))
+}
+
+/// Saves what a function writes. The file appears complete, and an existing one is replaced only with `overwrite`.
+async fn write_file(
+    path: &Path,
+    overwrite: bool,
+    ui: &mut Ui,
+    write: impl AsyncFnOnce(&mut dyn Write) -> CommandResult,
+) -> CommandResult {
+    let exists = || {
+        Failure::failed(format!("{} exists already", path.display()))
+            .hint(format_args!("replace it with -o {}, or choose another file", quote_path(path)))
+    };
+    if !overwrite && path.exists() {
+        return Err(exists());
+    }
+    let failed = |error| write_failure(path, &error);
+    // A symbolic link stays, and its target is replaced.
+    let target = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
+    if fs::metadata(&target).is_ok_and(|target| !target.is_file()) {
+        // Devices and pipes cannot be replaced by a file.
+        let mut device = fs::File::options().write(true).open(&target).map_err(failed)?;
+        return write(&mut device).await;
+    }
+    let folder = target.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let mut builder = tempfile::Builder::new();
+    // The umask applies, as to any new file.
+    let mut file = builder.permissions(Permissions::from_mode(0o666)).tempfile_in(folder).map_err(failed)?;
+    write(&mut file).await?;
+    let saved = if overwrite { file.persist(&target) } else { file.persist_noclobber(&target) };
+    match saved {
+        Ok(_) => Ok(ui.print_line(format_args!("saved {}", path.display()))?),
+        Err(error) if error.error.kind() == io::ErrorKind::AlreadyExists => Err(exists()),
+        Err(error) => Err(failed(error.error)),
+    }
+}
+
+/// Error while a result is copied.
+enum CopyError {
+    /// The result could not be read.
+    Read(Error),
+    /// The output could not be written.
+    Write(io::Error),
+}
+
+impl CopyError {
+    /// Returns the failure; `describe_write` converts an error of the output.
+    fn describe(self, describe_write: impl Fn(io::Error) -> Failure) -> Failure {
+        match self {
+            Self::Read(Error::Unreachable { reason, .. }) => {
+                Failure::new(Exit::Unreachable, format!("the connection broke before the end of the result: {reason}"))
+                    .hint("try again; nothing incomplete was saved")
+            }
+            Self::Read(error) => error.into(),
+            Self::Write(error) => describe_write(error),
+        }
+    }
+}
+
+/// Writes a result as it arrives.
+pub async fn copy_result(result: ComputationResult, output: &mut dyn Write) -> CommandResult {
+    copy(result, output).await.map_err(|error| error.describe(Failure::from))
+}
+
+async fn copy(result: ComputationResult, output: &mut dyn Write) -> Result<(), CopyError> {
+    let mut parts = result.into_stream();
+    while let Some(part) = parts.try_next().await.map_err(CopyError::Read)? {
+        output.write_all(&part).map_err(CopyError::Write)?;
+    }
+    output.flush().map_err(CopyError::Write)
+}

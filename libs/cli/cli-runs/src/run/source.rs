@@ -1,0 +1,138 @@
+//! Lists the pieces that the options of `run` name.
+
+use std::{
+    fs::{self, File},
+    io::{self, BufRead as _, BufReader, Read},
+    path::{Path, PathBuf},
+};
+
+use cli_base::{failure::Failure, report, text_file::TextFile};
+use encoding_rs::{Encoding, UTF_8};
+use pieces::{
+    IoContext as _, PieceList, RawText,
+    sources::{FileSearch, FoundFiles, NumberRange, list_lines, list_rows},
+};
+use tempfile::NamedTempFile;
+
+use crate::{options::ComputationOptions, runs::open_local_runs};
+
+/// Maximum size of a table that comes from a pipe. It is read twice, so it is copied to a file first.
+const MAX_PIPED_BYTES: u64 = 1 << 30;
+
+/// Where the pieces come from.
+pub enum Source<'o> {
+    Each(FoundFiles),
+    Lines(&'o Path),
+    /// The file as the user named it, and its text in UTF-8.
+    Rows(&'o Path, NamedTempFile),
+    Range(NumberRange),
+    Split,
+}
+
+impl<'o> Source<'o> {
+    /// Finds the files, or decodes the table. There may be at most `max_files` files.
+    pub fn open(options: &'o ComputationOptions, max_files: u32) -> Result<Self, Failure> {
+        let pieces = &options.pieces;
+        let given = [
+            !pieces.each.is_empty(),
+            pieces.lines.is_some(),
+            pieces.rows.is_some(),
+            pieces.range.is_some(),
+            options.split.is_some(),
+        ];
+        if given.into_iter().filter(|is_given| *is_given).count() != 1 {
+            let message = "expected exactly one source of pieces: --each, --lines, --rows, --range or --split";
+            return Err(Failure::usage(message).hint(super::EXAMPLE));
+        }
+        Ok(match (&pieces.lines, &pieces.rows, pieces.range, &options.split) {
+            (Some(path), ..) => Self::Lines(path),
+            (_, Some(path), ..) => Self::Rows(path, decode_text(path, open_input(path)?, pieces.encoding)?),
+            (.., Some(range), _) => Self::Range(range),
+            (.., Some(_)) => Self::Split,
+            _ => Self::Each(find_files("--each", &pieces.each, options, max_files)?),
+        })
+    }
+
+    /// Lists at most `limit` pieces; `None` for `--split`, whose command has to run first.
+    pub fn list(&self, encoding: Option<&'static Encoding>, limit: u32) -> Result<Option<PieceList>, Failure> {
+        let reopen = |copy: &NamedTempFile| copy.reopen().map(BufReader::new).during("read a temporary file");
+        let (list, name) = match self {
+            Self::Split => return Ok(None),
+            Self::Each(files) => return Ok(Some(files.list(limit)?)),
+            Self::Range(range) => return Ok(Some(range.list(limit)?)),
+            Self::Rows(path, copy) => (list_rows(reopen(copy)?, &name_input(path), limit)?, name_input(path)),
+            Self::Lines(path) => {
+                let (mut reader, name) = (BufReader::new(open_input(path)?), name_input(path));
+                let marked = Encoding::for_bom(reader.fill_buf().on_path("read", path)?).map(|(encoding, _)| encoding);
+                // Otherwise the bytes stay as they are, because they may be names of files.
+                match marked.or(encoding).is_some_and(|encoding| encoding != UTF_8) {
+                    true => (list_lines(reopen(&decode_text(path, reader, encoding)?)?, &name, limit)?, name),
+                    false => (list_lines(reader, &name, limit)?, name),
+                }
+            }
+        };
+        refuse_empty(list, &name).map(Some)
+    }
+}
+
+/// Fails if a list has no piece. `name` says where it comes from.
+pub fn refuse_empty(list: PieceList, name: &str) -> Result<PieceList, Failure> {
+    if list.count() == 0 {
+        Err(Failure::usage(format!("{name} has no pieces, so there is nothing to run")))
+    } else {
+        Ok(list)
+    }
+}
+
+fn name_input(path: &Path) -> String {
+    if path == Path::new("-") { "the standard input".to_owned() } else { RawText::from(path).to_string() }
+}
+
+fn open_input(path: &Path) -> Result<Box<dyn Read>, Failure> {
+    if path == Path::new("-") {
+        return Ok(Box::new(io::stdin()));
+    }
+    let file = File::open(path)
+        .and_then(|file| if path.is_dir() { Err(io::ErrorKind::IsADirectory.into()) } else { Ok(file) });
+    Ok(Box::new(file.map_err(|error| Failure::usage(format!("cannot read {}: {error}", name_input(path))))?))
+}
+
+/// Returns a temporary file with the text of a file in UTF-8. `content` is read if the file is a pipe.
+fn decode_text(path: &Path, content: impl Read, encoding: Option<&'static Encoding>) -> Result<NamedTempFile, Failure> {
+    let copy = |mut from: &mut dyn Read| {
+        let copied = NamedTempFile::new().and_then(|mut file| Ok((io::copy(&mut from, &mut file)?, file)));
+        copied.during(&format!("copy {} to a temporary file", name_input(path)))
+    };
+    let piped = if path.is_file() { None } else { Some(copy(&mut content.take(MAX_PIPED_BYTES + 1))?) };
+    if piped.as_ref().is_some_and(|(bytes, _)| *bytes > MAX_PIPED_BYTES) {
+        return Err(Failure::usage(format!("{} has more than 1 GiB; save it as a file", name_input(path))));
+    }
+    let text = TextFile::examine(piped.as_ref().map_or(path, |(_, file)| file.path()), encoding, "run")?;
+    Ok(copy(&mut text.open().on_path("read", path)?)?.1)
+}
+
+/// Finds the files of an option, without those that this run has saved or will save.
+pub fn find_files(
+    option: &str,
+    paths: &[PathBuf],
+    options: &ComputationOptions,
+    limit: u32,
+) -> Result<FoundFiles, Failure> {
+    let (runs, here) = (open_local_runs().ok(), fs::canonicalize(".").during("read the working folder")?);
+    let save = options.pieces.saving.save.as_ref().and_then(|folder| fs::canonicalize(folder).ok());
+    let named: Vec<PathBuf> =
+        paths.iter().filter(|path| path.is_dir()).filter_map(|path| fs::canonicalize(path).ok()).collect();
+    if save.as_ref().is_some_and(|save| named.contains(save)) {
+        return Err(Failure::usage(format!("--save names a folder of {option}, so the results would become inputs"))
+            .hint("save them in a folder of their own"));
+    }
+    let is_skipped = |folder: &Path| {
+        let is_saved = || runs.as_ref().is_some_and(|runs| runs.holds_outputs(options.name.as_str(), folder));
+        // The user wants the files of a folder that is named, and `--save .` leaves nothing else.
+        let is_wanted = || here.starts_with(folder) || named.iter().any(|named| named.starts_with(folder));
+        (save.as_deref() == Some(folder) || is_saved()) && !is_wanted()
+    };
+    let found = FileSearch { option, limit, is_skipped: &is_skipped }.find(paths)?;
+    found.describe_left_out().into_iter().for_each(|text| report!("{option}: {text}"));
+    Ok(found)
+}

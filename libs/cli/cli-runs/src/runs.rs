@@ -1,0 +1,223 @@
+//! What several commands do with a run of pieces, whether it is on this computer or on a server.
+
+mod follow;
+mod local;
+mod progress;
+mod report;
+mod terminal;
+
+use std::{
+    io::{self, IsTerminal as _, Write},
+    path::Path,
+};
+
+use cli_base::{
+    CommandResult,
+    connect::create_client,
+    failure::{Exit, Failure},
+    options::{GlobalOptions, OutputFormat},
+    report,
+    shell::quote_path,
+    ui::Ui,
+};
+use client::{Client, RunOutput};
+use domain::{State, TaskStatus};
+use futures::TryStreamExt as _;
+use pieces::{Phase, RunStatus, Saver, format::format_count, local::RunFolder, results};
+use tokio_util::io::{StreamReader, SyncIoBridge};
+
+pub(crate) use self::progress::{RunProgress, StatusLine};
+use self::terminal::TerminalText;
+pub use self::{
+    follow::follow_task,
+    local::{
+        delete_local_runs, find_local_run, list_local_runs, locate_local_run, open_local_runs, print_run,
+        show_local_run,
+    },
+    report::describe_run,
+};
+use crate::{find, options::SaveOptions, result::copy_result};
+
+/// Number of lines of the result that `run` shows on a terminal.
+const PREVIEW_LINES: usize = 20;
+
+/// A run of pieces.
+pub enum Run {
+    /// On this computer.
+    Local(RunFolder),
+    /// With the id of its task.
+    Remote(Client, String),
+}
+
+/// What a name refers to.
+pub enum Found {
+    /// A run on this computer.
+    Local(RunFolder),
+    /// A task of a server.
+    Task(Client, Box<TaskStatus>),
+}
+
+/// Finds what a command that only reads means by a name: a server's task, or else a run of this folder.
+pub async fn find_task_or_run(name: &str, is_local: bool, global: &GlobalOptions) -> Result<Found, Failure> {
+    if is_local {
+        return find_local_run(name).map(Found::Local);
+    }
+    let client = create_client(global)?;
+    match (client.get_status(name).await, find_local_run(name)) {
+        (Ok(task), Ok(folder)) if task.state == State::RolledBack || task.name.as_str() != name => {
+            Ok(Found::Local(folder))
+        }
+        (Ok(task), local) => {
+            if local.is_ok() {
+                report!("note: this is the server's task; for the run of this name in this folder, add --local");
+            }
+            Ok(Found::Task(client, Box::new(task)))
+        }
+        (Err(error), Ok(folder)) if matches!(error.status(), None | Some(404 | 502..=504)) => Ok(Found::Local(folder)),
+        (Err(error), _) if error.status() == Some(404) => Err(find::missing_task(&client, name).await),
+        (Err(error), _) => Err(error.into()),
+    }
+}
+
+impl Run {
+    /// Returns the option that makes a printed command reach this run.
+    fn option(&self) -> &'static str {
+        if matches!(self, Self::Local(_)) { " --local" } else { "" }
+    }
+
+    /// Writes the standard output of the result, or a log.
+    pub async fn write(&self, what: RunOutput<'_>, output: &mut dyn Write) -> CommandResult {
+        let data = match self {
+            Self::Remote(client, id) => {
+                let opened =
+                    client.get_run_output(id, what).await.map_err(|error| Failure::from(error).without_list_hint())?;
+                return copy_result(opened, output).await;
+            }
+            Self::Local(folder) => folder.open_data()?,
+        };
+        Ok(match what {
+            RunOutput::Log(Some(piece)) => results::write_piece_log(&data, &results::find_piece(&data, piece)?, output),
+            RunOutput::Log(None) => results::write_run_log(&data, output),
+            _ => results::write_output(&data, output),
+        }?)
+    }
+
+    /// Prints the same. On a terminal, control characters are replaced.
+    pub async fn print(&self, what: RunOutput<'_>, ui: &mut Ui) -> CommandResult {
+        if !io::stdout().is_terminal() {
+            return self.write(what, ui.writer()).await;
+        }
+        let mut text = TerminalText::new(ui.writer(), usize::MAX);
+        self.write(what, &mut text).await?;
+        Ok(text.finish().map(drop)?)
+    }
+
+    /// Writes the files of the result into a folder.
+    pub async fn save(&self, status: &RunStatus, folder: &Path, overwrites: bool) -> CommandResult {
+        if status.file_count == 0 && status.phase.has_ended() {
+            report!("warning: the result has no files, so nothing was saved; commands write them to {{out}}");
+            return Ok(());
+        }
+        let mut saver = match open_local_runs() {
+            Ok(runs) => runs.open_saver(&status.name, folder, overwrites)?,
+            Err(_) => Saver::open(folder, overwrites)?,
+        };
+        let report = match self {
+            Self::Local(run) => results::save_files(&run.open_data()?, &mut saver).map(|()| saver.finish())?,
+            Self::Remote(client, id) => {
+                let parts = client.get_run_output(id, RunOutput::Archive).await?.into_stream();
+                let archive =
+                    SyncIoBridge::new(StreamReader::new(parts.map_ok(bytes::Bytes::from).map_err(io::Error::other)));
+                let saving = move || results::save_archive(archive, &mut saver).map(|()| saver.finish());
+                tokio::task::spawn_blocking(saving).await.map_err(Failure::failed)??
+            }
+        };
+        report!("saved {} in {}", format_count(report.saved, "file"), folder.display());
+        if report.refused == 0 {
+            return Ok(());
+        }
+        let reasons: String = report.refusals.iter().map(|reason| format!("\n  {reason}")).collect();
+        let again =
+            format!("{{marea}} result {}{} --save {} --overwrite", status.name, self.option(), quote_path(folder));
+        Err(Failure::failed(format!("{} not saved:{reasons}", format_count(report.refused, "file")))
+            .hint(format_args!("choose another folder, or replace existing files: {again}")))
+    }
+}
+
+/// Reports the end of a run, saves its files and prints its result.
+pub async fn finish_run(run: &Run, status: &RunStatus, saving: &SaveOptions, ui: &mut Ui) -> CommandResult {
+    describe_run(status).iter().for_each(|line| report!("{line}"));
+    let saved = match saving.save.as_ref().filter(|_| status.phase != Phase::Interrupted) {
+        Some(folder) if status.file_count > 0 => run.save(status, folder, saving.overwrite).await,
+        _ => Ok(()),
+    };
+    if !ui.print_json_or_yaml(status)? {
+        match ui.format {
+            OutputFormat::Name => ui.print_line(&status.name)?,
+            _ if status.phase == Phase::Done => print_result(run, status, saving, ui).await?,
+            _ => {}
+        }
+    }
+    match explain_end(run, status) {
+        Some(failure) => {
+            saved.err().iter().for_each(|unsaved| _ = unsaved.report(&ui.program));
+            Err(failure)
+        }
+        None => saved,
+    }
+}
+
+/// Prints the output of a successful run; on a terminal only its beginning.
+async fn print_result(run: &Run, status: &RunStatus, saving: &SaveOptions, ui: &mut Ui) -> CommandResult {
+    let command = format!("{} result {}{}", ui.program, status.name, run.option());
+    if status.output_bytes > 0 && !io::stdout().is_terminal() {
+        run.write(RunOutput::Text, ui.writer()).await.or_else(Failure::ignore_closed_output)?;
+    } else if status.output_bytes > 0 {
+        let mut text = TerminalText::new(ui.writer(), PREVIEW_LINES);
+        run.write(RunOutput::Text, &mut text).await.or_else(Failure::ignore_closed_output)?;
+        if !text.finish()? {
+            report!("… print the whole result: {command}");
+        }
+    }
+    if status.file_count > 0 && saving.save.is_none() {
+        report!("save the result's {}: {command} --save DIR", format_count(status.file_count, "file"));
+    }
+    Ok(())
+}
+
+/// Returns the failure of a run that has ended without success.
+fn explain_end(run: &Run, status: &RunStatus) -> Option<Failure> {
+    let (error, name, option) = (status.error.as_ref()?, &status.name, run.option());
+    let again = "the same command runs only what is missing";
+    Some(match (status.phase, status.failures.first()) {
+        (Phase::Interrupted, _) => Failure::new(Exit::Interrupted, error).hint(again),
+        (_, Some(failed)) if failed.label == "--split" => Failure::failed(error),
+        (_, Some(failed)) => {
+            let is_plain =
+                |label: &str| label.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"./_".contains(&byte));
+            let piece = match failed.label.as_str() {
+                "--join" => "join".to_owned(),
+                label if is_plain(label) && !label.is_empty() => label.to_owned(),
+                _ => format!("'#{}'", failed.index),
+            };
+            Failure::failed(error)
+                .hint(format_args!("see more with `{{marea}} logs {name}{option} --piece {piece}`; {again}"))
+        }
+        (_, None) if status.done > 0 && status.count_unfinished() > 0 => Failure::failed(error).hint(again),
+        (_, None) => Failure::failed(error),
+    })
+}
+
+/// Fails after the successful pieces of an incomplete run were delivered.
+pub fn refuse_incomplete(run: &Run, status: &RunStatus) -> CommandResult {
+    if status.phase == Phase::Done {
+        return Ok(());
+    }
+    let reason = status.error.as_deref().unwrap_or("the run is in progress");
+    report!(
+        "warning: this is not the whole result, but the outputs of {} of {}: {reason}",
+        pieces::format::format_number(status.done),
+        format_count(status.total, "piece")
+    );
+    Err(Failure::reported().hint(format_args!("see `{{marea}} status {}{}`", status.name, run.option())))
+}

@@ -1,0 +1,85 @@
+//! Follows a task that runs a command over pieces, until its revision ends.
+
+use std::time::Duration;
+
+use cli_base::failure::{Exit, Failure};
+use client::Client;
+use domain::{Health, Revision, State, TaskId, TaskName, TaskStatus};
+use pieces::{Phase, RunStatus};
+
+use super::RunProgress;
+use crate::{problems, wait::find_end};
+
+/// Pause between two requests. The coordinator stores its progress once per second.
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Shows the progress, and returns the last status. Ctrl-C and the time-out end only the waiting.
+pub async fn follow_task(
+    client: &Client,
+    id: TaskId,
+    name: &TaskName,
+    revision: Revision,
+    timeout: Option<Duration>,
+) -> Result<RunStatus, Failure> {
+    let hint = format!("follow it with `{{marea}} status {name} --watch`, or stop it with `{{marea}} delete {name}`");
+    let detached = |exit| Failure::new(exit, format!("stopped waiting; the task {name} carries on")).hint(&hint);
+    let id = id.to_string();
+    tokio::select! {
+        ended = await_end(client, &id, revision) => ended,
+        Ok(()) = tokio::signal::ctrl_c() => Err(detached(Exit::Interrupted)),
+        () = tokio::time::sleep(timeout.unwrap_or(Duration::MAX)) => Err(detached(Exit::TimedOut)),
+    }
+}
+
+async fn await_end(client: &Client, id: &str, revision: Revision) -> Result<RunStatus, Failure> {
+    let (mut progress, mut is_silent) = (RunProgress::new("on the cluster".to_owned()), false);
+    loop {
+        // In this order, because the progress is final when the task has ended.
+        match async { Ok::<_, client::Error>((client.get_status(id).await?, client.get_progress(id).await?)) }.await {
+            Ok((task, status)) => {
+                is_silent = false;
+                status.iter().for_each(|status| progress.show(status, &find_obstacle(&task)));
+                if let Some(end) = find_end(&task, revision) {
+                    return conclude(&task, end, status);
+                }
+            }
+            // The computation does not depend on Marea's services, so their outage is no reason to give up.
+            Err(error) if matches!(error.status(), None | Some(429 | 502..=504)) => {
+                if !std::mem::replace(&mut is_silent, true) {
+                    progress.line.print(&format!("warning: {error}; still waiting"));
+                }
+            }
+            Err(error) => return Err(error.into()),
+        }
+        tokio::time::sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Returns what the pods of a task wait for; empty if nothing holds them up.
+fn find_obstacle(task: &TaskStatus) -> String {
+    let is_obstacle =
+        |reason: &str| !matches!(reason, "" | "Running" | "Terminating" | "Missing" | "Complete" | "PodFailurePolicy");
+    let held = task.objects.iter().find(|status| status.health != Health::Healthy && is_obstacle(&status.reason));
+    held.map(|status| format!("{} ({}): {}", status.object, status.reason, status.message)).unwrap_or_default()
+}
+
+fn conclude(
+    task: &TaskStatus,
+    end: &domain::status::RevisionStatus,
+    status: Option<RunStatus>,
+) -> Result<RunStatus, Failure> {
+    let hint = format!("see `{{marea}} status {}`", task.name);
+    match (end.state, status) {
+        (State::Done | State::Failed, Some(mut status)) if end.revision == task.desired_revision => {
+            status.end(Phase::Failed, problems::describe_first(&end.problems));
+            Ok(status)
+        }
+        (State::Rejected | State::Failed, _) => {
+            Err(Failure::failed(problems::describe_first(&end.problems)).hint(hint))
+        }
+        _ => {
+            Err(Failure::failed(format!("the task {} was replaced or deleted before it had ended", task.name))
+                .hint(hint))
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! Shows progress on stderr: a bar on a terminal, and a line now and then in a log.
+
+use std::{
+    io::{self, IsTerminal as _, Write as _},
+    time::{Duration, Instant},
+};
+
+use cli_base::ui::escape_controls;
+use pieces::{
+    Phase, RunStatus,
+    format::{format_count, format_number, format_rate, format_seconds},
+};
+use terminal_size::{Width, terminal_size_of};
+use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
+
+/// Minimum time between two updates on a terminal.
+const TERMINAL_INTERVAL: Duration = Duration::from_millis(80);
+/// Time between two lines in a log.
+const LOG_INTERVAL: Duration = Duration::from_secs(10);
+/// Width of a bar, if the terminal has room.
+const BAR_COLUMNS: usize = 30;
+
+/// A line that shows progress. On a terminal it is replaced, and removed when it is dropped.
+pub struct StatusLine {
+    is_terminal: bool,
+    updated: Instant,
+    is_shown: bool,
+}
+
+impl StatusLine {
+    pub fn new() -> Self {
+        let is_terminal = io::stderr().is_terminal() && std::env::var_os("TERM").is_none_or(|term| term != "dumb");
+        Self { is_terminal, updated: Instant::now(), is_shown: false }
+    }
+
+    /// Shows a text, behind a bar unless `total` is 0, if the last update was long enough ago.
+    pub fn show_bar(&mut self, done: u64, total: u64, text: impl FnOnce() -> String) {
+        if self.updated.elapsed() < if self.is_terminal { TERMINAL_INTERVAL } else { LOG_INTERVAL } {
+            return;
+        }
+        self.updated = Instant::now();
+        let text = escape_controls(&text());
+        if !self.is_terminal {
+            return self.print(&text);
+        }
+        // A line that fills the terminal would wrap, and could not be replaced.
+        let mut room =
+            terminal_size_of(io::stderr()).map_or(80, |(Width(columns), _)| usize::from(columns)).saturating_sub(1);
+        let width = BAR_COLUMNS.min(room.saturating_sub(text.width() + 1));
+        let filled = (u128::from(done.min(total)) * width as u128).checked_div(total.into()).filter(|_| width >= 5);
+        let bar =
+            filled.map(|filled| format!("{}{} ", "█".repeat(filled as usize), "░".repeat(width - filled as usize)));
+        let fits = |c: &char| room.checked_sub(c.width().unwrap_or(0)).map(|left| room = left).is_some();
+        let line: String = bar.unwrap_or_default().chars().chain(text.chars()).take_while(fits).collect();
+        self.is_shown = true;
+        // Progress that cannot be shown is no reason to end the work.
+        let _ = write!(io::stderr(), "\r{line}\x1b[K");
+    }
+
+    /// Prints a line that stays.
+    pub fn print(&mut self, text: &str) {
+        self.clear();
+        let _ = writeln!(io::stderr(), "{}", escape_controls(text));
+    }
+
+    fn clear(&mut self) {
+        if std::mem::take(&mut self.is_shown) {
+            let _ = write!(io::stderr(), "\r\x1b[K");
+        }
+    }
+}
+
+impl Drop for StatusLine {
+    fn drop(&mut self) {
+        self.clear();
+    }
+}
+
+/// Shows the progress of a run.
+pub struct RunProgress {
+    pub line: StatusLine,
+    /// Where the pieces run, until the first line has said it.
+    place: Option<String>,
+    /// What the run waited for at the last update.
+    obstacle: String,
+    printed_notes: usize,
+}
+
+impl RunProgress {
+    pub fn new(place: String) -> Self {
+        Self { line: StatusLine::new(), place: Some(place), obstacle: String::new(), printed_notes: 0 }
+    }
+
+    /// Shows a status. `obstacle` is what pods wait for, or empty.
+    pub fn show(&mut self, status: &RunStatus, obstacle: &str) {
+        status.notes.iter().skip(self.printed_notes).for_each(|note| self.line.print(note));
+        self.printed_notes = self.printed_notes.max(status.notes.len());
+        if let Some(place) = self.place.take_if(|_| status.total > 0) {
+            let missing = status.total - status.reused.min(status.total);
+            if missing > 0 {
+                let reused = if status.reused > 0 {
+                    format!(" ({} reused)", format_number(status.reused))
+                } else {
+                    String::new()
+                };
+                self.line.print(&format!("running {} {place}{reused}", format_count(missing, "piece")));
+            }
+        }
+        if obstacle != self.obstacle && !obstacle.is_empty() {
+            self.line.print(obstacle);
+            obstacle.clone_into(&mut self.obstacle);
+        }
+        let ended = u64::from(status.done) + u64::from(status.failed);
+        self.line.show_bar(ended, status.total.into(), || describe_progress(status));
+    }
+}
+
+/// Returns the numbers of a run in progress: `120/200 done, 1 failed, 14/s, 6 s left`.
+pub fn describe_progress(status: &RunStatus) -> String {
+    let counts = format!(
+        "{}/{} done, {} failed",
+        format_number(status.done),
+        format_number(status.total),
+        format_number(status.failed)
+    );
+    match (status.phase, status.rate.zip(status.seconds_left)) {
+        (Phase::Starting, _) => format!("starting, {}", format_seconds(status.seconds)),
+        (Phase::Joining, _) => format!("{counts}, joining"),
+        (_, Some((rate, left))) => format!("{counts}, {}, {} left", format_rate(rate), format_seconds(left)),
+        (_, None) => counts,
+    }
+}

@@ -1,0 +1,34 @@
+//! Describes the outcome of a run.
+
+use cli_base::ui::escape_controls;
+use pieces::{FailedPiece, RunStatus, format::format_number};
+
+/// Returns the failed pieces, the conflicts and the totals, line by line. Pieces that failed alike share their lines.
+pub fn describe_run(status: &RunStatus) -> Vec<String> {
+    let mut groups: Vec<Vec<&FailedPiece>> = vec![];
+    for failed in &status.failures {
+        match groups
+            .iter_mut()
+            .find(|group| (&group[0].reason, &group[0].last_lines) == (&failed.reason, &failed.last_lines))
+        {
+            Some(group) => group.push(failed),
+            None => groups.push(vec![failed]),
+        }
+    }
+    let mut lines = vec![];
+    for group in groups {
+        let labels: Vec<&str> = group.iter().map(|failed| failed.label.as_str()).collect();
+        let FailedPiece { reason, attempts, last_lines, .. } = group[0];
+        let attempts = if *attempts > 1 { format!(" ({attempts} attempts)") } else { String::new() };
+        lines.push(format!("failed: {}: {reason}{attempts}", labels.join("; ")));
+        lines.extend(last_lines.iter().map(|line| format!("    {line}")));
+    }
+    if let Some(more @ 1..) = status.failed.checked_sub(status.failures.len() as u32) {
+        lines.push(format!("failed: {} more", format_number(more)));
+    }
+    lines.extend(status.conflicts.iter().map(|conflict| format!("same name: {conflict}")));
+    if status.total > 0 {
+        lines.push(format!("{}; {}", status.describe_counts(), status.describe_usage()));
+    }
+    lines.iter().map(|line| escape_controls(line)).collect()
+}

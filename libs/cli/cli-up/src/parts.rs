@@ -1,0 +1,136 @@
+//! Connects to the queues, records, states, and the log and counters of ballots: embedded ones, or servers that the
+//! user names.
+
+use std::{sync::Arc, time::Duration};
+
+use ballots::{BallotLog, embedded::EmbeddedBallots};
+use blobs::{Records, embedded::EmbeddedBlobs};
+use bootstrap::{Access, Context, Platform, Secret, http::Guard};
+use cli_base::failure::Failure;
+use domain::Tenant;
+use embedded::Database;
+use messaging::{
+    Bus,
+    embedded::{EmbeddedBus, MoveError, move_messages},
+};
+use state::{
+    StateStore,
+    counters::{CounterStore, EmbeddedCounterStore},
+    embedded::EmbeddedStateStore,
+};
+use tally::Stores;
+
+use crate::{draw_key, options::UpOptions, settings::Settings};
+
+#[cfg(test)]
+mod tests;
+
+/// Pause before another attempt to move messages to a broker.
+const MOVE_RETRY_PAUSE: Duration = Duration::from_secs(2);
+
+/// Connects to everything that the services share. Waits for all servers at the same time, so that the log names each
+/// one that does not answer.
+pub async fn connect(options: &UpOptions, settings: &Settings, data: &Database) -> Result<(Context, Stores), Failure> {
+    let platform = &settings.platform;
+    let handler_database = &settings.select_handler_database(data);
+    if !platform.redis.is_empty() {
+        tally::check_settle_seconds(&settings.tally).map_err(connect_failure)?;
+    }
+    // In sequence, because both use the same Redis, whose outage should be logged once.
+    let in_redis = async {
+        Ok((open_states(platform, handler_database).await?, open_counters(platform, handler_database).await?))
+    };
+    let (records, bus, (states, counters), ballots) = tokio::try_join!(
+        open_records(platform, data),
+        open_bus(platform, data),
+        in_redis,
+        connect_ballot_log(&settings.tally, handler_database)
+    )?;
+    let access = match platform.admin_token.is_empty() {
+        false => Access::require_tokens(records.clone(), &platform.admin_token),
+        true => Access::allow_local(records.clone(), Tenant::local()),
+    };
+    let mut context = Context::new("marea", bus, records, states, access);
+    context.guard = Guard { any_host: options.insecure, cors_origins: platform.cors_origin.clone() };
+    context.internal_token = new_secret();
+    Ok((context, Stores { ballots, counters }))
+}
+
+async fn connect_ballot_log(config: &tally::Config, data: &Database) -> Result<Arc<dyn BallotLog>, Failure> {
+    if config.mongo.is_empty() {
+        return Ok(Arc::new(EmbeddedBallots::open(data.clone()).await.map_err(Failure::failed)?));
+    }
+    tally::connect_ballot_log(config).await.map_err(connect_failure)
+}
+
+async fn open_counters(platform: &Platform, data: &Database) -> Result<Arc<dyn CounterStore>, Failure> {
+    if platform.redis.is_empty() {
+        return Ok(Arc::new(EmbeddedCounterStore::open(data.clone()).await.map_err(Failure::failed)?));
+    }
+    bootstrap::connect_counters(platform).await.map_err(connect_failure)
+}
+
+/// Sets the key for random draws to the one in the data folder, unless the settings have one.
+pub async fn set_draw_key(settings: &mut Settings, data: &Database) -> Result<(), Failure> {
+    let key = &mut settings.ingest.draw_key;
+    if key.is_empty() {
+        *key = draw_key::load_or_store(data, new_secret()).await.map_err(Failure::failed)?;
+    }
+    Ok(())
+}
+
+/// Returns a new secret, with which the services of this process authenticate to each other.
+fn new_secret() -> Secret {
+    let (_, secret) = bootstrap::issue_token(Tenant::local().name, [], None, String::new());
+    secret
+}
+
+async fn open_records(platform: &Platform, data: &Database) -> Result<Records, Failure> {
+    if platform.blobs.is_empty() {
+        let blobs = EmbeddedBlobs::open(data.clone()).await.map_err(Failure::failed)?;
+        return Ok(Records::new(Arc::new(blobs)));
+    }
+    bootstrap::open_checked_records(platform).await.map_err(connect_failure)
+}
+
+async fn open_bus(platform: &Platform, data: &Database) -> Result<Arc<dyn Bus>, Failure> {
+    if platform.amqp.is_empty() {
+        bootstrap::set_ballot_groups(platform).map_err(connect_failure)?;
+        return Ok(Arc::new(EmbeddedBus::open(data.clone()).await.map_err(Failure::failed)?));
+    }
+    let bus = bootstrap::connect_bus("marea", platform).await.map_err(connect_failure)?;
+    move_waiting_messages(data, &*bus).await?;
+    Ok(bus)
+}
+
+/// Moves the messages of earlier runs without a broker from the data folder to the broker. Otherwise, they would wait
+/// until a start without `--amqp`. Tries again until the broker has confirmed all.
+async fn move_waiting_messages(data: &Database, bus: &dyn Bus) -> Result<(), Failure> {
+    loop {
+        match move_messages(data, bus).await {
+            Ok(0) => return Ok(()),
+            Ok(messages) => {
+                tracing::info!(messages, "moved the messages in the data folder to RabbitMQ");
+                return Ok(());
+            }
+            Err(MoveError::Database(error)) => return Err(Failure::failed(error)),
+            Err(error) => {
+                tracing::warn!(%error, "could not move the messages in the data folder to RabbitMQ; trying again");
+            }
+        }
+        tokio::time::sleep(MOVE_RETRY_PAUSE).await;
+    }
+}
+
+/// Reports a wrong setting as wrong usage, and a server that refuses as a failure.
+fn connect_failure(error: bootstrap::ConnectError) -> Failure {
+    if error.is_configuration() { Failure::usage(error) } else { Failure::failed(error) }
+}
+
+async fn open_states(platform: &Platform, data: &Database) -> Result<Arc<dyn StateStore>, Failure> {
+    if platform.redis.is_empty() {
+        let states = EmbeddedStateStore::open(data.clone()).await.map_err(Failure::failed)?;
+        return Ok(Arc::new(if platform.blobs.is_empty() { states } else { states.with_separate_records() }));
+    }
+    bootstrap::connect_states(platform).await.map_err(connect_failure)
+}

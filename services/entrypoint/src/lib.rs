@@ -105,6 +105,7 @@ pub fn routes(context: &Context, config: &Config) -> OpenApiRouter {
         .routes(routes!(runs::read_output))
         .routes(routes!(runs::read_files))
         .routes(routes!(runs::read_log))
+        .routes(routes!(runs::read_records))
         .routes(routes!(result::read_result))
         .merge(admin::routes())
         .with_state(EntrypointService::new(context, config))

@@ -68,7 +68,7 @@ pub async fn read_progress(
     let stored: Option<RunStatus> = bootstrap::read_answer(service.read_run(&key, "progress", None).await?).await?;
     let new = || RunStatus {
         name: run.name.to_string(),
-        command: run.command_line().to_string(),
+        command: run.describe(None).show_command(),
         start,
         ..RunStatus::default()
     };
@@ -158,6 +158,27 @@ pub async fn read_log(
     service
         .read_run(&service.find_run(&caller, &id).await?.0, "log", piece.as_deref().map(|piece| ("piece", piece)))
         .await
+}
+
+/// Get the records of a computation
+///
+/// Streams what its earlier starts have done, from which `marea run --dry-run` finds the pieces that would run. The
+/// content is meant for the command line of the same version.
+#[utoipa::path(
+    get, path = "/swj/{id}/records", tag = "tasks", operation_id = "records",
+    params(("id" = String, Path, description = "Id or name of the task, or the end of its id.")),
+    responses(
+        (status = 200, description = "The records.", body = String, content_type = "application/octet-stream"),
+        Invalid, Denied, NoRun, AmbiguousId, Busy,
+    ),
+)]
+pub async fn read_records(
+    State(service): State<EntrypointService>,
+    caller: Caller,
+    Path(id): Path<String>,
+    Query(NoParameters {}): Query<NoParameters>,
+) -> Result<Response, HttpError> {
+    service.read_run(&service.find_run(&caller, &id).await?.0, "records", None).await
 }
 
 impl EntrypointService {

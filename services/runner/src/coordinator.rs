@@ -3,21 +3,20 @@
 mod dispatcher;
 mod ledger;
 mod plan;
+#[cfg(test)]
+mod tests;
 
-use std::{
-    collections::HashSet,
-    process::ExitCode,
-    time::{Duration, Instant},
-};
+use std::{collections::HashSet, process::ExitCode, time::Duration};
 
 use anyhow::Result;
 use computation::FAILED_EXIT_CODE;
 use piece_store::RunState;
-use pieces::{ListedPiece, Phase, Record, RunStatus, Tracker, format::format_bytes};
+use pieces::{Phase, Record, RunStatus, Step, Tracker, format::format_bytes};
+use tokio::{task::spawn_blocking, time::Instant};
 
 use self::{dispatcher::Dispatcher, ledger::Ledger};
 use crate::{
-    queue::JOIN,
+    queue::{Broker, Message},
     task::{Task, listen_for_termination},
 };
 
@@ -34,7 +33,7 @@ pub async fn run(task: Task) -> Result<ExitCode> {
     let status = match stored.filter(|status| status.start == task.spec.start) {
         Some(status) if status.phase.has_ended() => status,
         earlier => tokio::select! {
-            status = Coordinator::new(&task, earlier).lead() => status?,
+            status = Coordinator::new(&task, &task, earlier).lead() => status?,
             () = terminated => return Ok(ExitCode::FAILURE),
         },
     };
@@ -44,23 +43,30 @@ pub async fn run(task: Task) -> Result<ExitCode> {
     Ok(if status.phase == Phase::Done { ExitCode::SUCCESS } else { FAILED_EXIT_CODE.into() })
 }
 
-struct Coordinator<'t> {
+struct Coordinator<'t, B: Broker> {
     task: &'t Task,
     tracker: Tracker,
-    dispatcher: Dispatcher<'t>,
+    dispatcher: Dispatcher<'t, B>,
     /// Reports that were read, and that are still in the inbox.
     read_reports: HashSet<String>,
     saved: Instant,
     logged: Instant,
 }
 
-impl<'t> Coordinator<'t> {
-    fn new(task: &'t Task, earlier: Option<RunStatus>) -> Self {
+impl<'t, B: Broker> Coordinator<'t, B> {
+    fn new(task: &'t Task, broker: &'t B, earlier: Option<RunStatus>) -> Self {
         let run = &task.spec.run;
-        let mut tracker = Tracker::new(run.name.as_str(), run.command_line().to_string(), task.spec.start);
+        let mut tracker = Tracker::new(run.name.as_str(), run.describe(None).show_command(), task.spec.start);
         tracker.status.workers = earlier.map(|earlier| earlier.workers).unwrap_or_default();
-        let (saved, logged) = (Instant::now(), Instant::now());
-        Self { task, tracker, dispatcher: Dispatcher::new(task), read_reports: HashSet::new(), saved, logged }
+        let now = Instant::now();
+        Self {
+            task,
+            tracker,
+            dispatcher: Dispatcher::new(task, broker),
+            read_reports: HashSet::new(),
+            saved: now,
+            logged: now,
+        }
     }
 
     fn has_ended(&self) -> bool {
@@ -90,8 +96,10 @@ impl<'t> Coordinator<'t> {
         self.tracker.status.phase = Phase::Running;
         self.dispatcher.begin();
         loop {
-            for (position, record) in self.collect_records().await? {
-                ledger.file_record(position, record, &mut self.tracker).await?;
+            for (step, record) in self.collect_records().await? {
+                if let Step::Piece(index) = step {
+                    ledger.file_record(index, Record { edition: state.edition, ..record }, &mut self.tracker).await?;
+                }
             }
             self.check_limits();
             let is_over = self.has_ended() || self.tracker.status.count_unfinished() == 0;
@@ -110,7 +118,8 @@ impl<'t> Coordinator<'t> {
                 ledger.hand_out_again();
             }
             while let Some(pieces) = ledger.hand_out_next(self.dispatcher.is_connected()).await? {
-                self.dispatcher.publish(pieces).await;
+                let messages = pieces.into_iter().map(|listed| Message::for_piece(state.start, listed));
+                self.dispatcher.publish(messages.collect()).await;
             }
             tokio::time::sleep(POLL_INTERVAL).await;
         }
@@ -129,33 +138,35 @@ impl<'t> Coordinator<'t> {
 
     /// Decides the outcome of the pieces, and has their outputs joined.
     async fn finish(&mut self, mut state: RunState) -> Result<()> {
-        let (data, has_join) = (
-            self.task.store.open_data(Some(RunState { joined: None, ..state.clone() })),
-            self.task.spec.run.join.is_some(),
-        );
-        tokio::task::block_in_place(|| self.tracker.end_pieces(&data, has_join))?;
-        if self.has_ended() {
-            return Ok(());
-        }
-        if state.joined.is_none() {
+        let data = self.task.store.open_data(Some(RunState { joined: None, ..state.clone() }));
+        let has_join = self.task.spec.run.join.is_some();
+        let mut tracker = self.tracker.clone();
+        self.tracker = spawn_blocking(move || tracker.end_pieces(&data, has_join).map(|()| tracker)).await??;
+        if !self.has_ended() && state.joined.is_none() {
             self.read_reports.clear();
-            state.joined = self.run_command(JOIN).await?.map(|record| Record { stamp: state.join_stamp, ..record });
-            self.task.store.write_state(&state).await?;
+            let stamp = self.tracker.stamp_join(state.join_stamp);
+            state.joined =
+                self.run_command(Step::Join).await?.map(|record| Record { stamp, edition: state.edition, ..record });
         }
-        state.joined.iter().for_each(|record| self.tracker.add_join(record));
-        Ok(())
+        if let Some(record) = state.joined.as_ref().filter(|_| !self.has_ended()) {
+            self.tracker.add_join(record);
+        }
+        if self.tracker.status.phase == Phase::Done {
+            state.history.complete(state.edition, state.start);
+        }
+        Ok(self.task.store.write_state(&state).await?)
     }
 
     /// Has a worker run the command of `--split` or `--join`. Returns `None` if the run has failed meanwhile.
-    async fn run_command(&mut self, position: u32) -> Result<Option<Record>> {
+    async fn run_command(&mut self, step: Step) -> Result<Option<Record>> {
         self.dispatcher.begin();
         loop {
-            let found = self.collect_records().await?.into_iter().find(|(other, _)| *other == position);
+            let found = self.collect_records().await?.into_iter().find(|(other, _)| *other == step);
             if found.is_some() || self.has_ended() {
                 return Ok(found.map(|(_, record)| record));
             }
-            if self.dispatcher.needs_refill([position].into_iter()).await? {
-                self.dispatcher.publish(vec![ListedPiece { index: position, ..ListedPiece::default() }]).await;
+            if self.dispatcher.needs_refill([step].into_iter()).await? {
+                self.dispatcher.publish(vec![Message::for_command(self.task.spec.start, step)]).await;
             }
             if self.saved.elapsed() > SAVE_INTERVAL {
                 self.save_status().await?;
@@ -165,7 +176,7 @@ impl<'t> Coordinator<'t> {
     }
 
     /// Returns the records in new reports of this start. Ends the run if a worker cannot run any piece.
-    async fn collect_records(&mut self) -> Result<Vec<(u32, Record)>> {
+    async fn collect_records(&mut self) -> Result<Vec<(Step, Record)>> {
         let mut records = vec![];
         for (name, report) in self.task.store.read_reports(&self.read_reports).await? {
             self.read_reports.insert(name);

@@ -13,15 +13,11 @@ use lapin::{
     },
     types::{AMQPValue, FieldTable},
 };
-use pieces::{ListedPiece, Start};
+use pieces::{ListedPiece, Piece, PieceId, Start, Step};
 use serde::{Deserialize, Serialize};
 
 use crate::task::Task;
 
-/// Position that stands for the command of `--split`.
-pub const SPLIT: u32 = u32::MAX - 1;
-/// Position that stands for the command of `--join`.
-pub const JOIN: u32 = u32::MAX;
 /// Queue for [`Queue::hold_placeholder`].
 const PLACEHOLDER_QUEUE: &str = "busy";
 /// Deliveries after which RabbitMQ drops a message. Its default is 20, and version 3 has no value for "never".
@@ -31,13 +27,49 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// Value of `delivery_mode` for messages that survive a restart.
 const PERSISTENT: u8 = 2;
 
-/// One piece of work.
-#[derive(Debug, Clone, Serialize, Deserialize)]
+/// One step for a worker. Encoded by position, because workers of an earlier version may still read the queue.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Message {
-    /// Start that the piece belongs to.
+    /// Start that the step belongs to.
     pub start: Start,
-    /// The piece; only a position for [`SPLIT`] and [`JOIN`].
-    pub listed: ListedPiece,
+    pub step: Step,
+    /// Id and values of a piece; empty for the other steps.
+    pub id: PieceId,
+    pub piece: Piece,
+}
+
+impl Message {
+    pub fn for_piece(start: Start, ListedPiece { index, id, piece }: ListedPiece) -> Self {
+        Self { start, step: Step::Piece(index), id, piece }
+    }
+
+    pub fn for_command(start: Start, step: Step) -> Self {
+        Self { start, step, id: PieceId::JOIN, piece: Piece::default() }
+    }
+}
+
+/// Gives the coordinator its queue: RabbitMQ, or a simulation with faults in the tests.
+pub trait Broker {
+    type Queue: StepQueue;
+
+    /// Connects. After an error of the connection, open a new one.
+    async fn open(&self) -> Result<Self::Queue>;
+}
+
+/// What the coordinator does with the queue.
+pub trait StepQueue {
+    /// Returns false after the loss of the connection.
+    fn is_open(&self) -> bool;
+
+    /// Returns the number of messages that no worker holds. A queue whose leader is slow reports 0.
+    async fn count_waiting(&self) -> Result<u32>;
+
+    /// Removes the messages that no worker holds.
+    async fn purge(&self) -> Result<()>;
+
+    /// Publishes messages, and waits until the broker has handled them. A full queue refuses some; the coordinator
+    /// sends those again when the queue is empty.
+    async fn publish(&self, messages: &[Message]) -> Result<()>;
 }
 
 /// A connection to the queue. After an error, open a new one.
@@ -51,24 +83,26 @@ pub async fn limit_time<T>(request: impl Future<Output = lapin::Result<T>>) -> R
     Ok(tokio::time::timeout(REQUEST_TIMEOUT, request).await.map_err(|_| anyhow!("RabbitMQ does not answer"))??)
 }
 
-impl Queue {
+impl Broker for Task {
+    type Queue = Queue;
+
     /// Connects, and declares the queue. The connection has the name of the pod, so the autoscaler spares busy workers.
-    pub async fn open(task: &Task) -> Result<Self> {
-        let opening = amqp::open_connection(&task.amqp_url, &task.pod, task.amqp_certificates.clone());
+    async fn open(&self) -> Result<Queue> {
+        let opening = amqp::open_connection(&self.amqp_url, &self.pod, self.amqp_certificates.clone());
         let connection = opening.await.map_err(|why| anyhow!(why))?;
-        let queue = Self { channel: limit_time(connection.create_channel()).await?, _connection: connection };
+        let queue = Queue { channel: limit_time(connection.create_channel()).await?, _connection: connection };
         limit_time(queue.channel.confirm_select(ConfirmSelectOptions::default())).await?;
         queue.count_waiting().await?;
         Ok(queue)
     }
+}
 
-    /// Returns false after the loss of the connection.
-    pub fn is_open(&self) -> bool {
+impl StepQueue for Queue {
+    fn is_open(&self) -> bool {
         self.channel.status().connected()
     }
 
-    /// Returns the number of messages that no worker holds. A queue whose leader is slow reports 0.
-    pub async fn count_waiting(&self) -> Result<u32> {
+    async fn count_waiting(&self) -> Result<u32> {
         let mut arguments = FieldTable::default();
         arguments.insert("x-queue-type".into(), AMQPValue::LongString("quorum".into()));
         arguments.insert("x-delivery-limit".into(), AMQPValue::LongInt(DELIVERY_LIMIT));
@@ -76,14 +110,11 @@ impl Queue {
         Ok(limit_time(self.channel.queue_declare(QUEUE.into(), options, arguments)).await?.message_count())
     }
 
-    /// Removes the messages that no worker holds.
-    pub async fn purge(&self) -> Result<()> {
+    async fn purge(&self) -> Result<()> {
         limit_time(self.channel.queue_purge(QUEUE.into(), QueuePurgeOptions::default())).await.map(drop)
     }
 
-    /// Publishes messages, and waits until the broker has handled them. A full queue refuses some; the coordinator
-    /// sends those again when the queue is empty.
-    pub async fn publish(&self, messages: &[Message]) -> Result<()> {
+    async fn publish(&self, messages: &[Message]) -> Result<()> {
         let publish_all = async {
             let mut confirms = vec![];
             for message in messages {
@@ -96,7 +127,9 @@ impl Queue {
         };
         limit_time(publish_all).await
     }
+}
 
+impl Queue {
     /// Takes a message without content, which stays unacknowledged until this connection ends. The autoscaler spares
     /// only workers that hold a message, and that of a running piece ends with its connection.
     pub async fn hold_placeholder(&self) -> Result<()> {

@@ -6,6 +6,7 @@ use anyhow::{Context as _, Result};
 use computation::{FileUpload, RunSpec, SPEC_VARIABLE};
 use object_store::{ClientOptions, aws::AmazonS3Builder};
 use piece_store::{RunStore, StoreFolder, UploadError, UploadStore};
+use pieces::RunDescription;
 use tls::Certificates;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -49,6 +50,11 @@ impl Task {
         };
         let (pod, amqp_url) = (read_variable("HOSTNAME")?, read_variable("AMQP_URL")?);
         Ok(Self { spec, pod, amqp_url, amqp_certificates, store, uploads })
+    }
+
+    /// Returns what the computation does.
+    pub fn describe(&self, upload: &FileUpload) -> RunDescription {
+        self.spec.run.describe(upload.find_source())
     }
 
     /// Reads the list of the computation's files.

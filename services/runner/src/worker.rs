@@ -19,17 +19,13 @@ use lapin::{
     options::{BasicAckOptions, BasicNackOptions},
 };
 use piece_store::{Heartbeat, Report};
-use pieces::{Ending, Record};
+use pieces::{Record, Step};
 use tokio::{sync::watch, time::sleep};
 
-pub use self::workspace::stamp_file;
-use self::{
-    deaths::{Deaths, MAX_DEATHS},
-    outbox::Outbox,
-    workspace::Workspace,
-};
+pub use self::deaths::Deaths;
+use self::{outbox::Outbox, workspace::Workspace};
 use crate::{
-    queue::{Message, Queue, limit_time},
+    queue::{Broker as _, Message, Queue, StepQueue as _, limit_time},
     task::{Task, listen_for_termination},
 };
 
@@ -59,7 +55,7 @@ pub async fn run(task: Task) -> Result<ExitCode> {
     });
     let mut signal = stopped.clone();
     let prepared = tokio::select! {
-        prepared = async { anyhow::Ok((Deaths::open(&task).await?, Workspace::create(&task).await?)) } => prepared?,
+        prepared = async { anyhow::Ok((Deaths::open(&task, computation::RUNNER_FOLDER.as_ref()).await?, Workspace::create(&task).await?)) } => prepared?,
         _ = signal.changed() => return Ok(ExitCode::SUCCESS),
     };
     let (outbox, held) = Outbox::new(&task);
@@ -73,7 +69,7 @@ pub async fn run(task: Task) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-async fn send_heartbeats(task: Task, held: watch::Receiver<Vec<u32>>, workspace: Arc<Workspace>) {
+async fn send_heartbeats(task: Task, held: watch::Receiver<Vec<Step>>, workspace: Arc<Workspace>) {
     loop {
         let heartbeat = Heartbeat { start: task.spec.start, held: held.borrow().clone() };
         if let Err(error) = task.store.write_heartbeat(&task.pod, &heartbeat).await {
@@ -91,7 +87,7 @@ async fn stay_busy(task: &Task, queue: &Queue) -> Infallible {
         sleep(RETRY_PAUSE).await;
         if !other.as_ref().unwrap_or(queue).is_open() {
             let connect = async {
-                let queue = Queue::open(task).await?;
+                let queue = task.open().await?;
                 queue.hold_placeholder().await.map(|()| queue)
             };
             other = connect.await.ok();
@@ -123,7 +119,7 @@ impl Worker<'_> {
 
     async fn work(&mut self) -> Result<()> {
         while !self.is_stopped() {
-            let error = match Queue::open(self.task).await {
+            let error = match self.task.open().await {
                 Ok(queue) => self.consume(&queue).await?.err(),
                 Err(error) => Some(error),
             };
@@ -179,8 +175,8 @@ impl Worker<'_> {
     ) -> Result<()> {
         let (start, began) = (self.task.spec.start, Instant::now());
         // If the connection is lost, the next message shows it.
-        let listed = match postcard::from_bytes::<Message>(&delivery.data) {
-            Ok(message) if message.start == start => message.listed,
+        let message = match postcard::from_bytes::<Message>(&delivery.data) {
+            Ok(message) if message.start == start => message,
             Ok(message) if message.start > start => {
                 let _ = limit_time(delivery.nack(BasicNackOptions { requeue: true, multiple: false })).await;
                 sleep(RETRY_PAUSE).await;
@@ -191,31 +187,28 @@ impl Worker<'_> {
                 return Ok(());
             }
         };
-        let (position, id) = (listed.index, listed.id);
-        self.outbox.hold(position);
-        let record = if self.deaths.count(position, delivery.redelivered).await? >= MAX_DEATHS {
-            let reason =
-                format!("its container died {MAX_DEATHS} times while it ran, probably out of memory; raise --memory");
-            Some(Record { ending: Ending::Other(reason), attempts: MAX_DEATHS, ..Record::default() })
-        } else {
-            self.run_piece(listed, queue, subscription).await?
+        let Message { step, id, .. } = message;
+        self.outbox.hold(step);
+        let record = match self.deaths.refuse(step, delivery.redelivered).await? {
+            Some(failure) => Some(failure),
+            None => self.run_step(message, queue, subscription).await?,
         };
         let Some(record) = record else { return Ok(()) };
         let time = began.elapsed();
         self.piece_time = Some(self.piece_time.map_or(time, |before| (before * 3 + time) / 4));
-        self.outbox.add(position, Record { id, start, ..record }, &self.workspace, delivery.acker).await
+        self.outbox.add(step, Record { id, start, ..record }, &self.workspace, delivery.acker).await
     }
 
     /// Returns `None` if the worker has to end.
-    async fn run_piece(
+    async fn run_step(
         &mut self,
-        listed: pieces::ListedPiece,
+        message: Message,
         queue: &Queue,
         subscription: &mut Option<Subscription>,
     ) -> Result<Option<Record>> {
-        self.deaths.mark(listed.index)?;
+        self.deaths.mark(message.step)?;
         let workspace = Arc::clone(&self.workspace);
-        let mut running = tokio::task::spawn_blocking(move || workspace.run(&listed));
+        let mut running = tokio::task::spawn_blocking(move || workspace.run(message));
         let (mut is_long, mut staying_busy) = (false, Box::pin(stay_busy(self.task, queue)));
         let ran = loop {
             tokio::select! {

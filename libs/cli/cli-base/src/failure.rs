@@ -33,12 +33,14 @@ pub struct Failure {
     hint: String,
     /// Last line, or empty.
     note: &'static str,
+    /// Signal by which the program ends, as its sender expects.
+    signal: Option<i32>,
 }
 
 impl Failure {
     /// Creates a failure with an exit code and a message.
     pub fn new(exit: Exit, message: impl fmt::Display) -> Self {
-        Self { exit: Some(exit), message: message.to_string(), hint: String::new(), note: "" }
+        Self { exit: Some(exit), message: message.to_string(), hint: String::new(), note: "", signal: None }
     }
 
     /// Creates a failure with exit code 1.
@@ -59,6 +61,11 @@ impl Failure {
     /// Returns true if the user ended the command.
     pub fn is_interrupt(&self) -> bool {
         self.exit == Some(Exit::Interrupted)
+    }
+
+    /// Returns the message.
+    pub fn message(&self) -> &str {
+        &self.message
     }
 
     /// Returns the exit code; `None` if the command ends quietly.
@@ -82,6 +89,12 @@ impl Failure {
     pub fn hint(mut self, hint: impl fmt::Display) -> Self {
         self.hint = hint.to_string();
         self
+    }
+
+    /// Lets the program end by the signal that has caused the failure. Only then does a shell leave its loop or script.
+    #[must_use]
+    pub fn by_signal(self, signal: Option<i32>) -> Self {
+        Self { signal, ..self }
     }
 
     /// Adds a line below the hint.
@@ -108,6 +121,10 @@ impl Failure {
         }
         if !self.note.is_empty() {
             report!("note: {}", self.note);
+        }
+        if let Some(signal) = self.signal {
+            // Returns only if that is not possible.
+            let _ = signal_hook::low_level::emulate_default_handler(signal);
         }
         self.exit.map_or(ExitCode::SUCCESS, ExitCode::from)
     }

@@ -35,12 +35,12 @@ pub async fn run(options: &LogsOptions, global: &GlobalOptions, ui: &mut Ui) -> 
     }
 }
 
-/// Prints the logs of the pods, and then that of the pieces if some have failed. Their workers may be gone.
+/// Prints the logs of the pods, and then that of the pieces if some have failed or written errors. Their workers may be gone.
 async fn print_task_logs(client: Client, options: &LogsOptions, ui: &mut Ui) -> CommandResult {
     let printed = print_pod_logs(&client, options, ui).await;
     let Ok(task) = client.get_status(&options.task).await else { return printed };
     match client.find_progress(&task).await {
-        Ok(Some(run)) if run.failed > 0 => {
+        Ok(Some(run)) if run.failed > 0 || run.error_output.is_some() => {
             Run::Remote(client, task.id.to_string()).print(RunOutput::Log(None), ui).await
         }
         _ => printed,

@@ -28,11 +28,24 @@ use crate::{
 #[cfg(test)]
 mod tests;
 
+/// Values that `-o` takes as a format in other commands.
+const FORMAT_NAMES: [&str; 7] = ["json", "yaml", "csv", "table", "wide", "text", "name"];
 /// Media types of text, besides `text/…`.
 const TEXT_TYPES: [&str; 3] = ["application/json", "application/yaml", "application/x-ndjson"];
 
 /// Runs the command `result`.
 pub async fn run(options: &ResultOptions, global: &GlobalOptions, ui: &mut Ui) -> CommandResult {
+    if let Some(OutputTarget::File(path)) = &options.output
+        && FORMAT_NAMES.iter().any(|name| path == Path::new(name))
+    {
+        report!(
+            "warning: here -o names a file, not a format, so the result is written to the file {0}; for the status in \
+             a format, use `{1} status {2} -o json`",
+            path.display(),
+            ui.program,
+            escape_controls(&options.task)
+        );
+    }
     match find_task_or_run(&options.task, options.local, global).await? {
         Found::Local(folder) => deliver_run(&Run::Local(folder.clone()), &folder.read_status()?, options, ui).await,
         Found::Task(client, task) => match client.find_progress(&task).await? {
@@ -52,8 +65,10 @@ async fn deliver_run(run: &Run, status: &RunStatus, options: &ResultOptions, ui:
         (Some(OutputTarget::File(path)), _) if path != Path::new("-") => {
             write_file(path, true, ui, async |file| run.write(RunOutput::Text, file).await).await?;
         }
-        (Some(OutputTarget::File(_)), _) => run.write(RunOutput::Text, ui.writer()).await?,
-        (_, None) => run.print(RunOutput::Text, ui).await?,
+        (Some(OutputTarget::File(_)), _) => {
+            run.write(RunOutput::Text, ui.writer()).await.or_else(Failure::ignore_closed_output)?
+        }
+        (_, None) => run.print(RunOutput::Text, ui).await.or_else(Failure::ignore_closed_output)?,
         (_, Some(_)) => {}
     }
     match &options.saving.save {
@@ -153,7 +168,9 @@ async fn write_file(
     write(&mut file).await?;
     let saved = if overwrite { file.persist(&target) } else { file.persist_noclobber(&target) };
     match saved {
-        Ok(_) => Ok(ui.print_line(format_args!("saved {}", path.display()))?),
+        Ok(_) => ui
+            .print_line(format_args!("saved {}", path.display()))
+            .or_else(|error| Failure::from(error).ignore_closed_output()),
         Err(error) if error.error.kind() == io::ErrorKind::AlreadyExists => Err(exists()),
         Err(error) => Err(failed(error.error)),
     }

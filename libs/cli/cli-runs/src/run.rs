@@ -1,16 +1,18 @@
 //! `run`: runs one command for each piece, on this computer or on a cluster, or a computation with its own programs.
 
 mod cluster;
+mod description;
+mod dry_run;
 mod local;
 mod programs;
+mod signals;
 mod source;
 mod upload;
 
-use std::{collections::BTreeMap, path::PathBuf};
+use std::path::PathBuf;
 
 use cli_base::{CommandResult, connect::create_client, failure::Failure, options::GlobalOptions, report, ui::Ui};
-use computation::{MAX_RETRIES, find_variable_problem};
-use pieces::{CommandLine, PieceKind, PieceList, RawText, Template, sources::FoundFiles};
+use pieces::{PieceCommands, PieceKind, RawText, RunDescription, follow::InputFiles};
 
 use crate::options::ComputationOptions;
 
@@ -30,66 +32,43 @@ pub async fn run(mut options: ComputationOptions, global: &GlobalOptions, ui: &m
         return Err(Failure::usage("--export needs --work; the manifests of a command depend on its uploaded files")
             .hint("print them after the start with `{marea} get NAME`, or print the commands with --dry-run"));
     }
-    let command = read_command(&options)?;
+    let run = description::describe_run(&options)?;
     if let Some(path) = options.pieces.saving.save.as_ref().filter(|path| path.exists() && !path.is_dir()) {
         return Err(Failure::usage(format!("--save: `{}` is not a folder", RawText::from(&**path))));
     }
     let has_text = options.pieces.lines.is_some() || options.pieces.rows.is_some();
     warn_about_options([("--encoding", options.pieces.encoding.is_some() && !has_text)], "without --lines or --rows");
     match &options.image {
-        Some(image) => Box::pin(cluster::run(image, &command, &options, global, ui)).await,
-        None => local::run(command, &options, global, ui).await,
-    }
-}
-
-fn read_command(options: &ComputationOptions) -> Result<CommandLine, Failure> {
-    if options.retries.is_some_and(|retries| retries > MAX_RETRIES) {
-        return Err(Failure::usage(format!("--retries: expected at most {MAX_RETRIES}")));
-    }
-    match (&options.pieces.shell, &options.pieces.command[..]) {
-        (Some(text), _) => Ok(CommandLine::Shell(text.clone().into())),
-        (None, []) => Err(Failure::usage("expected a command after `--`, or its text after --shell").hint(EXAMPLE)),
-        (None, words) => Ok(CommandLine::Words(words.iter().cloned().map(RawText::from).collect())),
-    }
-}
-
-fn read_variables(options: &ComputationOptions) -> Result<BTreeMap<String, String>, Failure> {
-    match options.set.iter().find_map(|(name, value)| find_variable_problem(name, value)) {
-        Some(problem) => Err(Failure::usage(format!("--set: {}", problem.message))),
-        None => Ok(options.set.iter().cloned().collect()),
+        Some(image) => Box::pin(cluster::run(image, &run, &options, global, ui)).await,
+        None => local::run(run, &options, global, ui).await,
     }
 }
 
 /// Finds the files of each `--input`.
-fn find_inputs(options: &ComputationOptions, limit: u32) -> Result<Vec<(PathBuf, FoundFiles)>, Failure> {
+fn find_inputs(options: &ComputationOptions, limit: u32) -> Result<Vec<InputFiles>, Failure> {
     let find =
         |path: &PathBuf| Ok((path.clone(), source::find_files("--input", std::slice::from_ref(path), options, limit)?));
     options.input.iter().map(find).collect()
 }
 
 /// Checks the command against the pieces, and warns about what is probably not meant.
-fn check_command(command: &CommandLine, list: &PieceList, options: &ComputationOptions) -> Result<Template, Failure> {
-    let template = Template::for_pieces(command, &list.kind)?;
-    template.find_shell_operator().into_iter().for_each(warn);
-    if matches!(&list.kind, PieceKind::Rows(columns) if columns.iter().any(|column| column == "out")) {
+fn check_commands(
+    run: &RunDescription,
+    kind: &PieceKind,
+    options: &ComputationOptions,
+) -> Result<PieceCommands, Failure> {
+    let commands = run.check_commands(kind)?;
+    let Some(template) = commands.shared() else { return Ok(commands) };
+    template.find_warnings().into_iter().for_each(warn);
+    if matches!(kind, PieceKind::Rows(columns) if columns.iter().any(|column| column == "out")) {
         warn("{out} is the column of that name; for a folder of files, rename the column".to_owned());
     } else if options.pieces.saving.save.is_some()
         && !template.uses_out()
-        && !options.join.as_ref().is_some_and(|join| join.contains("{out}"))
+        && !run.check_join()?.is_some_and(|join| join.uses_out())
     {
         warn("--save has no files to write, because the command does not use {out}; it prints its result".to_owned());
     }
-    Ok(template)
-}
-
-/// Prints the command of each piece, for `--dry-run`.
-fn print_commands(template: &Template, list: &mut PieceList, ui: &mut Ui) -> CommandResult {
-    let mut output = std::io::BufWriter::new(ui.writer());
-    for listed in list.read_pieces(false)? {
-        let listed = listed?;
-        std::io::Write::write_all(&mut output, format!("{}\n", template.show(listed.index, &listed.piece)).as_bytes())?;
-    }
-    Ok(std::io::Write::flush(&mut output)?)
+    Ok(commands)
 }
 
 fn warn(text: String) {

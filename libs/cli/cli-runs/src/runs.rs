@@ -30,10 +30,7 @@ pub(crate) use self::progress::{RunProgress, StatusLine};
 use self::terminal::TerminalText;
 pub use self::{
     follow::follow_task,
-    local::{
-        delete_local_runs, find_local_run, list_local_runs, locate_local_run, open_local_runs, print_run,
-        show_local_run,
-    },
+    local::{delete_local_runs, find_local_run, list_local_runs, open_local_runs, print_run, show_local_run},
     report::describe_run,
 };
 use crate::{find, options::SaveOptions, result::copy_result};
@@ -114,7 +111,7 @@ impl Run {
 
     /// Writes the files of the result into a folder.
     pub async fn save(&self, status: &RunStatus, folder: &Path, overwrites: bool) -> CommandResult {
-        if status.file_count == 0 && status.phase.has_ended() {
+        if !status.has_files() && status.phase.has_ended() {
             report!("warning: the result has no files, so nothing was saved; commands write them to {{out}}");
             return Ok(());
         }
@@ -147,23 +144,31 @@ impl Run {
 /// Reports the end of a run, saves its files and prints its result.
 pub async fn finish_run(run: &Run, status: &RunStatus, saving: &SaveOptions, ui: &mut Ui) -> CommandResult {
     describe_run(status).iter().for_each(|line| report!("{line}"));
+    if status.error_output.is_some() && status.failures.is_empty() {
+        report!("see all of it: {} logs {}{}", ui.program, status.name, run.option());
+    }
     let saved = match saving.save.as_ref().filter(|_| status.phase != Phase::Interrupted) {
-        Some(folder) if status.file_count > 0 => run.save(status, folder, saving.overwrite).await,
+        Some(folder) if status.has_files() => run.save(status, folder, saving.overwrite).await,
         _ => Ok(()),
     };
-    if !ui.print_json_or_yaml(status)? {
-        match ui.format {
-            OutputFormat::Name => ui.print_line(&status.name)?,
-            _ if status.phase == Phase::Done => print_result(run, status, saving, ui).await?,
-            _ => {}
-        }
-    }
+    print_outcome(run, status, saving, ui).await.or_else(Failure::ignore_closed_output)?;
     match explain_end(run, status) {
         Some(failure) => {
             saved.err().iter().for_each(|unsaved| _ = unsaved.report(&ui.program));
             Err(failure)
         }
         None => saved,
+    }
+}
+
+async fn print_outcome(run: &Run, status: &RunStatus, saving: &SaveOptions, ui: &mut Ui) -> CommandResult {
+    if ui.print_json_or_yaml(status)? {
+        return Ok(());
+    }
+    match ui.format {
+        OutputFormat::Name => Ok(ui.print_line(&status.name)?),
+        _ if status.phase == Phase::Done => print_result(run, status, saving, ui).await,
+        _ => Ok(()),
     }
 }
 

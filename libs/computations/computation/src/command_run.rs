@@ -1,18 +1,25 @@
 //! Computations that consist of one command, which the runner executes for each piece.
 
 mod manifests;
+mod reuse;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, time::Duration};
+use std::collections::BTreeMap;
 
 use domain::{Problem, SourceFile, TaskName};
-use pieces::{CommandLine, PieceKind, RawText, Start, Template, sources::NumberRange};
+use pieces::{
+    Attempts, CommandLine, PieceKind, RawText, Reuse, RunDescription, Source, Start, Template, Work,
+    sources::{NumberRange, Separator},
+};
 use schema::quantity::Quantity;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-pub use self::manifests::{FAILED_EXIT_CODE, RUNNER_FOLDER, SPEC_VARIABLE, read_run_spec};
+pub use self::{
+    manifests::{FAILED_EXIT_CODE, RUNNER_FOLDER, SPEC_VARIABLE, read_run_spec},
+    reuse::{UploadedFiles, list_seen_paths},
+};
 use crate::{FileRole, Workers, check, upload::is_digest, workers::WorkersForm};
 
 /// Maximum number of pieces on a cluster. The coordinator and the readers of a result need memory for each.
@@ -42,6 +49,12 @@ pub struct CommandRun {
     /// Text for a shell, instead of `command`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub shell: Option<String>,
+    /// True if each piece is a whole command for a shell, instead of `command`. Needs `split`, or a file as `lines`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub commands: bool,
+    /// True if zero bytes end the items of `split` or `lines`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub null: bool,
     /// One piece per number, both ends included.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(example = "0..99")]
@@ -93,6 +106,9 @@ pub struct CommandRun {
     /// True if no result of an earlier revision is reused.
     #[serde(default)]
     pub again: bool,
+    /// True if earlier results count although the command, the image or a file of all pieces has changed.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub keep_results: bool,
 }
 
 /// Everything that the runner needs to know about one start of a computation.
@@ -109,42 +125,93 @@ pub struct RunSpec {
 impl CommandRun {
     /// Creates a computation without a command and without pieces.
     pub fn new(name: TaskName, image: String) -> Self {
-        let (command, shell, range, split, join, upload, workers, set, cpu, memory) = Default::default();
-        let (gpu, user, time_limit, piece_time_limit, retries, fail_fast, again) = Default::default();
         Self {
             name,
             image,
-            command,
-            shell,
-            range,
-            split,
-            join,
-            upload,
-            workers,
-            set,
-            cpu,
-            memory,
-            gpu,
-            user,
-            time_limit,
-            piece_time_limit,
-            retries,
-            fail_fast,
-            again,
+            command: vec![],
+            shell: None,
+            commands: false,
+            null: false,
+            range: None,
+            split: None,
+            join: None,
+            upload: None,
+            workers: None,
+            set: BTreeMap::new(),
+            cpu: None,
+            memory: None,
+            gpu: 0,
+            user: None,
+            time_limit: None,
+            piece_time_limit: None,
+            retries: 0,
+            fail_fast: false,
+            again: false,
+            keep_results: false,
         }
     }
 
-    /// Returns the command of the pieces.
-    pub fn command_line(&self) -> CommandLine {
-        match &self.shell {
-            Some(text) => CommandLine::Shell(text.as_str().into()),
-            None => CommandLine::Words(self.command.iter().map(|word| word.as_str().into()).collect()),
+    /// Returns a run in the form of the HTTP interface. Fails with a text that is not UTF-8.
+    pub fn from_description(run: &RunDescription, name: TaskName, image: String) -> Result<Self, RawText> {
+        let decode = |text: &RawText| String::from_utf8(text.0.clone()).map_err(|_| text.clone());
+        let mut encoded = Self {
+            join: run.join.as_ref().map(decode).transpose()?,
+            set: run.variables.clone(),
+            time_limit: run.time_limit.map(document::duration::format),
+            piece_time_limit: run.attempts.time_limit.map(document::duration::format),
+            retries: run.attempts.retries,
+            fail_fast: run.fails_fast,
+            again: run.reuse == Reuse::Nothing,
+            keep_results: run.reuse == Reuse::DespiteChanges,
+            null: matches!(run.source, Source::Lines(Separator::Null) | Source::Split(_, Separator::Null)),
+            ..Self::new(name, image)
+        };
+        match &run.work {
+            Work::Command(CommandLine::Words(words)) => {
+                encoded.command = words.iter().map(decode).collect::<Result<_, _>>()?
+            }
+            Work::Command(CommandLine::Shell(text)) => encoded.shell = Some(decode(text)?),
+            Work::Listed => encoded.commands = true,
         }
+        match &run.source {
+            Source::Range(range) => encoded.range = Some(range.to_string()),
+            Source::Split(text, _) => encoded.split = Some(decode(text)?),
+            Source::Files | Source::Lines(_) | Source::Rows => {}
+        }
+        Ok(encoded)
     }
 
-    /// Returns the time limit of a piece.
-    pub fn parse_piece_time_limit(&self) -> Option<Duration> {
-        self.piece_time_limit.as_deref().and_then(document::duration::parse)
+    /// Returns what a computation without problems does. `source` is the role of the files that give the pieces.
+    pub fn describe(&self, source: Option<FileRole>) -> RunDescription {
+        let separator = if self.null { Separator::Null } else { Separator::Line };
+        let range = self.range.as_deref().and_then(|range| range.parse().ok()).map(Source::Range);
+        let split = self.split.as_deref().map(|text| Source::Split(text.into(), separator));
+        let parse_limit = |text: &Option<String>| text.as_deref().and_then(document::duration::parse);
+        RunDescription {
+            name: self.name.to_string(),
+            source: range.or(split).unwrap_or(match source {
+                Some(FileRole::Lines) => Source::Lines(separator),
+                Some(FileRole::Rows) => Source::Rows,
+                _ => Source::Files,
+            }),
+            work: match &self.shell {
+                _ if self.commands => Work::Listed,
+                Some(text) => Work::Command(CommandLine::Shell(text.as_str().into())),
+                None => {
+                    Work::Command(CommandLine::Words(self.command.iter().map(|word| word.as_str().into()).collect()))
+                }
+            },
+            join: self.join.as_deref().map(RawText::from),
+            variables: self.set.clone(),
+            attempts: Attempts { retries: self.retries, time_limit: parse_limit(&self.piece_time_limit) },
+            time_limit: parse_limit(&self.time_limit),
+            fails_fast: self.fail_fast,
+            reuse: match (self.again, self.keep_results) {
+                (true, _) => Reuse::Nothing,
+                (false, true) => Reuse::DespiteChanges,
+                (false, false) => Reuse::Unchanged,
+            },
+        }
     }
 
     /// Returns the number of cores that a worker asks for, rounded up.
@@ -180,6 +247,15 @@ impl CommandRun {
         if let Some(Err(message)) = self.range.as_deref().map(check_range) {
             add("range", "pieces", message);
         }
+        let has_list = self.split.is_some() || source == Some(FileRole::Lines);
+        for (field, _) in
+            [("commands", self.commands), ("null", self.null)].into_iter().filter(|(_, is_set)| *is_set && !has_list)
+        {
+            add(field, "pieces", "expected `split`, or a file as `lines`".to_owned());
+        }
+        if self.again && self.keep_results {
+            add("keep_results", "command", "expected either `again` or `keep_results`".to_owned());
+        }
         for (field, message) in self.find_command_problems(source) {
             add(field, "command", message);
         }
@@ -188,8 +264,8 @@ impl CommandRun {
 
     fn find_command_problems(&self, source: Option<FileRole>) -> Vec<(&'static str, String)> {
         let field = if self.shell.is_some() { "shell" } else { "command" };
-        if self.shell.is_some() != self.command.is_empty() {
-            return vec![(field, "expected either `command` or `shell`".to_owned())];
+        if [self.shell.is_some(), !self.command.is_empty(), self.commands].into_iter().filter(|is| *is).count() != 1 {
+            return vec![(field, "expected either `command`, `shell` or `commands`".to_owned())];
         }
         if self.command.iter().chain(&self.shell).chain(&self.split).chain(&self.join).any(|text| text.contains('\0')) {
             return vec![(field, "a command cannot contain a zero byte".to_owned())];
@@ -197,9 +273,9 @@ impl CommandRun {
         let shell = |text: &String| CommandLine::Shell(RawText::from(text.as_str()));
         // Only the runner reads the table, and so knows its columns.
         let piece =
-            (source != Some(FileRole::Rows)).then(|| Template::for_pieces(&self.command_line(), &PieceKind::Lines));
-        let split = self.split.as_ref().map(|text| Template::for_split(&shell(text)));
-        let join = self.join.as_ref().map(|text| Template::for_join(&shell(text)));
+            (source != Some(FileRole::Rows)).then(|| self.describe(source).check_commands(&PieceKind::Lines).map(drop));
+        let split = self.split.as_ref().map(|text| Template::for_split(&shell(text)).map(drop));
+        let join = self.join.as_ref().map(|text| Template::for_join(&shell(text)).map(drop));
         let checked = [(field, piece), ("split", split), ("join", join)].into_iter();
         checked.filter_map(|(field, template)| Some((field, template?.err()?.describe()))).collect()
     }

@@ -27,7 +27,7 @@ use utoipa::ToSchema;
 pub use check::{MAX_INPUT_BYTES, find_variable_problem};
 pub use command_run::{
     CommandRun, DEFAULT_MAX_WORKERS, FAILED_EXIT_CODE, MAX_CLUSTER_PIECES, MAX_RETRIES, RUNNER_FOLDER, RunSpec,
-    SPEC_VARIABLE, read_run_spec,
+    SPEC_VARIABLE, UploadedFiles, list_seen_paths, read_run_spec,
 };
 pub use manifest_reader::{is_computation, read_manifests};
 pub use part::{Part, PartContainer, join_arguments, split_arguments};

@@ -43,14 +43,16 @@ pub(crate) struct PartContainers {
     pub join: PartContainer,
 }
 
-/// Splits arguments like a shell does. A JSON list, as in a Dockerfile, is the list of arguments.
+/// Splits arguments like a shell does, but `#` begins no comment. A JSON list, as in a Dockerfile, is the list of arguments.
 ///
 /// # Errors
 /// Returns a message if a quotation mark is not closed.
 pub fn split_arguments(text: &str) -> Result<Vec<String>, String> {
+    // No argument can contain a zero byte, so that can stand in for the sign.
+    let restore = |word: String| if text.contains('\0') { word } else { word.replace('\0', "#") };
     serde_json::from_str(text)
         .ok()
-        .or_else(|| shlex::split(text))
+        .or_else(|| Some(shlex::split(&text.replace('#', "\0"))?.into_iter().map(restore).collect()))
         .ok_or_else(|| format!("`{text}` has a quotation mark that is not closed, or ends with a backslash"))
 }
 

@@ -34,8 +34,17 @@ pub enum FileRole {
     Rows,
     /// Needed by all commands. If it changes, all pieces run again.
     Input,
+    /// Like `input`, but Marea has found it: a script loads it, or it is a part of a word of the command.
+    Source,
     /// Needed only by `split` or `join`.
     Tool,
+}
+
+impl FileRole {
+    /// Returns true if files of this role give the pieces.
+    pub fn gives_pieces(self) -> bool {
+        matches!(self, Self::Each | Self::Lines | Self::Rows)
+    }
 }
 
 /// File of an upload.
@@ -114,7 +123,7 @@ impl FileUpload {
 
     /// Returns the role of the files that give the pieces.
     pub fn find_source(&self) -> Option<FileRole> {
-        self.files.iter().map(|file| file.role).find(|role| !matches!(role, FileRole::Input | FileRole::Tool))
+        self.files.iter().map(|file| file.role).find(|role| role.gives_pieces())
     }
 
     /// Returns the size of each part, by its name.

@@ -60,7 +60,18 @@ pub fn find_argument_warnings(text: &str) -> Vec<String> {
     let variable = words.iter().filter(|_| !has_shell).find_map(|word| find_variable(word));
     let variable =
         variable.map(|name| format!("no shell runs, so ${name} stays as it is; for its value, write $({name})"));
-    operator.into_iter().chain(variable).collect()
+    let has_lost_backslash = |pair: &&[u8]| {
+        let is_kept = words.iter().any(|word| word.as_bytes().windows(2).any(|kept| kept == *pair));
+        pair[0] == b'\\' && (pair[1].is_ascii_alphanumeric() || pair[1] == b'.') && !is_kept
+    };
+    let backslash = text.as_bytes().windows(2).find(has_lost_backslash).filter(|_| !text.trim_start().starts_with('['));
+    let backslash = backslash.map(|pair| {
+        format!(
+            "the backslash of `{}` is removed, as in a shell; put that argument in quotes",
+            String::from_utf8_lossy(pair)
+        )
+    });
+    operator.into_iter().chain(variable).chain(backslash).collect()
 }
 
 fn find_unquoted_operator(text: &str) -> Option<&str> {

@@ -2,9 +2,10 @@
 //!
 //! ```text
 //! marea-<task>/run/
-//!     state.json                signature and size of the latest plan
+//!     state.json                editions, and the size of the latest plan
 //!     status.json               progress
 //!     pieces/<start>/<number>   1,000 pieces with their records, in order
+//!     pieces/<start>/spare-<n>  earlier results that this plan does not use
 //!     inbox/<id>                records that the coordinator has not filed yet
 //!     bundles/<number>          outputs
 //!     workers/<pod>             sign of life, with the pieces that the worker holds
@@ -17,6 +18,7 @@
 //!     sweeps/<id>               exists while parts are deleted
 //! ```
 
+mod earlier;
 mod folder;
 mod reader;
 mod run;

@@ -56,6 +56,11 @@ fn contains(outer: &Extent, inner: Extent) -> bool {
 }
 
 impl RemoteData {
+    /// Returns the plan.
+    pub fn state(&self) -> Option<&RunState> {
+        self.state.as_ref()
+    }
+
     fn read_chunk(&self, state: &RunState, number: u32) -> pieces::Result<Vec<PieceState>> {
         let chunk =
             self.runtime.block_on(self.store.read_chunk(state.start, number)).during("read the list of pieces")?;

@@ -5,7 +5,12 @@ use std::{collections::HashSet, fs::File, io, os::unix::fs::FileExt as _, time::
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
 use object_store::{MultipartUpload, ObjectStoreExt as _};
-use pieces::{Record, RunStatus, Signature, Start, results::PieceState};
+use pieces::{
+    Record, RunStatus, Signature, Start, Step,
+    plan::{EditionId, History},
+    results::PieceState,
+    stored::{FORMAT, Stored, decode_object, encode_object, take_positional},
+};
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use uuid::Uuid;
 
@@ -19,8 +24,6 @@ pub const MAX_CHUNK_VALUE_BYTES: usize = 4 << 20;
 pub const MAX_CHUNK_NAME_BYTES: usize = 12 << 20;
 /// Memory of a file in a record, without its name.
 const FILE_BYTES: usize = 40;
-/// Version of the objects.
-const FORMAT: u32 = 1;
 /// Smallest part of a large bundle.
 const MIN_PART_BYTES: u64 = 8 << 20;
 /// S3 allows this many parts.
@@ -35,13 +38,26 @@ pub struct RunState {
     pub format: u32,
     /// Start that made the plan.
     pub start: Start,
-    /// What the results of the pieces depend on.
+    /// Only in format 1: what the results of the pieces depend on.
+    #[serde(default)]
     pub signature: Signature,
+    /// The editions of the run.
+    #[serde(default)]
+    pub history: History,
+    /// Edition of this plan.
+    #[serde(default)]
+    pub edition: EditionId,
+    /// Number of objects with earlier results that this plan does not use.
+    #[serde(default)]
+    pub spares: u32,
+    /// Size of their outputs.
+    #[serde(default)]
+    pub spare_bytes: u64,
     /// Number of pieces.
     pub total: u32,
     /// Columns, if the pieces are rows.
     pub kind: pieces::PieceKind,
-    /// Hash of the list and of the command of `--join`.
+    /// Hash of the command of `--join` and its files.
     pub join_stamp: u64,
     /// Record of `--join`, if it has run with these pieces.
     pub joined: Option<Record>,
@@ -51,8 +67,21 @@ pub struct RunState {
 
 impl RunState {
     /// Creates the state of a plan.
-    pub fn new(start: Start, signature: Signature, kind: pieces::PieceKind, total: u32) -> Self {
-        Self { format: FORMAT, start, signature, total, kind, join_stamp: 0, joined: None, notes: vec![] }
+    pub fn new(start: Start, history: History, edition: EditionId, kind: pieces::PieceKind, total: u32) -> Self {
+        Self {
+            format: FORMAT,
+            start,
+            signature: Signature::default(),
+            history,
+            edition,
+            spares: 0,
+            spare_bytes: 0,
+            total,
+            kind,
+            join_stamp: 0,
+            joined: None,
+            notes: vec![],
+        }
     }
 
     /// Returns the number of chunks.
@@ -66,10 +95,30 @@ impl RunState {
 pub struct Report {
     /// Start that the worker belongs to.
     pub start: Start,
-    /// Records, each with the position of its piece.
-    pub records: Vec<(u32, Record)>,
+    /// Records, each with its step.
+    pub records: Vec<(Step, Record)>,
     /// Why no piece can run.
     pub fatal: Option<String>,
+}
+
+impl Stored for Report {
+    fn take_format1(bytes: &[u8]) -> io::Result<(Self, &[u8])> {
+        let ((start, count), mut rest) = take_positional::<(Start, u32)>(bytes)?;
+        let mut records = vec![];
+        for _ in 0..count {
+            let (step, after_step) = take_positional(rest)?;
+            let (record, after_record) = Record::take_format1(after_step)?;
+            records.push((step, record));
+            rest = after_record;
+        }
+        take_positional(rest).map(|(fatal, rest)| (Self { start, records, fatal }, rest))
+    }
+}
+
+impl Stored for Heartbeat {
+    fn take_format1(bytes: &[u8]) -> io::Result<(Self, &[u8])> {
+        take_positional(bytes).map(|((start, held), rest)| (Self { start, held }, rest))
+    }
 }
 
 /// Sign of life of a worker.
@@ -77,8 +126,8 @@ pub struct Report {
 pub struct Heartbeat {
     /// Start that the worker belongs to.
     pub start: Start,
-    /// Positions of the pieces that it runs, or has run and not reported yet.
-    pub held: Vec<u32>,
+    /// Steps that it runs, or has run and not reported yet.
+    pub held: Vec<Step>,
 }
 
 /// The folder of a computation. Cheap to clone.
@@ -95,20 +144,25 @@ impl RunStore {
         Ok(self.0.get(name).await?.map(|bytes| serde_json::from_slice(&bytes)).transpose()?)
     }
 
-    async fn get_value<T: DeserializeOwned>(&self, name: &str) -> io::Result<Option<T>> {
-        self.0.get(name).await?.map(|bytes| postcard::from_bytes(&bytes).map_err(io::Error::other)).transpose()
+    pub(crate) async fn get_value<T: Stored>(&self, name: &str) -> io::Result<Option<T>> {
+        self.0.get(name).await?.map(|bytes| decode_object(&bytes)).transpose()
     }
 
-    async fn put_value(&self, name: &str, value: &(impl Serialize + ?Sized)) -> io::Result<()> {
-        self.0.put(name, postcard::to_stdvec(value).map_err(io::Error::other)?).await
+    pub(crate) async fn put_value(&self, name: &str, value: &(impl Serialize + ?Sized)) -> io::Result<()> {
+        self.0.put(name, encode_object(value)).await
     }
 
     /// Reads the latest plan.
     pub async fn read_state(&self) -> io::Result<Option<RunState>> {
-        match self.get_json::<RunState>("state.json").await? {
-            Some(state) if state.format != FORMAT => Err(io::Error::other("a newer version of Marea stored this run")),
-            state => Ok(state),
+        let Some(state) = self.get_json::<serde_json::Value>("state.json").await? else { return Ok(None) };
+        if state["format"].as_u64().is_some_and(|format| format > FORMAT.into()) {
+            return Err(io::Error::other("a newer version of Marea stored this run"));
         }
+        let mut state: RunState = serde_json::from_value(state)?;
+        if state.format == 1 {
+            state.history = History::from_format1(state.signature.clone(), state.start);
+        }
+        Ok(Some(state))
     }
 
     /// Stores a plan, whose chunks must exist.
@@ -217,36 +271,39 @@ impl RunStore {
         Ok(alive.into_iter().map(|sign| sign.name).collect())
     }
 
-    /// Returns the positions of the pieces that these workers hold for a start.
-    pub async fn read_held_pieces(&self, pods: &[String], start: Start) -> io::Result<HashSet<u32>> {
+    /// Returns the steps that these workers hold for a start.
+    pub async fn read_held_pieces(&self, pods: &[String], start: Start) -> io::Result<HashSet<Step>> {
         let read = async |pod: &String| self.get_value::<Heartbeat>(&format!("workers/{pod}")).await;
         let signs: Vec<_> = stream::iter(pods).map(read).buffer_unordered(MAX_REQUESTS).try_collect().await?;
         Ok(signs.into_iter().flatten().filter(|sign| sign.start == start).flat_map(|sign| sign.held).collect())
     }
 
     /// Records that a container died while it ran a piece.
-    pub async fn write_death(&self, start: Start, position: u32) -> io::Result<()> {
+    pub async fn write_death(&self, start: Start, step: Step) -> io::Result<()> {
+        let position = u32::from(step);
         self.0.put(&format!("deaths/{start}-{position}-{}", Uuid::now_v7()), bytes::Bytes::new()).await
     }
 
-    /// Returns the position of the piece for each death during a start.
-    pub async fn list_deaths(&self, start: Start) -> io::Result<Vec<u32>> {
+    /// Returns the step of each death during a start.
+    pub async fn list_deaths(&self, start: Start) -> io::Result<Vec<Step>> {
         let (deaths, prefix) = (self.0.list("deaths").await?, format!("{start}-"));
         Ok(deaths
             .iter()
-            .filter_map(|death| death.name.strip_prefix(&prefix)?.split('-').next()?.parse().ok())
+            .filter_map(|death| death.name.strip_prefix(&prefix)?.split('-').next()?.parse::<u32>().ok())
+            .map(Step::from)
             .collect())
     }
 }
 
 /// Returns the size of the list of files in a record.
 pub fn count_name_bytes(record: &Record) -> usize {
-    record.files.iter().map(|file| file.path.0.len() + FILE_BYTES).sum()
+    let paths = record.files.iter().map(|file| &file.path).chain(record.folders.iter().map(|folder| &folder.path));
+    paths.map(|path| path.0.len() + FILE_BYTES).sum()
 }
 
 /// Turns a record into a failure, because its files exceed [`MAX_CHUNK_NAME_BYTES`].
 pub fn refuse_names(record: Record) -> Record {
     let reason = "it and its neighbors wrote too many files for a cluster; pack the files of a piece into an archive";
     let ending = pieces::Ending::Other(reason.to_owned());
-    Record { ending, stdout: pieces::Extent::default(), files: vec![], stderr_bytes: 0, ..record }
+    Record { ending, stdout: pieces::Extent::default(), files: vec![], folders: vec![], stderr_bytes: 0, ..record }
 }

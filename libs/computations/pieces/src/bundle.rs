@@ -9,10 +9,13 @@ use std::{
 
 use walkdir::WalkDir;
 
-use crate::{Extent, IoContext as _, OutputFile, RawText, Result, format::format_number};
+use crate::{Extent, IoContext as _, OutputFile, OutputFolder, RawText, Record, Result, format::format_number};
 
 /// Maximum number of files in one `{out}` folder. Their names are in one record.
 const MAX_FILES: usize = 100_000;
+
+/// Permissions that are kept: not those that change the user or the group of a program.
+pub(crate) const PERMISSION_BITS: u32 = 0o777;
 
 /// Appends the outputs of one worker's pieces to a bundle.
 pub struct BundleWriter {
@@ -64,21 +67,30 @@ impl BundleWriter {
         self.append(&end)
     }
 
-    /// Appends the files in a folder, sorted by name. The inner error says why the folder is no valid output.
-    pub(crate) fn append_folder(&mut self, folder: &Path) -> Result<Result<Vec<OutputFile>, String>> {
+    /// Appends the files in a folder, sorted by name, and lists them in the record. The inner error says why the folder
+    /// is no valid output.
+    pub(crate) fn append_folder(&mut self, folder: &Path, record: &mut Record) -> Result<Result<(), String>> {
         let mut files = vec![];
+        let mut folders = vec![];
+        let usual_mode = folder.metadata().map(|about| about.permissions().mode() & PERMISSION_BITS).ok();
         for entry in WalkDir::new(folder).follow_root_links(false).sort_by_file_name() {
             let entry = match entry {
-                Ok(entry) if entry.file_type().is_dir() => continue,
+                Ok(entry) if entry.depth() == 0 && entry.file_type().is_dir() => continue,
                 Ok(entry) => entry,
                 Err(error) => return Ok(Err(format!("{{out}} cannot be read: {}", io::Error::from(error).kind()))),
             };
             let path = RawText::from(entry.path().strip_prefix(folder).unwrap_or(entry.path()));
+            if files.len() + folders.len() == MAX_FILES {
+                return Ok(Err(format!("{{out}} has more than {} files", format_number(MAX_FILES as u64))));
+            }
+            if entry.file_type().is_dir() {
+                let mode = entry.metadata().map_or(0o755, |about| about.permissions().mode() & PERMISSION_BITS);
+                let is_empty = || entry.path().read_dir().is_ok_and(|mut entries| entries.next().is_none());
+                folders.extend((Some(mode) != usual_mode || is_empty()).then_some(OutputFolder { path, mode }));
+                continue;
+            }
             if !entry.file_type().is_file() || path.0.is_empty() {
                 return Ok(Err(format!("{{out}}/{path} is a link or a device; only files and folders are kept")));
-            }
-            if files.len() == MAX_FILES {
-                return Ok(Err(format!("{{out}} has more than {} files", format_number(MAX_FILES as u64))));
             }
             let (file, about) = match File::open(entry.path()).and_then(|file| Ok((file.metadata()?, file))) {
                 Ok((about, file)) => (file, about),
@@ -86,8 +98,11 @@ impl BundleWriter {
             };
             let bytes = io::copy(&mut file.take(about.len()), &mut self.file).on_path("write", &self.path)?;
             self.length += bytes;
-            files.push(OutputFile { path, bytes, executable: about.permissions().mode() & 0o100 != 0 });
+            let mode = about.permissions().mode() & PERMISSION_BITS;
+            files.push(OutputFile { path, bytes, executable: mode & 0o100 != 0, mode: Some(mode) });
         }
-        Ok(Ok(files))
+        record.files = files;
+        record.folders = folders;
+        Ok(Ok(()))
     }
 }

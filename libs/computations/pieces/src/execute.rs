@@ -1,5 +1,6 @@
 //! Runs the command of a piece, and collects its outputs in a bundle.
 
+mod open_files;
 mod process;
 mod program;
 mod relatives;
@@ -12,7 +13,7 @@ use std::{
     path::{Path, PathBuf},
     process::{Command, Stdio},
     sync::atomic::{AtomicBool, Ordering},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use parking_lot::Mutex;
@@ -22,7 +23,8 @@ use self::{
     relatives::Relatives,
 };
 use crate::{
-    BundleWriter, Ending, Extent, Folders, Invocation, IoContext as _, Piece, RawText, Record, Result, Template,
+    Attempts, BundleWriter, Ending, Extent, Folders, Invocation, IoContext as _, ListedPiece, Piece, PieceCommands,
+    RawText, Record, Result, Template,
 };
 
 /// Kept end of the standard output of a failed piece, where some programs print their errors.
@@ -55,10 +57,8 @@ pub struct Job<'j> {
     pub piece: &'j Piece,
     /// Folders. `out` must not exist: it is created for each attempt, and removed afterwards.
     pub folders: Folders<'j>,
-    /// Number of times that a failed command runs again.
-    pub retries: u32,
-    /// Time limit of each attempt.
-    pub time_limit: Option<Duration>,
+    /// How often and how long it may run.
+    pub attempts: Attempts,
     /// Standard input; `/dev/null` without one.
     pub input: Option<InputWriter<'j>>,
 }
@@ -66,8 +66,7 @@ pub struct Job<'j> {
 impl<'j> Job<'j> {
     /// Creates the job of `--split` or `--join`: it has no piece, one attempt and no time limit.
     pub fn once(template: &'j Template, folders: Folders<'j>) -> Self {
-        static NO_PIECE: Piece = Piece(Vec::new());
-        Self { template, index: 0, piece: &NO_PIECE, folders, retries: 0, time_limit: None, input: None }
+        Self { template, index: 0, piece: Piece::NONE, folders, attempts: Attempts::default(), input: None }
     }
 }
 
@@ -79,6 +78,16 @@ pub struct Executor {
     programs: Mutex<Vec<(OsString, PathBuf)>>,
     relatives: Relatives,
     is_stopped: AtomicBool,
+    pauses: Mutex<Pauses>,
+    /// Limit of open files that the commands get back, if that of this process was raised.
+    open_files: Option<u64>,
+}
+
+/// Time for which the commands were paused.
+#[derive(Default)]
+struct Pauses {
+    ended: Duration,
+    current: Option<Instant>,
 }
 
 impl Executor {
@@ -90,7 +99,58 @@ impl Executor {
             programs: Mutex::default(),
             relatives: Relatives::adopt(),
             is_stopped: AtomicBool::new(false),
+            pauses: Mutex::default(),
+            open_files: None,
         }
+    }
+
+    /// Raises this process's limit of open files if it is too low for that many commands at a time.
+    #[must_use]
+    pub fn for_workers(self, workers: u32) -> Self {
+        Self { open_files: open_files::raise_limit(workers), ..self }
+    }
+
+    /// Pauses all commands until a function returns. That time does not count toward their time limits.
+    pub fn pause_during(&self, wait: impl FnOnce()) {
+        self.pauses.lock().current = Some(Instant::now());
+        self.relatives.pause_during(wait);
+        let mut pauses = self.pauses.lock();
+        let length = pauses.current.take().map(|began| began.elapsed());
+        pauses.ended += length.unwrap_or_default();
+    }
+
+    fn measure_pauses(&self) -> Duration {
+        let pauses = self.pauses.lock();
+        pauses.ended + pauses.current.map(|began| began.elapsed()).unwrap_or_default()
+    }
+
+    /// Returns the name of a process that has left its command, and still runs.
+    pub fn find_orphan(&self) -> Option<String> {
+        self.relatives.find_orphan()
+    }
+
+    /// Runs a piece, like [`Executor::run`]. `out` is its folder `{out}`.
+    pub fn run_piece(
+        &self,
+        commands: &PieceCommands,
+        attempts: Attempts,
+        listed: &ListedPiece,
+        out: &Path,
+        bundle: &mut BundleWriter,
+    ) -> Result<Option<Record>> {
+        let checked = commands.select(&listed.piece).and_then(|template| match commands {
+            PieceCommands::Listed => self.check_shell(&template).map(|()| template),
+            PieceCommands::Same(_) => Ok(template),
+        });
+        let template = match checked {
+            Ok(template) => template,
+            Err(error) => {
+                return Ok(Some(Record { attempts: 1, ..Finished::without_process(error.describe()).record }));
+            }
+        };
+        let folders = Folders { out, results: out };
+        let job = Job { index: listed.index, piece: &listed.piece, attempts, ..Job::once(&template, folders) };
+        self.run(job, bundle)
     }
 
     /// Ends the running commands, and lets no further one start.
@@ -126,7 +186,7 @@ impl Executor {
                 remove_folder(job.folders.out);
             }
             match attempt {
-                Ok(Some(record)) if record.is_success() || attempts > job.retries => {
+                Ok(Some(record)) if record.is_success() || attempts > job.attempts.retries.into() => {
                     return Ok(Some(Record { attempts, cpu_micros: cpu_micros + record.cpu_micros, ..record }));
                 }
                 Ok(Some(record)) => cpu_micros += record.cpu_micros,
@@ -147,25 +207,26 @@ impl Executor {
         if job.template.uses_out() {
             fs::create_dir(job.folders.out).on_path("create", job.folders.out)?;
         }
-        let finished = match job.template.fill(job.index, job.piece, job.folders) {
-            Ok(invocation) => self.run_process(job, &invocation, bundle)?,
-            Err(reason) => Some(Finished::without_process(reason)),
+        let filled = job.template.fill(job.index, job.piece, job.folders).and_then(create_folders);
+        let finished = match &filled {
+            Ok(invocation) => self.run_process(job, invocation, bundle)?,
+            Err(reason) => Some(Finished::without_process(reason.clone())),
         };
         let Some(Finished { mut record, stderr }) = finished else { return Ok(None) };
         let stdout_bytes = bundle.end().offset - begin.offset;
         record.stdout = Extent { bytes: stdout_bytes, ..begin };
         if record.is_success() && job.template.uses_out() {
-            match bundle.append_folder(job.folders.out)? {
-                Ok(files) => record.files = files,
-                Err(reason) => record.ending = Ending::Other(reason),
+            filled.iter().for_each(|invocation| remove_unused_folders(invocation, job.folders.out));
+            if let Err(reason) = bundle.append_folder(job.folders.out, &mut record)? {
+                record.ending = Ending::Other(reason);
             }
         }
         if !record.is_success() {
             bundle.truncate(begin.offset + stdout_bytes)?;
             bundle.keep_end(begin.offset, FAILED_STDOUT_BYTES)?;
             record.stdout.bytes = stdout_bytes.min(FAILED_STDOUT_BYTES);
-            record.last_lines = find_last_lines(&stderr);
         }
+        record.last_lines = find_last_lines(&stderr, if record.is_success() { 1 } else { LAST_LINES });
         bundle.append(&stderr)?;
         Ok(Some(Record { stderr_bytes: stderr.len() as u64, ..record }))
     }
@@ -186,7 +247,7 @@ impl Executor {
             }
         };
         let input = child.stdin.take().zip(job.input);
-        let watch = || Watched::new(child, self).finish(job.time_limit, bundle);
+        let watch = || Watched::new(child, self).finish(job.attempts.time_limit, bundle);
         let Some((mut pipe, write_input)) = input else { return watch() };
         std::thread::scope(|scope| {
             let writer = scope.spawn(move || write_input(&mut pipe));
@@ -202,8 +263,15 @@ impl Executor {
     fn create_command(&self, invocation: &Invocation) -> Command {
         let (program, arguments) = invocation.words.split_first().expect("a template has a program");
         let known = self.programs.lock().iter().find(|(name, _)| name == program).map(|(_, path)| path.clone());
-        let mut command = Command::new(known.map_or_else(|| program.clone(), PathBuf::into_os_string));
-        command.arg0(program).args(arguments).process_group(0);
+        let path = known.map_or_else(|| program.clone(), PathBuf::into_os_string);
+        let mut command = match self.open_files {
+            Some(limit) => open_files::create_limited_command(&path, limit),
+            None => Command::new(path),
+        };
+        if self.open_files.is_none() {
+            command.arg0(program);
+        }
+        command.args(arguments).process_group(0);
         for (name, value) in &self.variables {
             match value {
                 Some(value) => command.env(name, value),
@@ -212,6 +280,22 @@ impl Executor {
         }
         command.envs(invocation.variables.iter().map(|(name, value)| (name, value)));
         command
+    }
+}
+
+/// Creates the folders that the values name below `{out}`.
+fn create_folders(invocation: Invocation) -> Result<Invocation, String> {
+    let created = invocation.folders.iter().try_for_each(fs::create_dir_all);
+    created
+        .map(|()| invocation)
+        .map_err(|error| format!("the folders of its value cannot be created in {{out}}: {error}"))
+}
+
+/// Removes those of these folders that the command has left empty.
+fn remove_unused_folders(invocation: &Invocation, out: &Path) {
+    for folder in &invocation.folders {
+        let mut below_out = folder.ancestors().take_while(|path| path.starts_with(out) && *path != out);
+        below_out.all(|path| fs::remove_dir(path).is_ok());
     }
 }
 
@@ -236,14 +320,14 @@ pub fn remove_folder(folder: &Path) {
 }
 
 /// Returns the last lines that are not blank. Of a line that redraws itself with `\r`, only its last state counts.
-fn find_last_lines(stderr: &[u8]) -> Vec<String> {
+fn find_last_lines(stderr: &[u8], count: usize) -> Vec<String> {
     let lines = stderr.rsplit(|byte| *byte == b'\n');
     let lines = lines.filter_map(|line| line.rsplit(|byte| *byte == b'\r').find(|part| !part.trim_ascii().is_empty()));
     let show = |line: &[u8]| {
         let line = RawText(line.iter().map(|byte| if *byte == b'\t' { b' ' } else { *byte }).collect());
         line.to_string().chars().take(MAX_LINE_CHARACTERS).collect()
     };
-    let mut lines: Vec<String> = lines.take(LAST_LINES).map(show).collect();
+    let mut lines: Vec<String> = lines.take(count).map(show).collect();
     lines.reverse();
     lines
 }

@@ -6,10 +6,14 @@ use std::{
     os::unix::fs::FileExt as _,
 };
 
-use serde::{Serialize, de::DeserializeOwned};
+use serde::Serialize;
+
+use crate::stored::{Stored, append_named, read_named};
 
 /// Bytes in front of each value: its length, and its CRC-32.
 const HEAD_BYTES: usize = 8;
+/// Bit of the length that is set for a value of format 2.
+const FORMAT_2_BIT: u32 = 1 << 31;
 /// Maximum length of a value. A larger one in a file is damage.
 const MAX_VALUE_BYTES: usize = 1 << 30;
 /// Size of the buffer for reading a whole file.
@@ -19,9 +23,9 @@ const BUFFER_BYTES: usize = 1 << 16;
 pub(crate) fn append_frame(buffer: &mut Vec<u8>, value: &impl Serialize) {
     let start = buffer.len();
     buffer.extend([0; HEAD_BYTES]);
-    postcard::to_io(value, &mut *buffer).expect("a Vec takes all that is written");
+    append_named(buffer, value);
     let (head, body) = buffer[start..].split_at_mut(HEAD_BYTES);
-    head[..4].copy_from_slice(&(body.len() as u32).to_le_bytes());
+    head[..4].copy_from_slice(&(body.len() as u32 | FORMAT_2_BIT).to_le_bytes());
     head[4..].copy_from_slice(&crc32fast::hash(body).to_le_bytes());
 }
 
@@ -58,12 +62,14 @@ impl<'f> FrameReader<'f> {
     }
 
     /// Returns the next value; `None` at the end of the file, and at a value that is cut off or damaged.
-    pub fn read_value<T: DeserializeOwned>(&mut self) -> io::Result<Option<T>> {
+    pub fn read_value<T: Stored>(&mut self) -> io::Result<Option<T>> {
         if !read_bytes(&mut self.reader, HEAD_BYTES, &mut self.body)? {
             return Ok(None);
         }
         let number = |at: usize| u32::from_le_bytes(std::array::from_fn(|byte| self.body[at + byte]));
-        let (length, checksum) = (number(0) as usize, number(4));
+        let is_format1 = number(0) & FORMAT_2_BIT == 0;
+        let length = (number(0) & !FORMAT_2_BIT) as usize;
+        let checksum = number(4);
         // After a power loss, a file may end with zeros.
         if !(1..=MAX_VALUE_BYTES).contains(&length)
             || !read_bytes(&mut self.reader, length, &mut self.body)?
@@ -72,7 +78,11 @@ impl<'f> FrameReader<'f> {
             return Ok(None);
         }
         self.offset += (HEAD_BYTES + length) as u64;
-        postcard::from_bytes(&self.body).map(Some).map_err(io::Error::other)
+        if is_format1 {
+            T::take_format1(&self.body).map(|(value, _)| Some(value))
+        } else {
+            read_named(&self.body).map(Some)
+        }
     }
 }
 

@@ -1,14 +1,21 @@
 //! The records of a run, in the order in which its pieces ended.
 
+#[cfg(test)]
+mod tests;
+
 use std::{cmp::Reverse, collections::HashSet, fs::File, io, os::unix::fs::FileExt as _};
 
 use crate::{
     PieceId, Record,
     frames::{FrameReader, append_frame},
+    plan::{EditionId, History},
 };
 
 /// Bytes that are read at once for a single record. Most records are shorter.
-const RECORD_BUFFER_BYTES: usize = 256;
+const RECORD_BUFFER_BYTES: usize = 1_024;
+
+/// Number of records that are written at once.
+const GROUP_RECORDS: usize = 256;
 
 /// Appends records to a file.
 pub struct Journal {
@@ -33,18 +40,38 @@ impl Journal {
         Ok(())
     }
 
+    /// Appends any number of records, a few at a time.
+    pub fn append_all(&mut self, mut records: impl Iterator<Item = io::Result<Record>>) -> io::Result<()> {
+        loop {
+            let group = records.by_ref().take(GROUP_RECORDS).collect::<io::Result<Vec<_>>>()?;
+            if group.is_empty() {
+                return Ok(());
+            }
+            self.append(&group)?;
+        }
+    }
+
     /// Makes the records durable.
     pub fn sync(&self) -> io::Result<()> {
         self.file.sync_data()
     }
 }
 
-/// Finds the newest record of each piece. Needs 24 bytes of memory per record.
+/// Place of a record.
+struct IndexEntry {
+    id: PieceId,
+    offset: u64,
+    edition: EditionId,
+    is_success: bool,
+}
+
+/// Finds the records that count: in each edition, the newest one of a piece and its newest successful one. Needs 32
+/// bytes of memory per record.
 pub struct JournalIndex {
     file: File,
     length: u64,
-    /// Id and position, sorted by id.
-    entries: Vec<(PieceId, u64)>,
+    /// Sorted by id and edition, the newest first.
+    entries: Vec<IndexEntry>,
     /// Number of records that a newer one has replaced.
     replaced: usize,
 }
@@ -52,45 +79,62 @@ pub struct JournalIndex {
 impl JournalIndex {
     /// Reads a journal up to its end, or to a record that a crash has cut off.
     pub fn read(file: File) -> io::Result<Self> {
-        let (mut reader, mut entries) = (FrameReader::new(&file), vec![]);
+        let mut reader = FrameReader::new(&file);
+        let mut entries = vec![];
         let mut length = 0;
         while let Some(record) = reader.read_value::<Record>()? {
-            entries.push((record.id, length));
+            let is_success = record.is_success();
+            entries.push(IndexEntry { id: record.id, offset: length, edition: record.edition, is_success });
             length = reader.offset;
         }
-        entries.sort_unstable_by_key(|(id, offset)| (*id, Reverse(*offset)));
+        entries.sort_unstable_by_key(|entry| (entry.id, entry.edition, Reverse(entry.offset)));
         let all = entries.len();
-        entries.dedup_by_key(|(id, _)| *id);
+        entries.dedup_by(|older, newer| {
+            (older.id, older.edition) == (newer.id, newer.edition) && (newer.is_success || !older.is_success)
+        });
         Ok(Self { file, length, replaced: all - entries.len(), entries })
     }
 
-    /// Returns the newest record of a piece.
-    pub fn find(&self, id: PieceId) -> io::Result<Option<Record>> {
-        match self.entries.binary_search_by_key(&id, |(id, _)| *id) {
-            Ok(at) => FrameReader::at(&self.file, self.entries[at].1, RECORD_BUFFER_BYTES).read_value(),
-            Err(_) => Ok(None),
-        }
+    fn select_entries(&self, id: PieceId) -> impl Iterator<Item = &IndexEntry> {
+        let first = self.entries.partition_point(|entry| entry.id < id);
+        self.entries[first..].iter().take_while(move |entry| entry.id == id)
     }
 
-    /// Returns true if the journal has no record.
-    pub(crate) fn is_empty(&self) -> bool {
-        self.entries.is_empty()
+    fn read_record(&self, entry: &IndexEntry) -> io::Result<Record> {
+        let record = FrameReader::at(&self.file, entry.offset, RECORD_BUFFER_BYTES).read_value()?;
+        record.ok_or_else(|| io::ErrorKind::UnexpectedEof.into())
     }
 
-    /// Returns true if most records are replaced by newer ones.
-    pub(crate) fn is_mostly_replaced(&self) -> bool {
-        self.replaced >= self.entries.len().max(1)
+    /// Returns the records of a piece in all editions, the newest first.
+    pub fn find_all(&self, id: PieceId) -> io::Result<Vec<Record>> {
+        let mut entries: Vec<&IndexEntry> = self.select_entries(id).collect();
+        entries.sort_unstable_by_key(|entry| Reverse(entry.offset));
+        entries.into_iter().map(|entry| self.read_record(entry)).collect()
     }
 
-    /// Writes the newest record of each piece to another journal. Returns the bundles that they need.
-    pub(crate) fn copy_newest(&self, target: &mut Journal) -> io::Result<HashSet<u64>> {
-        let mut bundles = HashSet::new();
-        for entries in self.entries.chunks(1_000) {
-            let records = entries.iter().filter_map(|(id, _)| self.find(*id).transpose());
-            let records = records.collect::<io::Result<Vec<_>>>()?;
-            bundles.extend(records.iter().map(|record| record.stdout.bundle));
-            target.append(&records)?;
-        }
-        Ok(bundles)
+    /// Returns the newest record of a piece in an edition; with `must_succeed`, the newest successful one.
+    pub(crate) fn find(&self, id: PieceId, edition: EditionId, must_succeed: bool) -> io::Result<Option<Record>> {
+        let entry =
+            self.select_entries(id).find(|entry| entry.edition == edition && (entry.is_success || !must_succeed));
+        entry.map(|entry| self.read_record(entry)).transpose()
+    }
+
+    /// Returns the editions in which a piece has succeeded.
+    pub fn list_editions(&self) -> HashSet<EditionId> {
+        self.entries.iter().filter(|entry| entry.is_success).map(|entry| entry.edition).collect()
+    }
+
+    /// Returns true if most records are replaced by newer ones, or the history has dropped an edition.
+    pub(crate) fn needs_compaction(&self, history: &History) -> bool {
+        self.replaced >= self.entries.len().max(1) || self.entries.iter().any(|entry| !history.keeps(entry.edition))
+    }
+
+    /// Returns the records of the editions that the history keeps. Of two records of a piece, the older comes first.
+    pub fn read_kept<'i>(&'i self, history: &'i History) -> impl Iterator<Item = io::Result<Record>> + 'i {
+        self.entries.chunk_by(|a, b| a.id == b.id).flat_map(|entries| {
+            let mut kept: Vec<&IndexEntry> = entries.iter().filter(|entry| history.keeps(entry.edition)).collect();
+            kept.sort_unstable_by_key(|entry| entry.offset);
+            kept.into_iter().map(|entry| self.read_record(entry))
+        })
     }
 }

@@ -42,6 +42,9 @@ pub enum PieceKind {
 pub struct Piece(pub Vec<RawText>);
 
 impl Piece {
+    /// Stands in for the piece in the commands of `--split` and `--join`.
+    pub const NONE: &'static Self = &Self(Vec::new());
+
     /// Returns the first value.
     pub fn value(&self) -> &RawText {
         static EMPTY: RawText = RawText(Vec::new());
@@ -67,6 +70,9 @@ impl Piece {
 pub struct PieceId(pub [u8; 16]);
 
 impl PieceId {
+    /// Id under which the records of `--join` are stored.
+    pub const JOIN: Self = Self([0; 16]);
+
     /// Returns the beginning of a hash.
     pub fn from_hash(hash: Sha256) -> Self {
         let digest = hash.finalize();
@@ -94,6 +100,8 @@ pub struct ListedPiece {
 pub struct PieceList {
     /// What the values are.
     pub kind: PieceKind,
+    /// Remarks about what the list has skipped or assumed.
+    pub notes: Vec<String>,
     file: File,
     buffer: Vec<u8>,
     bytes: u64,
@@ -106,7 +114,7 @@ impl PieceList {
     /// Creates an empty list for at most `limit` pieces.
     pub fn new(kind: PieceKind, limit: u32) -> Result<Self> {
         let file = tempfile::tempfile().during(WRITE_LIST)?;
-        Ok(Self { kind, file, buffer: vec![], bytes: 0, limit, hashes: vec![] })
+        Ok(Self { kind, notes: vec![], file, buffer: vec![], bytes: 0, limit, hashes: vec![] })
     }
 
     /// Returns the number of pieces.
@@ -123,7 +131,10 @@ impl PieceList {
             return refuse(&fault, "put long values into files, and use --each");
         }
         if piece.0.iter().any(|value| value.0.contains(&0)) {
-            return refuse("contains a zero byte", "expected text with one piece per line");
+            return refuse(
+                "contains a zero byte",
+                "expected one piece per line; if zero bytes separate them, add --null",
+            );
         }
         self.hashes.push(PieceId::from_hash(piece.hash_values()).to_number());
         append_frame(&mut self.buffer, piece);

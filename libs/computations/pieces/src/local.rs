@@ -3,7 +3,8 @@
 //! ```text
 //! runs/<name>-<hash of the working folder>/
 //!     lock          held while the run is in progress
-//!     run.json      format version, name, working folder and signature
+//!     run.json      format version, name and working folder
+//!     memory        the editions, and the states of the files that all pieces share
 //!     status.json   progress, for other processes
 //!     plan          the pieces of the latest start
 //!     journal       the records of all starts
@@ -14,9 +15,12 @@
 
 mod data;
 mod folder;
+mod memory;
+mod moves;
 mod pool;
 mod prepare;
 mod run;
+mod start;
 
 use std::{
     fs::{self, DirBuilder},
@@ -27,7 +31,7 @@ use std::{
 
 pub use data::LocalData;
 pub use folder::RunFolder;
-pub use run::{LocalRun, MAX_WORKERS, RunRequest, Stop};
+pub use run::{LocalRun, MAX_WORKERS, Stop};
 
 use crate::{IoContext as _, RawText, Result, Saver, hash_value};
 
@@ -55,6 +59,11 @@ impl LocalRuns {
         )
     }
 
+    /// Returns the path of the state folder.
+    pub fn path(&self) -> &Path {
+        &self.root
+    }
+
     /// Returns the run with this [`RunFolder::key`].
     pub fn find_by_key(&self, key: &str) -> Option<RunFolder> {
         let is_plain = !key.is_empty() && key.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
@@ -75,7 +84,9 @@ impl LocalRuns {
     pub fn open_saver(&self, name: &str, folder: &Path, overwrites: bool) -> Result<Saver> {
         let saver = Saver::open(folder, overwrites)?;
         create_private_folder(&self.root.join("saved"))?;
-        saver.with_ledger(&self.ledger_path(name, &fs::canonicalize(folder).on_path("read", folder)?))
+        let real = fs::canonicalize(folder).on_path("read", folder)?;
+        self.move_ledger(name, &real);
+        saver.with_ledger(&self.ledger_path(name, &real))
     }
 
     /// Returns true for the state folder, and for a folder into which the run `name` has saved files. `folder` must

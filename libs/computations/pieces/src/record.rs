@@ -1,11 +1,10 @@
-//! What a piece did, and where its outputs are. Records are stored with `postcard`, so the order of their fields and
-//! variants is a file format.
+//! What a piece did, and where its outputs are. The names of the fields and variants are a [format](crate::stored).
 
 use std::{fmt, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{PieceId, RawText, format::format_seconds};
+use crate::{PieceId, RawText, SeenPath, format::format_seconds, plan::EditionId, stored::is_default};
 
 /// Identifies one start of a run: its time in milliseconds since 1970.
 pub type Start = u64;
@@ -58,7 +57,20 @@ pub struct OutputFile {
     /// Size.
     pub bytes: u64,
     /// True if its owner may execute it.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub executable: bool,
+    /// Permissions; `None` in a record of format 1.
+    #[serde(default)]
+    pub mode: Option<u32>,
+}
+
+/// Folder that a piece made in `{out}`, and that is empty or has other permissions than `{out}`.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OutputFolder {
+    /// Path below `{out}`.
+    pub path: RawText,
+    /// Permissions.
+    pub mode: u32,
 }
 
 /// Bytes in a bundle.
@@ -74,14 +86,31 @@ pub struct Extent {
 
 /// Result of a piece. Its outputs follow each other in one bundle: standard output, files, standard error.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
 pub struct Record {
     /// Id of the piece.
     pub id: PieceId,
-    /// Hash that changes with the piece's input file.
+    /// Edition of the run that it belongs to.
+    pub edition: EditionId,
+    /// True until the piece has adopted the paths that format 1 did not follow.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_format1: bool,
+    /// For `--join`, a hash of its command and of the results that it has joined. In format 1, a hash of the input.
+    #[serde(skip_serializing_if = "is_default")]
     pub stamp: u64,
+    /// Paths that the command names and that exist or have changed, sorted.
+    #[serde(skip_serializing_if = "is_default")]
+    pub seen: Vec<SeenPath>,
+    /// Time at which the first attempt began, in microseconds since 1970; 0 on a cluster.
+    #[serde(skip_serializing_if = "is_default")]
+    pub began: u64,
+    /// The same for the end of the last attempt.
+    #[serde(skip_serializing_if = "is_default")]
+    pub ended: u64,
     /// Start during which the piece ran.
     pub start: Start,
     /// End of the last attempt.
+    #[serde(skip_serializing_if = "is_default")]
     pub ending: Ending,
     /// Number of attempts.
     pub attempts: u32,
@@ -89,15 +118,21 @@ pub struct Record {
     pub micros: u64,
     /// CPU time of all attempts, in microseconds.
     pub cpu_micros: u64,
-    /// Peak memory of the largest process, in KiB. Never less than that of the program that started it.
+    /// Peak memory of its processes together, in KiB. Never less than that of the program that started it.
     pub memory_kib: u64,
     /// Standard output; only its end after a failure.
     pub stdout: Extent,
     /// Files; none after a failure.
+    #[serde(skip_serializing_if = "is_default")]
     pub files: Vec<OutputFile>,
+    /// Folders that the paths of the files do not describe.
+    #[serde(skip_serializing_if = "is_default")]
+    pub folders: Vec<OutputFolder>,
     /// Length of the kept end of standard error.
+    #[serde(skip_serializing_if = "is_default")]
     pub stderr_bytes: u64,
-    /// Last lines of standard error after a failure.
+    /// Last lines of standard error after a failure; otherwise only one.
+    #[serde(skip_serializing_if = "is_default")]
     pub last_lines: Vec<String>,
 }
 
@@ -119,6 +154,11 @@ impl Record {
     pub fn stderr(&self) -> Extent {
         let last = self.list_files().last().map_or(self.stdout, |(_, extent)| extent);
         Extent { offset: last.offset.saturating_add(last.bytes), bytes: self.stderr_bytes, ..last }
+    }
+
+    /// Returns a remark if this successful command of `--split` has written to standard error. Its list may be short.
+    pub fn describe_split_errors(&self) -> Option<String> {
+        self.last_lines.last().map(|line| format!("--split wrote to standard error: {line}"))
     }
 
     /// Returns the size of all outputs.

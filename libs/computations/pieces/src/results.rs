@@ -8,8 +8,8 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    BundleWriter, Conflict, Error, Executor, Extent, FileMerger, Folders, IoContext as _, Job, ListedPiece, RawText,
-    Record, Result, RunStatus, Saver, Template,
+    BundleWriter, Conflict, Ending, Error, Executor, Extent, FileMerger, Folders, IoContext as _, Job, ListedPiece,
+    OutputFolder, Permissions, RawText, Record, Result, RunStatus, Saver, Step, Template,
     format::{format_bytes, format_count, format_seconds},
     remove_folder,
 };
@@ -28,6 +28,24 @@ pub struct PieceState {
     pub listed: ListedPiece,
     /// Its record.
     pub record: Option<Record>,
+}
+
+/// A piece or the command of `--join`, for its log.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum LoggedStep {
+    /// A piece.
+    Piece(PieceState),
+    /// The record of `--join`.
+    Join(Record),
+}
+
+impl LoggedStep {
+    fn record(&self) -> Option<&Record> {
+        match self {
+            Self::Piece(state) => state.record.as_ref(),
+            Self::Join(record) => Some(record),
+        }
+    }
 }
 
 /// Stored pieces and outputs of a run.
@@ -50,8 +68,8 @@ pub struct MergedFile {
     pub index: u32,
     /// Content.
     pub place: Extent,
-    /// True if it may be executed.
-    pub executable: bool,
+    /// Permissions.
+    pub permissions: Permissions,
     /// Why it does not have the path that its piece gave it.
     pub conflict: Option<Conflict>,
 }
@@ -106,9 +124,16 @@ pub fn visit_files(data: &dyn RunData, visit: &mut dyn FnMut(MergedFile) -> Resu
     visit_records(data, |index, record| {
         record.list_files().try_for_each(|(file, place)| {
             let (path, conflict) = merger.place(index, &file.path);
-            visit(MergedFile { path, index, place, executable: file.executable, conflict })
+            let permissions =
+                file.mode.map_or(Permissions::Usual { is_executable: file.executable }, Permissions::Exact);
+            visit(MergedFile { path, index, place, permissions, conflict })
         })
     })
+}
+
+/// Visits the folders of the result that are empty or have permissions of their own.
+fn visit_folders(data: &dyn RunData, mut visit: impl FnMut(&OutputFolder) -> Result<()>) -> Result<()> {
+    visit_records(data, |_, record| record.folders.iter().try_for_each(&mut visit))
 }
 
 /// Finds a file of the result by its path, as a status shows it. The files in `status` need no search.
@@ -126,8 +151,9 @@ pub fn find_file(data: &dyn RunData, status: &RunStatus, path: &str) -> Result<E
 /// Writes the files of the result into a folder.
 pub fn save_files(data: &dyn RunData, saver: &mut Saver) -> Result<()> {
     visit_files(data, &mut |file| {
-        saver.save(&file.path, file.executable, Some(file.place), || open_whole(data, file.place))
-    })
+        saver.save(&file.path, file.permissions, Some(file.place), || open_whole(data, file.place))
+    })?;
+    visit_folders(data, |folder| saver.save_folder(&folder.path, folder.mode))
 }
 
 /// Runs the command of `--join` with the outputs of the pieces. Its folders are created below `scratch`. Returns `None`
@@ -142,7 +168,17 @@ pub fn run_join(
     let (out, results) = (scratch.join("joined"), scratch.join("results"));
     if template.uses_results() {
         remove_folder(&results);
-        save_files(data, &mut Saver::open(&results, false)?)?;
+        let mut saver = Saver::open(&results, false)?;
+        save_files(data, &mut saver)?;
+        if let Some(refusal) = saver.finish().refusals.first() {
+            remove_folder(&results);
+            let reason = refusal.replacen(&RawText::from(&*results).to_string(), "{results}", 1);
+            let reason = format!(
+                "it would miss a file: {}; give each piece its own names",
+                reason.split(';').next().unwrap_or_default()
+            );
+            return Ok(Some(Record { ending: Ending::Other(reason), stdout: bundle.end(), ..Record::default() }));
+        }
     }
     let input = |pipe: &mut dyn Write| write_output(data, pipe);
     let job = Job { input: Some(&input), ..Job::once(template, Folders { out: &out, results: &results }) };
@@ -158,10 +194,27 @@ pub fn write_archive(data: &dyn RunData, output: &mut dyn Write) -> Result<()> {
     visit_files(data, &mut |file| {
         let mut header = tar::Header::new_gnu();
         header.set_size(file.place.bytes);
-        header.set_mode(if file.executable { 0o755 } else { 0o644 });
+        header.set_mode(match file.permissions {
+            Permissions::Exact(mode) => mode,
+            Permissions::Usual { is_executable } => {
+                if is_executable {
+                    0o755
+                } else {
+                    0o644
+                }
+            }
+        });
         header.set_mtime(now);
         let content = open_whole(data, file.place).during(COPY)?;
         archive.append_data(&mut header, file.path.as_path(), content).during(COPY)
+    })?;
+    visit_folders(data, |folder| {
+        let mut header = tar::Header::new_gnu();
+        header.set_entry_type(tar::EntryType::Directory);
+        header.set_size(0);
+        header.set_mode(folder.mode);
+        header.set_mtime(now);
+        archive.append_data(&mut header, folder.path.as_path(), io::empty()).during(COPY)
     })?;
     archive.into_inner().and_then(|mut output| output.flush()).during(COPY)
 }
@@ -171,15 +224,20 @@ pub fn save_archive(mut archive: impl Read, saver: &mut Saver) -> Result<()> {
     for entry in tar::Archive::new(&mut archive).entries().during(COPY)? {
         let entry = entry.during(COPY)?;
         let (path, bytes) = (RawText(entry.path_bytes().into_owned()), entry.size());
-        let executable = entry.header().mode().is_ok_and(|mode| mode & 0o100 != 0);
-        saver.save(&path, executable, None, || Ok(WholeReader((Box::new(entry) as Box<dyn Read>).take(bytes))))?;
+        let mode = entry.header().mode().during(COPY)?;
+        if entry.header().entry_type().is_dir() {
+            saver.save_folder(&path, mode)?;
+        } else {
+            let open = || Ok(WholeReader((Box::new(entry) as Box<dyn Read>).take(bytes)));
+            saver.save(&path, Permissions::Exact(mode), None, open)?;
+        }
     }
     // An archive has an end even if its writer has failed. The error follows it.
     io::copy(&mut archive, &mut io::sink()).map(drop).during(COPY)
 }
 
 /// Finds a piece by its value, else by its file name, else by its position. `#3` is always a position.
-pub fn find_piece(data: &dyn RunData, wanted: &str) -> Result<PieceState> {
+pub fn find_piece(data: &dyn RunData, wanted: &str) -> Result<LoggedStep> {
     let position: Option<u32> = wanted.strip_prefix('#').unwrap_or(wanted).parse().ok();
     let (mut by_name, mut by_position) = (None, None);
     for state in data.read_pieces() {
@@ -188,29 +246,24 @@ pub fn find_piece(data: &dyn RunData, wanted: &str) -> Result<PieceState> {
         if path == Path::new(wanted.strip_prefix("./").unwrap_or(wanted))
             || [piece.label(), piece.label().replace(", ", ",")].iter().any(|label| label == wanted)
         {
-            return Ok(state);
+            return Ok(LoggedStep::Piece(state));
         } else if by_name.is_none() && path.file_name().is_some_and(|name| name == wanted) {
             by_name = Some(state);
         } else if position == Some(state.listed.index) {
             by_position = Some(state);
         }
     }
-    let joined = data.joined().filter(|_| wanted.trim_start_matches('-') == "join").map(describe_join);
-    by_name.or(by_position).or(joined).ok_or_else(|| {
+    let joined = data.joined().filter(|_| wanted.trim_start_matches('-') == "join").cloned().map(LoggedStep::Join);
+    by_name.or(by_position).map(LoggedStep::Piece).or(joined).ok_or_else(|| {
         let hint = "expected its value, such as the path of a file, or its position from 0, such as #3";
         Error::invalid(format!("the run has no piece `{}`", RawText::from(wanted)), hint)
     })
 }
 
-fn describe_join(record: &Record) -> PieceState {
-    let listed = ListedPiece { index: u32::MAX, ..ListedPiece::default() };
-    PieceState { listed, record: Some(record.clone()) }
-}
-
 /// Writes how a piece ended, its standard error, and the end of its standard output.
-pub fn write_piece_log(data: &dyn RunData, state: &PieceState, output: &mut dyn Write) -> Result<()> {
+pub fn write_piece_log(data: &dyn RunData, state: &LoggedStep, output: &mut dyn Write) -> Result<()> {
     writeln!(output, "{}", describe_piece(state)).during(COPY)?;
-    let Some(record) = &state.record else { return Ok(()) };
+    let Some(record) = state.record() else { return Ok(()) };
     let skipped = record.stdout.bytes.saturating_sub(LOGGED_STDOUT_BYTES);
     let stdout =
         Extent { offset: record.stdout.offset + skipped, bytes: record.stdout.bytes - skipped, ..record.stdout };
@@ -227,9 +280,10 @@ pub fn write_piece_log(data: &dyn RunData, state: &PieceState, output: &mut dyn 
 /// Writes the standard error of all pieces that have failed or have written any.
 pub fn write_run_log(data: &dyn RunData, output: &mut dyn Write) -> Result<()> {
     let mut output = BufWriter::with_capacity(BUFFER_BYTES, output);
-    for state in data.read_pieces().chain(data.joined().map(describe_join).map(Ok)) {
+    let pieces = data.read_pieces().map(|state| state.map(LoggedStep::Piece));
+    for state in pieces.chain(data.joined().cloned().map(LoggedStep::Join).map(Ok)) {
         let state = state?;
-        if let Some(record) = state.record.as_ref().filter(|record| !record.is_success() || record.stderr_bytes > 0) {
+        if let Some(record) = state.record().filter(|record| !record.is_success() || record.stderr_bytes > 0) {
             writeln!(output, "--- {}", describe_piece(&state)).during(COPY)?;
             write_lines(data, record.stderr(), &mut output)?;
         }
@@ -247,12 +301,14 @@ fn write_lines(data: &dyn RunData, extent: Extent, output: &mut dyn Write) -> Re
     output.write_all(&last).during(COPY)
 }
 
-fn describe_piece(PieceState { listed, record }: &PieceState) -> String {
-    let name = match listed.index {
-        u32::MAX => "--join".to_owned(),
-        index => format!("piece #{index} ({})", listed.piece.label()),
+fn describe_piece(step: &LoggedStep) -> String {
+    let name = match step {
+        LoggedStep::Join(_) => Step::Join.to_string(),
+        LoggedStep::Piece(PieceState { listed, .. }) => {
+            format!("{} ({})", Step::Piece(listed.index), listed.piece.label())
+        }
     };
-    let Some(record) = record else { return format!("{name}: not finished") };
+    let Some(record) = step.record() else { return format!("{name}: not finished") };
     let (time, memory) = (format_seconds(record.micros as f64 / 1e6), format_bytes(record.memory_kib << 10));
     format!("{name}: {}; {time}, at most {memory}, {}", record.ending, format_count(record.attempts, "attempt"))
 }

@@ -1,6 +1,8 @@
 //! Writes the files of a result into a folder: never outside it, never through a link, and never over somebody else's
 //! file.
 
+mod letter_case;
+
 use std::{
     ffi::OsStr,
     fs::{self, File},
@@ -11,19 +13,32 @@ use std::{
 
 use rustix::{
     fs::{
-        AtFlags, FileType, Mode, OFlags, RenameFlags, Stat, fstat, mkdirat, openat, renameat, renameat_with, statat,
-        unlinkat,
+        AtFlags, FileType, Mode, OFlags, RenameFlags, Stat, fchmod, fstat, mkdirat, openat, renameat, renameat_with,
+        statat, unlinkat,
     },
     io::Errno,
 };
 use sha2::{Digest as _, Sha256};
 
+use self::letter_case::Spellings;
 use crate::{Extent, IoContext as _, PieceId, RawText, Result};
 
 /// Maximum number of refused files that a report names.
 const MAX_REPORTED_REFUSALS: usize = 10;
 /// Bytes of an entry in the ledger: two hashes.
 const ENTRY_BYTES: usize = 16;
+
+/// Permissions of a file of a result.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Permissions {
+    /// Those that the piece gave it.
+    Exact(u32),
+    /// Those of any new file, or of a new program.
+    Usual {
+        /// True for a program.
+        is_executable: bool,
+    },
+}
 
 /// Outcome of saving.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -45,6 +60,7 @@ pub struct Saver {
     ledger: Option<File>,
     /// Entries of the ledger, sorted: a hash of each file as it was written, and one of where its content is stored.
     written: Vec<(u64, u64)>,
+    spellings: Spellings,
     report: SaveReport,
 }
 
@@ -65,6 +81,7 @@ impl Saver {
             overwrites,
             ledger: None,
             written: vec![],
+            spellings: Spellings::default(),
             report: SaveReport::default(),
         })
     }
@@ -93,28 +110,52 @@ impl Saver {
     pub fn save<R: Read>(
         &mut self,
         path: &RawText,
-        executable: bool,
+        permissions: Permissions,
         source: Option<Extent>,
         open: impl FnOnce() -> io::Result<R>,
     ) -> Result<()> {
         let source = source.map_or(0, |extent| hash_numbers(&[], &[extent.bundle, extent.offset, extent.bytes]));
-        let saved = self.open_parent(path).and_then(|parent| match parent {
-            Ok((folder, name)) => self.write_file(&Target { path, folder: &folder, name }, executable, source, open),
-            Err(reason) => Ok(Err(reason)),
+        let saved = self.open_parent(path).and_then(|parent| {
+            let (folder, name) = match parent {
+                Ok(parent) => parent,
+                Err(reason) => return Ok(Err(reason.to_owned())),
+            };
+            let Some(other_name) = self.spellings.avoid_twin(path, &folder)? else {
+                let written = self.write_file(&Target { path, folder: &folder, name }, permissions, source, open)?;
+                return Ok(written.map_err(str::to_owned));
+            };
+            let other_path = RawText::from(&*path.as_path().with_file_name(&other_name));
+            let target = Target { path: &other_path, folder: &folder, name: &other_name };
+            let outcome =
+                self.write_file(&target, permissions, source, open)?.map_or("not written", |()| "written instead");
+            Ok(Err(format!(
+                "differs from another file only in case, which this disk ignores; {other_path} is {outcome}"
+            )))
         });
-        let report = &mut self.report;
-        match saved.on_path("write", &self.path.join(path.as_path()))? {
-            Ok(()) => report.saved += 1,
-            Err(reason) => {
-                report.refused += 1;
-                if report.refusals.len() < MAX_REPORTED_REFUSALS {
-                    report
-                        .refusals
-                        .push(format!("{}/{path} {reason}", RawText::from(self.path.components().as_path())));
-                }
-            }
-        }
+        let is_saved = self.note_refusal(path, saved)?;
+        self.report.saved += u64::from(is_saved);
         Ok(())
+    }
+
+    /// Creates a folder if necessary, and sets its permissions. Call it after saving the files in it.
+    pub fn save_folder(&mut self, path: &RawText, mode: u32) -> Result<()> {
+        let inside = RawText::from(&*path.as_path().join("file"));
+        let saved = self.open_parent(&inside).and_then(|parent| match parent {
+            // A later result must still be able to replace the files.
+            Ok((folder, _)) => set_mode(&folder, mode | 0o700).map(Ok),
+            Err(reason) => Ok(Err(reason.to_owned())),
+        });
+        self.note_refusal(path, saved).map(drop)
+    }
+
+    /// Returns true if there is no refusal.
+    fn note_refusal(&mut self, path: &RawText, saved: io::Result<Result<(), String>>) -> Result<bool> {
+        let Err(reason) = saved.on_path("write", &self.path.join(path.as_path()))? else { return Ok(true) };
+        self.report.refused += 1;
+        if self.report.refusals.len() < MAX_REPORTED_REFUSALS {
+            self.report.refusals.push(format!("{}/{path} {reason}", RawText::from(self.path.components().as_path())));
+        }
+        Ok(false)
     }
 
     /// Opens the folder of a file one step at a time, so that no link is followed. The inner error is a refusal.
@@ -140,7 +181,7 @@ impl Saver {
     fn write_file<R: Read>(
         &self,
         target: &Target<'_>,
-        executable: bool,
+        permissions: Permissions,
         source: u64,
         open: impl FnOnce() -> io::Result<R>,
     ) -> io::Result<Result<(), &'static str>> {
@@ -160,7 +201,7 @@ impl Saver {
             Some(_) if may_replace => {}
             Some(_) => return Ok(Err("is a link or a device")),
         }
-        let mut part = PartFile::create(target.folder, executable)?;
+        let mut part = PartFile::create(target.folder, permissions)?;
         io::copy(&mut open()?, &mut part.file)?;
         if existing.is_some() && !may_replace {
             let flags = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC;
@@ -183,11 +224,18 @@ struct PartFile<'f> {
 }
 
 impl<'f> PartFile<'f> {
-    fn create(folder: &'f OwnedFd, executable: bool) -> io::Result<Self> {
+    fn create(folder: &'f OwnedFd, permissions: Permissions) -> io::Result<Self> {
         let name = format!(".marea-{}-{}.part", std::process::id(), jiff::Timestamp::now().as_nanosecond());
-        let mode = Mode::from_raw_mode(if executable { 0o777 } else { 0o666 });
+        let mode = match permissions {
+            Permissions::Exact(_) => Mode::from_raw_mode(0o600),
+            Permissions::Usual { is_executable } => Mode::from_raw_mode(if is_executable { 0o777 } else { 0o666 }),
+        };
         let file = openat(folder, &name, OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::CLOEXEC, mode)?;
-        Ok(Self { folder, name: Some(name), file: file.into() })
+        let part = Self { folder, name: Some(name), file: file.into() };
+        if let Permissions::Exact(mode) = permissions {
+            set_mode(&part.file, mode)?;
+        }
+        Ok(part)
     }
 
     fn publish(mut self, target: &OsStr, may_replace: bool) -> io::Result<()> {
@@ -209,6 +257,14 @@ impl Drop for PartFile<'_> {
             // The error that led here is the one to report.
             let _ = unlinkat(self.folder, name, AtFlags::empty());
         }
+    }
+}
+
+fn set_mode(file: impl std::os::fd::AsFd, mode: u32) -> io::Result<()> {
+    match fchmod(file, Mode::from_raw_mode((mode & crate::bundle::PERMISSION_BITS) as _)) {
+        // Some disks have no permissions, and a folder may be somebody else's.
+        Ok(()) | Err(Errno::PERM | Errno::NOTSUP | Errno::NOSYS) => Ok(()),
+        Err(error) => Err(error.into()),
     }
 }
 

@@ -5,37 +5,46 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
-use crate::{CommandLine, PieceId, PieceKind};
+use crate::PieceId;
 
 /// Hashes of the command, the settings and the files of a run, each under the name by which a message calls it.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Signature(BTreeMap<String, u64>);
 
 impl Signature {
+    /// Name of the part that is the command.
+    pub(crate) const COMMAND: &str = "the command";
+
     /// Adds a part, such as `the command`. Several values under one name are combined.
     pub fn add(&mut self, name: &str, value: &impl Serialize) {
         let part = self.0.entry(name.to_owned()).or_default();
         *part = hash_value(&(*part, value));
     }
 
-    /// Adds the command of the pieces, its variables, and the columns that its placeholders refer to.
-    pub fn add_command(&mut self, command: &CommandLine, variables: &BTreeMap<String, String>, kind: &PieceKind) {
-        self.add("the command", command);
-        self.add("a value of --set", variables);
-        if let PieceKind::Rows(columns) = kind {
-            self.add("the heading of the table", columns);
-        }
+    /// Returns the names of the parts.
+    pub(crate) fn list_names(&self) -> impl Iterator<Item = &str> {
+        self.0.keys().map(String::as_str)
     }
 
-    /// Returns a sentence about a part that differs from an earlier signature; `None` if all are equal.
+    /// Returns true if a part is the same in both, or missing in both.
+    pub(crate) fn has_same_part(&self, other: &Self, name: &str) -> bool {
+        self.0.get(name) == other.0.get(name)
+    }
+
+    /// Takes over a part of another signature.
+    pub(crate) fn copy_part(&mut self, other: &Self, name: &str) {
+        self.0.extend(other.0.get(name).map(|hash| (name.to_owned(), *hash)));
+    }
+
+    /// Says what differs from an earlier signature, as in `fit.py has changed`; `None` if all parts are equal.
     pub fn explain_change(&self, earlier: &Self) -> Option<String> {
-        let changed = self.0.iter().find(|(name, hash)| earlier.0.get(*name).is_some_and(|earlier| earlier != *hash));
-        let added = || self.0.keys().find(|name| !earlier.0.contains_key(*name));
-        let removed = || earlier.0.keys().find(|name| !self.0.contains_key(*name));
-        let reason = changed.map(|(name, _)| format!("{name} has changed"));
-        let reason = reason.or_else(|| added().map(|name| format!("{name} is new")));
-        let reason = reason.or_else(|| removed().map(|name| format!("{name} is no longer used")))?;
-        Some(format!("everything runs again, because {reason}"))
+        let differs = |name: &&str| !self.has_same_part(earlier, name);
+        let common = self.list_names().filter(|name| earlier.0.contains_key(*name));
+        // Another command may also name other files, so it comes first.
+        let changed = [Self::COMMAND].into_iter().chain(common).find(differs).map(|name| format!("{name} has changed"));
+        let added = || self.list_names().find(differs).map(|name| format!("{name} is new"));
+        let removed = || earlier.list_names().find(differs).map(|name| format!("{name} is gone or no longer used"));
+        changed.or_else(added).or_else(removed)
     }
 }
 

@@ -1,6 +1,7 @@
 //! Lists the pieces of a run: files, lines, rows or numbers.
 
 mod files;
+mod own_outputs;
 mod rows;
 #[cfg(test)]
 mod tests;
@@ -9,6 +10,7 @@ use std::{fmt, io::BufRead, str::FromStr};
 
 use document::csv::remove_byte_order_mark;
 pub use files::{FileSearch, FoundFiles};
+pub use own_outputs::OwnOutputs;
 pub use rows::list_rows;
 
 use crate::{
@@ -61,21 +63,34 @@ impl fmt::Display for NumberRange {
     }
 }
 
-/// Lists one piece per line that is not blank. Lines may end with `\n`, `\r\n` or `\r`. `name` is for messages.
-pub fn list_lines(mut reader: impl BufRead, name: &str, limit: u32) -> Result<PieceList> {
+/// What ends each item of a list.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub enum Separator {
+    /// `\n`, `\r\n` or `\r`.
+    #[default]
+    Line,
+    /// A zero byte, as from `find -print0`. The items stay exactly as they are.
+    Null,
+}
+
+/// Lists one piece per line that is not blank. `name` is for messages.
+pub fn list_lines(mut reader: impl BufRead, separator: Separator, name: &str, limit: u32) -> Result<PieceList> {
     let (mut list, mut line) = (PieceList::new(PieceKind::Lines, limit)?, Vec::new());
     let action = format!("read {name}");
+    let is_end = |byte: &u8| if separator == Separator::Null { *byte == 0 } else { matches!(byte, b'\n' | b'\r') };
     loop {
         let bytes = reader.fill_buf().during(&action)?;
-        let (end, is_last) = (bytes.iter().position(|byte| matches!(byte, b'\n' | b'\r')), bytes.is_empty());
+        let (end, is_last) = (bytes.iter().position(is_end), bytes.is_empty());
         line.extend_from_slice(&bytes[..end.unwrap_or(bytes.len())]);
         let used = end.map_or(bytes.len(), |end| end + 1);
         reader.consume(used);
         // The list refuses a line that is too long, so the rest of it need not be read.
         if end.is_some() || is_last || line.len() > 2 * MAX_VALUE_BYTES {
             let mut value = std::mem::take(&mut line);
-            remove_byte_order_mark(&mut value);
-            if !value.trim_ascii().is_empty() {
+            if separator == Separator::Line {
+                remove_byte_order_mark(&mut value);
+            }
+            if !value.is_empty() && (separator == Separator::Null || !value.trim_ascii().is_empty()) {
                 list.push(&Piece(vec![RawText(value)]))?;
             }
         }

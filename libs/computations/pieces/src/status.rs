@@ -63,6 +63,31 @@ pub struct FailedPiece {
     pub last_lines: Vec<String>,
 }
 
+/// What commands that succeeded have written to standard error. It may be the only sign of a failure within a pipe.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct ErrorOutput {
+    /// Number of such pieces.
+    pub pieces: u32,
+    /// True if the command of `--join` has written some.
+    pub has_join: bool,
+    /// Position of the piece that wrote `line`.
+    pub index: u32,
+    /// Value of that piece, or `--join`.
+    pub label: String,
+    /// The last line of the first such piece.
+    pub line: String,
+}
+
+impl ErrorOutput {
+    /// Returns who has written to standard error, and one line of it.
+    pub fn describe(&self) -> String {
+        let pieces = (self.pieces > 0).then(|| format_count(self.pieces, "successful piece"));
+        let writers: Vec<String> = pieces.into_iter().chain(self.has_join.then(|| "--join".to_owned())).collect();
+        let example = if self.line.is_empty() { String::new() } else { format!("; {}: {}", self.label, self.line) };
+        format!("{} wrote to standard error{example}", writers.join(" and "))
+    }
+}
+
 /// File of the result.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct ResultFile {
@@ -127,6 +152,8 @@ pub struct RunStatus {
     pub error: Option<String>,
     /// The first 20 failed pieces.
     pub failures: Vec<FailedPiece>,
+    /// Standard error of the commands that have succeeded, if there is any.
+    pub error_output: Option<ErrorOutput>,
     /// The first 20 files whose name another piece had taken.
     pub conflicts: Vec<String>,
     /// True if the result is that of `--join`.
@@ -135,9 +162,11 @@ pub struct RunStatus {
     pub output_bytes: u64,
     /// Number of the result's files.
     pub file_count: u64,
+    /// Number of its folders that are empty or have permissions of their own.
+    pub folder_count: u64,
     /// The first 100 files of the result.
     pub files: Vec<ResultFile>,
-    /// Size of everything that the pieces and `--join` wrote.
+    /// Size of everything that the pieces and `--join` wrote, with the earlier results that are kept.
     pub stored_bytes: u64,
 }
 
@@ -150,6 +179,11 @@ impl RunStatus {
     /// Returns the number of pieces that have neither succeeded nor failed.
     pub fn count_unfinished(&self) -> u32 {
         self.total.saturating_sub(self.done.saturating_add(self.failed))
+    }
+
+    /// Returns true if the result has files or folders to save.
+    pub fn has_files(&self) -> bool {
+        self.file_count > 0 || self.folder_count > 0
     }
 
     /// Ends a run that has not ended by itself.

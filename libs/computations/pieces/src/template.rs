@@ -1,33 +1,38 @@
 //! Turns a command with placeholders into the command of a piece. A value is always data: it is part of one argument,
 //! and a shell gets it through a variable.
 
+mod bash;
+pub(crate) mod names;
+mod out_paths;
 mod placeholder;
 mod shell;
 #[cfg(test)]
 mod tests;
+mod warnings;
+mod word;
 
 use std::{
     ffi::OsString,
     fmt,
-    os::unix::ffi::{OsStrExt as _, OsStringExt as _},
-    path::Path,
+    os::unix::ffi::OsStringExt as _,
+    path::{Path, PathBuf},
 };
 
 use serde::{Deserialize, Serialize};
 
 use self::{
-    placeholder::{Placeholder, Vocabulary},
-    shell::{Quoting, ShellText},
+    names::{Environment, Names},
+    out_paths::OutPaths,
+    placeholder::{Braces, Placeholder, Slot, Vocabulary},
+    shell::{ShellText, Token},
+    word::{Atom, Quoting, SimpleCommand, Statement, Word, find_shell_code, list_commands, to_atoms, to_literal},
 };
 use crate::{Error, Piece, PieceKind, RawText, Result};
 
 /// Shell that runs the text of `--shell`, `--split` and `--join`.
 const SHELL: &str = "/bin/sh";
-/// Programs that run the text after `-c` as shell code.
-const SHELLS: [&str; 10] = ["sh", "bash", "dash", "ash", "zsh", "ksh", "mksh", "fish", "csh", "tcsh"];
-/// Words of a shell that may come before the program of a command.
-const COMMAND_PREFIXES: [&str; 12] =
-    ["if", "then", "else", "elif", "do", "while", "until", "!", "{", "time", "command", "builtin"];
+/// Shell for a text with its syntax.
+pub(crate) const BASH: &str = "bash";
 /// Beginning of the names of the variables through which a shell gets values.
 const VARIABLE_PREFIX: &str = "MAREA_VALUE_";
 
@@ -66,33 +71,6 @@ impl fmt::Display for CommandLine {
     }
 }
 
-/// Part of a word, or of the text for a shell.
-#[derive(Debug, Clone, PartialEq, Eq)]
-enum Token {
-    Text(Vec<u8>),
-    Slot(Slot),
-}
-
-/// A placeholder at its place.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-struct Slot {
-    placeholder: Placeholder,
-    /// True if the value begins an argument, where a dash would make it an option.
-    begins_word: bool,
-    quoting: Quoting,
-}
-
-/// Word of a command.
-#[derive(Debug, Clone, Default)]
-pub(crate) struct Word {
-    /// Text without placeholders and quotes.
-    pub text: Vec<u8>,
-    /// True if a placeholder, or an expansion of the shell, is part of it.
-    pub is_variable: bool,
-    /// True if it contains a value of the piece.
-    has_value: bool,
-}
-
 /// Folders that a command may name.
 #[derive(Debug, Clone, Copy)]
 pub struct Folders<'f> {
@@ -103,12 +81,14 @@ pub struct Folders<'f> {
 }
 
 /// Command of one piece.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Invocation {
     /// Program and arguments.
     pub words: Vec<OsString>,
     /// Further environment variables.
     pub variables: Vec<(String, OsString)>,
+    /// Folders below `{out}` that are part of a value. They must be created.
+    pub folders: Vec<PathBuf>,
 }
 
 /// A checked command with placeholders.
@@ -118,14 +98,20 @@ pub struct Template {
     /// Tokens of each word; for a shell, of its whole text.
     words: Vec<Vec<Token>>,
     is_shell: bool,
-    /// Words of each simple command.
-    pub(crate) commands: Vec<Vec<Word>>,
+    /// Commands and placeholders, also of a command that no shell runs.
+    parsed: ShellText,
+    out_paths: OutPaths,
 }
 
 impl Template {
     /// Reads the command of the pieces. Appends their value if it has no placeholder for them.
     pub fn for_pieces(command: &CommandLine, kind: &PieceKind) -> Result<Self> {
         Self::parse(command, Vocabulary::Pieces(kind))
+    }
+
+    /// Reads a piece that is a whole command. Its only placeholder is `{out}`.
+    pub fn for_listed(piece: &Piece) -> Result<Self> {
+        Self::parse(&CommandLine::Shell(piece.value().clone()), Vocabulary::Listed)
     }
 
     /// Reads the command of `--join`, whose placeholders are `{results}` and `{out}`.
@@ -140,19 +126,44 @@ impl Template {
 
     fn parse(command: &CommandLine, vocabulary: Vocabulary<'_>) -> Result<Self> {
         let kind = if let Vocabulary::Pieces(kind) = vocabulary { kind.clone() } else { PieceKind::Lines };
-        let (words, commands) = match command {
+        let (words, parsed) = match command {
             CommandLine::Words(words) => parse_words(words, vocabulary)?,
-            CommandLine::Shell(text) => {
-                let ShellText { tokens, commands } = ShellText::parse(&text.0, vocabulary)?;
-                (vec![tokens], commands)
-            }
+            CommandLine::Shell(text) => parse_text(text.0.trim_ascii(), vocabulary)?,
         };
-        commands.iter().try_for_each(|words| refuse_values_as_code(words))?;
-        Ok(Self { kind, words, commands, is_shell: matches!(command, CommandLine::Shell(_)) })
+        let is_shell = matches!(command, CommandLine::Shell(_));
+        let mut template = Self { kind, words, is_shell, parsed, out_paths: OutPaths::default() };
+        if !template.parsed.slots.iter().any(|slot| slot.placeholder.is_of_piece()) {
+            vocabulary.list_appended().try_for_each(|slot| template.append_value(slot))?;
+        }
+        list_commands(&template.parsed.statements).try_for_each(|command| refuse_values_as_code(&command.words))?;
+        if is_shell {
+            bash::inspect_commands(&mut template.parsed);
+        }
+        template.out_paths = OutPaths::find(&mut template.parsed);
+        Ok(template)
+    }
+
+    /// Appends a value as the last argument. After `;` or `|`, it would run as a program.
+    fn append_value(&mut self, slot: Slot) -> Result<()> {
+        let number = self.parsed.slots.len();
+        let last = self.parsed.statements.last_mut().filter(|_| self.parsed.is_open_ended);
+        let Some(Statement::Command(command)) = last else {
+            let hint = "write {} where the value of the piece belongs";
+            return Err(Error::invalid("the command has no placeholder, and no value can be appended to it", hint));
+        };
+        let source = format!("{{{number}}}").into_bytes();
+        command.words.push(Word { atoms: vec![Atom::Slot(number)], source, slots: number..number + 1 });
+        self.parsed.slots.push(slot);
+        if self.is_shell {
+            self.words[0].extend([Token::Text(b" ".to_vec()), Token::Slot(number)]);
+        } else {
+            self.words.push(vec![Token::Slot(number)]);
+        }
+        Ok(())
     }
 
     fn uses(&self, placeholder: Placeholder) -> bool {
-        self.words.iter().flatten().any(|token| matches!(token, Token::Slot(slot) if slot.placeholder == placeholder))
+        self.parsed.slots.iter().any(|slot| slot.placeholder == placeholder)
     }
 
     /// Returns true if the command contains `{out}`.
@@ -170,62 +181,89 @@ impl Template {
         self.uses(Placeholder::Index)
     }
 
+    /// Returns true if the command contains a placeholder of GNU parallel, such as `{.}`.
+    pub(crate) fn uses_path_parts(&self) -> bool {
+        self.parsed.slots.iter().any(|slot| matches!(slot.placeholder, Placeholder::Parallel(_)))
+    }
+
     /// Returns true if a shell runs the command.
     pub fn is_shell(&self) -> bool {
         self.is_shell
     }
 
-    /// Returns the first program of the command, unless it depends on the piece or on the shell's variables.
-    pub(crate) fn program(&self) -> Option<RawText> {
-        let first = self.commands.first()?.first()?;
-        let is_assignment = self.is_shell && first.text.contains(&b'=');
-        (!first.is_variable && !is_assignment).then(|| RawText(first.text.clone()))
+    /// Returns the syntax because of which bash runs the command.
+    pub fn bash_syntax(&self) -> Option<&str> {
+        self.parsed.bash_syntax.as_deref()
     }
 
-    /// Returns a warning if an argument looks like an operator of a shell, although no shell runs.
-    pub fn find_shell_operator(&self) -> Option<String> {
-        let words = self.commands.first().filter(|_| !self.is_shell)?;
-        let is_operator = |word: &&Word| matches!(&word.text[..], b"|" | b"&&" | b"||" | b">" | b">>" | b"<" | b"2>&1");
-        let operator = RawText(words.iter().find(is_operator)?.text.clone());
-        Some(format!(
-            "`{operator}` is passed to the program as an argument, because no shell runs; for pipes, use --shell"
-        ))
+    /// Returns the first program of the command, unless it depends on the piece or on the shell.
+    pub(crate) fn program(&self) -> Option<RawText> {
+        let mut commands = list_commands(&self.parsed.statements);
+        let first = commands.next().filter(|command| command.assignments.is_empty())?;
+        // A single word before further commands may define a function.
+        let may_define = first.words.len() == 1 && commands.next().is_some();
+        to_literal(&first.words.first().filter(|_| !may_define)?.atoms).map(RawText)
+    }
+
+    /// Returns the paths, programs and variables that the command names.
+    pub(crate) fn list_names(&self, environment: Environment<'_>) -> Names {
+        Names::collect(&self.parsed, environment)
+    }
+
+    /// Returns the text of each placeholder for a piece, as [`names::Name`] takes it.
+    pub(crate) fn list_values(&self, index: u32, piece: &Piece) -> Vec<Vec<u8>> {
+        self.parsed.slots.iter().map(|slot| slot.placeholder.select_value(index, piece)).collect()
     }
 
     /// Returns the command of a piece. The error says why the piece cannot run.
     pub fn fill(&self, index: u32, piece: &Piece, folders: Folders<'_>) -> Result<Invocation, String> {
-        let (mut words, mut variables) = (vec![], vec![]);
+        let values = self.fill_slots(index, piece, folders);
+        let mut invocation = Invocation { folders: self.out_paths.list_folders(&values)?, ..Invocation::default() };
         if self.is_shell {
-            words.extend([SHELL, "-c"].map(OsString::from));
+            invocation.words.extend(self.list_shell_words().iter().map(OsString::from));
         }
         for tokens in &self.words {
             let mut word = vec![];
             for token in tokens {
                 match token {
                     Token::Text(text) => word.extend_from_slice(text),
-                    Token::Slot(slot) if self.is_shell => {
-                        let (name, value) =
-                            (format!("{VARIABLE_PREFIX}{}", variables.len()), self.value(*slot, index, piece, folders));
-                        word.extend(slot.quoting.refer_to(&name, &value)?.into_bytes());
-                        variables.push((name, OsString::from_vec(value.0)));
+                    Token::Slot(number) if self.is_shell => {
+                        let name = format!("{VARIABLE_PREFIX}{number}");
+                        word.extend(self.parsed.slots[*number].refer_to(&name, &values[*number])?.into_bytes());
+                        invocation.variables.push((name, OsString::from_vec(values[*number].0.clone())));
                     }
-                    Token::Slot(slot) => word.extend(self.value(*slot, index, piece, folders).0),
+                    Token::Slot(number) => word.extend_from_slice(&values[*number].0),
                 }
             }
-            words.push(OsString::from_vec(word));
+            invocation.words.push(OsString::from_vec(word));
         }
-        Ok(Invocation { words, variables })
+        if self.parsed.arithmetic.is_some() && self.parsed.slots.iter().any(|slot| slot.placeholder.is_of_piece()) {
+            bash::refuse_code_in_values(piece)?;
+        }
+        Ok(invocation)
+    }
+
+    /// Returns the shell and its options, which the text follows.
+    pub(crate) fn list_shell_words(&self) -> &'static [&'static str] {
+        match self.bash_syntax() {
+            Some(_) if self.parsed.has_extended_pattern => &[BASH, "-O", "extglob", "-c"],
+            Some(_) => &[BASH, "-c"],
+            None => &[SHELL, "-c"],
+        }
     }
 
     /// Returns the command of a piece as a person would type it. `{out}` stays.
     pub fn show(&self, index: u32, piece: &Piece) -> String {
         let folders = Folders { out: Path::new("{out}"), results: Path::new("{results}") };
+        let values = self.fill_slots(index, piece, folders);
         let show_token = |token: &Token| match token {
             Token::Text(text) => text.clone(),
-            Token::Slot(slot) if self.is_shell && slot.placeholder.is_of_piece() => {
-                slot.quoting.insert_value(&self.value(*slot, index, piece, folders)).into_bytes()
-            }
-            Token::Slot(slot) => self.value(*slot, index, piece, folders).0,
+            Token::Slot(number) => match self.parsed.slots[*number] {
+                slot if self.is_shell && slot.placeholder.is_of_piece() => {
+                    slot.insert_value(&values[*number]).into_bytes()
+                }
+                _ => values[*number].0.clone(),
+            },
         };
         let mut words = self.words.iter().map(|tokens| RawText(tokens.iter().flat_map(show_token).collect()));
         match self.is_shell {
@@ -234,110 +272,97 @@ impl Template {
         }
     }
 
-    fn value(&self, slot: Slot, index: u32, piece: &Piece, folders: Folders<'_>) -> RawText {
-        let whole = piece.value();
-        let part = |part: Option<&std::ffi::OsStr>| {
-            part.map_or_else(|| whole.clone(), |part| RawText(part.as_bytes().to_vec()))
-        };
-        let (value, source) = match slot.placeholder {
+    fn fill_slots(&self, index: u32, piece: &Piece, folders: Folders<'_>) -> Vec<RawText> {
+        self.parsed.slots.iter().map(|slot| self.fill_slot(*slot, index, piece, folders)).collect()
+    }
+
+    fn fill_slot(&self, slot: Slot, index: u32, piece: &Piece, folders: Folders<'_>) -> RawText {
+        let value = match slot.placeholder {
             Placeholder::Out => return folders.out.into(),
             Placeholder::Results => return folders.results.into(),
-            Placeholder::Index => return index.to_string().as_str().into(),
-            Placeholder::Value => (whole.clone(), whole),
-            Placeholder::Name => (part(whole.as_path().file_name()), whole),
-            Placeholder::Stem => (part(whole.as_path().file_stem()), whole),
-            Placeholder::Column(at) => piece.0.get(at).map_or((RawText::default(), whole), |cell| (cell.clone(), cell)),
+            placeholder => placeholder.select_value(index, piece),
         };
         // Other values may be meant as options, or be negative numbers.
         let is_path = || match self.kind {
             PieceKind::Files => true,
             PieceKind::Numbers => false,
-            PieceKind::Lines | PieceKind::Rows(_) => source.as_path().symlink_metadata().is_ok(),
+            PieceKind::Lines | PieceKind::Rows(_) => {
+                slot.placeholder.select_source(piece).as_path().symlink_metadata().is_ok()
+            }
         };
-        if slot.begins_word && value.0.starts_with(b"-") && is_path() {
-            RawText([b"./", &value.0[..]].concat())
+        if slot.is_below_out {
+            RawText(out_paths::remove_parent_steps(&value))
+        } else if slot.begins_word && value.starts_with(b"-") && is_path() {
+            RawText([b"./", &value[..]].concat())
         } else {
-            value
+            RawText(value)
         }
     }
 }
 
-/// Tokens of each word, and the words of each simple command.
-type ParsedCommand = (Vec<Vec<Token>>, Vec<Vec<Word>>);
+/// Tokens of each word, and the commands.
+type ParsedCommand = (Vec<Vec<Token>>, ShellText);
+
+fn parse_text(text: &[u8], vocabulary: Vocabulary<'_>) -> Result<ParsedCommand> {
+    if text.is_empty() {
+        return Err(Error::invalid("the command is empty", "expected a command for a shell"));
+    }
+    let mut parsed = ShellText::parse(text, vocabulary)?;
+    bash::refuse_prompt_expansion(text, matches!(vocabulary, Vocabulary::Pieces(_)))?;
+    let mut tokens = vec![];
+    let mut at = 0;
+    for (range, token) in std::mem::take(&mut parsed.replacements) {
+        tokens.extend([Token::Text(text[at..range.start].to_vec()), token]);
+        at = range.end;
+    }
+    tokens.push(Token::Text(text[at..].to_vec()));
+    Ok((vec![tokens], parsed))
+}
 
 fn parse_words(words: &[RawText], vocabulary: Vocabulary<'_>) -> Result<ParsedCommand> {
     if words.first().is_none_or(|program| program.0.is_empty()) {
         return Err(Error::invalid("the command is empty", "expected a program and its arguments"));
     }
-    let mut parsed = words.iter().map(|word| vocabulary.split_word(&word.0)).collect::<Result<Vec<_>>>()?;
-    if !parsed.iter().flatten().any(Token::is_of_piece) {
-        parsed.extend(vocabulary.list_appended().map(|slot| vec![Token::Slot(slot)]));
-    }
-    let command = parsed.iter().map(|tokens| {
-        let mut word = Word::default();
-        tokens.iter().for_each(|token| word.push(token));
-        word
-    });
-    let command = command.collect();
-    Ok((parsed, vec![command]))
+    let mut parsed = ShellText { is_open_ended: true, ..ShellText::default() };
+    let words = words.iter().map(|word| parse_word(&word.0, vocabulary, &mut parsed.slots));
+    let words = words.collect::<Result<Vec<Word>>>()?;
+    let to_token = |atom: &Atom| match atom {
+        Atom::Slot(number) => Token::Slot(*number),
+        other => Token::Text(other.byte().into_iter().collect()),
+    };
+    let tokens = words.iter().map(|word| word.atoms.iter().map(to_token).collect()).collect();
+    parsed.statements.push(Statement::Command(SimpleCommand { words, ..SimpleCommand::default() }));
+    Ok((tokens, parsed))
 }
 
-impl Token {
-    fn is_of_piece(&self) -> bool {
-        matches!(self, Self::Slot(slot) if slot.placeholder.is_of_piece())
-    }
-}
-
-impl Word {
-    fn push(&mut self, token: &Token) {
-        match token {
-            Token::Text(text) => self.text.extend_from_slice(text),
-            Token::Slot(_) => (self.is_variable, self.has_value) = (true, true),
-        }
-    }
-
-    /// Returns the text after the last slash.
-    pub(crate) fn file_name(&self) -> &[u8] {
-        self.text.rsplit(|byte| *byte == b'/').next().unwrap_or_default()
-    }
-}
-
-/// Returns the text that a shell among the words runs because of its option `-c`.
-pub(crate) fn find_shell_code(words: &[Word]) -> Option<&Word> {
-    let is_shell = |word: &Word| SHELLS.iter().any(|shell| shell.as_bytes() == word.file_name());
-    words.iter().enumerate().filter(|(_, word)| is_shell(word)).find_map(|(at, _)| {
-        let (mut rest, mut has_code) = (words[at + 1..].iter(), false);
-        while let Some(word) = rest.next() {
-            match &word.text[..] {
-                _ if word.has_value => return has_code.then_some(word),
-                [b'-', b'-', ..] => {}
-                [b'-' | b'+', letters @ ..] => {
-                    has_code |= letters.contains(&b'c');
-                    // As in `-o pipefail`.
-                    if letters.contains(&b'o') || letters.contains(&b'O') {
-                        rest.next();
-                    }
-                }
-                _ => return has_code.then_some(word),
+/// Splits an argument into text and placeholders, which it adds to `slots`.
+fn parse_word(text: &[u8], vocabulary: Vocabulary<'_>, slots: &mut Vec<Slot>) -> Result<Word> {
+    let first_slot = slots.len();
+    let mut atoms = vec![];
+    let mut at = 0;
+    while at < text.len() {
+        let (braces, length) = vocabulary.read_braces(text, at)?.unwrap_or((Braces::Escaped(&text[at..=at]), 1));
+        match braces {
+            Braces::Escaped(text) => atoms.extend(to_atoms(text)),
+            Braces::Placeholder(placeholder) => {
+                atoms.push(Atom::Slot(slots.len()));
+                slots.push(Slot::new(placeholder, at == 0, Quoting::None));
             }
         }
-        None
-    })
+        at += length;
+    }
+    Ok(Word { atoms, source: text.to_vec(), slots: first_slot..slots.len() })
 }
 
 fn refuse_values_as_code(words: &[Word]) -> Result<()> {
-    let is_prefix =
-        |word: &&Word| word.text.contains(&b'=') || COMMAND_PREFIXES.iter().any(|p| p.as_bytes() == word.text);
-    // Within double quotes, the first word of `$(…)` is a variable word of the outer command.
-    let programs =
-        words.iter().find(|word| !is_prefix(word)).into_iter().chain(words.iter().filter(|word| word.is_variable));
-    let is_evaluator = |word: &Word| matches!(&word.text[..], b"eval" | b"trap");
-    let evaluates = programs.into_iter().any(is_evaluator) && words.iter().any(|word| word.has_value);
-    if evaluates || find_shell_code(words).is_some_and(|code| code.has_value) {
+    let program = words.iter().find(|word| !word.is_one_of(&["command", "builtin"]));
+    let has_value = |word: &Word| !word.slots.is_empty();
+    let evaluates = program.is_some_and(|word| word.is_one_of(&["eval", "trap"])) && words.iter().any(has_value);
+    if evaluates || find_shell_code(words).is_some_and(|code| has_value(&words[code])) {
         return Err(Error::invalid(
             "a placeholder inside the text of `sh -c`, `eval` or `trap` would turn values into shell code",
-            "give that text to --shell, which passes values safely: --shell 'gzip < {} > {out}/{name}.gz'; for \
-             another shell, pass them as arguments: bash -c 'gzip < \"$1\"' _ {}",
+            "give that text to --shell, which passes values safely: --shell 'gzip < {} > {out}/{name}.gz'; if each \
+             line is a whole command, use --commands instead of a command",
         ));
     }
     Ok(())

@@ -5,8 +5,9 @@ use std::{collections::VecDeque, time::Duration};
 use jiff::Timestamp;
 
 use crate::{
-    FailedPiece, ListedPiece, Phase, Record, Result, ResultFile, RunStatus, Start, WorkerSample,
+    FailedPiece, ListedPiece, Phase, Record, Result, ResultFile, RunStatus, Start, Step, WorkerSample,
     format::{format_count, format_number},
+    hash_value,
     results::{RunData, visit_files},
 };
 
@@ -22,6 +23,7 @@ const MAX_WORKER_SAMPLES: usize = 240;
 const RATE_WINDOW: (f64, u32) = (20.0, 20);
 
 /// Status of a run in progress.
+#[derive(Clone)]
 pub struct Tracker {
     /// The status, as of the last call of [`Tracker::update`].
     pub status: RunStatus,
@@ -29,13 +31,15 @@ pub struct Tracker {
     cells: Vec<(u32, u32)>,
     /// Seconds since the start, and the number of pieces that had ended then.
     progress: VecDeque<(f64, u32)>,
+    /// Hash of the successful pieces, with their positions and the starts in which they ran.
+    results: u64,
 }
 
 impl Tracker {
     /// Begins the status of a start.
     pub fn new(name: &str, command: String, start: Start) -> Self {
         let status = RunStatus { name: name.to_owned(), command, start, ..RunStatus::default() };
-        Self { status, cells: vec![], progress: VecDeque::new() }
+        Self { status, cells: vec![], progress: VecDeque::new(), results: 0 }
     }
 
     /// Sets the number of pieces.
@@ -62,6 +66,30 @@ impl Tracker {
         self.status.reused += u32::from(record.start != self.status.start);
         self.cells[cell].0 += 1;
         self.add_outputs(listed.index, record);
+        let numbers = [listed.index.into(), listed.id.to_number(), record.start];
+        self.results ^= xxhash_rust::xxh3::xxh3_64(numbers.map(u64::to_le_bytes).as_flattened());
+        self.add_error_output(Step::Piece(listed.index), || listed.piece.label(), record);
+    }
+
+    /// Returns the stamp of `--join` for the pieces so far. `command` is a hash of that command.
+    pub fn stamp_join(&self, command: u64) -> u64 {
+        hash_value(&(command, self.results))
+    }
+
+    fn add_error_output(&mut self, step: Step, label: impl FnOnce() -> String, record: &Record) {
+        if record.stderr_bytes == 0 {
+            return;
+        }
+        let output = self.status.error_output.get_or_insert_default();
+        let index = if let Step::Piece(index) = step { Some(index) } else { None };
+        output.pieces += u32::from(index.is_some());
+        output.has_join |= index.is_none();
+        let is_first = output.line.is_empty() || index.is_some_and(|index| index < output.index);
+        if let Some(line) = record.last_lines.last().filter(|_| is_first) {
+            output.index = index.unwrap_or_default();
+            output.label = label();
+            output.line.clone_from(line);
+        }
     }
 
     fn add_usage(&mut self, record: &Record) {
@@ -75,6 +103,7 @@ impl Tracker {
         let status = &mut self.status;
         status.output_bytes += record.stdout.bytes;
         status.file_count += record.files.len() as u64;
+        status.folder_count += record.folders.len() as u64;
         let files = record.list_files().take(MAX_REPORTED_FILES - status.files.len());
         let at = status.files.partition_point(|file| file.index < index);
         let files =
@@ -90,21 +119,26 @@ impl Tracker {
         failures.truncate(MAX_REPORTED_FAILURES);
     }
 
-    /// Ends the run because the command of an option, `--split` or `--join`, has failed.
-    pub fn fail_command(&mut self, option: &str, record: &Record) {
-        self.add_failure(0, option.to_owned(), record);
-        self.status.end(Phase::Failed, format!("the command of {option} has failed: {}", record.ending));
+    /// Ends the run because the command of `--split` or `--join` has failed.
+    pub fn fail_command(&mut self, step: Step, record: &Record) {
+        self.add_failure(0, step.to_string(), record);
+        self.status.end(Phase::Failed, format!("the command of {step} has failed: {}", record.ending));
     }
 
     /// Ends the run with the record of `--join`.
     pub fn add_join(&mut self, record: &Record) {
         self.add_usage(record);
         if !record.is_success() {
-            return self.fail_command("--join", record);
+            return self.fail_command(Step::Join, record);
         }
         let status = &mut self.status;
-        (status.phase, status.joined, status.output_bytes, status.file_count) = (Phase::Done, true, 0, 0);
+        status.phase = Phase::Done;
+        status.joined = true;
+        status.output_bytes = 0;
+        status.file_count = 0;
+        status.folder_count = 0;
         status.files.clear();
+        self.add_error_output(Step::Join, || Step::Join.to_string(), record);
         self.add_outputs(0, record);
     }
 

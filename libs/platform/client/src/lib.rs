@@ -6,16 +6,19 @@
 
 mod admin;
 mod computations;
+#[cfg(feature = "platform")]
 mod contest;
 mod error;
 mod lines;
 mod runs;
+#[cfg(feature = "platform")]
 mod scaling_rules;
 mod send;
 mod tasks;
 #[cfg(test)]
 mod tests;
 mod types;
+#[cfg(feature = "platform")]
 mod versions;
 
 use std::{
@@ -27,6 +30,7 @@ use std::{
 };
 
 pub use computations::ComputationResult;
+#[cfg(feature = "platform")]
 pub use contest::{Contest, ContestSource, PutContestOptions, name_field_filter};
 pub use error::{Error, Refusal};
 pub use lines::Lines;
@@ -35,6 +39,7 @@ use reqwest::Url;
 pub use runs::{AttachedFile, RunOutput};
 pub use tasks::{LogSelection, RevisionOptions, TaskFilter, Upload};
 pub use types::*;
+#[cfg(feature = "platform")]
 pub use versions::{BoardSelection, TaggedBoard};
 
 /// Header of the states of tasks on a simulated cluster.

@@ -47,7 +47,7 @@ fn attach_run(request: RequestBuilder, run: &CommandRun, files: &[AttachedFile])
                 FileRole::Each => "each",
                 FileRole::Lines => "lines",
                 FileRole::Rows => "rows",
-                FileRole::Input | FileRole::Tool => "inputs",
+                FileRole::Input | FileRole::Source | FileRole::Tool => "inputs",
             };
             form.part(field, Part::bytes(file.content.to_vec()).file_name(file.path.clone()))
         },
@@ -99,6 +99,12 @@ impl Client {
         // Until the coordinator is applied, the status has no object, or the Secret that names an outage.
         let may_run = task.objects.iter().any(is_coordinator) || (task.objects.len() <= 1 && task.state != State::Done);
         if may_run && !task.state.is_deletion() { self.get_progress(&task.id.to_string()).await } else { Ok(None) }
+    }
+
+    /// Opens what a planner needs to know about the earlier starts of a computation.
+    pub async fn get_run_records(&self, task: &str) -> Result<ComputationResult, Error> {
+        let response = self.send(&Method::GET, &self.build_url(&["swj", task, "records"], &[])?, |r| r).await?;
+        Ok(ComputationResult::new(self.clone(), response))
     }
 
     /// Opens an output of a computation.

@@ -2,14 +2,19 @@
 //!
 //! The aliases choose open types for the parts that a newer server may extend, so that `-o json` passes those on.
 
+#[cfg(feature = "platform")]
 use std::collections::BTreeMap;
 
+#[cfg(feature = "platform")]
 pub use contests::api::{Codes, CounterDifference, GateChange, Rejected, StoredContest};
 pub use domain::api::{
     Accepted, DeadLetter, FieldChange, Form, ObjectPods, PodStatus, ProblemDetails, TaskPage, TokenRequest,
 };
+#[cfg(feature = "platform")]
 pub use releases::api::{ReportReceipt, ServiceVersions, ServiceWorkload};
+#[cfg(feature = "platform")]
 pub use scaling::api::{MeasuredPoint, MeasurementSeries, RuleCondition, RuleStatus, ScalingOverview};
+#[cfg(feature = "platform")]
 use serde_json::{Map, Value};
 
 /// Result of a dry run.
@@ -19,8 +24,11 @@ pub type Change = domain::api::Change<String>;
 /// A new token, with the names of its scopes. Its secret is never returned again.
 pub type CreatedToken = domain::api::CreatedToken<Vec<String>>;
 /// Result of casting the ballots of one request.
+#[cfg(feature = "platform")]
 pub type CastAnswer = contests::api::CastAnswer<Value>;
 /// One page of a contest's log, with all fields of each ballot.
+#[cfg(feature = "platform")]
 pub type LogPage = contests::api::LogPage<Map<String, Value>>;
 /// Result of comparing ledger, log and counters, with the totals by name.
+#[cfg(feature = "platform")]
 pub type VerifyResult = contests::api::VerifyResult<BTreeMap<String, u64>>;

@@ -17,7 +17,7 @@ use bootstrap::{
 };
 use domain::TaskId;
 use piece_store::{RemoteData, RunStore};
-use pieces::{RunStatus, results};
+use pieces::{IoContext as _, RunStatus, results, stored::write_earlier_starts};
 use serde::Deserialize;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -41,6 +41,7 @@ pub(super) enum RunPart {
     Output,
     Files,
     Log,
+    Records,
 }
 
 #[derive(Deserialize)]
@@ -61,6 +62,7 @@ pub(super) async fn read_run(
     match (part, query.piece, query.path) {
         (RunPart::Progress, ..) => Ok(Json(read_status(store.as_ref()).await?).into_response()),
         (RunPart::Output, ..) => stream_output(store).await,
+        (RunPart::Records, ..) => stream_records(store).await,
         (RunPart::Files, _, Some(path)) => stream_file(store, path).await,
         (RunPart::Files, ..) => {
             Ok(stream("application/x-tar", open_data(store).await?, |data, out| results::write_archive(data, out)))
@@ -92,6 +94,17 @@ async fn open_data(store: Option<RunStore>) -> Result<OpenRun, HttpError> {
 /// Streams the standard output of the result.
 pub(super) async fn stream_output(store: Option<RunStore>) -> Result<Response, HttpError> {
     Ok(stream(TEXT, open_data(store).await?, |data, out| results::write_output(data, out)))
+}
+
+async fn stream_records(store: Option<RunStore>) -> Result<Response, HttpError> {
+    let run = open_data(store.clone()).await?;
+    let state = run.data.state().cloned();
+    let store = store.expect("it was opened above");
+    let journal = store.copy_records(state.as_ref()).await.map_err(storage_unavailable)?;
+    let history = state.map(|state| state.history).unwrap_or_default();
+    Ok(stream("application/octet-stream", run, move |_, out| {
+        write_earlier_starts(&history, &journal, out).during("send the records")
+    }))
 }
 
 async fn stream_file(store: Option<RunStore>, path: String) -> Result<Response, HttpError> {

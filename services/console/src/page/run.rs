@@ -127,6 +127,7 @@ pub fn run_live(view: &RunView) -> Markup {
             p { code { (status.command) } }
             @if let Some(error) = &status.error { p.reason.bad { (error) } }
             @for note in &status.notes { p.hint { (note) } }
+            @if let Some(output) = &status.error_output { p.hint { (output.describe()) } }
             progress max=(status.total.max(1)) value=(status.done) aria-label="Pieces that are done" {}
             (render_facts(status))
         }

@@ -1,15 +1,13 @@
 //! Keeps the queue filled, and notices when it has lost messages.
 
-use std::{
-    collections::HashSet,
-    time::{Duration, Instant},
-};
+use std::{collections::HashSet, time::Duration};
 
 use anyhow::Result;
-use pieces::ListedPiece;
+use pieces::Step;
+use tokio::time::Instant;
 
 use crate::{
-    queue::{Message, Queue},
+    queue::{Broker, Message, StepQueue},
     task::Task,
     worker::HEARTBEAT_INTERVAL,
 };
@@ -21,23 +19,24 @@ const QUIET_TIME: Duration = HEARTBEAT_INTERVAL.saturating_mul(2);
 /// Pause after a failed attempt to connect.
 const CONNECT_PAUSE: Duration = Duration::from_secs(1);
 
-pub struct Dispatcher<'t> {
+pub struct Dispatcher<'t, B: Broker> {
     task: &'t Task,
-    queue: Option<Queue>,
+    broker: &'t B,
+    queue: Option<B::Queue>,
     /// True if nothing is known about the messages in the queue.
     is_unknown: bool,
     /// Pieces that workers held at the last refill. They get no second message.
-    held: HashSet<u32>,
+    held: HashSet<Step>,
     /// Pieces that the last comparison did not find. A worker names a piece only in its next sign of life, so a piece
     /// counts as lost when it is missing twice.
-    missing: HashSet<u32>,
+    missing: HashSet<Step>,
     quiet_since: Instant,
 }
 
-impl<'t> Dispatcher<'t> {
-    pub fn new(task: &'t Task) -> Self {
-        let (held, missing) = Default::default();
-        Self { task, queue: None, is_unknown: true, held, missing, quiet_since: Instant::now() }
+impl<'t, B: Broker> Dispatcher<'t, B> {
+    pub fn new(task: &'t Task, broker: &'t B) -> Self {
+        let quiet_since = Instant::now();
+        Self { task, broker, queue: None, is_unknown: true, held: HashSet::new(), missing: HashSet::new(), quiet_since }
     }
 
     /// Begins another stage, whose messages are not in the queue yet.
@@ -59,12 +58,12 @@ impl<'t> Dispatcher<'t> {
 
     /// Returns true if all unfinished pieces have to be published again; the queue is empty then. That is so after each
     /// new connection, and if one of the `published` pieces is neither in the queue nor with a worker.
-    pub async fn needs_refill(&mut self, published: impl Iterator<Item = u32>) -> Result<bool> {
-        let queue = match self.queue.take().filter(Queue::is_open) {
+    pub async fn needs_refill(&mut self, published: impl Iterator<Item = Step>) -> Result<bool> {
+        let queue = match self.queue.take().filter(StepQueue::is_open) {
             Some(queue) => queue,
             None => {
                 self.is_unknown = true;
-                let Some(queue) = report_outage(Queue::open(self.task).await) else {
+                let Some(queue) = report_outage(self.broker.open().await) else {
                     tokio::time::sleep(CONNECT_PAUSE).await;
                     return Ok(false);
                 };
@@ -77,14 +76,15 @@ impl<'t> Dispatcher<'t> {
             let suspects = std::mem::take(&mut self.missing);
             if waiting == 0 {
                 let held = self.read_held_pieces().await?;
-                self.missing = published.filter(|position| !held.contains(position)).collect();
+                self.missing = published.filter(|step| !held.contains(step)).collect();
                 self.is_unknown = !self.missing.is_disjoint(&suspects);
             }
         }
         let is_refill = self.is_unknown;
         if is_refill {
             let Some(()) = report_outage(queue.purge().await) else { return Ok(false) };
-            (self.held, self.is_unknown) = (self.read_held_pieces().await?, false);
+            self.held = self.read_held_pieces().await?;
+            self.is_unknown = false;
             self.missing.clear();
             self.note_progress();
         }
@@ -92,15 +92,14 @@ impl<'t> Dispatcher<'t> {
         Ok(is_refill)
     }
 
-    async fn read_held_pieces(&self) -> Result<HashSet<u32>> {
+    async fn read_held_pieces(&self) -> Result<HashSet<Step>> {
         let workers = self.task.store.list_workers(WORKER_TIMEOUT).await?;
         Ok(self.task.store.read_held_pieces(&workers, self.task.spec.start).await?)
     }
 
     /// Publishes pieces. If that fails, the next call of [`Dispatcher::needs_refill`] connects again.
-    pub async fn publish(&mut self, pieces: Vec<ListedPiece>) {
-        let pieces = pieces.into_iter().filter(|listed| !self.held.contains(&listed.index));
-        let messages: Vec<_> = pieces.map(|listed| Message { start: self.task.spec.start, listed }).collect();
+    pub async fn publish(&mut self, mut messages: Vec<Message>) {
+        messages.retain(|message| !self.held.contains(&message.step));
         if let Some(queue) = &self.queue
             && report_outage(queue.publish(&messages).await).is_none()
         {

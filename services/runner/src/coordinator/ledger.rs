@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, VecDeque, btree_map::Entry};
 
 use anyhow::Result;
 use piece_store::{CHUNK_PIECES, MAX_CHUNK_NAME_BYTES, RunState, count_name_bytes, refuse_names};
-use pieces::{ListedPiece, Record, Tracker, results::PieceState};
+use pieces::{ListedPiece, Record, Step, Tracker, results::PieceState};
 
 use crate::task::Task;
 
@@ -37,6 +37,7 @@ impl<'t> Ledger<'t> {
     /// Counts the records that the plan has already.
     pub async fn read(task: &'t Task, state: &RunState, tracker: &mut Tracker) -> Result<Self> {
         tracker.set_total(state.total);
+        tracker.status.stored_bytes += state.spare_bytes;
         let mut waiting = VecDeque::new();
         for number in 0..state.count_chunks() {
             let pieces = task.store.read_chunk(state.start, number).await?;
@@ -72,7 +73,8 @@ impl<'t> Ledger<'t> {
             let record = if fits { record } else { refuse_names(record) };
             chunk.name_bytes += count_name_bytes(&record);
             tracker.add_piece(&piece.listed, &record);
-            (piece.record, chunk.is_changed) = (Some(record), true);
+            piece.record = Some(record);
+            chunk.is_changed = true;
         }
         Ok(())
     }
@@ -87,10 +89,10 @@ impl<'t> Ledger<'t> {
         Ok(())
     }
 
-    /// Returns the positions of the unfinished pieces that were handed out.
-    pub fn list_handed_out(&self) -> impl Iterator<Item = u32> {
+    /// Returns the unfinished pieces that were handed out.
+    pub fn list_handed_out(&self) -> impl Iterator<Item = Step> {
         let chunks = self.loaded.values().filter(|chunk| chunk.is_handed_out);
-        chunks.flat_map(Chunk::list_unfinished).map(|listed| listed.index)
+        chunks.flat_map(Chunk::list_unfinished).map(|listed| Step::Piece(listed.index))
     }
 
     /// Returns the unfinished pieces of the next chunk, if the queue is available and needs more.

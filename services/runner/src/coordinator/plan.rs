@@ -2,23 +2,25 @@
 
 use std::{
     collections::HashSet,
+    fs::File,
     io::{BufReader, Seek as _, Write as _},
 };
 
-use anyhow::{Result, anyhow};
-use computation::{FileRole, FileUpload, MAX_CLUSTER_PIECES, UploadFile};
+use anyhow::Result;
+use computation::{FileRole, FileUpload, MAX_CLUSTER_PIECES, UploadedFiles};
 use piece_store::{CHUNK_PIECES, MAX_CHUNK_VALUE_BYTES, RunState, UploadError};
 use pieces::{
-    Journal, JournalIndex, Phase, Piece, PieceKind, PieceList, Record, Signature, Template, hash_value,
+    JournalIndex, Phase, Piece, PieceId, PieceKind, PieceList, Record, Source, Step, Tracker,
+    plan::{Decision, Planner, find_joined},
     results::{PieceState, open_whole},
-    sources::{NumberRange, list_lines, list_rows},
+    sources::{Separator, list_lines, list_rows},
 };
-use tokio::task::block_in_place;
+use tokio::task::spawn_blocking;
 
 use super::Coordinator;
-use crate::{queue::SPLIT, worker::stamp_file};
+use crate::queue::Broker;
 
-impl Coordinator<'_> {
+impl<B: Broker> Coordinator<'_, B> {
     /// Stores the plan of this start. Returns `None` if the run has failed.
     pub(super) async fn plan(&mut self, earlier: Option<RunState>) -> Result<Option<RunState>> {
         self.save_status().await?;
@@ -37,112 +39,125 @@ impl Coordinator<'_> {
     }
 
     async fn try_plan(&mut self, earlier: Option<RunState>) -> Result<Option<RunState>> {
-        let (spec, upload) = (&self.task.spec, self.task.read_upload().await?);
-        let Some(mut list) = self.list_pieces(&upload).await? else { return Ok(None) };
+        let (spec, store) = (&self.task.spec, &self.task.store);
+        let upload = self.task.read_upload().await?;
+        let run = self.task.describe(&upload);
+        let Some(mut list) = self.list_pieces(&run.source, &upload).await? else { return Ok(None) };
         if list.count() == 0 {
             return Err(pieces::Error::invalid("there are no pieces", "the list of lines or rows is empty").into());
         }
-        let template = Template::for_pieces(&spec.run.command_line(), &list.kind)?;
-        let mut state = RunState::new(spec.start, self.sign(&upload, &list.kind), list.kind.clone(), list.count());
-        state.notes.extend(earlier.as_ref().and_then(|earlier| state.signature.explain_change(&earlier.signature)));
-        let earlier = earlier.filter(|_| state.notes.is_empty() && !spec.run.again);
-        let journal = self.read_earlier_records(earlier.as_ref()).await?;
-        let stamps: Vec<u64> = upload.select(FileRole::Each).map(stamp_file).collect();
-        let (mut chunk, mut bundles, mut is_complete) = (vec![], HashSet::new(), true);
-        state.join_stamp =
-            hash_value(&(&spec.run.join, upload.select(FileRole::Tool).map(stamp_file).collect::<Vec<_>>()));
-        for listed in list.read_pieces(template.uses_index())? {
+        let commands = run.check_commands(&list.kind)?;
+        let files = UploadedFiles::new(&upload);
+        let basis = files.sign(&run, &commands, &list.kind, &spec.run.image);
+        let journal = JournalIndex::read(store.copy_records(earlier.as_ref()).await?)?;
+        let history = earlier.map(|earlier| earlier.history).unwrap_or_default();
+        let mut planner = Planner::new(history, &journal.list_editions(), &basis, run.reuse, spec.start);
+        let mut state =
+            RunState::new(spec.start, planner.history().clone(), planner.edition(), list.kind.clone(), list.count());
+        let mut reused = Tracker::new(&run.name, String::new(), spec.start);
+        reused.set_total(state.total);
+        let mut used = UsedRecords::default();
+        let mut chunk = vec![];
+        for listed in list.read_pieces(commands.uses_index())? {
             let listed = listed?;
-            let (index, stamp) = (listed.index, stamps.get(listed.index as usize).copied().unwrap_or_default());
-            let record = journal.find(listed.id)?.filter(|record| record.stamp == stamp);
-            bundles.extend(record.as_ref().map(|record| record.stdout.bundle));
-            (state.join_stamp, is_complete) =
-                (hash_value(&(state.join_stamp, listed.id)), is_complete && record.is_some());
+            let index = listed.index;
+            let record = match planner.decide(&listed, journal.find_all(listed.id)?, &files) {
+                Decision::Run => None,
+                Decision::Reuse(record) | Decision::Refresh(record) => Some(record),
+            };
+            record.iter().for_each(|record| reused.add_piece(&listed, record));
+            used.add(record.as_ref());
             chunk.push(PieceState { listed, record });
             if chunk.len() == CHUNK_PIECES as usize || index + 1 == state.total {
                 check_values(&chunk)?;
-                self.task.store.write_chunk(spec.start, index / CHUNK_PIECES, &std::mem::take(&mut chunk)).await?;
+                store.write_chunk(spec.start, index / CHUNK_PIECES, &std::mem::take(&mut chunk)).await?;
             }
         }
-        let counts = |joined: &Record| is_complete && joined.is_success() && joined.stamp == state.join_stamp;
-        state.joined = earlier.and_then(|earlier| earlier.joined).filter(counts);
-        bundles.extend(state.joined.as_ref().map(|record| record.stdout.bundle));
-        self.task.store.write_state(&state).await?;
-        self.task.store.remove_outdated(spec.start, &bundles).await?;
-        self.read_reports.clear();
-        Ok(Some(state))
+        state.notes = [list.notes, planner.finish(commands.uses_index()).1].concat();
+        state.join_stamp = files.sign_join(&run);
+        if run.join.is_some() && reused.status.count_unfinished() == 0 {
+            let joined = find_joined(journal.find_all(PieceId::JOIN)?, reused.stamp_join(state.join_stamp), |_| vec![]);
+            state.joined = joined.map(|record| Record { edition: state.edition, ..record });
+            used.add(state.joined.as_ref());
+        }
+        self.store_plan(state, &journal, used).await.map(Some)
     }
 
-    fn sign(&self, upload: &FileUpload, kind: &PieceKind) -> Signature {
-        let (run, mut signature) = (&self.task.spec.run, Signature::default());
-        signature.add_command(&run.command_line(), &run.set, kind);
-        signature.add("the image", &run.image);
-        for file in upload.select(FileRole::Input) {
-            // One name per folder, because an input may have thousands of files.
-            let name = file.path.as_path().iter().take(file.count_parent_steps() + 1).collect::<std::path::PathBuf>();
-            signature.add(&pieces::RawText::from(&*name).to_string(), &(&file.path, stamp_file(file)));
-        }
-        signature
+    /// Stores the state with the earlier results that it does not use, and then deletes all that it does not need.
+    async fn store_plan(&mut self, mut state: RunState, journal: &JournalIndex, used: UsedRecords) -> Result<RunState> {
+        let UsedRecords { ids, mut bundles } = used;
+        let (history, edition) = (state.history.clone(), state.edition);
+        let is_spare =
+            |record: &Record| record.is_success() && !(record.edition == edition && ids.contains(&record.id));
+        let spares = journal.read_kept(&history).filter(|record| record.as_ref().map_or(true, is_spare));
+        let spares = spares.inspect(|record| bundles.extend(record.iter().map(|record| record.stdout.bundle)));
+        self.task.store.write_spares(&mut state, spares).await?;
+        self.task.store.write_state(&state).await?;
+        self.task.store.remove_outdated(state.start, &bundles).await?;
+        self.read_reports.clear();
+        Ok(state)
     }
 
     /// Returns `None` if the command of `--split` has failed.
-    async fn list_pieces(&mut self, upload: &FileUpload) -> Result<Option<PieceList>> {
-        let run = &self.task.spec.run;
-        if let Some(range) = &run.range {
-            return Ok(Some(range.parse::<NumberRange>().map_err(|why| anyhow!(why))?.list(MAX_CLUSTER_PIECES)?));
-        }
-        if run.split.is_some() {
-            return self.split().await;
-        }
-        if let Some(file) = upload.select(FileRole::Lines).chain(upload.select(FileRole::Rows)).next() {
-            return self.read_listing_file(file).await.map(Some);
-        }
-        let mut list = PieceList::new(PieceKind::Files, MAX_CLUSTER_PIECES)?;
-        upload.select(FileRole::Each).try_for_each(|file| list.push(&Piece(vec![file.path.clone()])))?;
-        Ok(Some(list))
+    async fn list_pieces(&mut self, source: &Source, upload: &FileUpload) -> Result<Option<PieceList>> {
+        Ok(Some(match source {
+            Source::Split(_, separator) => return self.split(*separator).await,
+            Source::Range(range) => range.list(MAX_CLUSTER_PIECES)?,
+            Source::Lines(separator) => {
+                let (text, name) = self.fetch_list(upload, FileRole::Lines).await?;
+                list_lines(text, *separator, &name, MAX_CLUSTER_PIECES)?
+            }
+            Source::Rows => {
+                let (text, name) = self.fetch_list(upload, FileRole::Rows).await?;
+                list_rows(text, &name, MAX_CLUSTER_PIECES)?
+            }
+            Source::Files => {
+                let mut list = PieceList::new(PieceKind::Files, MAX_CLUSTER_PIECES)?;
+                upload.select(FileRole::Each).try_for_each(|file| list.push(&Piece(vec![file.path.clone()])))?;
+                list
+            }
+        }))
     }
 
-    async fn split(&mut self) -> Result<Option<PieceList>> {
-        let Some(record) = self.run_command(SPLIT).await? else { return Ok(None) };
+    async fn split(&mut self, separator: Separator) -> Result<Option<PieceList>> {
+        let Some(record) = self.run_command(Step::Split).await? else { return Ok(None) };
         if !record.is_success() {
-            self.tracker.fail_command("--split", &record);
+            self.tracker.fail_command(Step::Split, &record);
             return Ok(None);
         }
         let data = self.task.store.open_data(None);
-        block_in_place(|| {
+        let list = move || {
             let printed = BufReader::new(open_whole(&data, record.stdout)?);
-            Ok(Some(list_lines(printed, "the output of --split", MAX_CLUSTER_PIECES)?))
-        })
+            let mut list = list_lines(printed, separator, "the output of --split", MAX_CLUSTER_PIECES)?;
+            list.notes.extend(record.describe_split_errors());
+            Ok(Some(list))
+        };
+        spawn_blocking(list).await?
     }
 
-    async fn read_listing_file(&self, file: &UploadFile) -> Result<PieceList> {
+    /// Returns the text and the name of the file with this role.
+    async fn fetch_list(&self, upload: &FileUpload, role: FileRole) -> Result<(BufReader<File>, String)> {
+        let file = upload.select(role).next().ok_or(UploadError::Missing)?;
         let mut copy = tempfile::tempfile()?;
         for part in &file.parts {
             copy.write_all(&self.task.uploads.read_part(part).await?)?;
         }
         copy.rewind()?;
-        let list = if file.role == FileRole::Rows { list_rows } else { list_lines };
-        Ok(list(BufReader::new(copy), &file.path.to_string(), MAX_CLUSTER_PIECES)?)
+        Ok((BufReader::new(copy), file.path.to_string()))
     }
+}
 
-    /// Returns the successful records of an earlier start, including those that its coordinator has not filed.
-    async fn read_earlier_records(&self, earlier: Option<&RunState>) -> Result<JournalIndex> {
-        let file = tempfile::tempfile()?;
-        let mut journal = Journal::resume(&JournalIndex::read(file.try_clone()?)?)?;
-        if let Some(earlier) = earlier {
-            let reports = self.task.store.read_reports(&HashSet::new()).await?;
-            let reports = reports.iter().map(|(_, report)| report).filter(|report| report.start == earlier.start);
-            let unfiled = reports.flat_map(|report| &report.records).filter(|(position, _)| *position < earlier.total);
-            journal.append(unfiled.map(|(_, record)| record).filter(|record| record.is_success()))?;
-            // Last, so that they replace the second record of a piece that ran twice.
-            for number in 0..earlier.count_chunks() {
-                let pieces = self.task.store.read_chunk(earlier.start, number).await?;
-                journal.append(
-                    pieces.iter().filter_map(|piece| piece.record.as_ref()).filter(|record| record.is_success()),
-                )?;
-            }
-        }
-        Ok(JournalIndex::read(file)?)
+/// The earlier records that a plan uses.
+#[derive(Default)]
+struct UsedRecords {
+    ids: HashSet<PieceId>,
+    bundles: HashSet<u64>,
+}
+
+impl UsedRecords {
+    fn add(&mut self, record: Option<&Record>) {
+        self.ids.extend(record.map(|record| record.id));
+        self.bundles.extend(record.map(|record| record.stdout.bundle));
     }
 }
 

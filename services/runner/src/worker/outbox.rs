@@ -9,7 +9,7 @@ use anyhow::Result;
 use bytes::Bytes;
 use lapin::{Acker, options::BasicAckOptions};
 use piece_store::{MAX_CHUNK_NAME_BYTES, Report, RunStore, count_name_bytes, refuse_names};
-use pieces::{Ending, Extent, Record, format::format_bytes};
+use pieces::{Ending, Extent, Record, Step, format::format_bytes};
 use tokio::sync::watch;
 
 use super::workspace::Workspace;
@@ -28,15 +28,15 @@ pub struct Outbox<'t> {
     bundle: Vec<u8>,
     /// Size of the lists of files in the records.
     name_bytes: usize,
-    records: Vec<(u32, Record)>,
+    records: Vec<(Step, Record)>,
     ackers: Vec<Acker>,
     oldest: Instant,
-    /// Positions of the waiting results and of the running piece, for the signs of life.
-    held: watch::Sender<Vec<u32>>,
+    /// Steps of the waiting results and of the running piece, for the signs of life.
+    held: watch::Sender<Vec<Step>>,
 }
 
 impl<'t> Outbox<'t> {
-    pub fn new(task: &'t Task) -> (Self, watch::Receiver<Vec<u32>>) {
+    pub fn new(task: &'t Task) -> (Self, watch::Receiver<Vec<Step>>) {
         let ((held, receiver), number) = (watch::channel(vec![]), RunStore::choose_bundle_number());
         (
             Self {
@@ -65,12 +65,12 @@ impl<'t> Outbox<'t> {
     }
 
     /// Notes that a piece is about to run.
-    pub fn hold(&self, position: u32) {
-        self.held.send_modify(|held| held.push(position));
+    pub fn hold(&self, step: Step) {
+        self.held.send_modify(|held| held.push(step));
     }
 
     /// Takes over the result of the last piece from the workspace.
-    pub async fn add(&mut self, position: u32, mut record: Record, workspace: &Workspace, acker: Acker) -> Result<()> {
+    pub async fn add(&mut self, step: Step, mut record: Record, workspace: &Workspace, acker: Acker) -> Result<()> {
         if count_name_bytes(&record) > MAX_CHUNK_NAME_BYTES {
             record = refuse_names(record);
         }
@@ -79,11 +79,13 @@ impl<'t> Outbox<'t> {
         if bytes > limit {
             let reason = format!("its outputs exceed the {} that the tenant has left", format_bytes(limit));
             let ending = Ending::Other(reason);
-            (record, bytes) =
-                (Record { ending, stdout: Extent::default(), files: vec![], stderr_bytes: 0, ..record }, 0);
+            (record, bytes) = (
+                Record { ending, stdout: Extent::default(), files: vec![], folders: vec![], stderr_bytes: 0, ..record },
+                0,
+            );
         }
         if !record.is_success() {
-            eprintln!("piece #{position} has failed: {}", record.ending);
+            eprintln!("{step} has failed: {}", record.ending);
         }
         if bytes > MAX_SHARED_BYTES {
             record.stdout.bundle = RunStore::choose_bundle_number();
@@ -97,7 +99,7 @@ impl<'t> Outbox<'t> {
         if self.is_empty() {
             self.oldest = Instant::now();
         }
-        self.records.push((position, record));
+        self.records.push((step, record));
         self.ackers.push(acker);
         Ok(())
     }
@@ -114,8 +116,7 @@ impl<'t> Outbox<'t> {
         self.name_bytes = 0;
         let report = Report { start: self.task.spec.start, records: std::mem::take(&mut self.records), fatal: None };
         self.task.store.write_report(&report).await?;
-        self.held
-            .send_modify(|held| held.retain(|position| !report.records.iter().any(|(stored, _)| stored == position)));
+        self.held.send_modify(|held| held.retain(|step| !report.records.iter().any(|(stored, _)| stored == step)));
         let ackers = std::mem::take(&mut self.ackers);
         let acks = ackers.iter().map(|acker| acker.ack(BasicAckOptions::default()));
         // If this fails, the pieces may run again, and the coordinator ignores their second records.

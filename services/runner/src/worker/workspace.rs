@@ -11,32 +11,25 @@ use std::{
 };
 
 use anyhow::{Context as _, Result};
-use computation::{FileRole, FileUpload, RUNNER_FOLDER, SERVER_VARIABLES, SPEC_VARIABLE, UploadFile};
+use computation::{FileRole, FileUpload, RUNNER_FOLDER, SERVER_VARIABLES, SPEC_VARIABLE, UploadFile, list_seen_paths};
 use piece_store::UploadError;
 use pieces::{
-    BundleWriter, CommandLine, Ending, Executor, Folders, IoContext as _, Job, ListedPiece, RawText, Record, Template,
-    hash_value, remove_folder, results::run_join, share_threads,
+    BundleWriter, Ending, Executor, Folders, IoContext as _, Job, ListedPiece, PieceCommands, RawText, Record,
+    RunDescription, Step, Template, remove_folder, results::run_join, share_threads,
 };
 use tokio::runtime::Handle;
 
-use crate::{
-    queue::{JOIN, SPLIT},
-    task::Task,
-};
+use crate::{queue::Message, task::Task};
 
 /// Files in which cgroups v2 and v1 count the processes that were killed for lack of memory.
 const MEMORY_EVENTS: [&str; 2] = ["/sys/fs/cgroup/memory.events", "/sys/fs/cgroup/memory/memory.oom_control"];
-
-/// Returns a hash that changes with the content of an uploaded file.
-pub fn stamp_file(file: &UploadFile) -> u64 {
-    hash_value(&(&file.parts, file.executable))
-}
 
 pub struct Workspace {
     pub executor: Executor,
     /// Outputs of the last command, from the beginning.
     pub outputs: File,
     task: Task,
+    run: RunDescription,
     /// Files of all pieces, in their order.
     each: Vec<UploadFile>,
     /// All other files.
@@ -48,7 +41,7 @@ pub struct Workspace {
 struct WorkState {
     bundle: BundleWriter,
     /// Command of the pieces, after its first use.
-    template: Option<Template>,
+    commands: Option<PieceCommands>,
     /// Paths of the fetched files that stay.
     fetched: HashSet<RawText>,
     memory_kills: u64,
@@ -61,8 +54,9 @@ fn locate(name: &str) -> PathBuf {
 impl Workspace {
     /// Creates empty folders, and makes one of them the working folder. Fetches no file yet.
     pub async fn create(task: &Task) -> Result<Self> {
-        let (each, files) =
-            task.read_upload().await?.files.into_iter().partition::<Vec<_>, _>(|file| file.role == FileRole::Each);
+        let upload = task.read_upload().await?;
+        let run = task.describe(&upload);
+        let (each, files) = upload.files.into_iter().partition::<Vec<_>, _>(|file| file.role == FileRole::Each);
         // Deep enough that paths which begin with `..` stay in the volume.
         let depth = each.iter().chain(&files).map(UploadFile::count_parent_steps).max().unwrap_or_default();
         let working_folder = (0..depth).fold(locate("work"), |path, _| path.join("work"));
@@ -75,7 +69,7 @@ impl Workspace {
         let (executor, outputs) = (Executor::new(list_variables(task, working_folder)), bundle.file().try_clone()?);
         let state = Mutex::new(WorkState {
             bundle,
-            template: None,
+            commands: None,
             fetched: HashSet::new(),
             memory_kills: count_memory_kills(),
         });
@@ -83,6 +77,7 @@ impl Workspace {
             executor,
             outputs,
             task: task.clone(),
+            run,
             each,
             shared: FileUpload { files },
             runtime: Handle::current(),
@@ -91,12 +86,13 @@ impl Workspace {
     }
 
     /// Runs a piece, `--split` or `--join`, and blocks until its end. Returns `None` if the executor was stopped.
-    pub fn run(&self, listed: &ListedPiece) -> Result<Option<Record>> {
+    pub fn run(&self, Message { step, id, piece, .. }: Message) -> Result<Option<Record>> {
         let state = &mut *self.state.lock().unwrap_or_else(PoisonError::into_inner);
         state.bundle.truncate(0)?;
-        let ran = match listed.index {
-            SPLIT | JOIN => self.run_tool(listed.index, state),
-            _ => self.run_piece(listed, state),
+        let ran = match step {
+            Step::Split => self.run_split(state),
+            Step::Piece(index) => self.run_piece(&ListedPiece { index, id, piece }, state),
+            Step::Join => self.run_join(state),
         };
         match ran {
             Ok(record) => Ok(record.map(|record| self.explain_kill(record, state))),
@@ -113,53 +109,50 @@ impl Workspace {
     }
 
     fn run_piece(&self, listed: &ListedPiece, state: &mut WorkState) -> Result<Option<Record>> {
-        let run = &self.task.spec.run;
-        if state.template.is_none() {
-            self.fetch_shared(FileRole::Input, state)?;
+        if state.commands.is_none() {
+            self.fetch_shared(&[FileRole::Input, FileRole::Source], state)?;
             let plan = self.runtime.block_on(self.task.store.read_state())?.context("the plan is missing")?;
-            let template = Template::for_pieces(&run.command_line(), &plan.kind)?;
-            self.executor.check_program(&template)?;
-            state.template = Some(template);
+            let commands = self.run.check_commands(&plan.kind)?;
+            commands.shared().map_or(Ok(()), |template| self.executor.check_program(template))?;
+            state.commands = Some(commands);
         }
         let file = self.each.get(listed.index as usize);
         let own_file = file.filter(|file| !state.fetched.contains(&file.path));
         let fetched = own_file.map_or(Ok(()), |file| self.fetch_file(file));
-        let (template, out) = (state.template.as_ref().expect("it was set above"), locate("scratch/out"));
-        let job = Job::once(template, Folders { out: &out, results: &out });
-        let job = Job {
-            index: listed.index,
-            piece: &listed.piece,
-            retries: run.retries.into(),
-            time_limit: run.parse_piece_time_limit(),
-            ..job
-        };
-        let ran = fetched.and_then(|()| Ok(self.executor.run(job, &mut state.bundle)?));
+        let commands = state.commands.as_ref().expect("it was set above");
+        let out = locate("scratch/out");
+        let ran = fetched.and_then(|()| {
+            Ok(self.executor.run_piece(commands, self.run.attempts, listed, &out, &mut state.bundle)?)
+        });
         // The piece may have removed it.
         own_file.into_iter().for_each(|file| drop(fs::remove_file(file.path.as_path())));
-        Ok(ran?.map(|record| Record { stamp: file.map_or(0, stamp_file), ..record }))
+        Ok(ran?.map(|record| Record { seen: list_seen_paths(file), ..record }))
     }
 
-    fn run_tool(&self, position: u32, state: &mut WorkState) -> Result<Option<Record>> {
-        self.fetch_shared(FileRole::Input, state)?;
-        self.fetch_shared(FileRole::Tool, state)?;
-        let run = &self.task.spec.run;
-        let text = if position == JOIN { &run.join } else { &run.split };
-        let command = CommandLine::from_text(text.as_deref().unwrap_or_default().into());
-        let template = if position == JOIN { Template::for_join(&command) } else { Template::for_split(&command) }?;
-        self.executor.check_program(&template)?;
+    fn run_split(&self, state: &mut WorkState) -> Result<Option<Record>> {
+        let template = self.prepare_tool(self.run.check_split()?, state)?;
         let scratch = locate("scratch");
-        if position == SPLIT {
-            return Ok(self
-                .executor
-                .run(Job::once(&template, Folders { out: &scratch, results: &scratch }), &mut state.bundle)?);
-        }
+        Ok(self.executor.run(Job::once(&template, Folders { out: &scratch, results: &scratch }), &mut state.bundle)?)
+    }
+
+    fn run_join(&self, state: &mut WorkState) -> Result<Option<Record>> {
+        let template = self.prepare_tool(self.run.check_join()?, state)?;
         let mut plan = self.runtime.block_on(self.task.store.read_state())?.context("the plan is missing")?;
         plan.joined = None;
-        Ok(run_join(&self.executor, &template, &self.task.store.open_data(Some(plan)), &scratch, &mut state.bundle)?)
+        let data = self.task.store.open_data(Some(plan));
+        Ok(run_join(&self.executor, &template, &data, &locate("scratch"), &mut state.bundle)?)
     }
 
-    fn fetch_shared(&self, role: FileRole, state: &mut WorkState) -> Result<()> {
-        for file in self.shared.select(role) {
+    /// Fetches the files for the command of `--split` or `--join`, and checks its program.
+    fn prepare_tool(&self, template: Option<Template>, state: &mut WorkState) -> Result<Template> {
+        self.fetch_shared(&[FileRole::Input, FileRole::Source, FileRole::Tool], state)?;
+        let template = template.context("the computation has no such command")?;
+        self.executor.check_program(&template)?;
+        Ok(template)
+    }
+
+    fn fetch_shared(&self, roles: &[FileRole], state: &mut WorkState) -> Result<()> {
+        for file in self.shared.files.iter().filter(|file| roles.contains(&file.role)) {
             if !state.fetched.contains(&file.path) {
                 self.fetch_file(file)?;
                 state.fetched.insert(file.path.clone());

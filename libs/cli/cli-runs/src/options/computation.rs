@@ -100,8 +100,11 @@ pub struct ComputationOptions {
 }
 
 /// Options that only a plain command has.
-const PLAIN_ONLY: [&str; 14] = [
+const PLAIN_ONLY: [&str; 17] = [
     "command",
+    "commands",
+    "null",
+    "keep_results",
     "shell",
     "each",
     "lines",
@@ -122,12 +125,18 @@ const PLAIN_ONLY: [&str; 14] = [
 pub struct PieceOptions {
     /// Program and arguments, run without a shell. {} is the piece, {name} its file name, {stem} that name without the
     /// extension, {index} its position from 0, {COLUMN} a cell of its row, and {out} an empty folder for its files.
-    /// Without a placeholder, the piece is appended. For the text {name} itself, write {{name}}.
+    /// {.}, {/}, {//} and {/.} are as in GNU parallel. Without a placeholder, the piece is appended. For the text {name} itself, write {{name}}.
     #[arg(last = true, value_name = "COMMAND")]
     pub command: Vec<OsString>,
-    /// The command as text for a shell, for pipes. Placeholders need no quotes.
+    /// The command as text for a shell, for pipes; bash runs it if it has the syntax of bash. Placeholders need no quotes.
     #[arg(long, value_name = "TEXT", conflicts_with = "command")]
     pub shell: Option<OsString>,
+    /// Run each line of --lines or --split as a whole command for a shell.
+    #[arg(long, conflicts_with_all = ["command", "shell", "each", "rows", "range"])]
+    pub commands: bool,
+    /// Zero bytes end the lines of --lines or --split, as from `find -print0`.
+    #[arg(long, short = '0', conflicts_with_all = ["each", "rows", "range", "encoding"])]
+    pub null: bool,
     /// One piece per file, in sorted order: files, folders with their subfolders, or patterns such as 'data/**/*.csv'.
     #[arg(long, value_name = "PATH", num_args = 1.., help_heading = PIECES)]
     pub each: Vec<PathBuf>,
@@ -143,12 +152,15 @@ pub struct PieceOptions {
     /// Where the files of the result go.
     #[command(flatten)]
     pub saving: SaveOptions,
-    /// Print the commands, and run no piece.
+    /// Print the commands, say which would run and why, and run no piece.
     #[arg(long)]
     pub dry_run: bool,
     /// Run all pieces, also those that have a result.
     #[arg(long)]
     pub again: bool,
+    /// Keep the earlier results although the command or a file of all pieces has changed, such as a comment in a script.
+    #[arg(long, conflicts_with = "again")]
+    pub keep_results: bool,
     /// Stop at the first failed piece.
     #[arg(long)]
     pub fail_fast: bool,

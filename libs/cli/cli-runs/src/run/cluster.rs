@@ -1,5 +1,7 @@
 //! Runs the pieces on a cluster: sends the files, starts the task, and follows it.
 
+use std::io::Seek as _;
+
 use cli_base::{
     CommandResult,
     connect::{RETRY_TIME, create_client},
@@ -9,28 +11,33 @@ use cli_base::{
     ui::Ui,
 };
 use client::Client;
-use computation::{CommandRun, FileUpload, MAX_CLUSTER_PIECES, MAX_UPLOAD_FILES};
+use computation::{CommandRun, FileUpload, MAX_CLUSTER_PIECES, MAX_UPLOAD_FILES, UploadedFiles};
 use domain::State;
-use pieces::{CommandLine, PieceKind, PieceList, RawText, Template};
+use pieces::{
+    IoContext as _, JournalIndex, PieceCommands, PieceKind, PieceList, RunDescription, Work,
+    plan::{Decision, History, Planner},
+    stored::read_earlier_starts,
+};
 
 use super::{
-    check_command, print_commands,
+    check_commands,
+    dry_run::{PieceVisitor, print_preview},
     programs::describe_problems,
-    read_variables,
-    source::Source,
-    upload::{LocalFiles, send_files},
+    source::OpenSource,
+    upload::{LocalFiles, read_parts, send_files},
     warn, warn_about_options,
 };
 use crate::{
     find,
     options::ComputationOptions,
+    result::copy_result,
     runs::{Run, finish_run, follow_task},
     wait,
 };
 
 pub async fn run(
     image: &str,
-    command: &CommandLine,
+    description: &RunDescription,
     options: &ComputationOptions,
     global: &GlobalOptions,
     ui: &mut Ui,
@@ -42,23 +49,26 @@ pub async fn run(
     ];
     warn_about_options(unused, "without --work");
     warn_about_options([("--save", options.pieces.detach && options.pieces.saving.save.is_some())], "with --detach");
-    let (run, source) = (create_run(image, command, options)?, Source::open(options, MAX_UPLOAD_FILES)?);
+    let run = create_run(image, description, options)?;
+    let source = OpenSource::open(&description.source, options, MAX_UPLOAD_FILES)?;
     let mut list = source.list(options.pieces.encoding, MAX_CLUSTER_PIECES)?;
-    let template = match &list {
-        Some(list) => check_command(command, list, options)?,
-        None => check_command(command, &PieceList::new(PieceKind::Lines, 0)?, options)?,
-    };
-    if let Some(list) = list.as_mut().filter(|_| matches!(source, Source::Lines(_) | Source::Rows(..))) {
+    let commands = check_commands(description, list.as_ref().map_or(&PieceKind::Lines, |list| &list.kind), options)?;
+    let has_values = matches!(source, OpenSource::Lines(..) | OpenSource::Rows(..)) && description.work != Work::Listed;
+    if let Some(list) = list.as_mut().filter(|_| has_values) {
         warn_about_unsent_file(list, options)?;
     }
-    let files = LocalFiles::collect(&source, list.as_mut(), &template, options)?;
+    let files = LocalFiles::collect(&source, list.as_mut(), description, &commands, options)?;
     let problems = run.find_problems(files.find_source());
     if !problems.is_empty() {
         return Err(describe_problems(&problems));
     }
     if options.pieces.dry_run {
         report!("would send {}", files.describe());
-        return print_dry_run(&template, files.list_pieces()?.or(list), ui);
+        let list = files.list_pieces()?.or(list).ok_or_else(|| {
+            Failure::usage("the command of --split runs in the image, so the pieces are not known here")
+                .hint("leave out --image to run it on this computer")
+        })?;
+        return DryRun { description, commands, image, files }.print(list, global, ui).await;
     }
     let client = create_client(global)?;
     let found = find::find_task_by_name(&client, run.name.as_str()).await.map_err(suggest_local_run)?;
@@ -106,40 +116,66 @@ fn suggest_local_run(failure: Failure) -> Failure {
     }
 }
 
-fn print_dry_run(template: &Template, list: Option<PieceList>, ui: &mut Ui) -> CommandResult {
-    match list {
-        Some(mut list) => print_commands(template, &mut list, ui),
-        None => Err(Failure::usage("the command of --split runs in the image, so the pieces are not known here")
-            .hint("leave out --image to run it on this computer")),
+/// A start that is only described.
+struct DryRun<'d> {
+    description: &'d RunDescription,
+    commands: PieceCommands,
+    image: &'d str,
+    files: LocalFiles,
+}
+
+impl DryRun<'_> {
+    /// Prints the commands. If the server answers, plans like the coordinator would.
+    async fn print(&self, mut list: PieceList, global: &GlobalOptions, ui: &mut Ui) -> CommandResult {
+        let (history, journal) = match read_earlier(&self.description.name, global).await {
+            Ok(earlier) => earlier,
+            Err(failure) => {
+                warn(format!("it is not known which results would be reused: {}", failure.message()));
+                let visit_all = |visit: PieceVisitor<'_>| {
+                    list.read_pieces(false)?.try_for_each(|listed| visit(&listed?, false)).map(|()| None)
+                };
+                return print_preview(&self.commands, visit_all, ui);
+            }
+        };
+        let upload = if history == History::default() { FileUpload::default() } else { read_parts(&self.files)? };
+        let files = UploadedFiles::new(&upload);
+        let basis = files.sign(self.description, &self.commands, &list.kind, self.image);
+        let mut planner = Planner::new(history, &journal.list_editions(), &basis, self.description.reuse, 0);
+        let preview = |visit: PieceVisitor<'_>| {
+            for listed in list.read_pieces(self.commands.uses_index())? {
+                let listed = listed?;
+                let earlier = journal.find_all(listed.id).during("read the records")?;
+                visit(&listed, planner.decide(&listed, earlier, &files) != Decision::Run)?;
+            }
+            Ok(Some([list.notes, planner.finish(self.commands.uses_index()).1].concat()))
+        };
+        print_preview(&self.commands, preview, ui)
     }
 }
 
-fn create_run(image: &str, command: &CommandLine, options: &ComputationOptions) -> Result<CommandRun, Failure> {
-    let decode = |text: &RawText| {
-        String::from_utf8(text.0.clone())
-            .map_err(|_| Failure::usage(format!("`{text}` is not UTF-8, as a command for a cluster must be")))
+/// Returns what the earlier starts of a task have done; nothing if there is no such task.
+async fn read_earlier(name: &str, global: &GlobalOptions) -> Result<(History, JournalIndex), Failure> {
+    let client = create_client(global)?;
+    let mut copy = tempfile::tempfile()?;
+    let records = match find::find_task_by_name(&client, name).await? {
+        Some(task) => client.get_run_records(&task.id.to_string()).await.map(Some),
+        None => Ok(None),
     };
-    let (command, shell) = match command {
-        CommandLine::Words(words) => (words.iter().map(decode).collect::<Result<_, _>>()?, None),
-        CommandLine::Shell(text) => (vec![], Some(decode(text)?)),
-    };
+    let records = records.or_else(|error| if error.status() == Some(404) { Ok(None) } else { Err(error) })?;
+    let Some(records) = records else { return Ok((History::default(), JournalIndex::read(copy)?)) };
+    copy_result(records, &mut copy).await?;
+    Ok(copy.rewind().and_then(|()| read_earlier_starts(copy)).during("read the records")?)
+}
+
+fn create_run(image: &str, description: &RunDescription, options: &ComputationOptions) -> Result<CommandRun, Failure> {
+    let run = CommandRun::from_description(description, options.name.clone(), image.to_owned())
+        .map_err(|text| Failure::usage(format!("`{text}` is not UTF-8, as a command for a cluster must be")))?;
     Ok(CommandRun {
-        command,
-        shell,
-        range: options.pieces.range.map(|range| range.to_string()),
-        split: options.split.clone(),
-        join: options.join.clone(),
         workers: options.workers,
-        set: read_variables(options)?,
         cpu: options.cpu.clone(),
         memory: options.memory.clone(),
         gpu: options.gpu,
         user: options.pieces.user,
-        time_limit: options.time_limit.clone(),
-        piece_time_limit: options.pieces.piece_time_limit.clone(),
-        retries: options.retries.unwrap_or_default(),
-        fail_fast: options.pieces.fail_fast,
-        again: options.pieces.again,
-        ..CommandRun::new(options.name.clone(), image.to_owned())
+        ..run
     })
 }

@@ -135,7 +135,7 @@ fn read_computation(options: &ComputationOptions) -> Result<Computation, Failure
         retries: options.retries.unwrap_or(DEFAULT_RETRIES),
         // The server knows which ones are set up.
         needs: (!options.needs.is_empty()).then(|| options.needs.iter().copied().collect()),
-        executable_inputs: options.input.iter().any(|path| pieces::scripts::is_executable(path)),
+        executable_inputs: options.input.iter().any(|path| pieces::follow::is_executable(path)),
         inputs: options.input.iter().map(|path| read_input(path)).collect::<Result<_, _>>()?,
     };
     for (option, text) in [("--split", &options.split), ("--work", &options.work), ("--join", &options.join)] {

@@ -9,8 +9,8 @@ use std::{
 use cli_base::{failure::Failure, report, text_file::TextFile};
 use encoding_rs::{Encoding, UTF_8};
 use pieces::{
-    IoContext as _, PieceList, RawText,
-    sources::{FileSearch, FoundFiles, NumberRange, list_lines, list_rows},
+    IoContext as _, PieceList, RawText, Source,
+    sources::{FileSearch, FoundFiles, NumberRange, OwnOutputs, Separator, list_lines, list_rows},
 };
 use tempfile::NamedTempFile;
 
@@ -19,37 +19,27 @@ use crate::{options::ComputationOptions, runs::open_local_runs};
 /// Maximum size of a table that comes from a pipe. It is read twice, so it is copied to a file first.
 const MAX_PIPED_BYTES: u64 = 1 << 30;
 
-/// Where the pieces come from.
-pub enum Source<'o> {
+/// The files of a source.
+pub enum OpenSource<'o> {
     Each(FoundFiles),
-    Lines(&'o Path),
+    Lines(&'o Path, Separator),
     /// The file as the user named it, and its text in UTF-8.
     Rows(&'o Path, NamedTempFile),
     Range(NumberRange),
     Split,
 }
 
-impl<'o> Source<'o> {
+impl<'o> OpenSource<'o> {
     /// Finds the files, or decodes the table. There may be at most `max_files` files.
-    pub fn open(options: &'o ComputationOptions, max_files: u32) -> Result<Self, Failure> {
+    pub fn open(source: &Source, options: &'o ComputationOptions, max_files: u32) -> Result<Self, Failure> {
         let pieces = &options.pieces;
-        let given = [
-            !pieces.each.is_empty(),
-            pieces.lines.is_some(),
-            pieces.rows.is_some(),
-            pieces.range.is_some(),
-            options.split.is_some(),
-        ];
-        if given.into_iter().filter(|is_given| *is_given).count() != 1 {
-            let message = "expected exactly one source of pieces: --each, --lines, --rows, --range or --split";
-            return Err(Failure::usage(message).hint(super::EXAMPLE));
-        }
-        Ok(match (&pieces.lines, &pieces.rows, pieces.range, &options.split) {
-            (Some(path), ..) => Self::Lines(path),
-            (_, Some(path), ..) => Self::Rows(path, decode_text(path, open_input(path)?, pieces.encoding)?),
-            (.., Some(range), _) => Self::Range(range),
-            (.., Some(_)) => Self::Split,
-            _ => Self::Each(find_files("--each", &pieces.each, options, max_files)?),
+        let list = pieces.lines.as_deref().or(pieces.rows.as_deref()).unwrap_or(Path::new("-"));
+        Ok(match source {
+            Source::Files => Self::Each(find_files("--each", &pieces.each, options, max_files)?),
+            Source::Lines(separator) => Self::Lines(list, *separator),
+            Source::Rows => Self::Rows(list, decode_text(list, open_input(list)?, pieces.encoding)?),
+            Source::Range(range) => Self::Range(*range),
+            Source::Split(..) => Self::Split,
         })
     }
 
@@ -61,13 +51,15 @@ impl<'o> Source<'o> {
             Self::Each(files) => return Ok(Some(files.list(limit)?)),
             Self::Range(range) => return Ok(Some(range.list(limit)?)),
             Self::Rows(path, copy) => (list_rows(reopen(copy)?, &name_input(path), limit)?, name_input(path)),
-            Self::Lines(path) => {
+            Self::Lines(path, separator) => {
                 let (mut reader, name) = (BufReader::new(open_input(path)?), name_input(path));
                 let marked = Encoding::for_bom(reader.fill_buf().on_path("read", path)?).map(|(encoding, _)| encoding);
                 // Otherwise the bytes stay as they are, because they may be names of files.
                 match marked.or(encoding).is_some_and(|encoding| encoding != UTF_8) {
-                    true => (list_lines(reopen(&decode_text(path, reader, encoding)?)?, &name, limit)?, name),
-                    false => (list_lines(reader, &name, limit)?, name),
+                    true => {
+                        (list_lines(reopen(&decode_text(path, reader, encoding)?)?, *separator, &name, limit)?, name)
+                    }
+                    false => (list_lines(reader, *separator, &name, limit)?, name),
                 }
             }
         };
@@ -111,6 +103,12 @@ fn decode_text(path: &Path, content: impl Read, encoding: Option<&'static Encodi
     Ok(copy(&mut text.open().on_path("read", path)?)?.1)
 }
 
+/// Returns where this command writes: its redirected output, the state folder and the folder of `--save`.
+pub fn find_own_outputs(options: &ComputationOptions) -> OwnOutputs {
+    let runs = open_local_runs().ok();
+    OwnOutputs::find(runs.iter().map(|runs| runs.path()).chain(options.pieces.saving.save.as_deref()))
+}
+
 /// Finds the files of an option, without those that this run has saved or will save.
 pub fn find_files(
     option: &str,
@@ -132,7 +130,7 @@ pub fn find_files(
         let is_wanted = || here.starts_with(folder) || named.iter().any(|named| named.starts_with(folder));
         (save.as_deref() == Some(folder) || is_saved()) && !is_wanted()
     };
-    let found = FileSearch { option, limit, is_skipped: &is_skipped }.find(paths)?;
-    found.describe_left_out().into_iter().for_each(|text| report!("{option}: {text}"));
+    let found = FileSearch { option, limit, is_skipped: &is_skipped, own: &find_own_outputs(options) }.find(paths)?;
+    found.describe_left_out().for_each(|text| report!("{option}: {text}"));
     Ok(found)
 }

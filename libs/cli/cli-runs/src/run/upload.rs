@@ -14,14 +14,14 @@ use computation::{FileRole, FileUpload, MAX_CLUSTER_PIECES, MAX_UPLOAD_FILES, PA
 use domain::limits::MAX_BODY_BYTES;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use pieces::{
-    CommandLine, IoContext as _, Piece, PieceKind, PieceList, RawText, Template,
+    IoContext as _, Piece, PieceCommands, PieceKind, PieceList, RawText, RunDescription,
+    follow::{NamedFile, NamedFiles, is_executable},
     format::{format_bytes, format_count},
-    scripts::{find_named_files, is_executable},
-    sources::FoundFiles,
+    sources::{FoundFiles, Separator},
 };
 use tempfile::NamedTempFile;
 
-use super::{find_inputs, source::Source, warn};
+use super::{find_inputs, source::OpenSource, warn};
 use crate::{options::ComputationOptions, runs::StatusLine};
 
 /// Number of parts that are sent at the same time.
@@ -50,18 +50,19 @@ pub struct LocalFiles {
 impl LocalFiles {
     /// Collects the files of the pieces, of `--input`, and those in the working folder that a command names.
     pub fn collect(
-        source: &Source<'_>,
-        list: Option<&mut PieceList>,
-        template: &Template,
+        source: &OpenSource<'_>,
+        mut list: Option<&mut PieceList>,
+        run: &RunDescription,
+        commands: &PieceCommands,
         options: &ComputationOptions,
     ) -> Result<Self, Failure> {
         let here = fs::canonicalize(".").during("read the working folder")?;
         let mut files = Self { files: vec![], groups: vec![], here, _lines: None };
-        match (source, list) {
-            (Source::Each(found), _) => files.add_found("--each", &options.pieces.each, found, FileRole::Each)?,
-            (Source::Rows(path, copy), _) => files.add_list(path, copy.path(), FileRole::Rows)?,
-            (Source::Lines(path), Some(list)) => {
-                let copy = write_lines(list)?;
+        match (source, list.as_deref_mut()) {
+            (OpenSource::Each(found), _) => files.add_found("--each", &options.pieces.each, found, FileRole::Each)?,
+            (OpenSource::Rows(path, copy), _) => files.add_list(path, copy.path(), FileRole::Rows)?,
+            (OpenSource::Lines(path, separator), Some(list)) => {
+                let copy = write_lines(list, *separator)?;
                 files.add_list(path, copy.path(), FileRole::Lines)?;
                 files._lines = Some(copy);
             }
@@ -70,12 +71,12 @@ impl LocalFiles {
         for (path, found) in find_inputs(options, MAX_UPLOAD_FILES)? {
             files.add_found(&format!("--input {}", RawText::from(&*path)), &[path], &found, FileRole::Input)?;
         }
-        files.add_named(template, FileRole::Input)?;
-        let shell = |text: &String| CommandLine::Shell(text.as_str().into());
-        let split = options.split.iter().map(|text| Template::for_split(&shell(text)));
-        for tool in split.chain(options.join.iter().map(|text| Template::for_join(&shell(text)))) {
-            files.add_named(&tool?, FileRole::Tool)?;
+        let search = NamedFiles::new(&run.variables);
+        files.add_named(find_piece_files(&search, commands, list)?, None)?;
+        for tool in run.check_split()?.into_iter().chain(run.check_join()?) {
+            files.add_named(search.find_shared(&tool), Some(FileRole::Tool))?;
         }
+        search.list_notes().into_iter().for_each(warn);
         files.refuse_shared_paths()?;
         let mut seen = HashSet::new();
         files.files.retain(|file| seen.insert((file.sent.path.clone(), file.sent.role)));
@@ -147,15 +148,32 @@ impl LocalFiles {
         Ok(())
     }
 
-    fn add_named(&mut self, template: &Template, role: FileRole) -> Result<(), Failure> {
-        for path in find_named_files(template).into_iter().map(|file| file.path) {
-            let (shown, sent_as) = (RawText::from(&*path), self.relocate(&path));
-            let is_needed_by_all = |file: &&LocalFile| file.sent.role == FileRole::Input || file.sent.role == role;
-            let is_sent = self.files.iter().filter(is_needed_by_all).any(|file| file.sent.path.as_path() == sent_as);
+    /// Adds the files that a command names or loads. Without a role, all pieces need them.
+    fn add_named(&mut self, mut named: Vec<NamedFile>, role: Option<FileRole>) -> Result<(), Failure> {
+        let is_needed_by_all = |own: FileRole| matches!(own, FileRole::Input | FileRole::Source) || Some(own) == role;
+        let sent = self.files.iter().filter(|file| is_needed_by_all(file.sent.role));
+        let mut sent: HashSet<PathBuf> = sent.map(|file| file.sent.path.as_path().to_owned()).collect();
+        named.retain(|file| file.path.is_file() || file.path.is_dir());
+        // A file has the role of its first mention.
+        named.sort_by_key(|file| !file.is_whole_word);
+        let mut seen = HashSet::new();
+        for NamedFile { path, is_whole_word } in named.into_iter().filter(|file| seen.insert(file.path.clone())) {
+            let shown = RawText::from(&*path);
+            let sent_as = self.relocate(&path);
+            let is_sent = sent.contains(&sent_as);
             let is_inside = fs::canonicalize(&path).is_ok_and(|real| real.starts_with(&self.here));
-            if path.is_relative() && is_inside && !is_sent {
+            if path.is_dir() {
+                if path.is_relative()
+                    && is_inside
+                    && !self.files.iter().any(|file| file.sent.path.as_path().starts_with(&sent_as))
+                {
+                    warn(format!("the folder {shown} is not sent; if the command reads it, add --input {shown}"));
+                }
+            } else if path.is_relative() && is_inside && !is_sent {
+                let role = role.unwrap_or(if is_whole_word { FileRole::Input } else { FileRole::Source });
                 let bytes = self.add_file(&path, &sent_as, role)?;
                 self.groups.push(format!("{shown} ({})", format_bytes(bytes)));
+                sent.insert(sent_as);
             } else if path.is_absolute() && (is_inside || is_sent) {
                 warn(format!(
                     "the command names {shown}, which the cluster does not have; write {}",
@@ -189,7 +207,7 @@ impl LocalFiles {
 
     /// Returns the role of the files that give the pieces.
     pub fn find_source(&self) -> Option<FileRole> {
-        self.files.first().map(|file| file.sent.role).filter(|role| !matches!(role, FileRole::Input | FileRole::Tool))
+        self.files.first().map(|file| file.sent.role).filter(|role| role.gives_pieces())
     }
 
     /// Returns the pieces of `--each` with their paths on the cluster.
@@ -206,12 +224,33 @@ impl LocalFiles {
     }
 }
 
-fn write_lines(list: &mut PieceList) -> Result<NamedTempFile, Failure> {
+/// Returns what the commands of the pieces name and load.
+fn find_piece_files(
+    search: &NamedFiles<'_>,
+    commands: &PieceCommands,
+    list: Option<&mut PieceList>,
+) -> Result<Vec<NamedFile>, Failure> {
+    let mut files = commands.shared().map(|template| search.find_shared(template)).unwrap_or_default();
+    let Some(list) = list else { return Ok(files) };
+    let mut failure = None;
+    let pieces = list.read_pieces(false)?.map_while(|listed| listed.map_err(|error| failure = Some(error)).ok());
+    match commands.shared() {
+        Some(template) => files.extend(search.find_own_code(template, pieces)),
+        // A line that is no valid command fails as a piece.
+        None => pieces
+            .filter_map(|listed| commands.select(&listed.piece).ok())
+            .for_each(|line| files.extend(search.find_shared(&line))),
+    }
+    failure.map_or(Ok(files), |error| Err(error.into()))
+}
+
+fn write_lines(list: &mut PieceList, separator: Separator) -> Result<NamedTempFile, Failure> {
     let action = "write the list of pieces to a temporary file";
     let copy = NamedTempFile::new().during(action)?;
+    let end = if separator == Separator::Null { b"\0" } else { b"\n" };
     let mut writer = BufWriter::new(copy.as_file());
     for listed in list.read_pieces(false)? {
-        writer.write_all(&listed?.piece.value().0).and_then(|()| writer.write_all(b"\n")).during(action)?;
+        writer.write_all(&listed?.piece.value().0).and_then(|()| writer.write_all(end)).during(action)?;
     }
     writer.into_inner().map_err(std::io::IntoInnerError::into_error).during(action)?;
     Ok(copy)
@@ -226,10 +265,12 @@ impl LocalFile {
     }
 }
 
-/// Sends the files, and returns the id of their upload.
-pub async fn send_files(client: &Client, files: &LocalFiles) -> Result<String, Failure> {
-    let (mut line, mut upload, mut places) = (StatusLine::new(), FileUpload::default(), BTreeMap::new());
-    let (total, mut done) = (files.files.iter().map(|file| file.sent.bytes).sum(), 0);
+/// Reads the files, and returns their list with the names of their parts.
+pub fn read_parts(files: &LocalFiles) -> Result<FileUpload, Failure> {
+    let mut line = StatusLine::new();
+    let mut upload = FileUpload::default();
+    let total = files.files.iter().map(|file| file.sent.bytes).sum();
+    let mut done = 0;
     for file in &files.files {
         let mut sent = file.sent.clone();
         for number in 0..sent.bytes.div_ceil(PART_BYTES) as usize {
@@ -237,10 +278,28 @@ pub async fn send_files(client: &Client, files: &LocalFiles) -> Result<String, F
             done += content.len() as u64;
             line.show_bar(done, total, || format!("reading {} of {}", format_bytes(done), format_bytes(total)));
             sent.parts.push(digest_bytes(&content));
-            places.insert(sent.parts[number].clone(), (file, number, content.len() as u64));
         }
         upload.files.push(sent);
     }
+    Ok(upload)
+}
+
+/// Sends the files, and returns the id of their upload.
+pub async fn send_files(client: &Client, files: &LocalFiles) -> Result<String, Failure> {
+    let upload = read_parts(files)?;
+    let total: u64 = upload.files.iter().map(|file| file.bytes).sum();
+    let mut places = BTreeMap::new();
+    for (file, sent) in files.files.iter().zip(&upload.files) {
+        let sizes = (0..).map(|number| PART_BYTES.min(sent.bytes - number * PART_BYTES));
+        places.extend(
+            sent.parts
+                .iter()
+                .zip(sizes)
+                .enumerate()
+                .map(|(number, (name, bytes))| (name.clone(), (file, number, bytes))),
+        );
+    }
+    let mut line = StatusLine::new();
     let is_too_long = || serde_json::to_vec(&upload).is_ok_and(|list| list.len() > MAX_BODY_BYTES);
     let too_long =
         || is_too_long().then(|| "the list of their names exceeds 8 MiB; pack them into archives".to_owned());

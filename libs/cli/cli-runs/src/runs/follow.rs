@@ -26,7 +26,7 @@ pub async fn follow_task(
     let id = id.to_string();
     tokio::select! {
         ended = await_end(client, &id, revision) => ended,
-        Ok(()) = tokio::signal::ctrl_c() => Err(detached(Exit::Interrupted)),
+        Ok(()) = tokio::signal::ctrl_c() => Err(detached(Exit::Interrupted).by_signal(Some(signal_hook::consts::SIGINT))),
         () = tokio::time::sleep(timeout.unwrap_or(Duration::MAX)) => Err(detached(Exit::TimedOut)),
     }
 }

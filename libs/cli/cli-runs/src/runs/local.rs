@@ -38,15 +38,17 @@ fn read_working_folder() -> Result<PathBuf, Failure> {
     Ok(env::current_dir().during("read the working folder")?)
 }
 
-/// Returns the folder for a run of this working folder. It need not exist.
-pub fn locate_local_run(name: &str) -> Result<RunFolder, Failure> {
-    Ok(open_local_runs()?.locate(&read_working_folder()?, name))
-}
-
-/// Finds a run of this working folder.
+/// Finds a run of this working folder, which may have been moved.
 pub fn find_local_run(name: &str) -> Result<RunFolder, Failure> {
-    let found = name.parse::<TaskName>().ok().map(|_| locate_local_run(name)).transpose()?;
-    found.filter(RunFolder::exists).ok_or_else(|| {
+    let locate = || {
+        let runs = open_local_runs()?;
+        let here = read_working_folder()?;
+        Ok::<_, Failure>(
+            Some(runs.locate(&here, name)).filter(RunFolder::exists).or_else(|| runs.find_moved(&here, name)),
+        )
+    };
+    let found = if name.parse::<TaskName>().is_ok() { locate()? } else { None };
+    found.ok_or_else(|| {
         Failure::failed(format!("there is no run `{}` in this folder", escape_controls(name)))
             .hint("a run belongs to the folder in which it was started; list all with `{marea} list --local`")
     })

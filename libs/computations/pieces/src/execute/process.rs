@@ -11,12 +11,17 @@ use back_off::Backoff;
 use rustix::{
     event::{PollFd, PollFlags, Timespec, poll},
     io::Errno,
-    process::{Pid, Signal, WaitId, WaitIdOptions, kill_process_group, waitid},
+    process::{
+        Pid, Signal, WaitId, WaitIdOptions, WaitOptions, kill_process_group, test_kill_process_group, waitid, waitpgid,
+    },
 };
 use wait4::Wait4 as _;
 
-use super::{Executor, relatives::Descendants};
-use crate::{BundleWriter, Ending, IoContext as _, Record, Result, format::format_bytes};
+use super::{
+    Executor,
+    relatives::{Descendants, find_member, measure_memory},
+};
+use crate::{BundleWriter, Ending, IoContext as _, RawText, Record, Result, format::format_bytes};
 
 /// Longest time until a stop or a time limit is noticed.
 const CHECK_INTERVAL: Duration = Duration::from_millis(50);
@@ -24,8 +29,10 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 const END_BACKOFF: Backoff = Backoff::new(Duration::from_micros(100), CHECK_INTERVAL);
 /// Time between SIGTERM and SIGKILL.
 const GRACE_TIME: Duration = Duration::from_secs(2);
-/// Time for which the children of an ended process may still write its output, as in `> >(gzip)`.
-const LINGER_TIME: Duration = Duration::from_secs(1);
+/// Time for which the children of an ended process may still work, as in `> >(gzip)`.
+const LINGER_TIME: Duration = Duration::from_secs(2);
+/// Pauses between two measurements of the memory of all processes. Short commands are not measured.
+const MEMORY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(1));
 /// Kept end of standard error.
 const MAX_STDERR_BYTES: usize = 1 << 20;
 /// Size of a pipe on Linux.
@@ -55,7 +62,8 @@ enum Interruption {
 /// A running process, the leader of its group.
 pub(super) struct Watched<'e> {
     executor: &'e Executor,
-    child: Child,
+    /// `None` when it is reaped.
+    child: Option<Child>,
     pid: Pid,
     began: Instant,
     /// Standard output and standard error, until their end.
@@ -66,6 +74,10 @@ pub(super) struct Watched<'e> {
     interrupted: Option<(Interruption, Instant, Descendants)>,
     stderr: Vec<u8>,
     dropped_stderr: u64,
+    /// Time for which the executor had been paused at the beginning.
+    earlier_pauses: Duration,
+    /// Largest sum of the memory of all processes.
+    memory_kib: u64,
 }
 
 impl<'e> Watched<'e> {
@@ -76,7 +88,7 @@ impl<'e> Watched<'e> {
         let (began, end_signal) = (Instant::now(), open_end_signal(pid));
         Self {
             executor,
-            child,
+            child: Some(child),
             pid,
             began,
             pipes,
@@ -85,37 +97,77 @@ impl<'e> Watched<'e> {
             interrupted: None,
             stderr: vec![],
             dropped_stderr: 0,
+            earlier_pauses: executor.measure_pauses(),
+            memory_kib: 0,
         }
     }
 
     /// Appends standard output to the bundle until the process ends. Returns `None` if the executor was stopped.
     pub fn finish(mut self, time_limit: Option<Duration>, bundle: &mut BundleWriter) -> Result<Option<Finished>> {
         let followed = self.follow(time_limit, bundle);
-        // The process is not reaped yet, so its id still names its group. An error means that the group is empty.
-        let _ = kill_process_group(self.pid, Signal::KILL);
+        let has_ended_by_itself = followed.is_ok() && self.interrupted.is_none();
+        if !has_ended_by_itself {
+            // The process is not reaped yet, so its id still names its group. An error means that the group is empty.
+            let _ = kill_process_group(self.pid, Signal::KILL);
+        }
         if let Some((_, _, descendants)) = &self.interrupted {
             descendants.signal(Signal::KILL);
         }
         let stderr = self.take_stderr();
-        let used = self.child.wait4();
+        let used = self.child.take().expect("it is taken only here").wait4();
+        let has_succeeded = used.as_ref().is_ok_and(|used| used.status.success());
+        let leftover = has_ended_by_itself.then(|| self.end_leftovers(has_succeeded)).flatten();
         self.executor.relatives.forget(self.pid);
         let wait4::ResUse { status, rusage } = followed.and(used.during(WATCH))?;
         let ending = match (self.interrupted, status.code()) {
             (Some((Interruption::Stopped, ..)), _) => return Ok(None),
             (Some((Interruption::Failed(ending), ..)), _) => ending,
-            (None, Some(0)) => Ending::Success,
+            (None, Some(0)) => leftover.map_or(Ending::Success, Ending::Other),
             (None, Some(code)) => Ending::Exit(code),
             (None, None) => Ending::Signal(status.signal().unwrap_or_default()),
         };
         let micros = self.ended.unwrap_or_else(Instant::now).duration_since(self.began).as_micros() as u64;
         let cpu_micros = (rusage.utime + rusage.stime).as_micros() as u64;
-        let record = Record { ending, micros, cpu_micros, memory_kib: rusage.maxrss >> 10, ..Record::default() };
+        let memory_kib = self.memory_kib.max(rusage.maxrss >> 10);
+        let record = Record { ending, micros, cpu_micros, memory_kib, ..Record::default() };
         Ok(Some(Finished { record, stderr }))
+    }
+
+    /// Kills what the reaped process has left running; after a success, only after a while. Returns why its work may be
+    /// incomplete.
+    #[expect(clippy::disallowed_methods, reason = "this crate blocks")]
+    fn end_leftovers(&self, has_succeeded: bool) -> Option<String> {
+        let advice = "end the command with `wait`, or stop that process";
+        let mut backoff = END_BACKOFF;
+        // The system gives the id to no other group as long as this one has a member.
+        while test_kill_process_group(self.pid).is_ok() {
+            if matches!(waitpgid(self.pid, WaitOptions::NOHANG), Ok(Some(_))) {
+                continue;
+            }
+            if !has_succeeded || self.ended.is_none_or(|ended| ended.elapsed() > LINGER_TIME) {
+                let name =
+                    find_member(self.pid).map_or("a process".to_owned(), |name| format!("`{}`", RawText::from(&*name)));
+                let _ = kill_process_group(self.pid, Signal::KILL);
+                return Some(format!("it left {name} running in the background, which Marea has killed; {advice}"));
+            }
+            std::thread::sleep(backoff.next_pause());
+        }
+        let is_writing = self.pipes.iter().flatten().any(|pipe| {
+            let mut polled = [PollFd::new(pipe, PollFlags::IN)];
+            poll(&mut polled, Some(&Timespec::default())).is_ok() && !polled[0].revents().contains(PollFlags::HUP)
+        });
+        is_writing.then(|| format!("it left a process running in the background that may still print; {advice}"))
     }
 
     fn follow(&mut self, time_limit: Option<Duration>, bundle: &mut BundleWriter) -> Result<()> {
         let (mut buffer, mut backoff) = (vec![0; READ_BYTES], END_BACKOFF);
+        let mut memory_backoff = MEMORY_BACKOFF;
+        let mut next_measurement = self.began + memory_backoff.next_pause();
         loop {
+            if Instant::now() > next_measurement {
+                self.memory_kib = self.memory_kib.max(measure_memory(self.pid));
+                next_measurement = Instant::now() + memory_backoff.next_pause();
+            }
             let is_silent = self.pipes.iter().all(Option::is_none);
             let timeout = match self.ended {
                 Some(ended) if is_silent || ended.elapsed() > LINGER_TIME => {
@@ -212,16 +264,21 @@ impl<'e> Watched<'e> {
     fn check_limits(&mut self, time_limit: Option<Duration>) -> bool {
         if self.executor.is_stopped() {
             self.interrupt(Interruption::Stopped);
-        } else if let Some(limit) = time_limit.filter(|limit| self.began.elapsed() > *limit) {
+        } else if let Some(limit) = time_limit.filter(|limit| self.measure_time() > *limit) {
             self.interrupt(Interruption::Failed(Ending::TimedOut(limit)));
         }
         self.interrupted.as_ref().is_some_and(|(_, since, _)| since.elapsed() > GRACE_TIME)
     }
 
+    /// Returns the time for which the process has run, without pauses.
+    fn measure_time(&self) -> Duration {
+        self.began.elapsed().saturating_sub(self.executor.measure_pauses().saturating_sub(self.earlier_pauses))
+    }
+
     fn interrupt(&mut self, reason: Interruption) {
         if self.interrupted.is_none() {
             // Found first, because they lose their parent when it ends.
-            let descendants = Descendants::outside_group(self.pid);
+            let descendants = Descendants::outside_groups(&[self.pid]);
             let _ = kill_process_group(self.pid, Signal::TERM);
             descendants.signal(Signal::TERM);
             self.interrupted = Some((reason, Instant::now(), descendants));

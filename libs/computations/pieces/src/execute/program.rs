@@ -4,7 +4,7 @@ use std::{
     env,
     ffi::{OsStr, OsString},
     io,
-    path::{Path, PathBuf},
+    path::PathBuf,
     process::Stdio,
 };
 
@@ -13,44 +13,46 @@ use rustix::io::Errno;
 use super::{Executor, Job};
 use crate::{
     Error, Invocation, IoContext as _, RawText, Result, Template,
-    scripts::{has_interpreter_line, is_executable},
+    follow::{is_executable, search_program},
+    template::BASH,
 };
-
-/// Folders that are searched without the variable `PATH`.
-const DEFAULT_PATH: &str = "/usr/local/bin:/usr/bin:/bin";
 
 impl Executor {
     /// Checks that the program of a command exists, so that its absence is reported once and not for each piece.
-    /// Returns its file if that is a script.
-    pub fn check_program(&self, template: &Template) -> Result<Option<PathBuf>> {
-        let Some(name) = template.program() else { return Ok(None) };
+    pub fn check_program(&self, template: &Template) -> Result<()> {
+        self.check_shell(template)?;
+        let Some(name) = template.program() else { return Ok(()) };
         let found = if name.0.contains(&b'/') { Some(name.as_path().to_owned()) } else { self.search_path(&name) };
-        let Some(path) = found.filter(|path| is_executable(path)) else {
-            return if template.is_shell() && self.is_known_to_shell(template, &name) {
-                Ok(None)
-            } else {
-                Err(refuse_program(&name))
-            };
-        };
-        self.programs.lock().push((name.as_path().into(), path.clone()));
-        Ok(Some(path).filter(|path| has_interpreter_line(path)))
+        match found.filter(|path| is_executable(path)) {
+            Some(path) => self.programs.lock().push((name.as_path().into(), path)),
+            None if template.is_shell() && self.is_known_to_shell(template, &name) => {}
+            None => return Err(refuse_program(&name)),
+        }
+        Ok(())
+    }
+
+    /// Checks that bash exists, if the command has its syntax.
+    pub(super) fn check_shell(&self, template: &Template) -> Result<()> {
+        match template.bash_syntax().filter(|_| self.search_path(&BASH.into()).is_none()) {
+            Some(syntax) => Err(Error::invalid(
+                format!("the command needs bash because of `{}`, and bash is not installed", RawText::from(syntax)),
+                "install bash, or write the command for /bin/sh",
+            )),
+            None => Ok(()),
+        }
     }
 
     fn search_path(&self, name: &RawText) -> Option<PathBuf> {
         let own = self.variables.iter().rev().find(|(name, _)| name == "PATH").map(|(_, value)| value.clone());
-        let folders = own.unwrap_or_else(|| env::var_os("PATH")).unwrap_or_else(|| DEFAULT_PATH.into());
-        let mut paths = env::split_paths(&folders).map(|folder| Path::new(".").join(folder).join(name.as_path()));
-        paths.find(|path| is_executable(path))
+        let folders = own.unwrap_or_else(|| env::var_os("PATH")).unwrap_or_default();
+        search_program(name.as_path(), folders.as_encoded_bytes())
     }
 
-    /// Returns true for a keyword or built-in command of the shell, and for a function that the text may define.
+    /// Returns true for a keyword or built-in command of the shell.
     fn is_known_to_shell(&self, template: &Template, name: &RawText) -> bool {
-        if template.commands.len() > 1 && template.commands[0].len() == 1 {
-            return true;
-        }
-        let words = ["/bin/sh", "-c", "command -v -- \"$0\""].map(OsString::from);
-        let words = words.into_iter().chain([name.as_path().into()]).collect();
-        let mut command = self.create_command(&Invocation { words, variables: vec![] });
+        let words = template.list_shell_words().iter().chain(&["command -v -- \"$0\""]).map(OsString::from);
+        let words = words.chain([name.as_path().into()]).collect();
+        let mut command = self.create_command(&Invocation { words, ..Invocation::default() });
         command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
         // Without a shell, starting the first piece reports that.
         !name.0.contains(&b'/') && self.relatives.run_to_end(&mut command).unwrap_or(true)
@@ -63,7 +65,9 @@ impl Executor {
         let (fault, hint) = match Errno::from_io_error(&error) {
             Some(Errno::TOOBIG) => return Ok("the command is too long for the system".to_owned()),
             Some(Errno::NOENT) if is_own_program => {
-                return Ok(format!("the program `{program}` does not exist; for a whole command line, use --shell"));
+                return Ok(format!(
+                    "the program `{program}` does not exist; if each line is a whole command, use --commands"
+                ));
             }
             Some(Errno::NOEXEC | Errno::ACCESS) if is_own_program => {
                 return Ok(format!("`{program}` cannot start: {}", error.kind()));

@@ -8,7 +8,7 @@ use std::{
 };
 
 use parking_lot::{Mutex, RwLock};
-use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, waitpid};
+use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, waitpid};
 
 /// Maximum number of generations that are killed one after the other, in case they keep starting new processes.
 const MAX_GENERATIONS: usize = 100;
@@ -17,6 +17,8 @@ const MAX_GENERATIONS: usize = 100;
 pub(super) struct Relatives {
     /// Children that somebody else waits for: running commands, and those from before the executor.
     known: Mutex<HashSet<Pid>>,
+    /// Running commands.
+    running: Mutex<HashSet<Pid>>,
     /// Shared while a child is started, so that it is never taken for an orphan.
     starting: RwLock<()>,
 }
@@ -27,7 +29,11 @@ impl Relatives {
         // If the system refuses, its first process gets the orphans.
         #[cfg(target_os = "linux")]
         let _ = rustix::process::set_child_subreaper(Some(getpid()));
-        Self { known: Mutex::new(list_children().map(|child| child.pid).collect()), starting: RwLock::new(()) }
+        Self {
+            known: Mutex::new(list_children().map(|child| child.pid).collect()),
+            running: Mutex::default(),
+            starting: RwLock::new(()),
+        }
     }
 
     /// Starts a child. Call [`Relatives::forget`] after waiting for it.
@@ -35,11 +41,32 @@ impl Relatives {
         let _starting = self.starting.read();
         let child = command.spawn()?;
         self.known.lock().insert(Pid::from_child(&child));
+        self.running.lock().insert(Pid::from_child(&child));
         Ok(child)
     }
 
     pub fn forget(&self, pid: Pid) {
         self.known.lock().remove(&pid);
+        self.running.lock().remove(&pid);
+    }
+
+    /// Stops the running commands with all their processes until a function returns, and lets no further one start.
+    pub fn pause_during(&self, wait: impl FnOnce()) {
+        let _starting = self.starting.write();
+        let leaders: Vec<Pid> = self.running.lock().iter().copied().collect();
+        let others = Descendants::outside_groups(&leaders);
+        let send = |signal| {
+            leaders.iter().for_each(|leader| _ = kill_process_group(*leader, signal));
+            others.signal(signal);
+        };
+        send(Signal::STOP);
+        wait();
+        send(Signal::CONT);
+    }
+
+    pub fn find_orphan(&self) -> Option<String> {
+        let known = self.known.lock();
+        list_children().find(|child| !child.has_ended && !known.contains(&child.pid)).map(|child| child.name)
     }
 
     /// Runs a short command, and returns true if it succeeds.
@@ -80,14 +107,15 @@ impl Relatives {
 pub(super) struct Descendants(Vec<ProcessEntry>);
 
 impl Descendants {
-    /// Finds the descendants of a group's leader that are in other groups.
-    pub fn outside_group(leader: Pid) -> Self {
+    /// Finds the descendants of the leaders of groups that are in other groups.
+    pub fn outside_groups(leaders: &[Pid]) -> Self {
         let mut others: Vec<ProcessEntry> = list_processes().collect();
-        let (mut parents, mut found) = (vec![leader], vec![]);
+        let mut parents = leaders.to_vec();
+        let mut found = vec![];
         while let Some(parent) = parents.pop() {
             for child in others.extract_if(.., |other| other.parent == Some(parent)) {
                 parents.push(child.pid);
-                found.extend(Some(child).filter(|child| child.group != Some(leader)));
+                found.extend(Some(child).filter(|child| child.group.is_none_or(|group| !leaders.contains(&group))));
             }
         }
         Self(found)
@@ -102,8 +130,36 @@ impl Descendants {
     }
 }
 
+/// Returns the name of a running process of a group.
+pub(super) fn find_member(group: Pid) -> Option<String> {
+    list_processes().find(|process| process.group == Some(group) && !process.has_ended).map(|process| process.name)
+}
+
+/// Returns the resident memory of a process and all its descendants, in KiB.
+pub(super) fn measure_memory(root: Pid) -> u64 {
+    let mut pending = vec![root];
+    let mut pages = 0;
+    while let Some(pid) = pending.pop() {
+        let folder = format!("/proc/{}", pid.as_raw_nonzero());
+        let sizes = fs::read_to_string(format!("{folder}/statm")).unwrap_or_default();
+        pages += sizes.split(' ').nth(1).and_then(|resident| resident.parse().ok()).unwrap_or(0);
+        for thread in fs::read_dir(format!("{folder}/task")).into_iter().flatten().flatten() {
+            match fs::read_to_string(thread.path().join("children")) {
+                Ok(children) => pending.extend(children.split_whitespace().filter_map(parse_pid)),
+                // Not every kernel has that file.
+                Err(_) => {
+                    pending.extend(list_processes().filter(|other| other.parent == Some(pid)).map(|child| child.pid));
+                    break;
+                }
+            }
+        }
+    }
+    (pages * rustix::param::page_size() as u64) >> 10
+}
+
 struct ProcessEntry {
     pid: Pid,
+    name: String,
     parent: Option<Pid>,
     group: Option<Pid>,
     has_ended: bool,
@@ -125,10 +181,12 @@ fn list_processes() -> impl Iterator<Item = ProcessEntry> {
 fn read_process(pid: Pid) -> Option<ProcessEntry> {
     let bytes = fs::read(format!("/proc/{}/stat", pid.as_raw_nonzero())).ok()?;
     let text = String::from_utf8_lossy(&bytes);
-    let fields: Vec<&str> = text.rsplit_once(')')?.1.split_whitespace().collect();
+    let (head, rest) = text.rsplit_once(')')?;
+    let fields: Vec<&str> = rest.split_whitespace().collect();
     let started = fields.get(19)?.parse().ok()?;
     Some(ProcessEntry {
         pid,
+        name: head.split_once('(')?.1.to_owned(),
         parent: parse_pid(fields[1]),
         group: parse_pid(fields[2]),
         has_ended: fields[0] == "Z",

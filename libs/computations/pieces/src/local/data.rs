@@ -14,11 +14,11 @@ use super::RunFolder;
 use crate::{
     Error, Extent, IoContext as _, JournalIndex, ListedPiece, PieceId, Record, Result, Start,
     frames::{FileCursor, FrameReader},
+    plan::EditionId,
     results::{PieceState, RunData},
+    stored::{Stored, take_positional},
 };
 
-/// Id of the record of `--join`.
-pub(super) const JOIN_ID: PieceId = PieceId([0; 16]);
 /// Maximum number of open bundles.
 const MAX_OPEN_BUNDLES: usize = 64;
 
@@ -27,6 +27,13 @@ const MAX_OPEN_BUNDLES: usize = 64;
 pub(super) struct PlanHead {
     pub start: Start,
     pub total: u32,
+    pub edition: EditionId,
+}
+
+impl Stored for PlanHead {
+    fn take_format1(bytes: &[u8]) -> io::Result<(Self, &[u8])> {
+        take_positional(bytes).map(|((start, total), rest)| (Self { start, total, edition: 0 }, rest))
+    }
 }
 
 /// Value of the file `plan` for one piece.
@@ -35,6 +42,13 @@ pub(super) struct PlannedPiece {
     pub listed: ListedPiece,
     /// True if the record of an earlier start counts.
     pub is_reused: bool,
+}
+
+impl Stored for PlannedPiece {
+    fn take_format1(bytes: &[u8]) -> io::Result<(Self, &[u8])> {
+        let (listed, rest) = ListedPiece::take_format1(bytes)?;
+        take_positional(rest).map(|(is_reused, rest)| (Self { listed, is_reused }, rest))
+    }
 }
 
 /// The file `plan`.
@@ -80,7 +94,8 @@ impl RunFolder {
         self.read_description()?;
         let (plan, path) = (Plan::open(self)?, self.join("journal"));
         let journal = File::open(&path).and_then(JournalIndex::read).on_path("read", &path)?;
-        let joined = journal.find(JOIN_ID).on_path("read", &path)?.filter(|record| record.start == plan.head.start);
+        let joined = journal.find(PieceId::JOIN, plan.head.edition, false).on_path("read", &path)?;
+        let joined = joined.filter(|record| record.start == plan.head.start);
         Ok(LocalData { folder: self.clone(), plan, journal, joined, bundles: Mutex::default() })
     }
 
@@ -91,9 +106,13 @@ impl RunFolder {
 }
 
 impl LocalData {
-    /// Returns the record of `--join` from any start.
-    pub(super) fn find_earlier_join(&self) -> Result<Option<Record>> {
-        self.journal.find(JOIN_ID).during("read the journal")
+    pub(super) fn journal(&self) -> &JournalIndex {
+        &self.journal
+    }
+
+    /// Returns the records of `--join` from all starts.
+    pub(super) fn list_joins(&self) -> Result<Vec<Record>> {
+        self.journal.find_all(PieceId::JOIN).during("read the journal")
     }
 }
 
@@ -101,7 +120,7 @@ impl RunData for LocalData {
     fn read_pieces(&self) -> Box<dyn Iterator<Item = Result<PieceState>> + '_> {
         Box::new(self.plan.read_pieces().map(|planned| {
             let PlannedPiece { listed, is_reused } = planned?;
-            let record = self.journal.find(listed.id).during("read the journal")?;
+            let record = self.journal.find(listed.id, self.plan.head.edition, is_reused).during("read the journal")?;
             Ok(PieceState { listed, record: record.filter(|record| is_reused || record.start == self.plan.head.start) })
         }))
     }

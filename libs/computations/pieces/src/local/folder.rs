@@ -12,12 +12,15 @@ use std::{
 use serde::{Deserialize, Serialize};
 
 use super::create_private_folder;
-use crate::{Error, IoContext as _, Phase, RawText, Result, RunStatus, Signature, Start, remove_folder};
+use crate::{
+    Error, IoContext as _, Phase, RawText, Result, RunStatus, Signature, Start, remove_folder,
+    stored::{FORMAT, is_default},
+};
 
-/// Version of the files in the folder of a run.
-pub(super) const FORMAT: u32 = 1;
 /// Time for which a start waits for the lock. Readers take it for a moment, to see whether the run is in progress.
 const LOCK_TIMEOUT: Duration = Duration::from_millis(300);
+/// Time for which a deletion waits until a network disk has dropped the closed lock.
+const REMOVE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Pause between two attempts to take the lock.
 const LOCK_PAUSE: Duration = Duration::from_millis(10);
 
@@ -28,10 +31,18 @@ pub(super) struct Description {
     pub format: u32,
     pub name: String,
     pub working_folder: RawText,
-    pub signature: Signature,
+    /// The working folder before it was last moved.
+    #[serde(skip_serializing_if = "is_default")]
+    pub earlier_folder: Option<RawText>,
+    /// Hashes by which the working folder is recognized after a move.
+    pub landmarks: Vec<u64>,
     /// Latest start.
     pub start: Start,
-    /// Hashes of the files that the command names and that are not in the signature, as the last start left them.
+    /// Only in format 1: the signature.
+    #[serde(skip_serializing_if = "is_default")]
+    pub signature: Signature,
+    /// Only in format 1: hashes of the files that the command names and that are not in the signature.
+    #[serde(skip_serializing_if = "is_default")]
     pub other_files: BTreeMap<String, u64>,
 }
 
@@ -44,6 +55,10 @@ pub struct RunFolder {
 impl RunFolder {
     pub(super) fn new(path: PathBuf) -> Self {
         Self { path }
+    }
+
+    pub(super) fn path(&self) -> &Path {
+        &self.path
     }
 
     pub(super) fn join(&self, name: &str) -> PathBuf {
@@ -77,7 +92,7 @@ impl RunFolder {
         };
         let (shown, remedy) = (RawText::from(&*path), "delete the run with `marea delete --local NAME`");
         match serde_json::from_slice::<Description>(&bytes) {
-            Ok(description) if description.format == FORMAT => Ok(Some(description)),
+            Ok(description) if (1..=FORMAT).contains(&description.format) => Ok(Some(description)),
             Ok(description) if description.format > FORMAT => Err(Error::invalid(
                 format!("a newer version of Marea wrote {shown}"),
                 format!("use that version, or {remedy}"),
@@ -87,7 +102,7 @@ impl RunFolder {
     }
 
     pub(super) fn write_description(&self, description: &Description) -> Result<()> {
-        self.replace_file("run.json", description, true)?;
+        self.replace_file("run.json", &encode_json(description), true)?;
         self.sync_entries()
     }
 
@@ -112,13 +127,13 @@ impl RunFolder {
     }
 
     pub(super) fn write_status(&self, status: &RunStatus) -> Result<()> {
-        self.replace_file("status.json", status, false)
+        self.replace_file("status.json", &encode_json(status), false)
     }
 
-    fn replace_file(&self, name: &str, value: &impl Serialize, is_durable: bool) -> Result<()> {
+    pub(super) fn replace_file(&self, name: &str, content: &[u8], is_durable: bool) -> Result<()> {
         let (path, new) = (self.join(name), self.join(&format!("{name}.new")));
         let written = File::create(&new).and_then(|mut file| {
-            file.write_all(&serde_json::to_vec(value)?)?;
+            file.write_all(content)?;
             if is_durable { file.sync_data() } else { Ok(()) }
         });
         written.and_then(|()| fs::rename(&new, &path)).on_path("write", &path)
@@ -150,15 +165,29 @@ impl RunFolder {
 
     /// Deletes the run with its results, unless it is in progress.
     pub fn delete(&self, name: &str) -> Result<()> {
-        let _lock = self.lock(name)?;
-        self.remove_locked()
+        self.remove_locked(self.lock(name)?)
     }
 
-    pub(super) fn remove_locked(&self) -> Result<()> {
+    #[expect(clippy::disallowed_methods, reason = "this crate blocks")]
+    pub(super) fn remove_locked(&self, lock: File) -> Result<()> {
         // First, so that an interrupted deletion leaves no record without its outputs.
         self.remove_file("journal")?;
-        remove_folder(&self.join("tmp"));
-        fs::remove_dir_all(&self.path).on_path("remove", &self.path)
+        let entries = fs::read_dir(&self.path).on_path("read", &self.path)?.flatten();
+        entries.filter(|entry| entry.file_name() != "lock").for_each(|entry| remove_folder(&entry.path()));
+        self.remove_file("lock")?;
+        // NFS keeps a removed file under another name until a moment after it is closed.
+        drop(lock);
+        let began = Instant::now();
+        loop {
+            match fs::remove_dir(&self.path) {
+                // Another start has taken the folder.
+                Err(_) if self.join("lock").exists() => return Ok(()),
+                Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty && began.elapsed() < REMOVE_TIMEOUT => {
+                    std::thread::sleep(LOCK_PAUSE);
+                }
+                removed => return removed.on_path("remove", &self.path),
+            }
+        }
     }
 
     pub(super) fn remove_file(&self, name: &str) -> Result<()> {
@@ -167,6 +196,10 @@ impl RunFolder {
             removed => removed.on_path("remove", &self.join(name)),
         }
     }
+}
+
+fn encode_json(value: &impl Serialize) -> Vec<u8> {
+    serde_json::to_vec(value).expect("all keys are texts")
 }
 
 pub(super) fn sync_folder(path: &Path) -> Result<()> {

@@ -17,11 +17,13 @@ use super::{
     LocalRun, RunFolder, Stop,
     data::{Plan, PlannedPiece},
     folder::sync_folder,
-    prepare::stamp_piece,
+    memory::Memory,
 };
 use crate::{
-    BundleWriter, Error, Folders, IoContext as _, Job, Journal, PieceKind, Record, Result, RunStatus, Start, Template,
-    Tracker,
+    BundleWriter, Change, Error, IoContext as _, Journal, JournalIndex, ListedPiece, PieceCommands, RawText, Record,
+    Result, RunStatus, SeenPath, Start, Tracker, Usage,
+    follow::Follower,
+    plan::{EditionId, Writers},
 };
 
 /// Time between two commits. Pieces that ended since the last one run again after a crash.
@@ -32,19 +34,31 @@ const REPORT_INTERVAL: Duration = Duration::from_millis(100);
 const REAP_INTERVAL: Duration = Duration::from_secs(2);
 /// Bundles of one start: one per worker, and one for `--join`.
 pub(super) const BUNDLES_PER_START: u64 = 1_024;
-/// Note for commands that edit their files in place.
-const CHANGED_INPUT_NOTE: &str =
-    "files of --each changed while their pieces ran, so the same command runs those again; write results to {out}";
+
+/// What a start has planned.
+pub(super) struct PlannedStart {
+    pub edition: EditionId,
+    pub memory: Memory,
+    pub writers: Writers,
+    pub tracker: Tracker,
+    pub journal: Journal,
+}
 
 /// State that the threads of a start share.
 pub(super) struct Pool<'p> {
-    pub run: &'p LocalRun,
+    run: &'p LocalRun,
     pub folder: &'p RunFolder,
+    pub follower: &'p Follower<'p>,
     pub start: Start,
+    pub edition: EditionId,
     pub tracker: Mutex<Tracker>,
+    pub memory: Mutex<Memory>,
+    pub writers: Mutex<Writers>,
     journal: Mutex<Journal>,
     /// Records that are not in the journal yet.
     pending: Mutex<Vec<Record>>,
+    /// Code that has changed since the start. The pieces that end from then on may have run either version.
+    pub changed_code: Mutex<Option<RawText>>,
     /// Number of threads that run a command.
     pub active: AtomicU32,
     /// First error of any thread.
@@ -52,17 +66,21 @@ pub(super) struct Pool<'p> {
 }
 
 impl<'p> Pool<'p> {
-    pub fn new(run: &'p LocalRun, folder: &'p RunFolder, tracker: Tracker, journal: Journal) -> Self {
-        let (pending, active, error) = Default::default();
+    pub fn new(run: &'p LocalRun, folder: &'p RunFolder, follower: &'p Follower<'p>, planned: PlannedStart) -> Self {
         Self {
             run,
             folder,
-            start: tracker.status.start,
-            tracker: tracker.into(),
-            journal: journal.into(),
-            pending,
-            active,
-            error,
+            follower,
+            start: planned.tracker.status.start,
+            edition: planned.edition,
+            tracker: planned.tracker.into(),
+            memory: planned.memory.into(),
+            writers: planned.writers.into(),
+            journal: planned.journal.into(),
+            pending: Mutex::default(),
+            changed_code: Mutex::default(),
+            active: AtomicU32::default(),
+            error: Mutex::default(),
         }
     }
 
@@ -96,10 +114,13 @@ impl<'p> Pool<'p> {
         }
     }
 
-    fn note_once(&self, note: &str) {
-        let notes = &mut self.tracker.lock().status.notes;
-        if !notes.iter().any(|other| other == note) {
-            notes.push(note.to_owned());
+    /// Adds the remarks that the status does not have yet.
+    pub fn add_notes(&self, notes: impl IntoIterator<Item = String>) {
+        let known = &mut self.tracker.lock().status.notes;
+        for note in notes {
+            if !known.contains(&note) {
+                known.push(note);
+            }
         }
     }
 
@@ -109,9 +130,14 @@ impl<'p> Pool<'p> {
 
     /// Makes the outputs of the pending records durable, then the records. So the journal never names a lost output.
     fn commit(&self) -> Result<()> {
-        let records = std::mem::take(&mut *self.pending.lock());
+        let mut records = std::mem::take(&mut *self.pending.lock());
+        self.mark_changed_code(&mut records);
         if records.is_empty() {
             return Ok(());
+        }
+        let mut memory = self.memory.lock();
+        if memory.history.learn(self.edition, &self.writers.lock()) {
+            self.folder.write_memory(&memory)?;
         }
         let bundles = records.iter().filter(|record| record.count_bytes() > 0).map(|record| record.stdout.bundle);
         for path in bundles.collect::<HashSet<_>>().into_iter().map(|number| self.folder.bundle_path(number)) {
@@ -119,6 +145,18 @@ impl<'p> Pool<'p> {
         }
         let mut journal = self.journal.lock();
         journal.append(&records).and_then(|()| journal.sync()).on_path("write", &self.folder.join("journal"))
+    }
+
+    fn mark_changed_code(&self, records: &mut [Record]) {
+        let mut changed = self.changed_code.lock();
+        *changed = changed.take().or_else(|| self.follower.find_changed_code().cloned());
+        let Some(path) = changed.clone() else { return };
+        let seen =
+            SeenPath { path, usage: Usage::Input, is_shared: true, change: Change::Unexplained, ..SeenPath::default() };
+        for record in records {
+            record.seen.retain(|other| other.path != seen.path);
+            record.seen.insert(record.seen.partition_point(|other| other.path < seen.path), seen.clone());
+        }
     }
 
     /// Creates the bundles of these workers.
@@ -130,9 +168,9 @@ impl<'p> Pool<'p> {
     }
 
     /// Runs the pieces that are not reused.
-    pub fn run_pieces(&self, template: &Template, kind: &PieceKind) -> Result<()> {
+    pub fn run_pieces(&self, commands: &PieceCommands, earlier: &JournalIndex) -> Result<()> {
         let plan = Plan::open(self.folder)?;
-        let workers = self.run.request.workers.min(self.tracker.lock().status.count_unfinished());
+        let workers = self.run.workers.min(self.tracker.lock().status.count_unfinished());
         let missing = plan.read_pieces().filter(|planned| !planned.as_ref().is_ok_and(|planned| planned.is_reused));
         let missing = Mutex::new(missing);
         let next = || missing.lock().next();
@@ -142,7 +180,7 @@ impl<'p> Pool<'p> {
         thread::scope(|scope| {
             for bundle in bundles {
                 scope.spawn(|| {
-                    self.note_error(self.work(template, kind, &next, bundle));
+                    self.note_error(self.work(commands, earlier, &next, bundle));
                     self.active.fetch_sub(1, Ordering::Relaxed);
                 });
             }
@@ -152,37 +190,48 @@ impl<'p> Pool<'p> {
 
     fn work(
         &self,
-        template: &Template,
-        kind: &PieceKind,
+        commands: &PieceCommands,
+        earlier: &JournalIndex,
         next: &(dyn Fn() -> Option<Result<PlannedPiece>> + Sync),
         mut bundle: BundleWriter,
     ) -> Result<()> {
-        let (request, out) = (&self.run.request, self.folder.join(&format!("tmp/{}", bundle.end().bundle)));
         while let Some(PlannedPiece { listed, .. }) = next().transpose()? {
-            // A file that a line or a cell names may be an output, so it is stamped as the piece leaves it.
-            let stamp = (*kind == PieceKind::Files).then(|| stamp_piece(kind, &listed.piece));
-            let job = Job::once(template, Folders { out: &out, results: &out });
-            let job = Job {
-                index: listed.index,
-                piece: &listed.piece,
-                retries: request.retries,
-                time_limit: request.piece_time_limit,
-                ..job
-            };
-            let Some(record) = self.run.executor.run(job, &mut bundle)? else { break };
-            let later_stamp = stamp_piece(kind, &listed.piece);
-            if stamp.is_some_and(|stamp| stamp != later_stamp) {
-                self.note_once(CHANGED_INPUT_NOTE);
-            }
-            let record = Record { id: listed.id, stamp: stamp.unwrap_or(later_stamp), start: self.start, ..record };
+            let last = earlier.find_all(listed.id).during("read the journal")?.into_iter().next().unwrap_or_default();
+            let Some(record) = self.run_piece(commands, &listed, &last.seen, &mut bundle)? else { break };
             self.tracker.lock().add_piece(&listed, &record);
-            if request.fails_fast && !record.is_success() {
+            if self.run.description.fails_fast && !record.is_success() {
                 self.run.stop(Stop::FailedPiece);
             }
             self.add_record(record);
         }
         Ok(())
     }
+
+    /// Runs a piece, and looks at its paths before and after. `earlier` has those of its last record.
+    fn run_piece(
+        &self,
+        commands: &PieceCommands,
+        listed: &ListedPiece,
+        earlier: &[SeenPath],
+        bundle: &mut BundleWriter,
+    ) -> Result<Option<Record>> {
+        let out = self.folder.join(&format!("tmp/{}", bundle.end().bundle));
+        let is_log = |seen: &SeenPath| self.writers.lock().is_log(seen);
+        let began = read_clock();
+        let before = self.follower.read_paths(listed, earlier, &is_log);
+        let ran = self.run.executor.run_piece(commands, self.run.description.attempts, listed, &out, bundle)?;
+        let Some(record) = ran else { return Ok(None) };
+        let after = self.follower.read_paths(listed, &before, &is_log);
+        let record =
+            Record { id: listed.id, start: self.start, edition: self.edition, began, ended: read_clock(), ..record };
+        let seen = self.writers.lock().explain_changes(&record, &before, after, earlier);
+        Ok(Some(Record { seen, ..record }))
+    }
+}
+
+/// Returns the microseconds since 1970.
+fn read_clock() -> u64 {
+    jiff::Timestamp::now().as_microsecond().unsigned_abs()
 }
 
 /// Calls a function at an interval, until the returned value is dropped.

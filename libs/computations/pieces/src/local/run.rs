@@ -1,66 +1,33 @@
 //! One start of a run on this computer, from its checks to its last status.
 
-use std::{
-    collections::BTreeMap,
-    io::BufReader,
-    num::NonZero,
-    path::{Path, PathBuf},
-    sync::atomic::Ordering,
-    time::Duration,
-};
+use std::{io::BufReader, num::NonZero, path::Path, sync::atomic::Ordering, time::Duration};
 
-use jiff::Timestamp;
 use parking_lot::Mutex;
 
 use super::{
     LocalData, RunFolder,
-    data::JOIN_ID,
-    folder::{Description, FORMAT},
     pool::{BUNDLES_PER_START, Pool},
-    prepare::{add_scripts, fingerprint_other_files, sign_request},
 };
 use crate::{
-    BundleWriter, CommandLine, Error, Executor, Folders, IoContext as _, Job, Journal, MAX_PIECES, Phase, PieceList,
-    Record, Result, RunStatus, Signature, Template, Tracker,
+    BundleWriter, Error, Executor, Folders, IoContext as _, Job, MAX_PIECES, Phase, PieceCommands, PieceId, PieceList,
+    Record, Result, RunDescription, RunStatus, Source, Template,
+    follow::{Follower, InputFiles},
     frames::FileCursor,
-    hash_value, remove_folder,
+    plan::{Writers, find_joined},
+    remove_folder,
     results::run_join,
     share_threads,
-    sources::{FoundFiles, list_lines},
+    sources::{OwnOutputs, list_lines},
 };
 
 /// Maximum number of pieces that run at the same time.
 pub const MAX_WORKERS: u32 = 1_000;
 
-/// What to run, apart from the pieces.
-pub struct RunRequest {
-    /// Name of the run.
-    pub name: String,
-    /// Command of the pieces.
-    pub command: CommandLine,
-    /// Command that joins their outputs.
-    pub join: Option<CommandLine>,
-    /// Further environment variables.
-    pub variables: BTreeMap<String, String>,
-    /// Each argument of `--input`, with its files.
-    pub inputs: Vec<(PathBuf, FoundFiles)>,
-    /// Number of pieces that run at the same time, from 1 to [`MAX_WORKERS`].
-    pub workers: u32,
-    /// Number of times that a failed piece runs again.
-    pub retries: u32,
-    /// Time limit of each attempt.
-    pub piece_time_limit: Option<Duration>,
-    /// True if the first failed piece ends the run.
-    pub fails_fast: bool,
-    /// True if no earlier result is reused.
-    pub again: bool,
-}
-
 /// Reason for ending a run early.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Stop {
-    /// A signal, such as that of Ctrl-C.
-    Signal,
+    /// The signal with this number, such as that of Ctrl-C.
+    Signal(i32),
     /// The time limit of the run.
     TimeLimit(Duration),
     /// A piece has failed, with `--fail-fast`.
@@ -69,27 +36,31 @@ pub enum Stop {
 
 /// A run on this computer. Its pieces are children of this process, and run in its working folder.
 pub struct LocalRun {
-    pub(super) request: RunRequest,
+    pub(super) description: RunDescription,
+    /// Each argument of `--input`, with its files.
+    pub(super) inputs: Vec<InputFiles>,
+    pub(super) own_outputs: OwnOutputs,
+    /// Number of pieces that run at the same time.
+    pub(super) workers: u32,
     pub(super) executor: Executor,
     stopped: Mutex<Option<Stop>>,
 }
 
 /// Checked commands of a run.
 struct Commands {
-    piece: Template,
-    signature: Signature,
-    /// Command of `--join`, with a hash of it and its scripts.
-    join: Option<(Template, u64)>,
+    pieces: PieceCommands,
+    join: Option<Template>,
 }
 
 impl LocalRun {
-    /// Prepares a run. Nothing starts yet.
-    pub fn new(request: RunRequest) -> Self {
+    /// Prepares a run with 1 to [`MAX_WORKERS`] workers. Nothing starts yet.
+    pub fn new(description: RunDescription, inputs: Vec<InputFiles>, own_outputs: OwnOutputs, workers: u32) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
-        let threads = cores / request.workers.max(1) as usize;
-        let mut variables = share_threads(threads, |name| request.variables.contains_key(name));
-        variables.extend(request.variables.iter().map(|(name, value)| (name.into(), Some(value.into()))));
-        Self { request, executor: Executor::new(variables), stopped: Mutex::default() }
+        let threads = cores / workers.max(1) as usize;
+        let mut variables = share_threads(threads, |name| description.variables.contains_key(name));
+        variables.extend(description.variables.iter().map(|(name, value)| (name.into(), Some(value.into()))));
+        let executor = Executor::new(variables).for_workers(workers);
+        Self { description, inputs, own_outputs, workers, executor, stopped: Mutex::default() }
     }
 
     /// Ends the run soon. Any thread may call this.
@@ -98,36 +69,50 @@ impl LocalRun {
         self.executor.stop();
     }
 
-    /// Runs the command of `--split`, and lists the lines that it prints. The inner error says why the run was stopped.
-    pub fn split(&self, command: &CommandLine) -> Result<Result<PieceList, Stop>> {
-        let template = Template::for_split(command)?;
+    /// Returns why the run was stopped.
+    pub fn stopped(&self) -> Option<Stop> {
+        *self.stopped.lock()
+    }
+
+    /// Pauses the pieces until a function returns.
+    pub fn pause_during(&self, wait: impl FnOnce()) {
+        self.executor.pause_during(wait);
+    }
+
+    /// Runs the command of `--split`, and lists what it prints. Returns `None` if the run was stopped.
+    pub fn split(&self) -> Result<Option<PieceList>> {
+        let (Source::Split(_, separator), Some(template)) = (&self.description.source, self.description.check_split()?)
+        else {
+            return Err(Error::invalid("the run has no command for --split", ""));
+        };
         self.executor.check_program(&template)?;
         let file = tempfile::NamedTempFile::new().during("create a temporary file")?;
-        let (mut bundle, nowhere) = (BundleWriter::create(file.path(), 0)?, Path::new(""));
-        let job = Job::once(&template, Folders { out: nowhere, results: nowhere });
+        let mut bundle = BundleWriter::create(file.path(), 0)?;
+        let job = Job::once(&template, Folders { out: Path::new(""), results: Path::new("") });
         let Some(record) = self.executor.run(job, &mut bundle)? else {
             self.executor.kill_orphans();
-            return Ok(Err(self.stopped.lock().unwrap_or(Stop::Signal)));
+            return Ok(None);
         };
         if !record.is_success() {
             let lines: String = record.last_lines.iter().map(|line| format!("\n    {line}")).collect();
             return Err(Error::invalid(format!("the command of --split has failed: {}{lines}", record.ending), ""));
         }
         let printed = std::io::Read::take(FileCursor { file: bundle.file(), offset: 0 }, record.stdout.bytes);
-        list_lines(BufReader::new(printed), "the output of --split", MAX_PIECES).map(Ok)
+        let mut list = list_lines(BufReader::new(printed), *separator, "the output of --split", MAX_PIECES)?;
+        list.notes.extend(record.describe_split_errors());
+        Ok(Some(list))
     }
 
     fn check_commands(&self, list: &PieceList) -> Result<Commands> {
-        let piece = Template::for_pieces(&self.request.command, &list.kind)?;
-        let mut signature = sign_request(&self.request, &list.kind)?;
-        add_scripts(&mut signature, &piece, self.executor.check_program(&piece)?)?;
-        let join = self.request.join.as_ref().map(|command| {
-            let (template, mut signature) = (Template::for_join(command)?, Signature::default());
-            add_scripts(&mut signature, &template, self.executor.check_program(&template)?)?;
-            let hash = hash_value(&(command, signature, fingerprint_other_files(&self.request, &template)));
-            Ok::<_, Error>((template, hash))
-        });
-        Ok(Commands { piece, signature, join: join.transpose()? })
+        let commands =
+            Commands { pieces: self.description.check_commands(&list.kind)?, join: self.description.check_join()? };
+        commands
+            .pieces
+            .shared()
+            .into_iter()
+            .chain(&commands.join)
+            .try_for_each(|template| self.executor.check_program(template))?;
+        Ok(commands)
     }
 
     /// Runs the pieces that have no result yet, then `--join`. `report` gets the status several times per second.
@@ -136,7 +121,7 @@ impl LocalRun {
     /// If the run cannot start or continue. A new run in which no piece has ended then leaves no folder.
     pub fn run(&self, folder: &RunFolder, list: PieceList, report: &(dyn Fn(&RunStatus) + Sync)) -> Result<RunStatus> {
         let commands = self.check_commands(&list)?;
-        let _lock = folder.lock(&self.request.name)?;
+        let lock = folder.lock(&self.description.name)?;
         let is_new = !folder.exists();
         let result = self.run_locked(folder, list, &commands, report);
         if self.executor.is_stopped() {
@@ -145,7 +130,7 @@ impl LocalRun {
         remove_folder(&folder.join("tmp"));
         if result.is_err() && is_new && folder.join("journal").metadata().map_or(true, |journal| journal.len() == 0) {
             // The first error is the one to report.
-            let _ = folder.remove_locked();
+            let _ = folder.remove_locked(lock);
         }
         result
     }
@@ -157,112 +142,106 @@ impl LocalRun {
         commands: &Commands,
         report: &(dyn Fn(&RunStatus) + Sync),
     ) -> Result<RunStatus> {
-        let (mut description, mut tracker) = self.begin_start(folder, commands)?;
+        let mut follower = Follower::new(&self.description, &commands.pieces, list.kind.clone(), &self.own_outputs);
         let index = folder.open_journal()?;
-        let list_hash = folder.write_plan(&mut list, &commands.piece, &index, &mut tracker)?;
-        let mut journal = Journal::resume(&index).on_path("write", &folder.join("journal"))?;
-        if tracker.status.count_unfinished() > 0 && !index.is_empty() {
-            // The result of an earlier `--join` is outdated from now on, even if this start does not get that far.
-            let outdated = Record { id: JOIN_ID, ..Record::default() };
-            journal.append([&outdated]).on_path("write", &folder.join("journal"))?;
-        }
-        let kind = list.kind.clone();
-        drop((index, list));
-        tracker.status.phase = Phase::Running;
-        folder.write_status(tracker.update(0))?;
-        report(&tracker.status);
-        let pool = Pool::new(self, folder, tracker, journal);
-        let ran = pool.supervise(report, || pool.run_pieces(&commands.piece, &kind));
-        // For the notes of the last pieces.
-        report(&pool.read_status());
-        let ran = ran.and_then(|()| self.finish(&pool, commands, list_hash, report));
+        let mut planned = self.plan(folder, &mut list, &commands.pieces, &index, &mut follower)?;
+        drop(list);
+        planned.tracker.status.phase = Phase::Running;
+        folder.write_status(planned.tracker.update(0))?;
+        report(&planned.tracker.status);
+        let pool = Pool::new(self, folder, &follower, planned);
+        let ran = pool.supervise(report, || pool.run_pieces(&commands.pieces, &index));
+        drop(index);
+        let ran = ran.and_then(|()| self.finish(&pool, commands.join.as_ref(), report));
         if let Err(error) = &ran {
             let status = &mut pool.tracker.lock().status;
-            (status.phase, status.error) = (Phase::Failed, Some(error.to_string()));
+            status.phase = Phase::Failed;
+            status.error = Some(error.to_string());
         }
         let status = pool.read_status();
-        ran.and(folder.write_status(&status))?;
-        let other_files = fingerprint_other_files(&self.request, &commands.piece);
-        if !other_files.is_empty() {
-            description.other_files = other_files;
-            folder.write_description(&description)?;
-        }
-        Ok(status)
+        // For the last notes.
+        report(&status);
+        ran.and(folder.write_status(&status)).map(|()| status)
     }
 
-    /// Stores the new start, after removing the results that it makes invalid.
-    fn begin_start(&self, folder: &RunFolder, commands: &Commands) -> Result<(Description, Tracker)> {
-        let RunRequest { name, command, again, .. } = &self.request;
-        let earlier = folder.read_description()?;
-        let now = Timestamp::now().as_millisecond().unsigned_abs();
-        let start = earlier.as_ref().map_or(now, |earlier| now.max(earlier.start + 1));
-        let mut tracker = Tracker::new(name, command.to_string(), start);
-        let change = earlier.as_ref().and_then(|earlier| commands.signature.explain_change(&earlier.signature));
-        match earlier.filter(|_| change.is_none() && !again) {
-            Some(earlier) => {
-                let now = fingerprint_other_files(&self.request, &commands.piece);
-                let changed = now
-                    .iter()
-                    .filter(|(path, hash)| earlier.other_files.get(*path).is_some_and(|known| known != *hash));
-                tracker.status.notes.extend(changed.map(|(path, _)| {
-                    format!("{path} has changed, which repeats nothing; if the pieces read it, add --input {path}")
-                }));
-            }
-            None => folder.forget_results()?,
-        }
-        tracker.status.notes.extend(change);
-        let working_folder = std::env::current_dir().during("read the working folder")?.as_path().into();
-        let (name, signature, other_files) = (name.clone(), commands.signature.clone(), BTreeMap::new());
-        let description = Description { format: FORMAT, name, working_folder, signature, start, other_files };
-        folder.write_description(&description)?;
-        Ok((description, tracker))
-    }
-
-    /// Decides the outcome of the pieces, and joins their outputs.
-    fn finish(
-        &self,
-        pool: &Pool<'_>,
-        commands: &Commands,
-        list_hash: u64,
-        report: &(dyn Fn(&RunStatus) + Sync),
-    ) -> Result<()> {
+    /// Decides the outcome of the pieces, joins their outputs, and drops the results that are replaced.
+    fn finish(&self, pool: &Pool<'_>, join: Option<&Template>, report: &(dyn Fn(&RunStatus) + Sync)) -> Result<()> {
         if pool.tracker.lock().status.count_unfinished() > 0 {
             self.end_early(pool);
         }
-        let data = pool.folder.open_data()?;
-        pool.tracker.lock().end_pieces(&data, commands.join.is_some())?;
+        let mut data = pool.folder.open_data()?;
+        self.note_changes(pool, &data)?;
+        pool.tracker.lock().end_pieces(&data, join.is_some())?;
         let is_joining = pool.tracker.lock().status.phase == Phase::Joining;
-        match commands.join.as_ref().filter(|_| is_joining) {
-            Some((template, hash)) => {
-                pool.supervise(report, || self.join(pool, &data, template, hash_value(&(hash, list_hash))))
-            }
-            None => Ok(()),
+        if let Some(template) = join.filter(|_| is_joining) {
+            pool.supervise(report, || self.join(pool, &data, template))?;
+            data = pool.folder.open_data()?;
         }
+        pool.add_notes(pool.follower.list_notes());
+        let mut memory = pool.memory.lock();
+        memory.unsettled = None;
+        if pool.tracker.lock().status.phase == Phase::Done {
+            memory.history.complete(pool.edition, pool.start);
+        }
+        pool.folder.write_memory(&memory)?;
+        if data.journal().needs_compaction(&memory.history) {
+            pool.folder.compact_journal(data.journal(), &memory.history)?;
+        }
+        pool.tracker.lock().status.stored_bytes = pool.folder.measure_bundles();
+        Ok(())
+    }
+
+    /// Notes what has happened to the files while the pieces ran.
+    fn note_changes(&self, pool: &Pool<'_>, data: &LocalData) -> Result<()> {
+        let notes = pool.follower.settle_folders(&mut pool.memory.lock().shared, data, pool.start)?;
+        pool.add_notes(notes);
+        let notes = pool.writers.lock().list_notes();
+        pool.add_notes(notes);
+        let code = pool.changed_code.lock().clone();
+        pool.add_notes(
+            code.map(|code| format!("{code} changed while the pieces ran, so the same command runs them again")),
+        );
+        let orphan = self.executor.find_orphan().filter(|_| !self.executor.is_stopped());
+        pool.add_notes(orphan.map(|name| {
+            format!("pieces have left processes such as `{name}` running in the background; their work is not part of the result")
+        }));
+        Ok(())
     }
 
     fn end_early(&self, pool: &Pool<'_>) {
         let mut tracker = pool.tracker.lock();
-        match *self.stopped.lock() {
+        match self.stopped() {
             Some(Stop::FailedPiece) => tracker.fail_fast(),
             Some(Stop::TimeLimit(limit)) => tracker.time_out(limit),
-            Some(Stop::Signal) | None => tracker.status.end(Phase::Interrupted, "the run was interrupted"),
+            Some(Stop::Signal(_)) | None => tracker.status.end(Phase::Interrupted, "the run was interrupted"),
         }
     }
 
-    /// Runs `--join`, unless an earlier start ran it with this stamp.
-    fn join(&self, pool: &Pool<'_>, data: &LocalData, template: &Template, stamp: u64) -> Result<()> {
-        let earlier = data.find_earlier_join()?.filter(|record| record.is_success() && record.stamp == stamp);
-        let record = match earlier {
+    /// Runs `--join`, unless an earlier start ran it with the same results and files.
+    fn join(&self, pool: &Pool<'_>, data: &LocalData, template: &Template) -> Result<()> {
+        let stamp = pool.tracker.lock().stamp_join(pool.follower.sign_join(template));
+        let observe = |earlier: &[_]| pool.follower.read_join_paths(template, earlier);
+        let record = match find_joined(data.list_joins()?, stamp, observe) {
             Some(record) => Some(Record { cpu_micros: 0, ..record }),
             None => {
                 let mut bundle = pool.create_bundles(BUNDLES_PER_START - 1..BUNDLES_PER_START)?.remove(0);
+                let before = observe(&[]);
                 pool.active.store(1, Ordering::Relaxed);
                 let record = run_join(&self.executor, template, data, &pool.folder.join("tmp"), &mut bundle);
                 pool.active.store(0, Ordering::Relaxed);
-                record?
+                let earlier = data.list_joins()?.into_iter().next().unwrap_or_default().seen;
+                let explain =
+                    |record: &Record| Writers::default().explain_changes(record, &before, observe(&before), &earlier);
+                record?.map(|record| Record { seen: explain(&record), ..record })
             }
         };
-        match record.map(|record| Record { id: JOIN_ID, stamp, start: pool.start, ..record }) {
+        match record.map(|record| Record {
+            id: PieceId::JOIN,
+            stamp,
+            start: pool.start,
+            edition: pool.edition,
+            ..record
+        }) {
             Some(record) => {
                 pool.tracker.lock().add_join(&record);
                 pool.add_record(record);

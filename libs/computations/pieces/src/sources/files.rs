@@ -1,21 +1,24 @@
 //! Finds the files that paths and patterns name.
 
 use std::{
+    cell::Cell,
+    collections::{BTreeMap, HashSet},
     ffi::OsStr,
     fs,
     os::unix::ffi::OsStrExt as _,
-    path::{Component, Path, PathBuf},
+    path::{Path, PathBuf},
 };
 
-use globset::GlobBuilder;
 use walkdir::{DirEntry, WalkDir};
 
+use super::OwnOutputs;
 use crate::{
-    Error, IoContext as _, Piece, PieceKind, PieceList, RawText, Result, format::format_count, list::check_count,
+    Error, IoContext as _, Piece, PieceKind, PieceList, RawText, Result,
+    format::format_count,
+    list::check_count,
+    pattern::{PatternMatch, is_pattern, visit_matches},
+    template::names::remove_dots,
 };
-
-/// Characters that make a path a pattern.
-const PATTERN_CHARACTERS: &[u8] = b"*?[{";
 
 /// Hint for an argument whose files may all have been skipped.
 const SKIPPED_HINT: &str = "the folder of --save is skipped; save the results somewhere else";
@@ -28,6 +31,41 @@ pub struct FileSearch<'s> {
     pub limit: u32,
     /// Returns true for a folder that is skipped. Gets its path without links.
     pub is_skipped: &'s dyn Fn(&Path) -> bool,
+    /// Files that are skipped.
+    pub own: &'s OwnOutputs,
+}
+
+/// Why an entry is left out.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Omission {
+    Hidden,
+    BrokenLink,
+    FolderLink,
+    Device,
+    Missing,
+    OwnOutput,
+}
+
+impl Omission {
+    fn of(path: &Path) -> Self {
+        match path.is_symlink() {
+            _ if path.file_name().is_some_and(|name| name.as_bytes().starts_with(b".")) => Self::Hidden,
+            _ if path.is_dir() => Self::FolderLink,
+            true if !path.exists() => Self::BrokenLink,
+            _ => Self::Device,
+        }
+    }
+
+    fn describe(self) -> &'static str {
+        match self {
+            Self::Hidden => "hidden files and folders count only if you name them",
+            Self::BrokenLink => "the target of the link does not exist",
+            Self::FolderLink => "links to folders count only if you name them",
+            Self::Device => "devices and pipes are no files",
+            Self::Missing => "it does not exist",
+            Self::OwnOutput => "it is the output of this command",
+        }
+    }
 }
 
 /// Files in sorted order, each once.
@@ -37,9 +75,8 @@ pub struct FoundFiles {
     bytes: Vec<u8>,
     /// Start and length of each path.
     places: Vec<(usize, u32)>,
-    /// Number of hidden files and folders, links to folders, and devices that were left out.
-    left_out: u32,
-    first_left_out: Option<RawText>,
+    /// Number of entries that were left out for each reason, and the first of them.
+    left_out: BTreeMap<Omission, (u32, RawText)>,
     has_skipped_folder: bool,
 }
 
@@ -49,7 +86,7 @@ impl FileSearch<'_> {
         let mut found = FoundFiles::default();
         for argument in arguments {
             let before = found.places.len();
-            let is_pattern = has_pattern(argument.as_os_str());
+            let is_pattern = is_pattern(argument.as_os_str().as_bytes());
             match fs::metadata(argument) {
                 Ok(about) if about.is_dir() => self.add_folder(argument, &mut found)?,
                 Ok(about) if about.is_file() => self.add_named_file(argument, &mut found)?,
@@ -64,7 +101,11 @@ impl FileSearch<'_> {
                 }
                 let hint =
                     "patterns start in the working folder; `*` stays in one folder, and `**` includes subfolders";
-                return Err(self.refuse(argument, "matches no file", hint));
+                return Err(self.refuse(
+                    argument,
+                    "matches no file",
+                    &found.describe_left_out().next().unwrap_or(hint.to_owned()),
+                ));
             }
         }
         if let Some(first) = arguments.first().filter(|_| found.places.is_empty()) {
@@ -97,6 +138,10 @@ impl FileSearch<'_> {
     }
 
     fn add_file(&self, path: &Path, found: &mut FoundFiles) -> Result<()> {
+        if self.own.is_redirected_path(path) {
+            found.leave_out(path, Omission::OwnOutput);
+            return Ok(());
+        }
         check_count(found.places.len() as u64 + 1, self.limit)?;
         let path = remove_dots(path);
         found.places.push((found.bytes.len(), path.as_os_str().len() as u32));
@@ -110,7 +155,7 @@ impl FileSearch<'_> {
             let entry = read_entry(entry, folder)?;
             let (is_folder, is_hidden) = (entry.file_type().is_dir() || entry.depth() == 0, is_hidden(&entry));
             if is_hidden || !(is_folder || is_file(&entry)) {
-                found.leave_out(entry.path());
+                found.leave_out(entry.path(), Omission::of(entry.path()));
             } else if !is_folder {
                 self.add_file(entry.path(), found)?;
             }
@@ -122,44 +167,36 @@ impl FileSearch<'_> {
     }
 
     fn add_matches(&self, pattern: &Path, found: &mut FoundFiles) -> Result<()> {
-        let whole = remove_dots(pattern);
-        let glob = GlobBuilder::new(&whole.to_string_lossy()).literal_separator(true).build();
-        let glob = glob.map_err(|error| self.refuse(pattern, &format!("is no valid pattern: {}", error.kind()), ""))?;
-        let matcher = glob.compile_matcher();
-        let base: PathBuf = whole.iter().take_while(|part| !has_pattern(part)).collect();
-        let rest: Vec<&[u8]> = whole.iter().skip(base.iter().count()).map(OsStr::as_bytes).collect();
-        let depth = if rest.contains(&&b"**"[..]) { usize::MAX } else { rest.len() };
-        let wants_hidden = rest.iter().any(|part| part.starts_with(b"."));
-        let base = Path::new(".").join(base);
-        if !base.is_dir() || (base.file_name().is_some() && self.skips(&base, found)) {
-            return Ok(());
-        }
-        // Like a shell, `*` follows links to folders, and `**` does not.
-        let mut entries =
-            WalkDir::new(&base).follow_links(depth < usize::MAX).min_depth(1).max_depth(depth).into_iter();
-        while let Some(entry) = entries.next() {
-            let entry = match entry {
-                Err(error) if error.path().is_some_and(Path::is_symlink) => continue,
-                entry => read_entry(entry, &base)?,
-            };
-            let is_wanted = wants_hidden || !is_hidden(&entry);
-            let is_match = is_wanted && matcher.is_match(remove_dots(entry.path()));
-            if is_match && is_file(&entry) {
-                self.add_file(entry.path(), found)?;
-            } else if entry.file_type().is_dir() && (is_match || !is_wanted || self.skips(entry.path(), found)) {
-                entries.skip_current_dir();
-                if is_match {
-                    self.add_folder(entry.path(), found)?;
+        let has_skipped = Cell::new(false);
+        let is_skipped = |folder: &Path| {
+            let is_skipped = fs::canonicalize(folder).is_ok_and(|folder| (self.is_skipped)(&folder));
+            has_skipped.set(has_skipped.get() || is_skipped);
+            is_skipped
+        };
+        // `**` also matches what is in a folder that it has matched.
+        let mut folders: HashSet<PathBuf> = HashSet::new();
+        visit_matches(pattern.as_os_str().as_bytes(), &is_skipped, &mut |matched| {
+            let (PatternMatch::Found(path) | PatternMatch::LeftOut(path) | PatternMatch::Missing(path)) = &matched;
+            match &matched {
+                _ if !folders.is_empty() && path.ancestors().any(|folder| folders.contains(folder)) => {}
+                PatternMatch::Found(_) if path.is_file() => self.add_file(path, found)?,
+                PatternMatch::Found(_) if path.is_dir() => {
+                    folders.insert(path.clone());
+                    self.add_folder(path, found)?;
                 }
+                PatternMatch::Missing(_) => found.leave_out(path, Omission::Missing),
+                _ => found.leave_out(path, Omission::of(path)),
             }
-        }
+            Ok(())
+        })?;
+        found.has_skipped_folder |= has_skipped.get();
         Ok(())
     }
 }
 
 impl FoundFiles {
     /// Returns the paths.
-    pub fn paths(&self) -> impl ExactSizeIterator<Item = &Path> {
+    pub fn paths(&self) -> impl ExactSizeIterator<Item = &Path> + Clone {
         self.places
             .iter()
             .map(|(start, length)| Path::new(OsStr::from_bytes(&self.bytes[*start..][..*length as usize])))
@@ -172,16 +209,15 @@ impl FoundFiles {
         Ok(list)
     }
 
-    /// Returns a sentence about the entries of folders that were left out.
-    pub fn describe_left_out(&self) -> Option<String> {
-        let first = self.first_left_out.as_ref()?;
-        let count = format_count(self.left_out, "item");
-        Some(format!("left out {count} such as `{first}`: hidden files and folders, links to folders, and devices"))
+    /// Returns a sentence for each kind of entries that were left out.
+    pub fn describe_left_out(&self) -> impl Iterator<Item = String> {
+        self.left_out.iter().map(|(omission, (count, first))| {
+            format!("left out {} such as `{first}`: {}", format_count(*count, "item"), omission.describe())
+        })
     }
 
-    fn leave_out(&mut self, path: &Path) {
-        self.left_out += 1;
-        self.first_left_out.get_or_insert_with(|| remove_dots(path).as_path().into());
+    fn leave_out(&mut self, path: &Path, omission: Omission) {
+        self.left_out.entry(omission).or_insert_with(|| (0, remove_dots(path).as_path().into())).0 += 1;
     }
 }
 
@@ -196,10 +232,6 @@ fn describe(error: &std::io::Error) -> String {
     if error.kind() == std::io::ErrorKind::NotFound { "it does not exist".to_owned() } else { error.kind().to_string() }
 }
 
-fn has_pattern(text: &OsStr) -> bool {
-    text.as_bytes().iter().any(|byte| PATTERN_CHARACTERS.contains(byte))
-}
-
 fn is_hidden(entry: &DirEntry) -> bool {
     entry.depth() > 0 && entry.file_name().as_bytes().starts_with(b".")
 }
@@ -207,9 +239,4 @@ fn is_hidden(entry: &DirEntry) -> bool {
 /// Returns true for a file, or a link to one.
 fn is_file(entry: &DirEntry) -> bool {
     entry.file_type().is_file() || (entry.path_is_symlink() && entry.path().is_file())
-}
-
-/// Removes `./` and double slashes, so that a file has one spelling.
-fn remove_dots(path: &Path) -> PathBuf {
-    path.components().filter(|part| *part != Component::CurDir).collect()
 }

@@ -1,17 +1,23 @@
 //! Recognizes placeholders. Other braces are text.
 
+use std::ffi::OsStr;
+
 use document::{csv::normalize_name, find_nearest};
 
-use super::{Slot, Token, shell::Quoting};
-use crate::{Error, PieceKind, RawText, Result};
+use super::word::Quoting;
+use crate::{Error, Piece, PieceKind, RawText, Result};
 
 /// Placeholders of every piece, by the text between their braces.
-const OF_PIECES: [(&str, Placeholder); 5] = [
+const OF_PIECES: [(&str, Placeholder); 9] = [
     ("", Placeholder::Value),
     ("name", Placeholder::Name),
     ("stem", Placeholder::Stem),
     ("index", Placeholder::Index),
     ("out", Placeholder::Out),
+    (".", Placeholder::Parallel(PathPart::WithoutExtension)),
+    ("/", Placeholder::Parallel(PathPart::Base)),
+    ("//", Placeholder::Parallel(PathPart::Folder)),
+    ("/.", Placeholder::Parallel(PathPart::BaseWithoutExtension)),
 ];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,9 +26,43 @@ pub(super) enum Placeholder {
     Name,
     Stem,
     Index,
+    Parallel(PathPart),
     Column(usize),
     Out,
     Results,
+}
+
+/// Part of a value that a placeholder of GNU parallel selects.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum PathPart {
+    WithoutExtension,
+    Base,
+    Folder,
+    BaseWithoutExtension,
+}
+
+impl PathPart {
+    fn select(self, value: &[u8]) -> &[u8] {
+        let base = value.iter().rposition(|byte| *byte == b'/').map_or(0, |slash| slash + 1);
+        let end = value[base..].iter().rposition(|byte| *byte == b'.').map_or(value.len(), |dot| base + dot);
+        match self {
+            Self::WithoutExtension => &value[..end],
+            Self::Base => &value[base..],
+            Self::BaseWithoutExtension => &value[base..end],
+            Self::Folder => select_folder(value),
+        }
+    }
+}
+
+/// Returns what `dirname` prints.
+fn select_folder(path: &[u8]) -> &[u8] {
+    let trim_slashes = |end: usize| path[..end].iter().rposition(|byte| *byte != b'/').map_or(0, |last| last + 1);
+    let name = path[..trim_slashes(path.len())].iter().rposition(|byte| *byte == b'/');
+    match name.map_or(0, trim_slashes) {
+        0 if path.starts_with(b"/") => b"/",
+        0 => b".",
+        end => &path[..end],
+    }
 }
 
 impl Placeholder {
@@ -30,12 +70,80 @@ impl Placeholder {
     pub fn is_of_piece(self) -> bool {
         !matches!(self, Self::Out | Self::Results)
     }
+
+    /// Returns the value of a piece that it is made from.
+    pub fn select_source(self, piece: &Piece) -> &RawText {
+        match self {
+            Self::Column(at) => piece.0.get(at).unwrap_or(Piece::NONE.value()),
+            _ => piece.value(),
+        }
+    }
+
+    /// Returns its text for a piece. That of a folder is empty.
+    pub fn select_value(self, index: u32, piece: &Piece) -> Vec<u8> {
+        let source = self.select_source(piece);
+        let or_whole = |part: Option<&OsStr>| part.map_or(&source.0[..], OsStr::as_encoded_bytes).to_vec();
+        match self {
+            Self::Out | Self::Results => vec![],
+            Self::Index => index.to_string().into_bytes(),
+            Self::Value | Self::Column(_) => source.0.clone(),
+            Self::Name => or_whole(source.as_path().file_name()),
+            Self::Stem => or_whole(source.as_path().file_stem()),
+            Self::Parallel(part) => part.select(&source.0).to_vec(),
+        }
+    }
+}
+
+/// A placeholder at its place.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) struct Slot {
+    pub placeholder: Placeholder,
+    /// True if the value begins an argument, where a dash would make it an option.
+    pub begins_word: bool,
+    pub quoting: Quoting,
+    /// True if the shell computes with the value. Some shells run the code in any other value.
+    pub is_number: bool,
+    /// True if it is part of a path below `{out}`.
+    pub is_below_out: bool,
+}
+
+impl Slot {
+    pub fn new(placeholder: Placeholder, begins_word: bool, quoting: Quoting) -> Self {
+        Self { placeholder, begins_word, quoting, is_number: quoting == Quoting::Arithmetic, is_below_out: false }
+    }
+
+    /// Returns the text for a shell that expands to exactly the value of a variable.
+    pub fn refer_to(self, name: &str, value: &RawText) -> Result<String, String> {
+        let digits = value.0.strip_prefix(b"-").unwrap_or(&value.0);
+        if self.is_number && (digits.is_empty() || !digits.iter().all(u8::is_ascii_digit)) {
+            return Err(format!("`{value}` is not a whole number, which the shell's arithmetic needs"));
+        }
+        Ok(match self.quoting {
+            Quoting::None => format!("\"${{{name}}}\""),
+            Quoting::Single => format!("'\"${{{name}}}\"'"),
+            Quoting::Escaped => format!("'\"${{{name}}}\"$'"),
+            Quoting::Double | Quoting::Arithmetic => format!("${{{name}}}"),
+        })
+    }
+
+    /// Returns the value as a person would type it here.
+    pub fn insert_value(self, value: &RawText) -> String {
+        let quoted = value.quote();
+        match self.quoting {
+            Quoting::Single if quoted.contains('\'') => format!("'{quoted}'"),
+            Quoting::Escaped if quoted.contains('\'') => format!("'{quoted}$'"),
+            Quoting::Double if quoted.contains('\'') => format!("\"{quoted}\""),
+            _ => quoted,
+        }
+    }
 }
 
 /// The placeholders that a command may have.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Vocabulary<'k> {
     Pieces(&'k PieceKind),
+    /// A piece that is a whole command.
+    Listed,
     Join,
     Split,
 }
@@ -55,30 +163,19 @@ impl Vocabulary<'_> {
     /// Returns the values that a command without a placeholder for the piece gets.
     pub fn list_appended(&self) -> impl Iterator<Item = Slot> + use<> {
         let count = if let Self::Pieces(_) = self { self.columns().len().max(1) } else { 0 };
-        (0..count).map(|at| Slot { placeholder: Placeholder::Column(at), begins_word: true, quoting: Quoting::None })
-    }
-
-    /// Splits an argument into text and placeholders.
-    pub fn split_word(&self, word: &[u8]) -> Result<Vec<Token>> {
-        let (mut tokens, mut at) = (vec![], 0);
-        while at < word.len() {
-            let (token, length) = match self.read_braces(word, at)? {
-                Some((Braces::Placeholder(placeholder), length)) => {
-                    (Token::Slot(Slot { placeholder, begins_word: at == 0, quoting: Quoting::None }), length)
-                }
-                Some((Braces::Escaped(text), length)) => (Token::Text(text.to_vec()), length),
-                None => (Token::Text(vec![word[at]]), 1),
-            };
-            push_token(&mut tokens, token);
-            at += length;
-        }
-        Ok(tokens)
+        (0..count).map(|at| Slot::new(Placeholder::Column(at), true, Quoting::None))
     }
 
     /// Returns the meaning and the length of the braces at a position; `None` if the byte there is text.
     pub fn read_braces<'t>(&self, text: &'t [u8], at: usize) -> Result<Option<(Braces<'t>, usize)>> {
         let rest = &text[at..];
-        if let Some(name) = rest.strip_prefix(b"{").and_then(read_name)
+        // `{{.}}` belongs to a template of Go.
+        let is_of_parallel = |name: &str| matches!(name, "." | "/" | "//" | "/.");
+        let is_doubled = |name: &str| text[..at].ends_with(b"{") && rest.get(name.len() + 2) == Some(&b'}');
+        if read_name(rest).is_some_and(|name| is_of_parallel(name) && is_doubled(name)) {
+            return Ok(None);
+        }
+        if let Some(name) = rest.strip_prefix(b"{").and_then(read_name).filter(|name| !is_of_parallel(name))
             && rest.get(name.len() + 3) == Some(&b'}')
             && !matches!(self.find(name), Ok(None))
         {
@@ -96,7 +193,7 @@ impl Vocabulary<'_> {
         match self {
             Self::Split => Ok(None),
             Self::Join if name == "results" => Ok(Some(Placeholder::Results)),
-            Self::Join => Ok(known.filter(|known| *known == Placeholder::Out)),
+            Self::Join | Self::Listed => Ok(known.filter(|known| *known == Placeholder::Out)),
             Self::Pieces(PieceKind::Rows(columns)) => find_column(columns, name, known),
             Self::Pieces(_) => Ok(known),
         }
@@ -114,7 +211,9 @@ fn find_column(columns: &[String], name: &str, known: Option<Placeholder>) -> Re
         || columns.iter().map(|column| format!("{{{}}}", RawText::from(&**column))).collect::<Vec<_>>().join(", ");
     let shown = RawText::from(name);
     match known {
-        Some(Placeholder::Value | Placeholder::Name | Placeholder::Stem) if columns.len() > 1 => {
+        Some(Placeholder::Value | Placeholder::Name | Placeholder::Stem | Placeholder::Parallel(_))
+            if columns.len() > 1 =>
+        {
             let message = format!("{{{shown}}} does not say which column of the table it means");
             return Err(Error::invalid(message, format!("use {}; for the text itself, write {{{{{shown}}}}}", list())));
         }
@@ -122,10 +221,11 @@ fn find_column(columns: &[String], name: &str, known: Option<Placeholder>) -> Re
         None => {}
     }
     let nearest = find_nearest(name, columns.iter().map(String::as_str));
-    let is_word = name.starts_with(|c: char| c.is_alphabetic() || c == '_')
-        && name.chars().all(|c| c.is_alphanumeric() || "_-".contains(c));
+    let is_plain = |c: char| c.is_alphanumeric() || "_-".contains(c);
+    let is_word = name.starts_with(|c: char| c.is_alphabetic() || c == '_') && name.chars().all(is_plain);
+    let is_word = is_word || (nearest.is_some() && name.chars().all(|c| is_plain(c) || c == '.'));
     // `{print $1}` and `{1,3}` are no misspelled columns.
-    if !is_word && nearest.is_none_or(|nearest| !nearest.contains(' ')) {
+    if !is_word && nearest.is_none_or(|nearest| nearest.chars().all(is_plain)) {
         return Ok(None);
     }
     let guess = nearest.map(|nearest| format!("; did you mean {{{}}}?", RawText::from(nearest))).unwrap_or_default();
@@ -140,12 +240,4 @@ fn read_name(text: &[u8]) -> Option<&str> {
     let inner = text.strip_prefix(b"{")?;
     let end = inner.iter().position(|byte| b"{}".contains(byte)).filter(|end| inner[*end] == b'}')?;
     std::str::from_utf8(&inner[..end]).ok()
-}
-
-/// Appends a token, and joins it with text before it.
-pub(super) fn push_token(tokens: &mut Vec<Token>, token: Token) {
-    match (tokens.last_mut(), token) {
-        (Some(Token::Text(last)), Token::Text(text)) => last.extend(text),
-        (_, token) => tokens.push(token),
-    }
 }

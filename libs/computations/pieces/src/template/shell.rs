@@ -1,240 +1,277 @@
-//! Finds the placeholders in the text for a shell, and the quotes around each.
+//! Reads the text for a shell: its commands, its placeholders with the quotes around each, and syntax of bash.
 //!
 //! A placeholder becomes a reference to a variable. So even where this reader misjudges the quotes, no value runs as
 //! code.
 
+mod words;
+
+use std::{collections::BTreeSet, ops::Range};
+
+pub(crate) use self::words::SCRIPT_FOLDER;
 use super::{
-    Slot, Token, Word,
-    placeholder::{Braces, Vocabulary, push_token},
+    placeholder::{Slot, Vocabulary},
+    word::{Atom, Redirection, SimpleCommand, Statement, Word},
 };
 use crate::{Error, RawText, Result};
 
-/// Quotes around a placeholder.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Quoting {
-    None,
-    Single,
-    Double,
-    /// `$(( … ))`
-    Arithmetic,
+/// Maximum depth of parentheses and expansions. The reader needs stack for each level.
+const MAX_DEPTH: usize = 50;
+/// Words that may come before the program of a command, or end a compound one.
+const KEYWORDS: [&str; 14] =
+    ["if", "then", "else", "elif", "do", "while", "until", "!", "{", "}", "fi", "done", "esac", "time"];
+/// Redirections, each before those that it begins with, and whether only bash knows it. `None` names no file.
+const REDIRECTIONS: [(&str, Option<Redirection>, bool); 10] = [
+    ("&>>", Some(Redirection::Append), true),
+    ("&>", Some(Redirection::Write), true),
+    ("<<<", None, true),
+    (">>", Some(Redirection::Append), false),
+    (">&", None, false),
+    ("<&", None, false),
+    (">|", Some(Redirection::Write), false),
+    ("<>", Some(Redirection::Read), false),
+    (">", Some(Redirection::Write), false),
+    ("<", Some(Redirection::Read), false),
+];
+
+/// What replaces a part of the text.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Token {
+    Text(Vec<u8>),
+    /// The placeholder with this number.
+    Slot(usize),
 }
 
-impl Quoting {
-    /// Returns the text that expands to exactly the value of a variable.
-    pub fn refer_to(self, name: &str, value: &RawText) -> Result<String, String> {
-        let digits = value.0.strip_prefix(b"-").unwrap_or(&value.0);
-        Ok(match self {
-            Self::None => format!("\"${{{name}}}\""),
-            Self::Single => format!("'\"${{{name}}}\"'"),
-            // Some shells run the code in such a value.
-            Self::Arithmetic if digits.is_empty() || !digits.iter().all(u8::is_ascii_digit) => {
-                return Err(format!("`{value}` is not a whole number, which $((…)) needs"));
-            }
-            Self::Double | Self::Arithmetic => format!("${{{name}}}"),
-        })
-    }
-
-    /// Returns the value as a person would type it here.
-    pub fn insert_value(self, value: &RawText) -> String {
-        let quoted = value.quote();
-        match self {
-            Self::Single if quoted.contains('\'') => format!("'{quoted}'"),
-            Self::Double if quoted.contains('\'') => format!("\"{quoted}\""),
-            _ => quoted,
-        }
-    }
-}
-
-/// Construct that is open at a position.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Open {
-    Single,
-    Double,
-    Backtick,
-    Parenthesis,
-    /// `$((` opens two of these.
-    Arithmetic,
-    Comment,
-}
-
-/// Text for a shell.
-#[derive(Default)]
-pub(super) struct ShellText {
-    pub tokens: Vec<Token>,
-    /// Words of each simple command, without the files that it writes by `>`.
-    pub commands: Vec<Vec<Word>>,
-}
-
-#[derive(Default)]
-struct ShellReader {
-    parsed: ShellText,
-    open: Vec<Open>,
-    command: Vec<Word>,
-    word: Option<Word>,
-    /// True if the next word is the target of `>`.
-    is_redirected: bool,
-    has_here_operator: bool,
-    /// True from the first line of a here-document on. Its quotes are text, and its end is not searched.
-    in_here_document: bool,
+/// What the reader has found in a text.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct ShellText {
+    pub statements: Vec<Statement>,
+    pub(super) slots: Vec<Slot>,
+    /// Placeholders and escaped braces, in the order of the text.
+    pub(super) replacements: Vec<(Range<usize>, Token)>,
+    /// Names of the variables that it reads.
+    pub variables: BTreeSet<String>,
+    /// Names of the variables in arithmetic; `None` without any arithmetic.
+    pub(super) arithmetic: Option<BTreeSet<String>>,
+    /// First syntax that only bash knows.
+    pub(super) bash_syntax: Option<String>,
+    /// True if it has patterns such as `!(a|b)`, which bash knows only with an option.
+    pub(super) has_extended_pattern: bool,
+    /// True if a further word would be an argument of the last command.
+    pub(super) is_open_ended: bool,
 }
 
 impl ShellText {
-    pub fn parse(text: &[u8], vocabulary: Vocabulary<'_>) -> Result<Self> {
-        let (text, mut reader, mut at) = (text.trim_ascii(), ShellReader::default(), 0);
-        if text.is_empty() {
-            return Err(Error::invalid("the command is empty", "expected a command for a shell"));
-        }
-        while at < text.len() {
-            let braces =
-                if reader.open.last() == Some(&Open::Comment) { None } else { vocabulary.read_braces(text, at)? };
-            at += match braces {
-                Some((braces, length)) => reader.add_braces(braces).map(|()| length)?,
-                None => reader.add_syntax(&text[at..]),
-            };
-        }
-        if reader.open.iter().any(|open| matches!(open, Open::Single | Open::Double)) && !reader.in_here_document {
-            let message = format!("a quotation mark is not closed in `{}`", RawText(text.to_vec()));
-            return Err(Error::invalid(message, ""));
-        }
-        if !reader.parsed.tokens.iter().any(Token::is_of_piece) {
-            vocabulary.list_appended().try_for_each(|slot| reader.append_value(slot))?;
-        }
-        reader.end_command();
-        Ok(reader.parsed)
+    /// Reads a text without placeholders, such as a script.
+    pub fn parse_plain(text: &[u8]) -> Result<Self> {
+        Self::parse(text, Vocabulary::Split)
+    }
+
+    pub(super) fn parse(text: &[u8], vocabulary: Vocabulary<'_>) -> Result<Self> {
+        let mut reader = ShellReader { text, at: 0, depth: 0, vocabulary, here_ends: vec![], found: Self::default() };
+        reader.read_commands(None)?;
+        Ok(reader.found)
+    }
+
+    pub(super) fn require_bash(&mut self, syntax: &str) {
+        self.bash_syntax.get_or_insert_with(|| syntax.to_owned());
     }
 }
 
-impl ShellReader {
-    fn quoting(&self) -> Quoting {
-        match self.open.last() {
-            Some(Open::Single) => Quoting::Single,
-            Some(Open::Double) => Quoting::Double,
-            Some(Open::Arithmetic) => Quoting::Arithmetic,
-            _ => Quoting::None,
-        }
+struct ShellReader<'t> {
+    text: &'t [u8],
+    at: usize,
+    depth: usize,
+    vocabulary: Vocabulary<'t>,
+    /// Last lines of the here-documents that begin after the current line.
+    here_ends: Vec<Vec<u8>>,
+    found: ShellText,
+}
+
+impl<'t> ShellReader<'t> {
+    fn rest(&self) -> &'t [u8] {
+        &self.text[self.at.min(self.text.len())..]
     }
 
-    fn add_braces(&mut self, braces: Braces<'_>) -> Result<()> {
-        let token = match braces {
-            Braces::Escaped(text) => Token::Text(text.to_vec()),
-            Braces::Placeholder(_) if self.in_here_document => {
-                let hint = "set a variable in the first line, as in `file={}`, and use $file";
-                return Err(Error::invalid("a placeholder cannot be used in or after a here-document", hint));
-            }
-            Braces::Placeholder(placeholder) => {
-                let is_new = |word: &Word| word.text.is_empty() && !word.is_variable;
-                // The value of a variable may begin an argument later.
-                let is_assigned = |word: &Word| self.command.is_empty() && word.text.ends_with(b"=");
-                let begins_word = self.word.as_ref().is_none_or(|word| is_new(word) || is_assigned(word));
-                Token::Slot(Slot { placeholder, begins_word, quoting: self.quoting() })
-            }
-        };
-        self.add_to_word(token);
+    /// Moves past a text if it comes next.
+    fn skip(&mut self, text: &str) -> bool {
+        let is_next = self.rest().starts_with(text.as_bytes());
+        self.at += if is_next { text.len() } else { 0 };
+        is_next
+    }
+
+    fn skip_blanks(&mut self) {
+        while self.skip(" ") || self.skip("\t") || self.skip("\\\n") {}
+    }
+
+    /// Calls a function one level deeper.
+    fn descend<T>(&mut self, read: impl FnOnce(&mut Self) -> Result<T>) -> Result<T> {
+        if self.depth == MAX_DEPTH {
+            return Err(Error::invalid(format!("the command is nested more than {MAX_DEPTH} levels deep"), ""));
+        }
+        self.depth += 1;
+        let result = read(self);
+        self.depth -= 1;
+        result
+    }
+
+    /// Reads the commands of a subshell, up to and including the byte that ends it.
+    fn read_subshell(&mut self, end: u8) -> Result<()> {
+        self.found.statements.push(Statement::Enter);
+        self.descend(|reader| reader.read_commands(Some(end)))?;
+        self.found.statements.push(Statement::Leave);
         Ok(())
     }
 
-    fn add_to_word(&mut self, token: Token) {
-        self.word.get_or_insert_default().push(&token);
-        push_token(&mut self.parsed.tokens, token);
-    }
-
-    /// Appends a value as the last argument. After `;` or `|`, it would run as a program.
-    fn append_value(&mut self, slot: Slot) -> Result<()> {
-        self.end_word();
-        if self.command.is_empty() || !self.open.is_empty() || self.in_here_document {
-            let hint = "write {} where the value of the piece belongs";
-            return Err(Error::invalid("the command has no placeholder, and no value can be appended to it", hint));
+    fn read_commands(&mut self, end: Option<u8>) -> Result<()> {
+        let mut command = SimpleCommand::default();
+        let mut open_cases = 0u32;
+        loop {
+            self.skip_blanks();
+            match self.rest() {
+                [] => break,
+                // The words so far are patterns of `case`.
+                [b')', ..] if open_cases > 0 => {
+                    self.at += 1;
+                    command.words.clear();
+                }
+                [byte, ..] if Some(*byte) == end => {
+                    self.at += 1;
+                    break;
+                }
+                [b'#', ..] => {
+                    self.end_command(&mut command);
+                    self.at += self.rest().iter().take_while(|byte| **byte != b'\n').count();
+                }
+                [b'<' | b'>', b'(', ..] => self.add_word(&mut command, end, &mut open_cases)?,
+                [b'<' | b'>', ..] | [b'&', b'>', ..] => self.read_redirection(&mut command, end)?,
+                [b'(', ..] => self.read_parenthesis(&mut command)?,
+                [b';' | b'&' | b'|' | b'\n' | b')', ..] => {
+                    self.end_command(&mut command);
+                    self.read_separator()?;
+                }
+                _ => self.add_word(&mut command, end, &mut open_cases)?,
+            }
         }
-        push_token(&mut self.parsed.tokens, Token::Text(b" ".to_vec()));
-        self.add_to_word(Token::Slot(slot));
+        self.found.is_open_ended = end.is_none() && !command.words.is_empty() && self.here_ends.is_empty();
+        self.end_command(&mut command);
         Ok(())
     }
 
-    /// Reads the syntax at the beginning of a text, and returns its length.
-    fn add_syntax(&mut self, text: &[u8]) -> usize {
-        let length = match (self.open.last().copied(), text) {
-            (Some(Open::Comment), [b'\n', ..]) => self.close(0),
-            (Some(Open::Comment), _) => 1,
-            (Some(Open::Single), [b'\'', ..]) | (Some(Open::Double), [b'"', ..]) => self.close(1),
-            (Some(Open::Single), _) => self.add_letter(text[0], 1),
-            (_, [b'\\', b'\n', ..]) => 2,
-            (_, [b'\\', letter, ..]) => self.add_letter(*letter, 2),
-            (_, [b'$', b'(', b'(', ..]) => self.begin_expansion(&[Open::Arithmetic; 2], 3),
-            (_, [b'$', b'(', ..]) => self.begin_expansion(&[Open::Parenthesis], 2),
-            (_, [b'$', ..]) => self.begin_expansion(&[], 1),
-            (Some(Open::Backtick), [b'`', ..]) | (Some(Open::Arithmetic | Open::Parenthesis), [b')', ..]) => {
-                self.close(1)
-            }
-            (_, [b'`', ..]) => self.begin_expansion(&[Open::Backtick], 1),
-            (Some(Open::Arithmetic), [b'(', ..]) => self.begin_expansion(&[Open::Arithmetic], 1),
-            (Some(Open::Double | Open::Arithmetic), _) => self.add_letter(text[0], 1),
-            _ => self.add_unquoted(text),
-        };
-        push_token(&mut self.parsed.tokens, Token::Text(text[..length].to_vec()));
-        length
-    }
-
-    fn add_unquoted(&mut self, text: &[u8]) -> usize {
-        match text[0] {
-            quote @ (b'\'' | b'"') => {
-                self.word.get_or_insert_default();
-                self.open.push(if quote == b'"' { Open::Double } else { Open::Single });
-            }
-            b'#' if self.word.is_none() => self.open.push(Open::Comment),
-            b' ' | b'\t' => self.end_word(),
-            b'<' => {
-                self.end_word();
-                let length = text.iter().take_while(|byte| **byte == b'<').count();
-                self.has_here_operator |= length == 2;
-                return length;
-            }
-            b'>' => {
-                self.end_word();
-                self.is_redirected = true;
-                return if text.starts_with(b">&") || text.starts_with(b">|") { 2 } else { 1 };
-            }
-            separator @ (b';' | b'|' | b'&' | b'\n' | b'(' | b')') => {
-                self.end_command();
-                self.in_here_document |= separator == b'\n' && self.has_here_operator;
-                self.open.extend((separator == b'(').then_some(Open::Parenthesis));
-            }
-            b'~' if self.word.is_none() => return self.begin_expansion(&[], 1),
-            letter => return self.add_letter(letter, 1),
-        }
-        1
-    }
-
-    fn add_letter(&mut self, letter: u8, length: usize) -> usize {
-        self.word.get_or_insert_default().text.push(letter);
-        length
-    }
-
-    fn begin_expansion(&mut self, opened: &[Open], length: usize) -> usize {
-        self.word.get_or_insert_default().is_variable = true;
-        if matches!(opened, [Open::Parenthesis | Open::Backtick]) && !self.open.contains(&Open::Double) {
-            self.end_command();
-        }
-        self.open.extend(opened);
-        length
-    }
-
-    fn close(&mut self, length: usize) -> usize {
-        self.open.pop();
-        length
-    }
-
-    fn end_word(&mut self) {
-        if let Some(word) = self.word.take()
-            && !std::mem::take(&mut self.is_redirected)
-        {
-            self.command.push(word);
+    fn end_command(&mut self, command: &mut SimpleCommand) {
+        if !(command.words.is_empty() && command.assignments.is_empty() && command.redirections.is_empty()) {
+            self.found.statements.push(Statement::Command(std::mem::take(command)));
         }
     }
 
-    fn end_command(&mut self) {
-        self.end_word();
-        if !self.command.is_empty() {
-            self.parsed.commands.push(std::mem::take(&mut self.command));
+    fn read_separator(&mut self) -> Result<()> {
+        if let Some(syntax) = ["|&", ";&"].into_iter().find(|syntax| self.skip(syntax)) {
+            self.found.require_bash(syntax);
+        } else if self.skip("\n") {
+            self.skip_here_documents()?;
+        } else if !self.skip("&&") && !self.skip("||") {
+            self.at += 1;
         }
+        Ok(())
+    }
+
+    fn read_parenthesis(&mut self, command: &mut SimpleCommand) -> Result<()> {
+        self.end_command(command);
+        if self.skip("((") {
+            self.found.require_bash("((");
+            return self.read_arithmetic(b')').map(|()| _ = self.skip(")"));
+        }
+        self.at += 1;
+        self.read_subshell(b')')
+    }
+
+    fn add_word(&mut self, command: &mut SimpleCommand, end: Option<u8>, open_cases: &mut u32) -> Result<()> {
+        let is_first = command.words.is_empty();
+        let word = self.read_word(is_first, end)?;
+        let is_keyword = |keywords: &[&str]| is_first && keywords.iter().any(|text| text.as_bytes() == word.source);
+        *open_cases = (*open_cases + u32::from(is_keyword(&["case"]))).saturating_sub(is_keyword(&["esac"]).into());
+        if is_keyword(&["time"]) && !self.rest().trim_ascii_start().starts_with(b"-") {
+            self.found.require_bash("time");
+        }
+        let is_descriptor = word.source.iter().all(u8::is_ascii_digit) && matches!(self.rest(), [b'<' | b'>', ..]);
+        if is_keyword(&["[["]) {
+            command.words.push(word);
+            self.read_condition(command)?;
+        } else if is_first && word.split_assignment().is_some() {
+            command.assignments.push(word);
+        } else if !is_keyword(&KEYWORDS) && !is_descriptor {
+            command.words.push(word);
+        }
+        Ok(())
+    }
+
+    /// Reads the rest of `[[ … ]]`, in which operators end no command.
+    fn read_condition(&mut self, command: &mut SimpleCommand) -> Result<()> {
+        self.found.require_bash("[[");
+        while !self.rest().is_empty() && command.words.last().is_none_or(|word| word.source != b"]]") {
+            if b" \t\n<>()&|;".contains(&self.rest()[0]) {
+                self.at += 1;
+            } else {
+                command.words.push(self.read_word(false, None)?);
+            }
+        }
+        Ok(())
+    }
+
+    fn read_redirection(&mut self, command: &mut SimpleCommand, end: Option<u8>) -> Result<()> {
+        if !self.rest().starts_with(b"<<<") && (self.skip("<<-") || self.skip("<<")) {
+            self.skip_blanks();
+            let last_line = self.read_word(false, end)?.text();
+            self.here_ends.push(last_line);
+            return Ok(());
+        }
+        let found = REDIRECTIONS.into_iter().find(|(operator, ..)| self.skip(operator));
+        let (operator, mut redirection, is_of_bash) = found.expect("the caller has seen one");
+        self.skip_blanks();
+        let word = self.read_word(false, end)?;
+        let is_descriptor = |word: &Word| word.text().iter().all(|byte| byte.is_ascii_digit() || *byte == b'-');
+        if operator == ">&" && !is_descriptor(&word) {
+            redirection = Some(Redirection::Write);
+            self.found.require_bash(operator);
+        }
+        if is_of_bash {
+            self.found.require_bash(operator);
+        }
+        command.redirections.extend(redirection.map(|redirection| (redirection, word)));
+        Ok(())
+    }
+
+    fn skip_here_documents(&mut self) -> Result<()> {
+        for last_line in std::mem::take(&mut self.here_ends) {
+            while let Some(line) = self.rest().split_inclusive(|byte| *byte == b'\n').next() {
+                let slots = self.found.slots.len();
+                let end = self.at + line.len();
+                while self.at < end {
+                    self.skip_here_text()?;
+                }
+                if self.found.slots.len() > slots {
+                    let hint = "set a variable in the first line, as in `file={}`, and use $file";
+                    return Err(Error::invalid("a placeholder cannot be used in a here-document", hint));
+                }
+                if line.trim_ascii() == last_line {
+                    break;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Moves past one byte or placeholder of a here-document, and notes arithmetic.
+    fn skip_here_text(&mut self) -> Result<()> {
+        if self.rest().starts_with(b"$((") {
+            self.found.arithmetic.get_or_insert_default();
+        }
+        if !self.read_braces(super::word::Quoting::None, false, &mut Vec::<Atom>::new())? {
+            self.at += 1;
+        }
+        Ok(())
+    }
+
+    fn refuse_open_quote(&self) -> Error {
+        Error::invalid(format!("a quotation mark is not closed in `{}`", RawText(self.text.to_vec())), "")
     }
 }

@@ -62,7 +62,7 @@ fn list_texts(task: &str, run: &CommandRun) -> Vec<(&'static str, String)> {
         ("task", task.to_owned()),
         ("name", run.name.to_string()),
         ("image", run.image.clone()),
-        ("shell", run.command_line().to_string()),
+        ("shell", run.describe(None).show_command()),
         ("min_workers", run.workers.map_or(1, Workers::min).to_string()),
         ("max_workers", run.workers.map_or(DEFAULT_MAX_WORKERS, Workers::max).to_string()),
         ("set", run.set.iter().map(|(name, value)| format!("{name}={value}\n")).collect()),
@@ -121,9 +121,12 @@ async fn send_run(
         None => None,
     } {
         run.user = last.user;
+        run.null = last.null && files.is_empty() && run.range.is_none();
         // An unchanged command stays what it was, or all pieces would run again.
-        if run.shell == Some(last.command_line().to_string()) {
-            (run.command, run.shell) = (last.command, last.shell);
+        if run.shell == Some(last.describe(None).show_command()) {
+            run.command = last.command;
+            run.shell = last.shell;
+            run.commands = last.commands;
         }
     }
     let key = derive_key(form.text("key"), &(&run, &files)).filter(|_| task.is_none());

@@ -1,0 +1,73 @@
+//! Shows the planner the files of an upload. The coordinator and `--dry-run` use the same code.
+
+use pieces::{
+    Fingerprint, ListedPiece, PieceCommands, PieceKind, RawText, RunDescription, SeenPath, Usage, hash_value,
+    plan::{Basis, Observer},
+};
+
+use crate::{FileRole, FileUpload, UploadFile};
+
+/// The files of a computation on a cluster.
+pub struct UploadedFiles<'u> {
+    upload: &'u FileUpload,
+    /// Files of the pieces, in their order.
+    each: Vec<&'u UploadFile>,
+}
+
+/// Returns what a piece sees of its own file.
+pub fn list_seen_paths(file: Option<&UploadFile>) -> Vec<SeenPath> {
+    let describe = |file: &UploadFile| {
+        let state = Fingerprint { content: hash_value(&file.parts), bytes: file.bytes, ..Fingerprint::default() };
+        SeenPath { path: file.path.clone(), usage: Usage::Input, state: Some(state), ..SeenPath::default() }
+    };
+    file.map(describe).into_iter().collect()
+}
+
+/// Returns the hash that format 1 has of a file.
+fn stamp_format1(file: &UploadFile) -> u64 {
+    hash_value(&(&file.parts, file.executable))
+}
+
+/// Returns the first folder of a file's path. An input may have thousands of files, which share one name.
+fn name_group(file: &UploadFile) -> String {
+    let group: std::path::PathBuf = file.path.as_path().iter().take(file.count_parent_steps() + 1).collect();
+    RawText::from(&*group).to_string()
+}
+
+impl<'u> UploadedFiles<'u> {
+    /// Opens an upload.
+    pub fn new(upload: &'u FileUpload) -> Self {
+        Self { upload, each: upload.select(FileRole::Each).collect() }
+    }
+
+    /// Returns what all pieces depend on.
+    pub fn sign(&self, run: &RunDescription, commands: &PieceCommands, kind: &PieceKind, image: &str) -> Basis {
+        let mut signature = run.sign(commands, kind);
+        signature.add("the image", &image);
+        let mut format1 = signature.clone();
+        for file in self.upload.select(FileRole::Input) {
+            signature.add(&name_group(file), &(&file.path, &file.parts));
+            format1.add(&name_group(file), &(&file.path, stamp_format1(file)));
+        }
+        for file in self.upload.select(FileRole::Source) {
+            signature.add(&file.path.to_string(), &file.parts);
+        }
+        Basis { signature, format1: Some(format1) }
+    }
+
+    /// Returns a hash of the command of `--join` and its files.
+    pub fn sign_join(&self, run: &RunDescription) -> u64 {
+        let tools: Vec<_> = self.upload.select(FileRole::Tool).map(|file| (&file.path, &file.parts)).collect();
+        hash_value(&(&run.join, tools))
+    }
+}
+
+impl Observer for UploadedFiles<'_> {
+    fn observe(&self, listed: &ListedPiece, _: &[SeenPath]) -> Vec<SeenPath> {
+        list_seen_paths(self.each.get(listed.index as usize).copied())
+    }
+
+    fn stamp_format1(&self, listed: &ListedPiece) -> u64 {
+        self.each.get(listed.index as usize).map_or(0, |file| stamp_format1(file))
+    }
+}

@@ -1,0 +1,137 @@
+//! Plans a start on this computer: reads the files of the run and of its pieces, and asks the planner.
+
+use std::fs::File;
+
+use jiff::Timestamp;
+
+use super::{
+    LocalRun, RunFolder,
+    data::{PlanHead, PlannedPiece},
+    folder::Description,
+    memory::Memory,
+    moves::list_landmarks,
+    pool::PlannedStart,
+};
+use crate::{
+    Error, IoContext as _, Journal, JournalIndex, ListedPiece, PieceCommands, PieceList, RawText, Result, Start,
+    Tracker,
+    follow::Follower,
+    plan::{Decision, Planner},
+    stored::FORMAT,
+};
+
+const READ_JOURNAL: &str = "read the journal";
+
+/// The beginning of a plan, before any piece is decided.
+struct Opening {
+    description: Description,
+    memory: Memory,
+    planner: Planner,
+    start: Start,
+}
+
+impl LocalRun {
+    /// Reads what all pieces share, and chooses the edition. Writes nothing.
+    fn open_plan(
+        &self,
+        folder: &RunFolder,
+        journal: Option<&JournalIndex>,
+        follower: &mut Follower<'_>,
+    ) -> Result<Opening> {
+        let description = folder.read_description()?.unwrap_or_default();
+        let start = Timestamp::now().as_millisecond().unsigned_abs().max(description.start + 1);
+        let mut memory = folder.read_memory(&description)?;
+        if let Some(killed) = memory.unsettled.take()
+            && let Ok(data) = folder.open_data()
+        {
+            follower.settle_folders(&mut memory.shared, &data, killed)?;
+        }
+        let basis = follower.read_basis(&self.inputs, &memory.history, &mut memory.shared)?;
+        let with_results = journal.map(JournalIndex::list_editions).unwrap_or_default();
+        let planner =
+            Planner::new(std::mem::take(&mut memory.history), &with_results, &basis, self.description.reuse, start);
+        Ok(Opening { description, memory, planner, start })
+    }
+
+    /// Says what a start would do, and changes nothing. `visit` gets each piece, and true if it would be reused.
+    /// Returns why pieces would run.
+    pub fn preview(
+        &self,
+        folder: &RunFolder,
+        list: &mut PieceList,
+        visit: &mut dyn FnMut(&ListedPiece, bool) -> Result<()>,
+    ) -> Result<Vec<String>> {
+        let commands = self.description.check_commands(&list.kind)?;
+        let mut follower = Follower::new(&self.description, &commands, list.kind.clone(), &self.own_outputs);
+        let journal =
+            File::open(folder.join("journal")).ok().map(JournalIndex::read).transpose().during(READ_JOURNAL)?;
+        let mut planner = self.open_plan(folder, journal.as_ref(), &mut follower)?.planner;
+        for listed in list.read_pieces(commands.uses_index())? {
+            let listed = listed?;
+            let earlier =
+                journal.as_ref().map_or(Ok(vec![]), |journal| journal.find_all(listed.id)).during(READ_JOURNAL)?;
+            visit(&listed, planner.decide(&listed, earlier, &follower) != Decision::Run)?;
+        }
+        let (_, notes) = planner.finish(commands.uses_index());
+        Ok([notes, follower.list_notes()].concat())
+    }
+
+    /// Stores a new start and its plan, and counts the reused pieces.
+    pub(super) fn plan(
+        &self,
+        folder: &RunFolder,
+        list: &mut PieceList,
+        commands: &PieceCommands,
+        index: &JournalIndex,
+        follower: &mut Follower<'_>,
+    ) -> Result<PlannedStart> {
+        let Opening { description, mut memory, mut planner, start } = self.open_plan(folder, Some(index), follower)?;
+        // In this order, so that a program of format 1 never takes the run for its own, and no record lacks its edition.
+        folder.write_description(&self.describe_start(folder, description, start)?)?;
+        memory.history = planner.history().clone();
+        memory.unsettled = Some(start);
+        folder.write_memory(&memory)?;
+        let mut journal = Journal::resume(index).on_path("write", &folder.join("journal"))?;
+        let mut tracker = Tracker::new(&self.description.name, self.description.show_command(), start);
+        tracker.set_total(list.count());
+        let head = PlanHead { start, total: list.count(), edition: planner.edition() };
+        let decide = |listed: Result<ListedPiece>| {
+            if self.executor.is_stopped() {
+                return listed.map(|listed| PlannedPiece { listed, is_reused: false });
+            }
+            let listed = listed?;
+            let decision = planner.decide(&listed, index.find_all(listed.id).during(READ_JOURNAL)?, &*follower);
+            if let Decision::Refresh(record) = &decision {
+                journal.append([record]).on_path("write", &folder.join("journal"))?;
+            }
+            if let Decision::Reuse(record) | Decision::Refresh(record) = &decision {
+                tracker.add_piece(&listed, record);
+            }
+            Ok::<_, Error>(PlannedPiece { listed, is_reused: decision != Decision::Run })
+        };
+        folder.write_plan(&head, list.read_pieces(commands.uses_index())?.map(decide))?;
+        let (writers, notes) = planner.finish(commands.uses_index());
+        tracker.status.notes = [notes, follower.list_notes()].concat();
+        Ok(PlannedStart { edition: head.edition, memory, writers, tracker, journal })
+    }
+
+    fn describe_start(&self, folder: &RunFolder, earlier: Description, start: Start) -> Result<Description> {
+        let here = std::env::current_dir().during("read the working folder")?;
+        let working_folder = RawText::from(&*here);
+        let has_moved = earlier.start > 0 && earlier.working_folder != working_folder;
+        let earlier_folder =
+            if has_moved { Some(earlier.working_folder.clone()) } else { earlier.earlier_folder.clone() };
+        // The parts of format 1 stay until the memory has them.
+        let rest = if folder.join("memory").exists() { Description::default() } else { earlier };
+        let name = self.description.name.clone();
+        Ok(Description {
+            format: FORMAT,
+            name,
+            working_folder,
+            earlier_folder,
+            landmarks: list_landmarks(&here),
+            start,
+            ..rest
+        })
+    }
+}

@@ -1,0 +1,192 @@
+//! Decides which pieces run, and says why. The same for this computer and for a cluster; does no I/O.
+//!
+//! What all pieces depend on is the run's [`Signature`]. The results of one signature form an *edition*, and the
+//! [`History`] keeps a few editions. Within an edition, a piece is reused if the paths in its record are unchanged.
+
+mod cause;
+mod history;
+#[cfg(test)]
+mod tests;
+mod writers;
+
+use std::collections::HashSet;
+
+use self::cause::{Causes, compare_paths};
+pub use self::{
+    cause::{Cause, CauseKind},
+    history::{EditionId, History},
+    writers::Writers,
+};
+use crate::{ListedPiece, Record, Reuse, SeenPath, Signature, Start, Usage, format::format_count};
+
+/// What all pieces depend on now.
+#[derive(Debug, Clone, Default)]
+pub struct Basis {
+    /// The signature.
+    pub signature: Signature,
+    /// The signature as format 1 would have computed it, if the history has such an edition.
+    pub format1: Option<Signature>,
+}
+
+/// Shows the planner the files of the pieces: on a disk, or in an upload.
+pub trait Observer {
+    /// Returns the paths that a piece names now, sorted. `earlier` may save the reading of unchanged files.
+    fn observe(&self, listed: &ListedPiece, earlier: &[SeenPath]) -> Vec<SeenPath>;
+
+    /// Returns the stamp that a record of format 1 has if the input of its piece is unchanged.
+    fn stamp_format1(&self, listed: &ListedPiece) -> u64;
+
+    /// Finds an output of a piece that its record does not list, and that is gone or changed.
+    fn find_lost_output(&self, _record: &Record) -> Option<Cause> {
+        None
+    }
+}
+
+/// What happens to a piece.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Decision {
+    /// It runs.
+    Run,
+    /// This record counts.
+    Reuse(Record),
+    /// This record counts. It has newer states of its paths than the stored one, and should replace that.
+    Refresh(Record),
+}
+
+/// Plans one start.
+pub struct Planner {
+    history: History,
+    edition: EditionId,
+    reuse: Reuse,
+    writers: Writers,
+    /// Sentence about the choice of the edition.
+    opening: Option<String>,
+    /// True if the opening explains all pieces that run.
+    is_explained: bool,
+    causes: Causes,
+    /// Number of results that count only because of `--keep-results`, and a change that concerns the first.
+    kept: Option<(u32, Cause)>,
+}
+
+impl Planner {
+    /// Chooses the edition of a start. `with_results` has the editions in which a piece has succeeded.
+    pub fn new(
+        mut history: History,
+        with_results: &HashSet<EditionId>,
+        basis: &Basis,
+        reuse: Reuse,
+        start: Start,
+    ) -> Self {
+        let latest =
+            history.find_latest(with_results, |_| true).map(|latest| (latest.id, latest.explain_change(basis)));
+        let matching = history.find_latest(with_results, |edition| edition.explain_change(basis).is_none());
+        let is_complete = matching.is_some_and(|edition| edition.completed.is_some());
+        let matching = matching.map(|edition| edition.id);
+        let other = history.find_latest(with_results, |edition| Some(edition.id) != matching);
+        let other = other.filter(|other| with_results.contains(&other.id));
+        let other = other.and_then(|other| Some((other.id, other.explain_change(basis)?)));
+        let (chosen, opening) = match (reuse, matching, other, latest) {
+            (_, _, _, None) => (None, None),
+            (Reuse::Nothing, ..) => (None, Some("everything runs again, because of --again".to_owned())),
+            (Reuse::DespiteChanges, _, Some((id, change)), _) if !is_complete => {
+                (Some(id), Some(format!("the earlier results count because of --keep-results, although {change}")))
+            }
+            (_, Some(id), _, Some((_, Some(_)))) if with_results.contains(&id) => {
+                (Some(id), Some("an earlier start had this command and these scripts, so its results count".to_owned()))
+            }
+            (_, Some(id), _, Some((latest, _))) if id == latest => (Some(id), None),
+            (_, _, _, Some((_, change))) => {
+                (None, change.map(|change| format!("everything runs again, because {change}")))
+            }
+        };
+        let edition = history.begin_start(chosen, with_results, basis, start);
+        let writers = history.open_writers(edition);
+        let is_explained = chosen.is_none();
+        Self { history, edition, reuse, writers, opening, is_explained, causes: Causes::default(), kept: None }
+    }
+
+    /// Returns the edition that new records belong to.
+    pub fn edition(&self) -> EditionId {
+        self.edition
+    }
+
+    /// Returns the history with this start. It must be stored before any record of the start.
+    pub fn history(&self) -> &History {
+        &self.history
+    }
+
+    /// Decides about a piece. `earlier` has its records of all editions, the newest first.
+    pub fn decide(&mut self, listed: &ListedPiece, earlier: Vec<Record>, observer: &dyn Observer) -> Decision {
+        earlier.first().iter().for_each(|record| self.writers.remember(record));
+        let mut own = earlier.into_iter().filter(|record| record.edition == self.edition).peekable();
+        let without_result = Cause::without_path(if own.peek().is_some() { CauseKind::Failed } else { CauseKind::New });
+        let has_failed = own.peek().is_some_and(|newest| !newest.is_success());
+        let checked = match own.find(Record::is_success) {
+            Some(record) => self.check_record(listed, record, observer),
+            None => Err(without_result.clone()),
+        };
+        checked.unwrap_or_else(|cause| {
+            self.causes.add(if has_failed { without_result } else { cause });
+            Decision::Run
+        })
+    }
+
+    fn check_record(
+        &mut self,
+        listed: &ListedPiece,
+        record: Record,
+        observer: &dyn Observer,
+    ) -> Result<Decision, Cause> {
+        if record.is_format1 && record.stamp != observer.stamp_format1(listed) {
+            return Err(Cause { kind: CauseKind::Format1, path: listed.piece.value().clone() });
+        }
+        let now = observer.observe(listed, &record.seen);
+        let mut is_kept = false;
+        if !record.is_format1 {
+            observer.find_lost_output(&record).map_or(Ok(()), Err)?;
+            let changes = compare_paths(&record.seen, &now, &self.writers);
+            for (cause, is_shared) in changes {
+                if self.reuse != Reuse::DespiteChanges || !is_shared || cause.is_about_output() {
+                    return Err(cause);
+                }
+                self.kept.get_or_insert((0, cause)).0 += u32::from(!is_kept);
+                is_kept = true;
+            }
+        }
+        let seen = refresh_paths(&record, now, is_kept, &self.writers);
+        Ok(match seen == record.seen && !record.is_format1 {
+            true => Decision::Reuse(record),
+            false => Decision::Refresh(Record { seen, is_format1: false, stamp: 0, ..record }),
+        })
+    }
+
+    /// Returns what is known about writers, and why pieces run.
+    pub fn finish(self, uses_index: bool) -> (Writers, Vec<String>) {
+        let mut notes: Vec<String> = self.opening.into_iter().collect();
+        notes.extend(self.kept.map(|(count, cause)| {
+            format!("--keep-results keeps {}, although {}", format_count(count, "result"), cause.describe(false))
+        }));
+        if !self.is_explained {
+            notes.extend(self.causes.describe(uses_index));
+        }
+        (self.writers, notes)
+    }
+}
+
+/// Returns the paths of a record that counts, with their states of now.
+fn refresh_paths(record: &Record, now: Vec<SeenPath>, is_kept: bool, writers: &Writers) -> Vec<SeenPath> {
+    let refresh = |now: SeenPath| match crate::seen::find_seen(&record.seen, &now.path) {
+        Some(old) if !now.usage.has_content() || writers.is_log(old) => Some(old.clone()),
+        Some(old) if is_kept && old.change == crate::Change::Unexplained => now.state.map(|_| now),
+        Some(old) => Some(SeenPath { change: old.change, ..now }),
+        None if writers.is_log(&now) || now.usage == Usage::Unfollowed => None,
+        None => now.state.filter(|_| now.usage.has_content() || (record.is_format1 && !now.is_shared)).map(|_| now),
+    };
+    now.into_iter().filter_map(refresh).collect()
+}
+
+/// Finds a result of `--join` that still counts. `earlier` has its records, and `stamp` is that of a new one.
+pub fn find_joined(earlier: Vec<Record>, stamp: u64, observe: impl Fn(&[SeenPath]) -> Vec<SeenPath>) -> Option<Record> {
+    let record = earlier.into_iter().find(|record| record.is_success() && record.stamp == stamp)?;
+    compare_paths(&record.seen, &observe(&record.seen), &Writers::default()).is_empty().then_some(record)
+}

@@ -1,0 +1,141 @@
+//! The editions of a run. A start destroys no result before it has replaced it.
+
+use std::collections::{BTreeSet, HashSet};
+
+use serde::{Deserialize, Serialize};
+
+use super::{Basis, Writers};
+use crate::{RawText, Signature, Start};
+
+/// Number of an edition. The results of format 1 have 0.
+pub type EditionId = u32;
+
+/// Maximum number of editions while none of them is completed. The oldest incomplete one is dropped then.
+const MAX_EDITIONS: usize = 10;
+
+/// The results of one command with one state of its scripts.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Edition {
+    pub id: EditionId,
+    signature: Signature,
+    /// True if the signature is of format 1.
+    is_format1: bool,
+    /// Latest start.
+    used: Start,
+    /// Latest start in which everything has succeeded.
+    pub completed: Option<Start>,
+    /// Paths that many pieces write.
+    logs: BTreeSet<RawText>,
+}
+
+impl Edition {
+    /// Says what differs from the basis; `None` if its results count.
+    pub fn explain_change(&self, basis: &Basis) -> Option<String> {
+        basis.format1.as_ref().filter(|_| self.is_format1).unwrap_or(&basis.signature).explain_change(&self.signature)
+    }
+}
+
+/// What a run remembers of its starts, apart from the records.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct History {
+    editions: Vec<Edition>,
+    /// Largest number that an edition ever had. Records of dropped editions may still be stored.
+    last_id: EditionId,
+    /// Hashes of the words of the command that name outputs.
+    written_words: BTreeSet<u32>,
+}
+
+impl History {
+    /// Returns the history of a run of format 1.
+    pub fn from_format1(signature: Signature, start: Start) -> Self {
+        let edition =
+            Edition { signature, is_format1: true, used: start, completed: Some(start), ..Edition::default() };
+        Self { editions: vec![edition], ..Self::default() }
+    }
+
+    /// Returns the signature of the edition that still has format 1.
+    pub fn find_format1(&self) -> Option<&Signature> {
+        self.editions.iter().find(|edition| edition.is_format1).map(|edition| &edition.signature)
+    }
+
+    /// Returns true if the records of an edition are still needed.
+    pub fn keeps(&self, id: EditionId) -> bool {
+        self.editions.iter().any(|edition| edition.id == id)
+    }
+
+    /// Returns true if a word of the command names outputs.
+    pub(crate) fn is_written(&self, word: u32) -> bool {
+        self.written_words.contains(&word)
+    }
+
+    /// Returns the edition that was used last among the wanted ones. Those with results come first.
+    pub(super) fn find_latest(
+        &self,
+        with_results: &HashSet<EditionId>,
+        is_wanted: impl Fn(&Edition) -> bool,
+    ) -> Option<&Edition> {
+        let wanted = self.editions.iter().filter(|edition| is_wanted(edition));
+        wanted.max_by_key(|edition| (with_results.contains(&edition.id), edition.used))
+    }
+
+    /// Gives the chosen edition, or a new one, the signature of a start, and returns its number.
+    pub(super) fn begin_start(
+        &mut self,
+        chosen: Option<EditionId>,
+        with_results: &HashSet<EditionId>,
+        basis: &Basis,
+        start: Start,
+    ) -> EditionId {
+        let has_command = |edition: &Edition| edition.signature.has_same_part(&basis.signature, Signature::COMMAND);
+        let related =
+            self.find_latest(with_results, |edition| chosen.map_or(has_command(edition), |id| id == edition.id));
+        let Edition { logs, completed, .. } = related.cloned().unwrap_or_default();
+        self.last_id += EditionId::from(chosen.is_none());
+        let id = chosen.unwrap_or(self.last_id);
+        self.editions.retain(|edition| edition.id != id && with_results.contains(&edition.id));
+        if self.editions.len() >= MAX_EDITIONS {
+            self.editions.sort_unstable_by_key(|edition| (edition.completed.is_some(), edition.used));
+            self.editions.remove(0);
+        }
+        let completed = chosen.and(completed);
+        self.editions.push(Edition {
+            id,
+            signature: basis.signature.clone(),
+            is_format1: false,
+            used: start,
+            completed,
+            logs,
+        });
+        id
+    }
+
+    /// Notes that everything has succeeded in a start. Of the other editions, only two stay: the one that was completed
+    /// last, and the one that was used last.
+    pub fn complete(&mut self, id: EditionId, start: Start) {
+        let Some(at) = self.editions.iter().position(|edition| edition.id == id) else { return };
+        let own = Edition { completed: Some(start), ..self.editions.remove(at) };
+        self.editions.retain(|edition| edition.signature != own.signature);
+        let completed = self.editions.iter().filter_map(|edition| edition.completed).max();
+        let used = self.editions.iter().map(|edition| edition.used).max();
+        self.editions.retain(|other| Some(other.used) == used || (completed.is_some() && other.completed == completed));
+        self.editions.push(own);
+    }
+
+    pub(super) fn open_writers(&self, id: EditionId) -> Writers {
+        let logs = self.editions.iter().find(|edition| edition.id == id).map(|edition| edition.logs.clone());
+        Writers::new(self.written_words.clone(), logs.unwrap_or_default())
+    }
+
+    /// Keeps what a start has learned about outputs and logs. Returns true if that is anything new.
+    pub fn learn(&mut self, id: EditionId, writers: &Writers) -> bool {
+        let Some(edition) = self.editions.iter_mut().find(|edition| edition.id == id) else { return false };
+        let is_new = edition.logs.len() < writers.logs.len() || self.written_words.len() < writers.written_words.len();
+        if is_new {
+            edition.logs.clone_from(&writers.logs);
+            self.written_words.clone_from(&writers.written_words);
+        }
+        is_new
+    }
+}

@@ -1,0 +1,373 @@
+//! Lists what a command names: paths, programs, code and variables. Does no I/O, so any word may be a path.
+
+mod arguments;
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    path::{Component, Path, PathBuf},
+};
+
+pub(crate) use self::arguments::Language;
+use self::arguments::{Role, assign_roles, split_fragments};
+use super::{
+    shell::{SCRIPT_FOLDER, ShellText},
+    word::{Atom, Redirection, SimpleCommand, Statement, Word, to_atoms, to_literal},
+};
+use crate::{RawText, seen::Usage};
+
+/// Longest value of a variable, and longest path.
+const MAX_ATOMS: usize = 4_096;
+/// Maximum depth of texts for a shell within each other.
+const MAX_NESTING: u32 = 4;
+/// Variables that say where and when a command runs, not what it computes.
+const INCIDENTAL_VARIABLES: [&str; 9] = ["HOME", "PWD", "OLDPWD", "PATH", "TMPDIR", "HOSTNAME", "PPID", "SHLVL", "_"];
+/// Programs whose arguments are text, even if they look like `.` or come from an expansion.
+const TEXT_PROGRAMS: [&str; 22] = [
+    "echo", "printf", "jq", "yq", "tr", "cut", "expr", "awk", "sed", "paste", "sort", "basename", "dirname", "seq",
+    "sleep", "kill", "exit", "wait", "test", "[", "[[", ":",
+];
+
+/// Returns the value of an environment variable.
+pub(crate) type Environment<'e> = &'e dyn Fn(&str) -> Option<Vec<u8>>;
+
+/// What a word is, if it names something.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum NameKind {
+    /// A file, a folder or a pattern.
+    Data(Usage),
+    /// A program, which is searched in `PATH` unless it has a slash.
+    Program,
+    /// A file that an interpreter runs.
+    Script(Language),
+    /// A file whose imports count, if its extension is that of a script.
+    Importer,
+    /// A file that a shell reads by `source`.
+    Sourced,
+    /// A module of Python.
+    Module,
+    /// Code itself, as after `python3 -c`.
+    Inline(Language),
+}
+
+/// A word, or a part of one, that may name something.
+#[derive(Debug, Clone)]
+pub(crate) struct Name {
+    pub kind: NameKind,
+    /// Hash of the word as the user wrote it.
+    pub word: u32,
+    /// True for a whole word, and for the text after its `=`.
+    pub is_whole: bool,
+    /// True if the program takes `.` as text.
+    pub may_be_text: bool,
+    /// Value of `PATH` at this place.
+    pub program_path: Vec<u8>,
+    /// Value of `PYTHONPATH` at this place.
+    pub module_path: Vec<u8>,
+    atoms: Vec<Atom>,
+    /// Folder that `cd` has chosen.
+    folder: Vec<Atom>,
+}
+
+impl Name {
+    /// Returns true if it is the same for all pieces.
+    pub fn is_shared(&self) -> bool {
+        !self.atoms.iter().chain(&self.folder).any(|atom| matches!(atom, Atom::Slot(_)))
+    }
+
+    /// Returns its text. `values` has that of each placeholder.
+    pub fn fill_text(&self, values: &[Vec<u8>]) -> RawText {
+        RawText(fill_atoms(&self.atoms, values, false))
+    }
+
+    /// Returns the working folder of its command; empty for that of the run.
+    pub fn fill_folder(&self, values: &[Vec<u8>]) -> PathBuf {
+        remove_dots(RawText(fill_atoms(&self.folder, values, false)).as_path())
+    }
+
+    /// Returns its path from the working folder of the run.
+    pub fn fill_path(&self, values: &[Vec<u8>]) -> PathBuf {
+        let text = self.fill_text(values);
+        let path = remove_dots(&self.fill_folder(values).join(text.as_path()));
+        if path.as_os_str().is_empty() && !text.0.is_empty() { PathBuf::from(".") } else { path }
+    }
+
+    /// Returns it as a pattern, if the shell expands it.
+    pub fn fill_pattern(&self, values: &[Vec<u8>]) -> Option<RawText> {
+        let has = |byte| self.atoms.contains(&Atom::Unquoted(byte));
+        if !(has(b'*') || has(b'?') || (has(b'[') && has(b']')) || (has(b'{') && has(b'}'))) {
+            return None;
+        }
+        let folder = RawText(fill_atoms(&self.folder, values, true));
+        Some(folder.as_path().join(RawText(fill_atoms(&self.atoms, values, true)).as_path()).as_path().into())
+    }
+}
+
+/// Removes `./` and double slashes, so that a file has one spelling.
+pub(crate) fn remove_dots(path: &Path) -> PathBuf {
+    path.components().filter(|part| *part != Component::CurDir).collect()
+}
+
+fn fill_atoms(atoms: &[Atom], values: &[Vec<u8>], is_pattern: bool) -> Vec<u8> {
+    let mut text = vec![];
+    for atom in atoms {
+        let literal = match atom {
+            Atom::Slot(number) => &values[*number][..],
+            Atom::Byte(byte) => std::slice::from_ref(byte),
+            other => {
+                text.extend(other.byte());
+                continue;
+            }
+        };
+        for byte in literal {
+            text.extend((is_pattern && b"*?[]{},\\".contains(byte)).then_some(b'\\'));
+            text.push(*byte);
+        }
+    }
+    text
+}
+
+/// A word whose text only the running shell knows.
+#[derive(Debug, Clone)]
+pub(crate) struct UnknownName {
+    pub source: RawText,
+    pub kind: NameKind,
+}
+
+/// Everything that a command names.
+#[derive(Debug, Clone, Default)]
+pub(crate) struct Names {
+    pub known: Vec<Name>,
+    pub unknown: Vec<UnknownName>,
+    /// Environment variables that it reads, with their values.
+    pub variables: BTreeMap<String, Vec<u8>>,
+}
+
+impl Names {
+    pub(super) fn collect(text: &ShellText, environment: Environment<'_>) -> Self {
+        Self::collect_in(text, environment, Scope::default())
+    }
+
+    /// Lists what a script for a shell names. It is in the folder `home`, and runs in `folder`.
+    pub fn of_script(code: &[u8], home: &Path, folder: &Path, environment: Environment<'_>) -> crate::Result<Self> {
+        let to_folder = |path: &Path| to_atoms(path.as_os_str().as_encoded_bytes());
+        let mut scope = Scope { folder: to_folder(folder), ..Scope::default() };
+        scope.variables.insert(SCRIPT_FOLDER.to_owned(), to_folder(home));
+        Ok(Self::collect_in(&ShellText::parse_plain(code)?, environment, scope))
+    }
+
+    fn collect_in(text: &ShellText, environment: Environment<'_>, scope: Scope) -> Self {
+        let is_folder = |number: &usize| !text.slots[*number].placeholder.is_of_piece();
+        let own_folders = (0..text.slots.len()).filter(is_folder).map(Atom::Slot).collect();
+        let mut collector = Collector { names: Self::default(), environment, scope, own_folders, nesting: 0 };
+        collector.add_text(text);
+        collector.names
+    }
+}
+
+/// State of a shell.
+#[derive(Clone, Default)]
+struct Scope {
+    variables: HashMap<String, Vec<Atom>>,
+    folder: Vec<Atom>,
+}
+
+struct Collector<'e> {
+    names: Names,
+    environment: Environment<'e>,
+    scope: Scope,
+    /// The placeholders `{out}` and `{results}`. What is below them is Marea's.
+    own_folders: Vec<Atom>,
+    nesting: u32,
+}
+
+impl Collector<'_> {
+    fn add_text(&mut self, text: &ShellText) {
+        for name in text.variables.iter().filter(|name| !INCIDENTAL_VARIABLES.contains(&name.as_str())) {
+            self.names.variables.extend((self.environment)(name).map(|value| (name.clone(), value)));
+        }
+        let mut outer = vec![];
+        for statement in &text.statements {
+            match statement {
+                Statement::Command(command) => self.add_command(command),
+                Statement::Enter => outer.push(self.scope.clone()),
+                Statement::Leave => self.scope = outer.pop().unwrap_or_default(),
+            }
+        }
+    }
+
+    fn look_up(&self, name: &str) -> Option<Vec<Atom>> {
+        match self.scope.variables.get(name) {
+            Some(value) => Some(value.clone()),
+            None if name == "PWD" => Some(to_atoms(b".")),
+            None => (self.environment)(name).map(|value| to_atoms(&value)),
+        }
+    }
+
+    /// Replaces the variables by their values.
+    fn expand(&self, atoms: &[Atom]) -> Vec<Atom> {
+        let expand = |atom: &Atom| match atom {
+            Atom::Variable { name, default } => match self.look_up(name).filter(|value| !value.is_empty()) {
+                Some(value) if value.len() <= MAX_ATOMS => value,
+                None if !default.is_empty() => to_atoms(default),
+                _ => vec![Atom::Unknown],
+            },
+            other => vec![other.clone()],
+        };
+        atoms.iter().flat_map(expand).collect()
+    }
+
+    fn assign(&mut self, word: &Word) {
+        if let Some((name, value)) = word.split_assignment() {
+            self.scope.variables.insert(name, self.expand(value));
+        }
+    }
+
+    fn add_command(&mut self, command: &SimpleCommand) {
+        let before = self.scope.variables.clone();
+        for word in &command.assignments {
+            self.assign(word);
+            self.add_data(word, Usage::Read, true);
+        }
+        for (redirection, word) in &command.redirections {
+            let usage = match redirection {
+                Redirection::Read => Usage::Read,
+                Redirection::Write => Usage::Write,
+                Redirection::Append => Usage::Append,
+            };
+            self.add_name(word, &self.expand(&word.atoms), NameKind::Data(usage), false);
+            if usage == Usage::Read && word.slots.is_empty() {
+                self.add_name(word, &self.expand(&word.atoms), NameKind::Importer, true);
+            }
+        }
+        let words: Vec<Word> =
+            command.words.iter().map(|word| Word { atoms: self.expand(&word.atoms), ..word.clone() }).collect();
+        let Some((program, arguments)) = words.split_first() else { return };
+        if self.change_scope(program, arguments) {
+            return;
+        }
+        let may_be_text = program.is_one_of(&TEXT_PROGRAMS);
+        for (at, (word, role)) in words.iter().zip(assign_roles(&words)).enumerate() {
+            match role {
+                Role::Ignored => {}
+                Role::Assignment => {
+                    self.assign(word);
+                    self.add_data(word, Usage::Read, true);
+                }
+                Role::ShellCode => self.add_shell_code(&words[at..]),
+                Role::Name(NameKind::Data(usage)) => self.add_data(word, usage, may_be_text),
+                Role::Name(kind @ NameKind::Inline(_)) => {
+                    self.add_name(word, &word.atoms, kind, true);
+                    self.add_data(word, Usage::Read, true);
+                }
+                Role::Name(kind) => self.add_name(word, &word.atoms, kind, false),
+                Role::Argument { also } => {
+                    self.add_data(word, Usage::Read, may_be_text || arguments::is_search_text(&words, at));
+                    also.iter().for_each(|kind| self.add_name(word, &word.atoms, *kind, true));
+                }
+            }
+        }
+        self.scope.variables = before;
+    }
+
+    /// Follows a command that changes the state of the shell. Returns false for any other.
+    fn change_scope(&mut self, program: &Word, arguments: &[Word]) -> bool {
+        let name_of = |word: &Word| String::from_utf8_lossy(&word.text()).into_owned();
+        if program.is_one_of(&["cd", "pushd"]) {
+            let target = arguments.iter().rfind(|word| word.text() != b"--");
+            let target = target.map_or(vec![Atom::Unknown], |word| word.atoms.clone());
+            let is_absolute = target.first().is_some_and(|first| first.byte() == Some(b'/'));
+            if is_absolute || self.scope.folder.is_empty() || self.scope.folder.len() > MAX_ATOMS {
+                self.scope.folder = target;
+            } else {
+                self.scope.folder.extend([Atom::Byte(b'/')].into_iter().chain(target));
+            }
+        } else if program.is_one_of(&["export", "local", "readonly", "declare", "typeset"]) {
+            for word in arguments {
+                self.assign(word);
+                self.add_data(word, Usage::Read, true);
+            }
+        } else if program.is_one_of(&["read"]) {
+            self.scope.variables.extend(arguments.iter().map(|word| (name_of(word), vec![Atom::Unknown])));
+        } else if let (true, [name, _, list @ ..]) = (program.is_one_of(&["for"]), arguments) {
+            list.iter().for_each(|word| self.add_data(word, Usage::Read, true));
+            let value = if let [only] = list { only.atoms.clone() } else { vec![Atom::Unknown] };
+            self.scope.variables.insert(name_of(name), value);
+        } else {
+            return false;
+        }
+        true
+    }
+
+    /// Adds the text of `sh -c`, which is the first word. The others are its parameters.
+    fn add_shell_code(&mut self, words: &[Word]) {
+        let code = to_literal(&words[0].atoms).filter(|_| self.nesting < MAX_NESTING);
+        let Some(text) = code.and_then(|code| ShellText::parse_plain(&code).ok()) else {
+            return self.add_name(&words[0], &[Atom::Unknown], NameKind::Program, false);
+        };
+        let outer = self.scope.clone();
+        let parameters = words[1..].iter().enumerate().map(|(number, word)| (number.to_string(), word.atoms.clone()));
+        self.scope.variables.extend(parameters);
+        self.nesting += 1;
+        self.add_text(&text);
+        self.nesting -= 1;
+        self.scope = outer;
+    }
+
+    /// Adds a word that may be a path, and the parts of it that may be one, as in `--model=a.bin`.
+    fn add_data(&mut self, word: &Word, usage: Usage, may_be_text: bool) {
+        let atoms = self.expand(&word.atoms);
+        let is_path = atoms.iter().any(|atom| atom.byte() == Some(b'/'));
+        self.add_name(
+            word,
+            &atoms,
+            NameKind::Data(usage),
+            may_be_text && !(is_path && word.split_assignment().is_some()),
+        );
+        for (number, fragment) in split_fragments(&atoms).into_iter().enumerate() {
+            let first = self.names.known.len();
+            self.add_name(word, fragment.atoms, NameKind::Data(usage), true);
+            if word.slots.is_empty() {
+                self.add_name(word, fragment.atoms, NameKind::Importer, true);
+            }
+            for name in &mut self.names.known[first..] {
+                name.is_whole = fragment.follows_equals;
+                name.word = name.word.wrapping_add(number as u32 + 1);
+            }
+        }
+    }
+
+    fn add_name(&mut self, word: &Word, atoms: &[Atom], kind: NameKind, may_be_text: bool) {
+        let has_folder = atoms.iter().any(|atom| atom.byte() == Some(b'/'));
+        let is_absolute = atoms.first().is_some_and(|first| first.byte() == Some(b'/'));
+        let is_searched = kind == NameKind::Program && !has_folder;
+        let folder = if is_absolute || is_searched { &[][..] } else { &self.scope.folder };
+        let all = || folder.iter().chain(atoms);
+        let is_inline = matches!(kind, NameKind::Inline(_));
+        if atoms.is_empty() || (!is_inline && (atoms.len() > MAX_ATOMS || all().any(|a| self.own_folders.contains(a))))
+        {
+            return;
+        }
+        if !is_inline && all().any(|atom| *atom == Atom::Unknown) {
+            let source = RawText(word.source.clone());
+            self.names.unknown.extend((!may_be_text).then_some(UnknownName { source, kind }));
+            return;
+        }
+        let read_list = |name| fill_atoms(&without_slots(self.look_up(name).unwrap_or_default()), &[], false);
+        let is_code = !matches!(kind, NameKind::Data(_));
+        self.names.known.push(Name {
+            kind,
+            word: crc32fast::hash(&word.source),
+            is_whole: true,
+            may_be_text,
+            program_path: if is_code { read_list("PATH") } else { vec![] },
+            module_path: if is_code { read_list("PYTHONPATH") } else { vec![] },
+            atoms: if is_inline { without_slots(atoms.to_vec()) } else { atoms.to_vec() },
+            folder: folder.to_vec(),
+        });
+    }
+}
+
+fn without_slots(mut atoms: Vec<Atom>) -> Vec<Atom> {
+    atoms.retain(|atom| atom.byte().is_some());
+    atoms
+}

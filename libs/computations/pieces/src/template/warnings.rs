@@ -1,0 +1,71 @@
+//! Finds parts of a command that probably do something else than their author expects.
+
+use super::{
+    Template,
+    placeholder::Placeholder,
+    word::{Atom, Word, list_commands},
+};
+use crate::{PieceKind, RawText};
+
+/// Words that a shell would take as operators.
+const OPERATORS: [&str; 7] = ["|", "&&", "||", ">", ">>", "<", "2>&1"];
+/// Placeholders that are also common names of variables.
+const NAMES: [&str; 4] = ["name", "stem", "index", "out"];
+
+impl Template {
+    /// Returns the warnings about the command of the pieces.
+    pub fn find_warnings(&self) -> Vec<String> {
+        let words: Vec<&Word> = list_commands(&self.parsed.statements).flat_map(|command| &command.words).collect();
+        let operator = words.iter().find(|word| !self.is_shell && word.is_one_of(&OPERATORS)).map(|word| {
+            let operator = RawText(word.text());
+            format!(
+                "`{operator}` is passed to the program as an argument, because no shell runs; for pipes, use --shell"
+            )
+        });
+        let is_value = |atom: &Atom| match atom {
+            Atom::Slot(number) => self.parsed.slots[*number].placeholder == Placeholder::Value,
+            _ => false,
+        };
+        let is_only_value = matches!(&words[..], [word] if matches!(&word.atoms[..], [atom] if is_value(atom)));
+        let listed = (is_only_value && self.kind == PieceKind::Lines).then(|| {
+            "each line is taken as the name of one program; if each line is a whole command, use --commands instead of \
+             a command"
+                .to_owned()
+        });
+        let foreign = words.iter().find_map(|word| self.find_foreign_placeholder(word));
+        let variable = words.iter().find_map(|word| find_replaced_variable(word));
+        [operator, listed, foreign, variable].into_iter().flatten().collect()
+    }
+
+    /// Finds an argument that is a placeholder of GNU parallel, and text here.
+    fn find_foreign_placeholder(&self, word: &Word) -> Option<String> {
+        let text = String::from_utf8(word.text()).ok().filter(|_| word.slots.is_empty())?;
+        let inner = text.strip_prefix('{')?.strip_suffix('}')?;
+        let number = inner.trim_end_matches(['.', '/']);
+        let is_column = !number.is_empty() && number.bytes().all(|byte| byte.is_ascii_digit());
+        let advice = match &self.kind {
+            _ if inner == "#" => "the position of the piece is {index}".to_owned(),
+            _ if !is_column => return None,
+            PieceKind::Rows(columns) => {
+                let column = columns.get(number.parse::<usize>().ok()?.wrapping_sub(1)).or(columns.first())?;
+                format!("name the column, as in {{{}}}", RawText::from(&**column))
+            }
+            _ => "the value of the piece is {}; for several values, use --rows and the names of its columns".to_owned(),
+        };
+        Some(format!("{text} is no placeholder, and is passed as text; {advice}"))
+    }
+}
+
+/// Finds a placeholder in inline code that also has a variable of its name, as in Python's `f"{name}"`.
+fn find_replaced_variable(word: &Word) -> Option<String> {
+    let source = String::from_utf8_lossy(&word.source);
+    let text = String::from_utf8_lossy(&word.text()).into_owned();
+    let is_code = text.contains(['(', ';']) && !word.slots.is_empty();
+    let has_format = ["f\"", "f'", ".format("].iter().any(|mark| text.contains(mark));
+    let is_variable = |name: &str| text.split(|c: char| !c.is_alphanumeric() && c != '_').any(|part| part == name);
+    let is_replaced = |name: &str| {
+        source.matches(&format!("{{{name}}}")).count() > source.matches(&format!("{{{{{name}}}}}")).count()
+    };
+    let name = NAMES.into_iter().find(|name| is_code && has_format && is_variable(name) && is_replaced(name))?;
+    Some(format!("Marea replaces {{{name}}} in the code; for the variable of that name, write {{{{{name}}}}}"))
+}

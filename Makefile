@@ -10,7 +10,7 @@ ifeq ($(wildcard $(or $(CARGO_TARGET_DIR),target)/debug/incremental/*),)
 export CARGO_INCREMENTAL ?= 0
 endif
 
-.PHONY: help up build test test-quick e2e servers delivery lint fmt clippy doc unused alone bench load clean
+.PHONY: help up build test test-all test-quick e2e servers delivery lint fmt clippy doc unused alone bench load clean
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -25,6 +25,11 @@ build: ## Build all programs and tests
 
 test: ## Install the test servers and run all tests, or those with matching names (TESTS=name)
 	@.ci/test $(TESTS)
+
+test-all: ## Run make test, and the long tests that CI leaves out: both installations and all of make e2e
+	@.ci/test
+	@.ci/install
+	@.ci/e2e
 
 test-quick: ## Run the unit tests of all libraries and services, which need no server
 	$(CARGO) test --workspace --lib --quiet -- --skip messages_in_the_data_folder_move $(TESTS)

@@ -6,7 +6,7 @@ on:
   workflow_call:
   workflow_dispatch:
   schedule:
-    # Weekly, without caches, to notice downloads that no longer work.
+    # Weekly, without caches, to notice downloads that no longer work, and with the Kubernetes that has to be built.
     - cron: "17 3 * * 1"
 
 concurrency:
@@ -24,13 +24,14 @@ jobs:
   # Lints and all tests, on the oldest supported broker: Debian 12 has RabbitMQ 3.10.
   checks:
     runs-on: ubuntu-24.04
-    timeout-minutes: 90
+    timeout-minutes: 120
     container:
       image: rust:1.95-bookworm
       # Chromium needs more shared memory than Docker's default of 64 MiB. The real node needs the privileges.
       options: --privileged --shm-size=1g --ulimit nofile=65536
     env:
       MAREA_CACHE: /opt/marea-cache
+      TESTKIT_KUBERNETES: ${{ github.event_name == 'schedule' && '1.35.4' || '' }}
       DEBIAN_FRONTEND: noninteractive
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0

@@ -50,7 +50,7 @@ pub async fn on_the_api_server() -> Result<Vec<Row>> {
     let mut bare = cluster::five_applies(&installation.kubernetes.client().await, TASKS, WARM_UP).await?;
     let (p50, bare) = (percentile(&mut ours, 50.0), percentile(&mut bare, 50.0));
     let passive = Row {
-        what: "POST → DONE of five ConfigMaps, API server 1.35".into(),
+        what: "POST → DONE of five ConfigMaps, real API server".into(),
         ours: format!("p50 {p50:.1} ms"),
         bare: format!("five sequential applies: p50 {bare:.1} ms"),
         ratio: format!("{:.1}", p50 / bare),
@@ -67,7 +67,7 @@ pub async fn on_the_api_server() -> Result<Vec<Row>> {
     Ok(vec![
         passive,
         Row {
-            what: "POST → DONE of the SWJ sample, API server 1.35, kwok".into(),
+            what: "POST → DONE of the SWJ sample, real API server, kwok".into(),
             ours: format!("p50 {ours:.0} ms"),
             bare: format!("applies and watches: p50 {bare:.0} ms"),
             ratio: format!("+{:.0} ms", ours - bare),

@@ -24,6 +24,7 @@ pub async fn measure() -> Result<Vec<Row>> {
     let few = run_echo(few_folder.path(), FEW_PIECES, &[]).await?;
     let repeated = run_echo(few_folder.path(), FEW_PIECES, &[]).await?;
     let many = run_echo(many_folder.path(), MANY_PIECES, &[]).await?;
+    let repeated_files = repeat_over_files().await?;
     let large = run_large_output().await?;
     let few_millis = few.seconds * 1e3 / f64::from(FEW_PIECES);
     let many_millis = many.seconds * 1e3 / f64::from(MANY_PIECES);
@@ -42,15 +43,33 @@ pub async fn measure() -> Result<Vec<Row>> {
             ..describe_memory(&format!("{MANY_PIECES} pieces"), &many)
         },
         describe_memory("one output of 5 GB", &large),
-        Row {
-            what: format!("`marea run` again, after {FEW_PIECES} pieces are done"),
-            ours: format!("{:.2} s", repeated.seconds),
-            bare: NO_GOAL.into(),
-            ratio: NO_GOAL.into(),
-            goal: "≤ 2 s",
-            met: repeated.seconds <= MAX_REPEAT_SECONDS,
-        },
+        describe_repeat("pieces", &repeated),
+        describe_repeat("files", &repeated_files),
     ])
+}
+
+/// Runs one piece per file, and measures the same command again.
+async fn repeat_over_files() -> Result<RunUsage> {
+    let folder = tempfile::tempdir()?;
+    std::fs::create_dir(folder.path().join("in"))?;
+    (0..FEW_PIECES)
+        .try_for_each(|number| std::fs::write(folder.path().join(format!("in/{number}")), number.to_string()))?;
+    let arguments = ["--each", "in", "--", "/bin/echo", "{}"];
+    let first = run_marea(folder.path(), &arguments, &mut tokio::io::sink()).await?;
+    let repeated = run_marea(folder.path(), &arguments, &mut tokio::io::sink()).await?;
+    ensure!(repeated.output_bytes == first.output_bytes, "the second start printed another result");
+    Ok(repeated)
+}
+
+fn describe_repeat(noun: &str, usage: &RunUsage) -> Row {
+    Row {
+        what: format!("`marea run` again, after {FEW_PIECES} {noun} are done"),
+        ours: format!("{:.2} s", usage.seconds),
+        bare: NO_GOAL.into(),
+        ratio: NO_GOAL.into(),
+        goal: "≤ 2 s",
+        met: usage.seconds <= MAX_REPEAT_SECONDS,
+    }
 }
 
 /// Runs one piece that prints [`OUTPUT_BYTES`].

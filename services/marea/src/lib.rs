@@ -23,7 +23,7 @@ use cli_base::{
     ui::{self, Ui},
 };
 
-use crate::cli::{Cli, Command, build_parser};
+use crate::cli::{Cli, build_parser};
 
 /// Parses the arguments, runs the command, and reports a failure.
 pub fn main() -> ExitCode {
@@ -44,7 +44,7 @@ pub fn main() -> ExitCode {
     let mut ui = Ui::new(program.clone(), cli.global.output.format(), cli.global.color);
     let result = match cli.command {
         #[cfg(feature = "full")]
-        Command::Up(options) => cli_up::run(*options, &mut ui),
+        cli::Command::Up(options) => cli_up::run(*options, &mut ui),
         command => block_on(commands::run(command, &cli.global, &mut ui)),
     };
     match result {
@@ -65,7 +65,7 @@ fn format_program(cli: &Cli) -> String {
     let (program, server) = (ui::called_program(), &cli.global.server);
     match cli.command {
         #[cfg(feature = "full")]
-        Command::Up(_) => program,
+        cli::Command::Up(_) => program,
         _ if is_default_server(server) => program,
         _ => ui::add_server(&program, server),
     }

@@ -95,6 +95,12 @@ async fn stay_busy(task: &Task, queue: &Queue) -> Infallible {
     }
 }
 
+/// Returns the number of messages that a worker should hold, from its recent time per piece.
+fn choose_prefetch(piece_time: Option<Duration>) -> u16 {
+    let batch = piece_time.map_or(1.0, |time| BATCH_TIME.div_duration_f64(time));
+    (batch as u16).clamp(1, MAX_PREFETCH)
+}
+
 struct Worker<'t> {
     task: &'t Task,
     workspace: Arc<Workspace>,
@@ -150,8 +156,7 @@ impl Worker<'_> {
 
     /// Returns the next message; `None` at SIGTERM, and if results wait while there is none.
     async fn receive(&mut self, queue: &Queue, subscription: &mut Option<Subscription>) -> Result<Option<Delivery>> {
-        let batch = self.piece_time.map_or(1.0, |time| BATCH_TIME.div_duration_f64(time));
-        let prefetch = (batch as u16).clamp(1, MAX_PREFETCH);
+        let prefetch = choose_prefetch(self.piece_time);
         let is_unfit = |old: &mut Subscription| prefetch > 2 * old.prefetch || 2 * prefetch <= old.prefetch;
         if let Some(old) = subscription.take_if(|old| self.outbox.is_empty() && is_unfit(old)) {
             queue.unsubscribe(old.consumer).await?;
@@ -246,5 +251,16 @@ impl Worker<'_> {
             .await?;
         self.stopped.wait_for(|is_stopped| *is_stopped).await?;
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_worker_holds_many_short_pieces_and_one_long_or_unknown_piece() {
+        let times = [None, Some(0), Some(10), Some(400), Some(3_600_000)].map(|time| time.map(Duration::from_millis));
+        assert_eq!(times.map(choose_prefetch), [1, MAX_PREFETCH, 50, 1, 1]);
     }
 }

@@ -4,9 +4,10 @@ use std::{error::Error as StdError, fmt, time::Duration};
 
 use domain::Problem;
 
-use crate::{ProblemDetails, Rejected};
+use crate::ProblemDetails;
 
 /// Maximum number of ballots that an error lists.
+#[cfg(feature = "platform")]
 const MAX_SHOWN_BALLOTS: usize = 20;
 
 /// Error of a request.
@@ -56,7 +57,8 @@ pub struct Refusal {
     /// Body. Always has the status of the response, even if a proxy sent something else.
     pub body: ProblemDetails,
     /// Rejected ballots, if the request cast ballots.
-    pub rejected: Vec<Rejected>,
+    #[cfg(feature = "platform")]
+    pub rejected: Vec<crate::Rejected>,
     /// Time to wait before a retry.
     pub retry_after: Option<Duration>,
 }
@@ -72,7 +74,9 @@ impl fmt::Display for Refusal {
         // The detail already contains problems that concern the whole request.
         let new = |problem: &&Problem| !problem.file.is_empty() || !detail.ends_with(&problem.message);
         errors.iter().filter(new).try_for_each(|problem| write!(f, "\n{problem}"))?;
-        self.rejected.iter().take(MAX_SHOWN_BALLOTS).try_for_each(|ballot| write!(f, "\n{ballot}"))
+        #[cfg(feature = "platform")]
+        self.rejected.iter().take(MAX_SHOWN_BALLOTS).try_for_each(|ballot| write!(f, "\n{ballot}"))?;
+        Ok(())
     }
 }
 

@@ -7,7 +7,7 @@ use reqwest::{Method, RequestBuilder, Response, StatusCode, Url, header};
 use serde::de::DeserializeOwned;
 use tokio::time::Instant;
 
-use crate::{Client, Error, Refusal, Rejected, SIMULATED_HEADER, error::root_cause};
+use crate::{Client, Error, Refusal, SIMULATED_HEADER, error::root_cause};
 
 /// Longest pause between retries.
 const MAX_RETRY_PAUSE: Duration = Duration::from_secs(3);
@@ -129,8 +129,9 @@ fn retry_after(error: &Error) -> Option<Duration> {
 }
 
 #[derive(serde::Deserialize)]
+#[cfg(feature = "platform")]
 struct BallotErrors {
-    errors: Vec<Rejected>,
+    errors: Vec<crate::Rejected>,
 }
 
 /// Reads the body of an error response, up to about [`MAX_ERROR_BYTES`] or the loss of the connection.
@@ -150,6 +151,7 @@ async fn read_refusal(status: StatusCode, url: &Url, response: Response) -> Erro
     let body = read_error_body(response).await;
     let mut refusal = Refusal { body: serde_json::from_slice(&body).unwrap_or_default(), ..Refusal::default() };
     // Errors about ballots have another form: each names its ballot.
+    #[cfg(feature = "platform")]
     if let Ok(BallotErrors { errors }) = serde_json::from_slice(&body) {
         (refusal.body.errors, refusal.rejected) = (vec![], errors);
     }

@@ -49,10 +49,12 @@ pub fn report_skipped(reason: &str) {
     report_unsuitable(reason);
 }
 
-/// Reports a skipped test that this machine cannot run, whatever is installed. Allowed also with `CI=true`.
+/// Reports a skipped test that this machine cannot run, whatever is installed. Allowed also with `CI=true`. The
+/// harness knows no skipping at run time, so `.ci/count-tests` counts these lines, by the name of the test's thread.
 pub fn report_unsuitable(reason: &str) {
     // Ignores errors, because stderr may be closed.
-    let _ = writeln!(std::io::stderr(), "skipped: {reason}");
+    let line = format!("\nskipped: {}: {reason}\n", std::thread::current().name().unwrap_or("a test"));
+    let _ = std::io::stderr().write_all(line.as_bytes());
 }
 
 /// Returns the folder in which `servers/install.sh` installs programs.

@@ -24,7 +24,7 @@ const MISSING_COMMANDS: [&str; 17] = [
 ];
 /// How to get the full program.
 pub const INSTALL_HINT: &str =
-    "install the full program; in a clone of Marea, run: cargo install --locked --force --git \"file://$PWD\" marea";
+    "install the full program; in a clone of Marea, run: cargo install --locked --git \"file://$PWD\" marea";
 
 const EXAMPLES: &str = "\
 Examples:

@@ -3,17 +3,23 @@
 mod bad_input;
 mod cases;
 mod commands;
+mod earlier_versions;
 mod failures;
+mod following;
 mod odd_names;
+mod outputs;
 mod page;
+mod random_changes;
 mod results;
 mod reuse;
+mod shell;
 mod signals;
 mod simulated;
 mod sources;
 
 use std::{
     fs,
+    os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
     process::Command,
     time::Duration,
@@ -62,6 +68,12 @@ impl User {
         let path = self.locate(path);
         fs::create_dir_all(path.parent().expect("below the working folder")).expect("created");
         fs::write(path, content).expect("written");
+    }
+
+    /// Writes a program.
+    fn write_program(&self, path: &str, content: impl AsRef<[u8]>) {
+        self.write(path, content);
+        fs::set_permissions(self.locate(path), fs::Permissions::from_mode(0o755)).expect("changed");
     }
 
     fn read(&self, path: impl AsRef<Path>) -> String {

@@ -25,6 +25,7 @@ fn plain_commands_run_in_stock_images() {
     in_own_network(async || {
         let installation = NodeInstallation::start().await?;
         commands::pieces_are_split_run_and_joined_without_credentials(&User::new(&installation)).await;
+        commands::loaded_files_are_sent_and_followed_and_earlier_results_stay(&User::new(&installation)).await;
         commands::the_form_on_the_page_starts_a_run(&User::new(&installation)).await;
         commands::a_missing_program_is_reported_once(&User::new(&installation)).await;
         commands::files_of_any_size_and_name_travel_once_and_end_with_their_task(&User::new(&installation)).await;

@@ -1,7 +1,7 @@
 //! What users of earlier versions stored and call keeps working.
 
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeSet,
     fs,
     path::{Path, PathBuf},
     process::Command,
@@ -24,19 +24,20 @@ const FIRST_VERSION: &str = "d982ea0";
 /// Line that the list of `c98bb28` has wrong, and its correction: that version required a value, too.
 const CORRECTION: (&str, &str) = ("run --workers  flag", "run --workers  value");
 
-/// One folder per released version. Folders next to the workspace may have versions that the repository lacks.
+/// Returns one folder per released version.
 fn versions() -> Vec<PathBuf> {
-    let mut versions = BTreeMap::new();
-    for folder in ["../shared/released", "services/marea/tests/released"] {
-        let Ok(entries) = fs::read_dir(testkit::workspace().join(folder)) else { continue };
-        for entry in entries.map(|entry| entry.expect("readable")) {
-            if entry.path().join("data.tar.gz").is_file() {
-                versions.insert(entry.file_name(), entry.path());
-            }
-        }
-    }
-    assert!(!versions.is_empty(), "the repository has the data of released versions");
-    versions.into_values().collect()
+    ["d982ea0", "c98bb28", "2d3e3171"].map(locate_version).into()
+}
+
+/// Returns the folder with the data and the interfaces of a released version.
+pub fn locate_version(version: &str) -> PathBuf {
+    testkit::workspace().join("services/marea/tests/released").join(version)
+}
+
+/// Unpacks an archive of a released version.
+pub fn unpack(archive: &Path, folder: &Path) {
+    let unpacked = Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(folder).status().expect("tar runs");
+    assert!(unpacked.success(), "{}", archive.display());
 }
 
 /// A released data folder, opened by this version.
@@ -49,10 +50,7 @@ struct Opened {
 impl Opened {
     fn start(version: &Path) -> Self {
         let dir = tempfile::tempdir().expect("a folder");
-        let archive = version.join("data.tar.gz");
-        let unpacked =
-            Command::new("tar").arg("-xzf").arg(&archive).arg("-C").arg(dir.path()).status().expect("tar runs");
-        assert!(unpacked.success(), "{}", archive.display());
+        unpack(&version.join("data.tar.gz"), dir.path());
         let contests = dir.path().join("contests").display().to_string();
         let up = Up::start(&dir.path().join("data"), &["--contests", &contests, "--admin-token", ADMIN]);
         let token = fs::read_to_string(dir.path().join("token")).expect("a token").trim().to_owned();
@@ -112,6 +110,19 @@ async fn check_computation_and_versions(opened: &Opened) {
     let parts = ["--split=split", "--work=work", "--join=join", "--workers=2..4", "--set=SAMPLES=20", "--wait"];
     ok(opened.run(&[&["run", "pi", "--image=registry.example/swj:1"][..], &parts].concat()));
     ok(opened.run(&["delete", "pi", "--wait"]));
+}
+
+#[tokio::test]
+async fn the_scores_and_codes_of_a_released_audience_stay_valid() {
+    let folder = tempfile::tempdir().expect("a folder");
+    unpack(&locate_version("2d3e3171").join("runs-and-audience.tar.gz"), folder.path());
+    let up = Up::start(&folder.path().join("data"), &[]);
+    let standings = ok(command(&up.server).args(["contest", "standings", "gala"]).output().expect("started").into());
+    assert!(standings.contains("Ceiba") && standings.contains("8.5"), "{standings}");
+    let codes = read(&folder.path().join("codes.csv"));
+    let code = codes.lines().nth(2).and_then(|line| line.split(',').nth(1)).expect("a second code");
+    let page = testkit::http().get(format!("{}/vote/gala?code={code}", up.server)).send().await.expect("it runs");
+    assert!(page.status().is_success() && page.text().await.expect("text").contains("Quetzal"));
 }
 
 fn read(path: &Path) -> String {

@@ -1,1 +1,193 @@
+mod broker;
+mod simulation;
 
+use std::{io::Read as _, sync::Arc, time::Duration};
+
+use computation::{FileRole, UploadFile};
+use object_store::{ObjectStoreExt as _, memory::InMemory};
+use piece_store::StoreFolder;
+use pieces::{ListedPiece, Phase, Piece, PieceId, Step};
+use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
+use serde_json::json;
+use tokio::time::sleep;
+
+use self::simulation::{Behavior, Pod, Simulation};
+use crate::queue::Message;
+
+fn take_a_second(_: Step) -> Behavior {
+    Behavior::Takes(Duration::from_secs(1))
+}
+
+fn list_numbers(numbers: impl Iterator<Item = u32>) -> String {
+    numbers.map(|number| format!("{number}\n")).collect()
+}
+
+/// Breaks the queue and the pods at random for a while.
+async fn inject_faults(simulation: &Simulation, pods: &mut [Pod], random: &mut StdRng) {
+    for round in 0..40 {
+        sleep(Duration::from_millis(random.random_range(50..4_000))).await;
+        let fault = random.random_range(0..7);
+        if fault == 0 {
+            let at = random.random_range(0..pods.len());
+            pods[at] = simulation.start_pod(&format!("pod-{round}"));
+            // Signs of life expire by the real clock, which hardly moves here.
+            let all = simulation.task.store.list_workers(Duration::from_hours(1)).await.expect("listed");
+            simulation.task.store.delete_heartbeats(all).await.expect("deleted");
+        }
+        let queue = &mut *simulation.broker.0.lock();
+        queue.reports_zero = fault == 1;
+        queue.is_down = fault == 2;
+        queue.generation += u32::from(fault == 2 || fault == 3);
+        match fault {
+            4 => queue.waiting.retain(|_| random.random_bool(0.5)),
+            5 => queue.waiting.clear(),
+            6 => queue.waiting.extend(queue.waiting.clone().into_iter().take(5)),
+            _ => {}
+        }
+    }
+    let queue = &mut *simulation.broker.0.lock();
+    queue.reports_zero = false;
+    queue.is_down = false;
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_piece_counts_once_whatever_fails() {
+    let chosen = std::env::var("TESTKIT_SEED").ok().map(|seed| seed.parse().expect("a number"));
+    for seed in chosen.map_or(0..=24, |seed| seed..=seed) {
+        println!("TESTKIT_SEED={seed}");
+        let behavior = |step| match step {
+            Step::Piece(7) => Behavior::KillsContainer,
+            Step::Piece(index) => Behavior::Takes(Duration::from_millis(100 + u64::from(index % 9).pow(4))),
+            _ => take_a_second(step),
+        };
+        let simulation = Simulation::new(&json!({"range": "0..149"}), behavior).await;
+        let mut pods = ["a", "b", "c"].map(|name| simulation.start_pod(name));
+        let mut lifetimes = StdRng::seed_from_u64(!seed);
+        let lead = async {
+            for _ in 0..5 {
+                let lifetime = Duration::from_millis(lifetimes.random_range(0..20_000));
+                if let Ok(status) = tokio::time::timeout(lifetime, simulation.lead()).await {
+                    return status;
+                }
+            }
+            simulation.lead().await
+        };
+        let mut faults = StdRng::seed_from_u64(seed);
+        let (status, ()) = tokio::join!(lead, inject_faults(&simulation, &mut pods, &mut faults));
+        assert_eq!((status.done, status.failed, status.failures[0].index), (149, 1, 7));
+        assert!(status.failures[0].reason.contains("died 3 times"), "{:?}", status.failures);
+        assert_eq!(simulation.read_output().await, list_numbers((0..150).filter(|number| *number != 7)));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn without_faults_each_step_is_published_once_however_long_it_takes() {
+    let behavior =
+        |step| if step == Step::Piece(1) { Behavior::Takes(Duration::from_mins(10)) } else { take_a_second(step) };
+    let simulation = Simulation::new(&json!({"split": "list", "join": "cat"}), behavior).await;
+    assert_eq!(simulation.complete().await.phase, Phase::Done);
+    assert_eq!(simulation.read_output().await, "joined\n");
+    assert_eq!(simulation.broker.0.lock().published, 4);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_new_coordinator_does_not_publish_a_piece_that_a_worker_holds() {
+    let simulation = Simulation::new(&json!({"range": "0..1"}), |_| Behavior::Takes(Duration::from_mins(5))).await;
+    let _pods = ["a", "b", "idle"].map(|name| simulation.start_pod(name));
+    assert!(tokio::time::timeout(Duration::from_secs(30), simulation.lead()).await.is_err());
+    assert_eq!(simulation.lead().await.done, 2);
+    assert_eq!(simulation.broker.0.lock().published, 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_queue_of_a_large_run_has_a_limit() {
+    let simulation = Simulation::new(&json!({"range": "1..30000"}), take_a_second).await;
+    assert!(tokio::time::timeout(Duration::from_secs(3), simulation.lead()).await.is_err());
+    assert_eq!(simulation.broker.0.lock().longest, 20_000);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_piece_fails_with_its_third_death_and_evictions_do_not_count() {
+    let behavior =
+        |step| if step == Step::Piece(0) { Behavior::KillsContainer } else { Behavior::Takes(Duration::from_mins(2)) };
+    let simulation = Simulation::new(&json!({"range": "0..1"}), behavior).await;
+    let evict = async {
+        for _ in 0..5 {
+            let _pod = simulation.start_pod("pod");
+            sleep(Duration::from_mins(1)).await;
+        }
+        simulation.start_pod("pod")
+    };
+    let (status, _pod) = tokio::join!(simulation.lead(), evict);
+    assert_eq!((status.done, status.failed), (1, 1));
+    let runs = simulation.runs.lock();
+    assert_eq!((runs[&Step::Piece(0)], runs[&Step::Piece(1)]), (3, 6));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_mistyped_command_or_list_destroys_no_result() {
+    let mut simulation = Simulation::new(&json!({"range": "0..9", "join": "cat"}), take_a_second).await;
+    simulation.complete().await;
+    simulation.behavior = |_| Behavior::Fails;
+    simulation.revise(&json!({"command": ["ecoh"]}));
+    assert_eq!(simulation.complete().await.notes, ["everything runs again, because the command has changed"]);
+    assert_eq!(simulation.read_output().await, "");
+    simulation.behavior = take_a_second;
+    for fields in [json!({"command": ["printf"]}), json!({"command": ["echo"], "range": "0..1"})] {
+        simulation.revise(&fields);
+        assert_eq!(simulation.complete().await.phase, Phase::Done);
+    }
+    simulation.revise(&json!({"range": "0..9", "join": null}));
+    assert_eq!(simulation.complete().await.reused, 10);
+    assert_eq!(simulation.read_output().await, list_numbers(0..10));
+    assert!(simulation.runs.lock().is_empty());
+}
+
+/// Opens what the runner of version `2d3e3171` has stored: three files, of which the last piece has failed.
+async fn open_format1() -> Simulation {
+    let store = InMemory::new();
+    let mut spec = None;
+    for entry in tar::Archive::new(&include_bytes!("tests/format1.tar")[..]).entries().expect("an archive") {
+        let mut entry = entry.expect("an entry");
+        let path = entry.path().expect("a path").display().to_string();
+        let mut content = vec![];
+        entry.read_to_end(&mut content).expect("read");
+        if path == "spec.json" {
+            spec = serde_json::from_slice(&content).ok();
+        } else if entry.header().entry_type().is_file() {
+            store.put(&path.into(), content.into()).await.expect("stored");
+        }
+    }
+    Simulation::open(&StoreFolder::new(Arc::new(store), ""), spec.expect("a spec"), take_a_second)
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_run_of_format_1_is_read_and_reused_and_adopts_the_files_that_its_script_loads() {
+    let mut simulation = open_format1().await;
+    assert_eq!(simulation.read_output().await, "ALPHA\nBETA\n");
+    for (content, reused) in [("a", 2), ("a", 3), ("b", 0)] {
+        let mut upload = simulation.task.read_upload().await.expect("stored");
+        upload.files.retain(|file| file.role != FileRole::Source);
+        let parts = vec![content.repeat(64)];
+        upload.files.push(UploadFile {
+            path: "src/lib.sh".into(),
+            role: FileRole::Source,
+            bytes: 1,
+            executable: false,
+            parts,
+        });
+        let upload = simulation.task.uploads.announce(&upload, u64::MAX).await.expect("stored");
+        simulation.revise(&json!({"upload": upload.id}));
+        assert_eq!(simulation.complete().await.reused, reused);
+        let expected = if reused > 0 { "ALPHA\nBETA\nin/c\n" } else { "in/a\nin/b\nin/c\n" };
+        assert_eq!(simulation.read_output().await, expected);
+    }
+}
+
+#[test]
+fn messages_keep_the_bytes_that_earlier_workers_read() {
+    let listed = ListedPiece { index: 3, id: PieceId([9; 16]), piece: Piece(vec!["a".into()]) };
+    let encode = |message: Message| postcard::to_stdvec(&message).expect("encoded");
+    assert_eq!(encode(Message::for_piece(5, listed)), [&[5, 3][..], &[9; 16], &[1, 1, b'a']].concat());
+    assert_eq!(encode(Message::for_command(5, Step::Join)), [&[5, 255, 255, 255, 255, 15][..], &[0; 17]].concat());
+}

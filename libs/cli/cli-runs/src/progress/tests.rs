@@ -1,4 +1,4 @@
-use cli_base::options::{ColorWhen, GlobalOptions, OutputFormat, OutputTarget};
+use cli_base::options::{ColorWhen, OutputFormat};
 use domain::{
     Fact, FactBody, ObjectRef, ObjectStatus,
     fact::{CommandKind, RevertDetails},
@@ -33,8 +33,7 @@ fn said(progress: &mut Progress, facts: &[Fact]) -> Vec<String> {
 }
 
 fn ui() -> Ui {
-    let output = OutputTarget::Format(OutputFormat::Table);
-    Ui::new("marea".to_owned(), &GlobalOptions { server: String::new(), output, color: ColorWhen::Never })
+    Ui::new("marea".to_owned(), OutputFormat::Table, ColorWhen::Never)
 }
 
 #[test]

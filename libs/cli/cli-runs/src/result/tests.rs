@@ -1,5 +1,5 @@
 use axum::{Router, body::Body, routing::get};
-use cli_base::options::{ColorWhen, GlobalOptions, OutputFormat};
+use cli_base::options::{ColorWhen, OutputFormat};
 use futures::{StreamExt as _, stream};
 
 use super::*;
@@ -17,8 +17,7 @@ async fn get_result_from(router: Router) -> ComputationResult {
 }
 
 fn ui() -> Ui {
-    let output = OutputTarget::Format(OutputFormat::Table);
-    Ui::new("marea".to_owned(), &GlobalOptions { server: String::new(), output, color: ColorWhen::Never })
+    Ui::new("marea".to_owned(), OutputFormat::Table, ColorWhen::Never)
 }
 
 #[tokio::test]

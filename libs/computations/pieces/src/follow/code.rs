@@ -56,6 +56,9 @@ fn split_folders(list: &[u8]) -> impl Iterator<Item = PathBuf> {
     list.split(|byte| *byte == b':').map(|folder| RawText(folder.to_vec()).as_path().to_owned())
 }
 
+/// Kind, working folder and text of a word.
+type SearchKey = (NameKind, PathBuf, RawText);
+
 /// Finds code. Threads may share it.
 pub(super) struct CodeFinder<'v> {
     /// Variables of `--set`.
@@ -63,7 +66,7 @@ pub(super) struct CodeFinder<'v> {
     /// False if the commands run elsewhere, in another environment.
     is_here: bool,
     working_folder: PathBuf,
-    remembered: Mutex<HashMap<(NameKind, PathBuf, RawText), Arc<[CodeFile]>>>,
+    remembered: Mutex<HashMap<SearchKey, Arc<[CodeFile]>>>,
     /// Code that cannot be followed, and why.
     unfollowed: Mutex<BTreeMap<RawText, String>>,
 }

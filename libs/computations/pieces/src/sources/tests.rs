@@ -1,6 +1,6 @@
 use std::{fs, path::Path};
 
-use super::{FileSearch, NumberRange, list_lines, list_rows};
+use super::{FileSearch, NumberRange, OwnOutputs, Separator, list_lines, list_rows};
 use crate::{PieceList, Result};
 
 /// Maximum number of pieces in these tests.
@@ -41,13 +41,30 @@ fn a_range_includes_both_ends_and_keeps_leading_zeros() {
 
 #[test]
 fn every_line_that_is_not_blank_is_a_piece() {
-    let list = |text: &str| list_lines(text.as_bytes(), "list", LIMIT);
+    let list = |text: &str| list_lines(text.as_bytes(), Separator::Line, "list", LIMIT);
     for text in ["a\nb c\na\n", "a\r\nb c\r\na", "a\rb c\ra\r", "\u{feff}a\n\n \t\nb c\na\n\n"] {
         assert_eq!(describe(list(text)), "a|b c|a", "{text:?}");
     }
     assert_refused(list("1\n2\n3\n4\n5\n"), "more than 4 pieces");
     assert_refused(list("a\0b"), "zero byte");
     assert_refused(list(&"x".repeat(200_000)), "longer than 64 KiB");
+}
+
+#[test]
+fn items_between_zero_bytes_stay_as_they_are() {
+    let list = list_lines(&b"a\nb\0 \0\0c\r"[..], Separator::Null, "list", LIMIT).expect("listed");
+    assert_eq!(describe(Ok(list)), "a\\nb| |c\\r");
+}
+
+#[test]
+fn a_row_that_begins_with_a_number_sign_runs_with_a_note() {
+    let list = list_rows(&b"color,name\n#ff0000,red\n"[..], "t.csv", LIMIT).expect("listed");
+    assert!(
+        matches!(&list.notes[..], [note] if note.starts_with("t.csv:2: rows that begin with #")),
+        "{:?}",
+        list.notes
+    );
+    assert_eq!(describe(Ok(list)), "#ff0000, red");
 }
 
 #[test]
@@ -60,6 +77,14 @@ fn tables_are_read_as_spreadsheets_write_them() {
         "sep=;\na;b\n1;x y\n2;z\n",
         "\n\"a\",\"b\",\n\"1\",\"x y\",\n2,z,\n",
         "a,b\n1,x y\na,b\n2,z\n",
+        // pandas, also with two levels of an index, and R's `write.csv`, `write.csv2` and `write.table`.
+        ",a,b\n0,1,x y\n1,2,z\n",
+        ",,a,b\nk,0,1,x y\nk,1,2,z\n",
+        "\"\",\"a\",\"b\"\n\"1\",1,\"x y\"\n\"2\",2,\"z\"\n",
+        "\"\";\"a\";\"b\"\n\"1\";1;\"x y\"\n\"2\";2;\"z\"\n",
+        "\"a\" \"b\"\n\"1\" 1 \"x y\"\n\"2\" 2 \"z\"\n",
+        "a\tb\n1\t1\tx y\n2\t2\tz\n",
+        "# trials of May\na,b\n1,x y\n# repeat the next one\n2,z\n",
     ];
     for text in tables {
         assert_eq!(describe(list(text)), "1, x y|2, z", "{text:?}");
@@ -79,7 +104,9 @@ fn files_are_sorted_and_hidden_or_skipped_ones_are_left_out() {
     let is_skipped = |folder: &Path| folder.ends_with("saved");
     let find = |arguments: &str, limit: u32| {
         let paths: Vec<_> = arguments.split(' ').map(|argument| root.path().join(argument)).collect();
-        FileSearch { option: "--each", limit, is_skipped: &is_skipped }.find(&paths).and_then(|found| found.list(limit))
+        FileSearch { option: "--each", limit, is_skipped: &is_skipped, own: &OwnOutputs::default() }
+            .find(&paths)
+            .and_then(|found| found.list(limit))
     };
     let cases = [
         ("in", "in/a.csv|in/b.txt|in/deep/c.txt"),

@@ -119,7 +119,7 @@ fn render_results(folder: &Path) -> (String, String) {
         come from github.com/kubernetes/examples (279e8e4f) and github.com/dockersamples/example-voting-app (63e9150). Each \
         is checked as a separate task with the permissions of `marea up`: policy `baseline`, with NodePort and LoadBalancer \
         allowed. Each is accepted, or refused with the file, line, field and a fix.\n\n\
-        The test `corpus` of `services/marea` submits each file to `marea up`, with a real Kubernetes 1.35 API server (plus \
+        The test `corpus` of `services/marea` submits each file to `marea up`, with a real Kubernetes API server (plus \
         controller-manager, scheduler and simulated nodes) and with the sandbox. It expects the same answers and numbers of \
         objects, and then deletes the tasks. The 9 files of the voting app together form one task of 10 objects, including \
         the worker's autoscaler, which reaches DONE on both.\n\n\

@@ -1,4 +1,4 @@
-//! Behavior that the sandbox and the real API server 1.35 have in common: one suite for both, without controllers.
+//! Behavior that the sandbox and the real API server have in common: one suite for both, without controllers.
 
 mod apply;
 mod defaults;

@@ -1,4 +1,4 @@
-//! Runs the same suites on the real API server 1.35.
+//! Runs the same suites on the real API server.
 
 use sandbox::{Options as SandboxOptions, Sandbox};
 use testkit::{Kubernetes, KubernetesOptions};

@@ -37,7 +37,15 @@ pub fn in_own_network<T: Send>(test: impl AsyncFnOnce() -> Option<T> + Send) -> 
         let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().expect("a runtime");
         runtime.block_on(Box::pin(test()))
     };
-    std::thread::scope(|scope| scope.spawn(run).join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    // With the name of the test, under which it may be reported as skipped.
+    let thread = std::thread::Builder::new().name(std::thread::current().name().unwrap_or_default().to_owned());
+    std::thread::scope(|scope| {
+        thread
+            .spawn_scoped(scope, run)
+            .expect("a thread")
+            .join()
+            .unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+    })
 }
 
 /// Creates a network namespace through a process, because a thread can do that only with unsafe code. The namespace

@@ -1,5 +1,4 @@
-//! Mistakes that users of other tools made with a computation's own programs. `../shared/cases/computations` describes
-//! them. The tests bring their own files, so they run without that folder.
+//! Mistakes that users of other tools made with a computation's own programs.
 
 use std::{
     fs::{self, Permissions},
@@ -47,4 +46,13 @@ fn a_setting_that_replaces_the_login_of_the_storage_gets_a_warning() {
     let ran = user.run(&format!("{RUN} --work work --set AWS_ACCESS_KEY_ID=id --set AWS_SESSION_TOKEN=hidden"));
     assert_reports(&ran, 0, &["warning: --set AWS_ACCESS_KEY_ID", "MY_AWS_ACCESS_KEY_ID", "MY_AWS_SESSION_TOKEN"]);
     assert!(!ran.err.contains("hidden"), "{}", ran.err);
+}
+
+#[test]
+fn a_number_sign_begins_no_comment_and_a_lost_backslash_gets_a_warning() {
+    let user = User::new();
+    let ran = user.run_with(&format!("{RUN} --export out --work"), &[r"render --color #ff0000 --match \d+ --size 20"]);
+    assert_reports(&ran, 0, &[r"the backslash of `\d` is removed"]);
+    let worker = user.read("out/worker.yaml");
+    assert!(worker.contains("#ff0000") && worker.contains("--size"), "{worker}");
 }

@@ -3,6 +3,7 @@
 use std::{
     fs,
     future::ready,
+    os::unix::process::ExitStatusExt as _,
     process::{Child, Command, Stdio},
 };
 
@@ -48,11 +49,16 @@ impl HeldRun {
         run
     }
 
-    /// Sends a signal to `marea` alone, and returns its exit code.
-    fn stop(&mut self, signal: &str) -> Option<i32> {
+    /// Sends a signal to `marea` alone.
+    fn send(&self, signal: &str) {
         let pid = self.child.id().to_string();
         assert!(Command::new("kill").args([signal, pid.as_str()]).status().expect("sent").success());
-        self.child.wait().expect("ended").code()
+    }
+
+    /// Sends a signal, and returns the number of the one that has ended `marea`.
+    fn stop(&mut self, signal: &str) -> Option<i32> {
+        self.send(signal);
+        self.child.wait().expect("ended").signal()
     }
 }
 
@@ -87,7 +93,7 @@ async fn ctrl_c_ends_children_and_grandchildren_and_the_run_can_continue() {
     let user = User::new();
     let mut run = HeldRun::start(&user).await;
     assert!(run.pids.iter().all(|pid| is_running(pid)), "{:?}", run.pids);
-    assert_eq!(run.stop("-INT"), Some(130));
+    assert_eq!(run.stop("-INT"), Some(2), "a shell leaves its script only if the program ends by the signal");
     // A killed process needs a moment to end.
     let find_survivor = || ready(run.pids.iter().find(|pid| is_running(pid)).map_or(Ok(()), Err));
     until("all processes have ended", TIMEOUT, find_survivor).await.expect("in time");
@@ -95,9 +101,25 @@ async fn ctrl_c_ends_children_and_grandchildren_and_the_run_can_continue() {
 }
 
 #[tokio::test]
+async fn ctrl_z_pauses_all_processes_until_the_run_continues() {
+    let user = User::new();
+    let mut run = HeldRun::start(&user).await;
+    let pids = [&run.pids[..], &[run.child.id().to_string()]].concat();
+    for (signal, should_pause) in [("-TSTP", true), ("-CONT", false)] {
+        run.send(signal);
+        let is_paused =
+            |pid: &&String| fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| stat.contains(") T"));
+        let find_other = || ready(pids.iter().find(|pid| is_paused(pid) != should_pause).map_or(Ok(()), Err));
+        until(signal, TIMEOUT, find_other).await.expect("in time");
+    }
+    assert_eq!(run.stop("-TERM"), Some(15));
+    assert_resumes(&user);
+}
+
+#[tokio::test]
 async fn a_killed_run_continues_with_its_unfinished_pieces() {
     let user = User::new();
-    assert_eq!(HeldRun::start(&user).await.stop("-KILL"), None);
+    assert_eq!(HeldRun::start(&user).await.stop("-KILL"), Some(9));
     assert_resumes(&user);
 }
 

@@ -15,8 +15,9 @@ use super::{User, assert_says, await_some};
 use crate::program::ok;
 
 pub async fn pieces_are_split_run_and_joined_without_credentials(user: &User<'_>) {
-    let piece = "set -e; touch ~/own own; ! touch /bin/x; if touch /marea-runner/x; then exit 1; fi; echo {} $(id -u) $COLOR; echo {index} > {out}/{}.txt; \
-                 env | grep -v _CHECKSUM_ | grep -e AWS -e AMQP -e RABBITMQ -e OF_THE_USER || true; ! cat /proc/$PPID/environ";
+    let piece = "set -e; touch ~/own own; if touch /bin/x || touch /marea-runner/x || cat /proc/$PPID/environ; then exit 1; fi; \
+                 echo {} $(id -u) $COLOR; echo {index} > {out}/{}.txt; \
+                 env | grep -v _CHECKSUM_ | grep -e AWS -e AMQP -e RABBITMQ -e OF_THE_USER || true";
     let texts = ["--split", "echo a; echo b; echo c", "--join", "tac; cat {results}/* > {out}/all", "--shell", piece];
     let words = format!("run plain --image {BUSYBOX_IMAGE} --user 4321 --set COLOR=red --workers 1..2 --save saved");
     user.installation.node.refuse_connections(true);
@@ -31,6 +32,35 @@ pub async fn pieces_are_split_run_and_joined_without_credentials(user: &User<'_>
     assert_eq!(ok(user.run("result plain", &[]).await), "c 4321 red\nb 4321 red\na 4321 red\n");
     assert_says(&ok(user.run("logs plain --piece b", &[]).await), "Read-only file system");
     user.await_no_live_pods("plain").await;
+}
+
+pub async fn loaded_files_are_sent_and_followed_and_earlier_results_stay(user: &User<'_>) {
+    user.write("../in/deep/a.txt", "a\n");
+    user.write("src/work.sh", ". src/words.sh; echo $WORD; umask 077; cp $1 $2; chmod 600 $2; mkdir $3/empty\n");
+    let line = format!("run follow --image {BUSYBOX_IMAGE} --each ../in --workers 1");
+    let run = async |word: &str, options: &str| {
+        user.write("src/words.sh", format!("WORD={word}\n"));
+        user.run(&format!("{line} {options} -- sh src/work.sh {{}} {{out}}/{{.}}.copy {{out}}"), &[]).await
+    };
+    let first = run("old", "--save saved").await;
+    assert_says(&first.err, "src/words.sh (");
+    assert_eq!(ok(first), "old\n");
+    let saved = fs::metadata(user.path("saved/in/deep/a.copy")).expect("saved");
+    assert!(saved.permissions().mode() & 0o777 == 0o600 && user.path("saved/empty").is_dir());
+
+    assert_says(&run("old", "--dry-run").await.err, "would run 0 of 1 piece");
+    assert_says(&run("new", "--dry-run").await.err, "everything runs again, because src/words.sh has changed");
+    assert_eq!(ok(run("new", "--retries 0").await), "new\n");
+    let back = run("old", "--retries 0").await;
+    assert_says(&back.err, "1 reused");
+    assert_eq!(ok(back), "old\n");
+
+    user.write("jobs", "echo 'one\ntwo' | tac\0echo x &> log\0");
+    let listed =
+        user.run(&format!("run follow --image {BUSYBOX_IMAGE} --lines jobs --null --commands --workers 1"), &[]).await;
+    assert_says(&listed.err, "needs bash because of `&>`");
+    assert_eq!(user.run("result follow", &[]).await.out, "two\none\n");
+    user.delete("follow").await;
 }
 
 pub async fn the_form_on_the_page_starts_a_run(user: &User<'_>) {

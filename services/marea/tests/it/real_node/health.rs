@@ -1,5 +1,7 @@
 //! Everyday failures of real containers. All run at the same time, so the node is busy.
 
+use std::time::Duration;
+
 use futures::future::join_all;
 use serde_json::{Value, json};
 use testkit::{BUSYBOX_IMAGE, TIMED_OUT, until};
@@ -57,7 +59,7 @@ async fn read_status(user: &User<'_>, task: &str) -> Value {
 /// Waits until the status contains all texts, and returns it.
 async fn await_texts(user: &User<'_>, task: &str, texts: &[&str]) -> Value {
     let probe = || async {
-        tokio::time::sleep(std::time::Duration::from_millis(500)).await;
+        tokio::time::sleep(Duration::from_millis(500)).await;
         let status = read_status(user, task).await;
         let whole = status.to_string();
         texts.iter().all(|text| whole.contains(text)).then_some(status).ok_or(whole)
@@ -65,10 +67,12 @@ async fn await_texts(user: &User<'_>, task: &str, texts: &[&str]) -> Value {
     until(&format!("{task} shows {texts:?}"), PATIENCE, probe).await.expect("in time")
 }
 
-/// Checks the output of a task whose deadline has passed. A busy kubelet reports causes and logs after a short one.
-#[track_caller]
-fn assert_says_in_time(text: &str, part: &str) {
-    assert!(text.contains(part), "{TIMED_OUT}no `{part}` before the deadline:\n{text}");
+/// Returns how the containers of the pods with this label have last ended, as the kubelet reports it.
+fn read_terminations(user: &User<'_>, label: &str) -> String {
+    let status = ".items[*].status.containerStatuses[*]";
+    user.kubectl(&format!(
+        "get pods --selector {label} --output jsonpath={{{status}.state.terminated}}{{{status}.lastState.terminated}}"
+    ))
 }
 
 async fn a_crash_at_the_start_is_reverted(user: &User<'_>) {
@@ -76,10 +80,19 @@ async fn a_crash_at_the_start_is_reverted(user: &User<'_>) {
     assert_says(&first, "DONE");
     // The line is in no manifest, so it can only come from the log.
     let crashing = deployment("shop", &plain_pod("echo no ledger $((6 * 7)); exit 5"));
-    let ran = apply(user, &crashing, &["--wait", "--on-failure", "revert", "--ready-deadline", "45s"]).await;
+    // Marea can name only what the kubelet has reported before the deadline, with some time to read the log.
+    let probe = || async {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        let ends = read_terminations(user, "app=shop");
+        ends.contains(r#""exitCode":5"#).then_some(()).ok_or(ends)
+    };
+    let reported = tokio::time::timeout(Duration::from_secs(30), until("the crash is reported", PATIENCE, probe));
+    let options = ["--wait", "--on-failure", "revert", "--ready-deadline", "45s"];
+    let (ran, reported) = tokio::join!(apply(user, &crashing, &options), reported);
+    assert!(reported.is_ok(), "{TIMED_OUT}the kubelet did not report the crash within 30 s");
     assert_eq!(ran.code, 1, "{}{}", ran.out, ran.err);
     for text in ["with code 5", "no ledger 42", "reverted to revision 1"] {
-        assert_says_in_time(&ran.out, text);
+        assert_says(&ran.out, text);
         assert_says(&ran.err, text);
         assert_says(&ok(user.run("status shop", &[]).await), text);
         assert_says(&user.read_page("/tasks/shop").await, text);
@@ -115,7 +128,7 @@ async fn each_cause_is_shown_while_waiting(user: &User<'_>) {
         let ran =
             apply(user, &deployment(name, pod), &[options, &["--wait", "--ready-deadline", "15s"][..]].concat()).await;
         assert_eq!(ran.code, 1, "{}{}", ran.out, ran.err);
-        texts.iter().for_each(|text| assert_says_in_time(&ran.err, text));
+        texts.iter().for_each(|text| assert_says(&ran.err, text));
         user.delete(name).await;
     });
     join_all(checks).await;
@@ -133,8 +146,11 @@ async fn failed_jobs_and_missing_programs_end_early(user: &User<'_>) {
         // The test gives up long before the deadline.
         let ran = apply(user, object, &["--wait", "--ready-deadline", "1h"]).await;
         assert_eq!(ran.code, 1, "{}{}", ran.out, ran.err);
-        // On a busy node, containerd may report the exit before it learns that the cause was the memory limit.
-        assert!(!ran.err.contains("exited with code 137"), "{TIMED_OUT}containerd named no cause:\n{}", ran.err);
+        // On a busy node, containerd may report the exit without its cause. Then Marea must say what the kubelet says.
+        let ends =
+            read_terminations(user, &format!("job-name={}", object["metadata"]["name"].as_str().expect("a name")));
+        let has_no_cause = ends.contains(r#""exitCode":137"#) && !ends.contains("OOMKilled");
+        let texts = if has_no_cause { &["exited with code 137"] } else { *texts };
         texts.iter().for_each(|text| assert_says(&ran.err, text));
         user.delete(object["metadata"]["name"].as_str().expect("a name")).await;
     });

@@ -1,4 +1,4 @@
-use cli_base::options::{ColorWhen, GlobalOptions, OutputFormat, OutputTarget};
+use cli_base::options::{ColorWhen, OutputFormat};
 use testkit::Folder;
 
 use super::*;
@@ -21,9 +21,7 @@ fn check_text(rules: &str) -> (Vec<Problem>, String) {
     let sources = Sources::read(slice::from_ref(&file), false).expect("a readable file");
     let (problems, rules) = check_files(&sources, None);
     assert!(problems.iter().all(|problem| problem.file == file.display().to_string()), "{problems:?}");
-    let output = OutputTarget::Format(OutputFormat::Table);
-    let global = GlobalOptions { server: String::new(), output, color: ColorWhen::Never };
-    let ui = Ui::new("marea".to_owned(), &global);
+    let ui = Ui::new("marea".to_owned(), OutputFormat::Table, ColorWhen::Never);
     let verdict = format_verdict(&problems, "1 file", &describe_rules(rules), &ui);
     (problems, verdict)
 }

@@ -260,8 +260,7 @@ impl CodeSearch<'_> {
         let is_own = fs::canonicalize(path).is_ok_and(|real| real.starts_with(&self.finder.working_folder));
         let counts = |name: &&Name| match name.kind {
             NameKind::Data(_) => false,
-            NameKind::Program => is_own && !name.may_be_text,
-            NameKind::Importer => is_own,
+            NameKind::Program | NameKind::Importer => is_own,
             _ => true,
         };
         self.depth += 1;

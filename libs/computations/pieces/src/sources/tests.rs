@@ -53,7 +53,7 @@ fn every_line_that_is_not_blank_is_a_piece() {
 #[test]
 fn items_between_zero_bytes_stay_as_they_are() {
     let list = list_lines(&b"a\nb\0 \0\0c\r"[..], Separator::Null, "list", LIMIT).expect("listed");
-    assert_eq!(describe(Ok(list)), "a\\nb| |c\\r");
+    assert_eq!(describe(Ok(list)), "a\\u{a}b| |c\\u{d}");
 }
 
 #[test]

@@ -25,8 +25,8 @@ fn assert_follows(text: &str, others: &[(&str, &str)], file: &str, content: &str
     assert_reports(&ran, 0, &["2 reused"]);
     user.write(file, content.replace("old", "new"));
     let ran = run_text(&user, "", text);
-    assert_reports(&ran, 0, &["changed", &format!(", {reused} reused")]);
     assert!(ran.out.contains("new"), "{text}: {}", ran.out);
+    assert_reports(&ran, 0, &["changed", &format!(", {reused} reused")]);
 }
 
 #[test]

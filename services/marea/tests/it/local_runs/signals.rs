@@ -15,10 +15,11 @@ use crate::program::ok;
 
 const LINE: &str = "run held --range 1..3 --workers 1";
 /// While the file `hold` exists, the second piece waits with a child, and a grandchild that ignores signals. All end
-/// by themselves when the test's folder is deleted.
+/// by themselves when the test's folder is deleted. The text doesn't name the file, which would make it an input.
 const HOLDS_SECOND_PIECE: &str = "echo out{}; echo {} >> started
-    hold() { while [ -e hold ]; do sleep 0.1; done; }
-    if [ {} = 2 ] && [ -e hold ]; then
+    is_held() { ls | grep -qx 'h[o]ld'; }
+    hold() { while is_held; do sleep 0.1; done; }
+    if [ {} = 2 ] && is_held; then
         hold & echo $! >> pids
         (trap '' INT TERM; hold & echo $! >> pids)
         echo $$ >> pids

@@ -167,7 +167,8 @@ impl From<client::Error> for Failure {
                 "set MAREA_TOKEN to the token alone, mrt_<id>_<secret>, without a line break at its end"
             }
             (Error::Unreachable { .. }, _) => {
-                "start a server with `{marea} up`, or name one: --server URL or MAREA_SERVER=URL"
+                "start a server with `{marea} up`, or name one: --server URL or MAREA_SERVER=URL; for runs on this \
+                 computer, add --local"
             }
             (_, Some(401 | 403)) => suggest_token(&error).unwrap_or_default(),
             (_, Some(404)) => "list your tasks with `{marea} list`",

@@ -130,6 +130,9 @@ impl Run {
             }
         };
         report!("saved {} in {}", format_count(report.saved, "file"), folder.display());
+        if report.outdated > 0 {
+            report!("it also holds {} of earlier results", format_count(report.outdated, "file"));
+        }
         if report.refused == 0 {
             return Ok(());
         }

@@ -172,6 +172,14 @@ impl<'f> Follower<'f> {
         Ok(notes)
     }
 
+    /// Notes the files that `--join` has written into shared folders since it began.
+    pub fn settle_join(&self, shared: &mut SharedFiles, began: u64) {
+        for (name, path) in self.list_shared_paths().filter(|(_, path)| path.as_path().is_dir()) {
+            let Some(files) = self.reader.list_folder(path.as_path(), name.may_be_text) else { continue };
+            shared.folders.entry(path.clone()).or_default().settle_join(path.as_path(), &files, began);
+        }
+    }
+
     /// Returns the code in the signature that has changed since the start.
     pub fn find_changed_code(&self) -> Option<&RawText> {
         let has_changed = |(file, state): &&(CodeFile, Option<Fingerprint>)| {
@@ -245,10 +253,11 @@ impl<'f> Follower<'f> {
         earlier: &[SeenPath],
         is_log: &dyn Fn(&SeenPath) -> bool,
     ) -> Vec<SeenPath> {
-        sights.sort_by(|a, b| (&a.seen.path, a.seen.usage).cmp(&(&b.seen.path, b.seen.usage)));
+        sights.sort_by(|a, b| a.rank().cmp(&b.rank()));
         sights.dedup_by(|later, first| later.seen.path == first.seen.path);
         let read = |sight: Sight| match self.versions.get(&sight.seen.path) {
-            Some(version) if !sight.seen.path.as_path().is_file() => {
+            // `--join` reads the outputs in such a folder, too.
+            Some(version) if piece != PieceId::JOIN && !sight.seen.path.as_path().is_file() => {
                 let state = (*version != 0).then(|| Fingerprint { content: *version, ..Fingerprint::default() });
                 SeenPath { usage: Usage::SharedFolder, is_shared: true, state, ..sight.seen }
             }

@@ -19,6 +19,9 @@ pub use self::{
 };
 use crate::{ListedPiece, Record, Reuse, SeenPath, Signature, Start, Usage, format::format_count};
 
+const UNKNOWN_OUTPUTS: &str = "the reused pieces have printed nothing, and written no file that the command names; \
+    if files that they wrote are gone, use --again";
+
 /// What all pieces depend on now.
 #[derive(Debug, Clone, Default)]
 pub struct Basis {
@@ -57,6 +60,8 @@ pub enum Decision {
 pub struct Planner {
     history: History,
     edition: EditionId,
+    /// Edition from which `--keep-results` takes the results that are missing.
+    donor: Option<EditionId>,
     reuse: Reuse,
     writers: Writers,
     /// Sentence about the choice of the edition.
@@ -66,6 +71,8 @@ pub struct Planner {
     causes: Causes,
     /// Number of results that count only because of `--keep-results`, and a change that concerns the first.
     kept: Option<(u32, Cause)>,
+    /// True while no reused piece has shown a result; `None` before the first.
+    lacks_outputs: Option<bool>,
 }
 
 impl Planner {
@@ -82,13 +89,15 @@ impl Planner {
         let matching = history.find_latest(with_results, |edition| edition.explain_change(basis).is_none());
         let is_complete = matching.is_some_and(|edition| edition.completed.is_some());
         let matching = matching.map(|edition| edition.id);
-        let other = history.find_latest(with_results, |edition| Some(edition.id) != matching);
-        let other = other.filter(|other| with_results.contains(&other.id));
+        let other =
+            history.find_nearest(with_results, basis).filter(|_| reuse == Reuse::DespiteChanges && !is_complete);
         let other = other.and_then(|other| Some((other.id, other.explain_change(basis)?)));
+        let donor = other.as_ref().map(|(id, _)| *id);
         let (chosen, opening) = match (reuse, matching, other, latest) {
             (_, _, _, None) => (None, None),
             (Reuse::Nothing, ..) => (None, Some("everything runs again, because of --again".to_owned())),
-            (Reuse::DespiteChanges, _, Some((id, change)), _) if !is_complete => {
+            (_, _, Some((other, change)), _) => {
+                let id = matching.filter(|id| with_results.contains(id)).unwrap_or(other);
                 (Some(id), Some(format!("the earlier results count because of --keep-results, although {change}")))
             }
             (_, Some(id), _, Some((_, Some(_)))) if with_results.contains(&id) => {
@@ -100,9 +109,23 @@ impl Planner {
             }
         };
         let edition = history.begin_start(chosen, with_results, basis, start);
+        if reuse == Reuse::Nothing {
+            history.forget_logs(edition);
+        }
         let writers = history.open_writers(edition);
         let is_explained = chosen.is_none();
-        Self { history, edition, reuse, writers, opening, is_explained, causes: Causes::default(), kept: None }
+        Self {
+            history,
+            edition,
+            donor,
+            reuse,
+            writers,
+            opening,
+            is_explained,
+            causes: Causes::default(),
+            kept: None,
+            lacks_outputs: None,
+        }
     }
 
     /// Returns the edition that new records belong to.
@@ -118,10 +141,11 @@ impl Planner {
     /// Decides about a piece. `earlier` has its records of all editions, the newest first.
     pub fn decide(&mut self, listed: &ListedPiece, earlier: Vec<Record>, observer: &dyn Observer) -> Decision {
         earlier.first().iter().for_each(|record| self.writers.remember(record));
+        let donated = earlier.iter().find(|record| Some(record.edition) == self.donor && record.is_success()).cloned();
         let mut own = earlier.into_iter().filter(|record| record.edition == self.edition).peekable();
         let without_result = Cause::without_path(if own.peek().is_some() { CauseKind::Failed } else { CauseKind::New });
         let has_failed = own.peek().is_some_and(|newest| !newest.is_success());
-        let checked = match own.find(Record::is_success) {
+        let checked = match own.find(Record::is_success).or(donated) {
             Some(record) => self.check_record(listed, record, observer),
             None => Err(without_result.clone()),
         };
@@ -153,10 +177,11 @@ impl Planner {
                 is_kept = true;
             }
         }
+        self.lacks_outputs = Some(self.lacks_outputs != Some(false) && has_unknown_output(&record, &now));
         let seen = refresh_paths(&record, now, is_kept, &self.writers);
-        Ok(match seen == record.seen && !record.is_format1 {
+        Ok(match seen == record.seen && !record.is_format1 && record.edition == self.edition {
             true => Decision::Reuse(record),
-            false => Decision::Refresh(Record { seen, is_format1: false, stamp: 0, ..record }),
+            false => Decision::Refresh(Record { seen, edition: self.edition, is_format1: false, stamp: 0, ..record }),
         })
     }
 
@@ -166,11 +191,23 @@ impl Planner {
         notes.extend(self.kept.map(|(count, cause)| {
             format!("--keep-results keeps {}, although {}", format_count(count, "result"), cause.describe(false))
         }));
+        if self.lacks_outputs == Some(true) && self.writers.logs.is_empty() {
+            notes.push(UNKNOWN_OUTPUTS.to_owned());
+        }
         if !self.is_explained {
             notes.extend(self.causes.describe(uses_index));
         }
         (self.writers, notes)
     }
+}
+
+/// Returns true for a piece that has read a file without any visible result, as `gzip -k {}` does.
+fn has_unknown_output(record: &Record, now: &[SeenPath]) -> bool {
+    let is_silent = record.stdout.bytes == 0 && record.files.is_empty() && !record.is_format1;
+    is_silent
+        && record.seen.iter().all(|seen| seen.change == crate::Change::None)
+        && now.iter().all(|seen| seen.usage != Usage::SharedFolder)
+        && now.iter().any(|seen| seen.usage == Usage::Input)
 }
 
 /// Returns the paths of a record that counts, with their states of now.

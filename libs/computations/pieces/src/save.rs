@@ -19,12 +19,15 @@ use rustix::{
     io::Errno,
 };
 use sha2::{Digest as _, Sha256};
+use walkdir::{DirEntry, WalkDir};
 
 use self::letter_case::Spellings;
 use crate::{Extent, IoContext as _, PieceId, RawText, Result};
 
 /// Maximum number of refused files that a report names.
 const MAX_REPORTED_REFUSALS: usize = 10;
+/// Maximum number of further entries of a folder that are searched for outdated files.
+const MAX_FOREIGN_ENTRIES: usize = 100_000;
 /// Bytes of an entry in the ledger: two hashes.
 const ENTRY_BYTES: usize = 16;
 
@@ -49,6 +52,8 @@ pub struct SaveReport {
     pub refused: u64,
     /// Reasons for the first of them.
     pub refusals: Vec<String>,
+    /// Number of files in the folder that were saved earlier, and are not part of this result.
+    pub outdated: u64,
 }
 
 /// Writes files into a folder.
@@ -60,6 +65,8 @@ pub struct Saver {
     ledger: Option<File>,
     /// Entries of the ledger, sorted: a hash of each file as it was written, and one of where its content is stored.
     written: Vec<(u64, u64)>,
+    /// Hashes of the files of the ledger that are part of this result.
+    kept: Vec<u64>,
     spellings: Spellings,
     report: SaveReport,
 }
@@ -81,6 +88,7 @@ impl Saver {
             overwrites,
             ledger: None,
             written: vec![],
+            kept: vec![],
             spellings: Spellings::default(),
             report: SaveReport::default(),
         })
@@ -101,8 +109,22 @@ impl Saver {
     }
 
     /// Returns what was saved and what was refused.
-    pub fn finish(self) -> SaveReport {
-        self.report
+    pub fn finish(mut self) -> SaveReport {
+        self.kept.sort_unstable();
+        let is_outdated = |entry: &DirEntry| {
+            let path = entry.path().strip_prefix(&self.path).unwrap_or(entry.path());
+            statat(&self.root, path, AtFlags::SYMLINK_NOFOLLOW).is_ok_and(|about| {
+                let file = hash_file(&path.into(), &about);
+                self.has_written(file) && self.kept.binary_search(&file).is_err()
+            })
+        };
+        let searched = if self.kept.len() < self.written.len() { self.written.len() + MAX_FOREIGN_ENTRIES } else { 0 };
+        let entries = WalkDir::new(&self.path).min_depth(1).into_iter().take(searched).flatten();
+        SaveReport { outdated: entries.filter(is_outdated).count() as u64, ..self.report }
+    }
+
+    fn has_written(&self, file: u64) -> bool {
+        self.written.binary_search_by_key(&file, |(file, _)| *file).is_ok()
     }
 
     /// Writes one file, which appears complete or not at all. If it was written from the same `source` before, its
@@ -179,7 +201,7 @@ impl Saver {
     }
 
     fn write_file<R: Read>(
-        &self,
+        &mut self,
         target: &Target<'_>,
         permissions: Permissions,
         source: u64,
@@ -191,9 +213,10 @@ impl Saver {
         };
         let known = existing.as_ref().map(|about| hash_file(target.path, about));
         if known.is_some_and(|known| source != 0 && self.written.binary_search(&(known, source)).is_ok()) {
+            self.kept.extend(known);
             return Ok(Ok(()));
         }
-        let is_own = known.is_some_and(|known| self.written.binary_search_by_key(&known, |(file, _)| *file).is_ok());
+        let is_own = known.is_some_and(|known| self.has_written(known));
         let may_replace = is_own || self.overwrites;
         match existing.map(|about| FileType::from_raw_mode(about.st_mode)) {
             Some(FileType::Directory) => return Ok(Err("is a folder")),

@@ -4,6 +4,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::{RawText, stored::is_default};
 
+/// The part of a stamp that only a write changes.
+pub(crate) const WRITE_BITS: u64 = u64::MAX << 32;
+
 /// State of a file, a folder or the matches of a pattern.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -15,7 +18,8 @@ pub struct Fingerprint {
     pub modified: u64,
     /// Size.
     pub bytes: u64,
-    /// Hash of inode, size and times, which every write changes. While it stays, the content is not read again.
+    /// Hash of inode, size and times, which every write changes. While it stays, the content is not read again. Its
+    /// upper half leaves out the time of the last change of attributes.
     pub stamp: u64,
     /// True if the last write was so recent that a further one might have left the same stamp.
     #[serde(skip_serializing_if = "is_default")]
@@ -26,6 +30,11 @@ impl Fingerprint {
     /// Returns what has to stay the same for reuse.
     pub fn identify(self) -> (u64, u64) {
         (self.content, self.modified)
+    }
+
+    /// Returns what every write changes, even one of the same content. `chmod` and `ln` don't.
+    pub fn identify_write(self) -> (u64, u64, u64) {
+        (self.content, self.modified, self.stamp & WRITE_BITS)
     }
 }
 

@@ -139,6 +139,7 @@ impl Template {
         if is_shell {
             bash::inspect_commands(&mut template.parsed);
         }
+        bash::inspect_inner_shells(&mut template.parsed);
         template.out_paths = OutPaths::find(&mut template.parsed);
         Ok(template)
     }

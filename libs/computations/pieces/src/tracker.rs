@@ -164,7 +164,7 @@ impl Tracker {
             status.end(Phase::Failed, format!("{failed} of {total} failed{skipped}"));
         } else if conflicts > 0 {
             let files = format_count(conflicts, "file");
-            let advice = "give each piece its own names, for example with {index}";
+            let advice = "give each piece its own names, for example with {index}, or keep a tree with {out}/{}";
             status.end(Phase::Failed, format!("{files} had a name that another piece wrote, too{skipped}; {advice}"));
         } else if !status.phase.has_ended() {
             status.phase = if has_join { Phase::Joining } else { Phase::Done };

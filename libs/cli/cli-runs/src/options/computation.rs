@@ -39,9 +39,9 @@ pub struct ComputationOptions {
     pub join: Option<String>,
     /// Number of pieces that run at the same time, for example 5 or 3..15 [default: the number of cores; 1..10 on a
     /// cluster].
-    #[arg(long, value_name = "N|MIN..MAX")]
+    #[arg(long, short = 'j', alias = "jobs", value_name = "N|MIN..MAX")]
     pub workers: Option<Workers>,
-    /// Environment variable of the commands; may be repeated.
+    /// Environment variable of the commands; may be repeated. A new value repeats all pieces.
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_variable)]
     pub set: Vec<(String, String)>,
     /// File or folder that all pieces read; if it changes, all run again. May be repeated. With --work: a file that
@@ -159,6 +159,7 @@ pub struct PieceOptions {
     #[arg(long)]
     pub again: bool,
     /// Keep the earlier results although the command or a file of all pieces has changed, such as a comment in a script.
+    /// They also count at later starts.
     #[arg(long, conflicts_with = "again")]
     pub keep_results: bool,
     /// Stop at the first failed piece.

@@ -26,7 +26,13 @@ pub fn print_preview(
     let notes = preview(&mut |listed, is_reused| {
         total += 1;
         reused += u32::from(is_reused);
-        let command = commands.select(&listed.piece)?.show(listed.index, &listed.piece);
+        let command = match commands.select(&listed.piece) {
+            Ok(template) => template.show(listed.index, &listed.piece),
+            Err(error) => {
+                report!("piece #{} would fail: {}", listed.index, escape_controls(&error.to_string()));
+                listed.piece.value().to_string()
+            }
+        };
         writeln!(output, "{command}").during("write the output")
     })?;
     output.flush()?;

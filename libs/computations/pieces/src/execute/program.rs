@@ -66,7 +66,8 @@ impl Executor {
             Some(Errno::TOOBIG) => return Ok("the command is too long for the system".to_owned()),
             Some(Errno::NOENT) if is_own_program => {
                 return Ok(format!(
-                    "the program `{program}` does not exist; if each line is a whole command, use --commands"
+                    "the program `{program}` does not exist; give text for a shell to --shell, and if each line is a \
+                     whole command, use --commands"
                 ));
             }
             Some(Errno::NOEXEC | Errno::ACCESS) if is_own_program => {

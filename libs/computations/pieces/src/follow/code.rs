@@ -15,6 +15,7 @@ use parking_lot::Mutex;
 use super::imports::{find_module, find_python_imports, find_r_sources};
 use crate::{
     RawText, Template,
+    pattern::{PatternMatch, visit_matches},
     template::names::{Language, Name, NameKind, Names, remove_dots},
 };
 
@@ -52,6 +53,18 @@ pub(crate) fn search_program(name: &Path, folders: &[u8]) -> Option<PathBuf> {
     split_folders(folders).map(|folder| Path::new(".").join(folder).join(name)).find(|path| is_executable(path))
 }
 
+/// Returns what a pattern matches, as far as it can be read.
+pub(super) fn list_matches(pattern: &RawText) -> Vec<PathBuf> {
+    let mut paths = vec![];
+    let mut add = |found| {
+        paths.extend(if let PatternMatch::Found(path) = found { Some(remove_dots(&path)) } else { None });
+        Ok(())
+    };
+    // The shell cannot read the rest either.
+    let _ = visit_matches(&pattern.0, &|_| false, &mut add);
+    paths
+}
+
 fn split_folders(list: &[u8]) -> impl Iterator<Item = PathBuf> {
     list.split(|byte| *byte == b':').map(|folder| RawText(folder.to_vec()).as_path().to_owned())
 }
@@ -86,6 +99,10 @@ impl<'v> CodeFinder<'v> {
 
     pub fn list_names(&self, template: &Template) -> Names {
         template.list_names(&|name| self.read_variable(name))
+    }
+
+    pub fn note_unfollowed(&self, what: &RawText, reason: &str) {
+        self.unfollowed.lock().insert(what.clone(), reason.to_owned());
     }
 
     pub fn take_unfollowed(&self) -> BTreeMap<RawText, String> {
@@ -127,7 +144,16 @@ impl CodeSearch<'_> {
         let folder = name.fill_folder(values);
         let is_named = self.depth == 0 && name.is_whole && folder.as_os_str().is_empty();
         let search = || search_program(text.as_path(), &name.program_path).filter(|_| self.finder.is_here);
+        let pattern = name.fill_pattern(values);
         match name.kind {
+            // As in `for part in lib/*.sh; do . "$part"; done`.
+            NameKind::Sourced | NameKind::Script(_) if pattern.is_some() => {
+                let language = if let NameKind::Script(language) = name.kind { language } else { Language::Shell };
+                for path in pattern.iter().flat_map(list_matches) {
+                    self.add_file(&path, false);
+                    self.search_script(&path, Some(language), name, &folder);
+                }
+            }
             NameKind::Program if !text.0.contains(&b'/') => {
                 search().into_iter().for_each(|path| self.add_program(text.clone(), &path, name, &folder));
             }
@@ -155,7 +181,7 @@ impl CodeSearch<'_> {
                 self.search_script(&path, Language::of_file(&path), name, &folder);
             }
             NameKind::Module => {
-                let roots = self.list_python_roots(vec![folder], name);
+                let roots = self.list_python_roots(&folder, name, &folder);
                 let module = format!("{text}.__main__");
                 let files = find_module(&module, &roots);
                 files
@@ -165,7 +191,7 @@ impl CodeSearch<'_> {
                 self.add_python(files, roots);
             }
             NameKind::Inline(Language::Python) => {
-                let mut roots = self.list_python_roots(vec![folder.clone()], name);
+                let mut roots = self.list_python_roots(&folder, name, &folder);
                 let imports = find_python_imports(&String::from_utf8_lossy(&text.0), &folder, &mut roots);
                 self.add_python(imports.files, roots);
             }
@@ -195,7 +221,7 @@ impl CodeSearch<'_> {
         // Installed scripts do much that says nothing about the user's work.
         if fs::canonicalize(script).is_ok_and(|real| real.starts_with(&self.finder.working_folder)) {
             let reason = format!("{} {reason}", RawText::from(&*self.shorten(script)));
-            self.finder.unfollowed.lock().insert(what.into(), reason);
+            self.finder.note_unfollowed(&what.into(), &reason);
         }
     }
 
@@ -217,16 +243,17 @@ impl CodeSearch<'_> {
         Some(text)
     }
 
-    /// Adds what a script loads. Without a language, its first line names the interpreter.
+    /// Adds what a script loads. Without a language, its first line or its extension names one.
     fn search_script(&mut self, path: &Path, language: Option<Language>, name: &Name, folder: &Path) {
         let Some(text) = self.read_script(path) else { return };
-        let Some(language) = language.or_else(|| self.add_interpreter(&text, name, folder)) else { return };
+        let language = language.or_else(|| self.add_interpreter(&text, name, folder));
+        let Some(language) = language.or_else(|| Language::of_file(path)) else { return };
         let is_link = path.is_symlink();
         let real = if is_link { self.shorten(&fs::canonicalize(path).unwrap_or_default()) } else { path.to_owned() };
         let home = real.parent().unwrap_or(Path::new(""));
         match language {
             Language::Python => {
-                let mut roots = self.list_python_roots(vec![home.to_owned()], name);
+                let mut roots = self.list_python_roots(home, name, folder);
                 let files = self.find_imports(path, &text, home, &mut roots);
                 self.add_python(files, roots);
             }
@@ -244,7 +271,7 @@ impl CodeSearch<'_> {
         let program = line.split_whitespace().find(is_program)?;
         let path = search_program(Path::new(program), &name.program_path).filter(|_| self.finder.is_here);
         path.iter().for_each(|path| self.add_program(program.into(), path, name, folder));
-        Some(Language::of_interpreter(program.rsplit('/').next()?).unwrap_or(Language::Other))
+        Language::of_interpreter(program.rsplit('/').next()?)
     }
 
     fn add_shell_script(&mut self, path: &Path, text: &[u8], folder: &Path) {
@@ -282,8 +309,11 @@ impl CodeSearch<'_> {
     }
 
     /// Returns the folders in which Python finds local modules.
-    fn list_python_roots(&self, mut roots: Vec<PathBuf>, name: &Name) -> Vec<PathBuf> {
-        roots.extend(split_folders(&name.module_path).filter(|_| !name.module_path.is_empty()));
+    fn list_python_roots(&self, home: &Path, name: &Name, folder: &Path) -> Vec<PathBuf> {
+        let listed = split_folders(&name.module_path).filter(|_| !name.module_path.is_empty());
+        // A path that was built from `$PWD` starts in the folder of the run.
+        let mut roots: Vec<PathBuf> =
+            [home.to_owned()].into_iter().chain(listed.flat_map(|root| [folder.join(&root), root])).collect();
         // The project may be installed in place.
         if ["pyproject.toml", "setup.py"].iter().any(|file| Path::new(file).is_file()) {
             roots.extend(["", "src"].map(PathBuf::from));

@@ -11,7 +11,7 @@ use std::{
 use jiff::Timestamp;
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
-use crate::Fingerprint;
+use crate::{Fingerprint, seen::WRITE_BITS};
 
 /// Files up to this size are compared by content. Reading a larger one could take longer than its piece.
 pub(super) const MAX_COMPARED_BYTES: u64 = 64 << 20;
@@ -45,8 +45,12 @@ fn hash_numbers<const N: usize>(numbers: [i64; N]) -> u64 {
 }
 
 pub(super) fn stamp_file(about: &Metadata) -> u64 {
-    let (inode, bytes) = (about.ino() as i64, about.len() as i64);
-    hash_numbers([inode, bytes, about.mtime(), about.mtime_nsec(), about.ctime(), about.ctime_nsec()])
+    let write = hash_numbers([about.ino() as i64, about.len() as i64, about.mtime(), about.mtime_nsec()]);
+    join_stamps(write, hash_numbers([write as i64, about.ctime(), about.ctime_nsec()]))
+}
+
+fn join_stamps(write: u64, all: u64) -> u64 {
+    (write & WRITE_BITS) | (all & !WRITE_BITS)
 }
 
 /// Returns the fingerprint of a regular file; `None` for anything else.
@@ -111,13 +115,15 @@ pub(super) fn read_files<'p>(
         hash.update(&number.to_le_bytes());
     };
     let mut whole = Fingerprint::default();
-    let mut stamps = Xxh3Default::new();
+    let (mut writes, mut stamps) = (Xxh3Default::new(), Xxh3Default::new());
     for (path, about) in files() {
-        add(&mut stamps, path, stamp_file(&about));
+        let stamp = stamp_file(&about);
+        add(&mut writes, path, stamp & WRITE_BITS);
+        add(&mut stamps, path, stamp);
         whole.bytes += about.len();
         whole.is_recent |= is_recent(&about);
     }
-    whole.stamp = stamps.digest();
+    whole.stamp = join_stamps(writes.digest(), stamps.digest());
     if let Some(known) = known.filter(|known| known.stamp == whole.stamp && !known.is_recent) {
         return known;
     }

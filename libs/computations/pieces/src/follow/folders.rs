@@ -29,6 +29,8 @@ struct FileOwner {
     edition: EditionId,
     /// True if a piece of another edition has written the file since.
     is_displaced: bool,
+    /// True if the file has the name of the piece.
+    has_name: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,13 +59,13 @@ struct WrittenFile {
     state: Fingerprint,
     /// Earliest and latest time of the write, in microseconds since 1970.
     time: (u64, u64),
-    /// Pieces that ran then, and for each whether the file has its name.
-    candidates: Vec<(FileOwner, bool)>,
+    /// Pieces that ran then.
+    candidates: Vec<FileOwner>,
 }
 
 impl WrittenFile {
     fn has_name_of_piece(&self) -> bool {
-        self.candidates.iter().any(|(_, has_name)| *has_name)
+        self.candidates.iter().any(|owner| owner.has_name)
     }
 }
 
@@ -91,6 +93,11 @@ impl FolderListing {
         files.into_iter().map(read).collect()
     }
 
+    /// An empty file, such as `.gitkeep`, says nothing about the purpose of a folder.
+    fn has_inputs(&self) -> bool {
+        self.files.iter().any(|(name, file)| !file.is_output() && file.state.bytes > 0 && name.0 != b".gitignore")
+    }
+
     fn update_version(&mut self) {
         let inputs = self.files.iter().filter(|(_, file)| !file.is_output());
         let inputs: Vec<_> = inputs.map(|(name, file)| (name, file.state.identify())).collect();
@@ -101,12 +108,17 @@ impl FolderListing {
     pub(super) fn compare(&mut self, folder: &Path, paths: &[PathBuf]) -> Vec<((PieceId, Start), Cause)> {
         let mut now: BTreeMap<_, _> =
             self.read_states(folder, paths).into_iter().map(|(name, _, state)| (name, state)).collect();
-        let has_only_outputs = !self.files.is_empty() && self.files.values().all(ListedFile::is_output);
+        let has_only_outputs = self.files.values().any(ListedFile::is_output) && !self.has_inputs();
         let mut lost = vec![];
         let mut has_changed = false;
         self.files.retain(|name, file| {
             let state = now.remove(name);
             let is_same = state.is_some_and(|state| state.identify() == file.state.identify());
+            // It may be something that the first piece has downloaded for all.
+            let has_no_name = |owners: &[FileOwner]| !owners.is_empty() && !owners.iter().any(|owner| owner.has_name);
+            if state.is_some() && !is_same && matches!(&file.role, FileRole::Output(owners) if has_no_name(owners)) {
+                file.role = FileRole::Suspect;
+            }
             let FileRole::Output(owners) = &file.role else {
                 has_changed |= !is_same;
                 return state.map(|state| file.state = state).is_some();
@@ -137,12 +149,10 @@ impl FolderListing {
     ) -> Result<Option<RawText>> {
         let mut written = vec![];
         for (name, about, state) in self.read_states(folder, paths) {
-            let is_known =
-                |file: &ListedFile| (file.state.stamp, file.state.identify()) == (state.stamp, state.identify());
-            if !self.files.get(&name).is_some_and(is_known) {
-                let earliest = read_change_time(&about);
-                let time = (earliest, earliest + find_clock_tick(&about).as_micros() as u64);
-                written.push(WrittenFile { name, state, time, candidates: vec![] });
+            match self.files.get_mut(&name).filter(|file| file.state.identify_write() == state.identify_write()) {
+                Some(file) if file.role == FileRole::Suspect => file.role = FileRole::Input,
+                Some(_) => {}
+                None => written.push(WrittenFile { name, state, time: read_write_time(&about), candidates: vec![] }),
             }
         }
         if written.is_empty() {
@@ -151,7 +161,7 @@ impl FolderListing {
         let pieces = find_candidates(&mut written, data, start)?;
         // The next start takes the other files for somebody else's.
         written.retain(|file| !file.candidates.is_empty());
-        let has_inputs = !self.files.values().all(ListedFile::is_output);
+        let has_inputs = self.has_inputs();
         let new = written.iter().filter(|file| !self.files.contains_key(&file.name)).count();
         let named = written.iter().filter(|file| file.has_name_of_piece()).count();
         let mut changed = None;
@@ -174,6 +184,21 @@ impl FolderListing {
         }
         Ok(changed)
     }
+
+    /// Takes the new files since `began` for outputs of `--join`, which are no inputs of the pieces.
+    pub(super) fn settle_join(&mut self, folder: &Path, paths: &[PathBuf], began: u64) {
+        for (name, about, state) in self.read_states(folder, paths) {
+            if read_write_time(&about).1 >= began {
+                self.files.entry(name).or_insert(ListedFile { state, role: FileRole::Output(vec![]) });
+            }
+        }
+    }
+}
+
+/// Returns the earliest and latest time of the last write, in microseconds since 1970.
+fn read_write_time(about: &Metadata) -> (u64, u64) {
+    let earliest = read_change_time(about);
+    (earliest, earliest + find_clock_tick(about).as_micros() as u64)
 }
 
 /// Finds the pieces that ran while each file was written. Returns the number of pieces that ran.
@@ -187,8 +212,8 @@ fn find_candidates(written: &mut [WrittenFile], data: &dyn RunData, start: Start
         let stem = listed.piece.value().as_path().file_stem().unwrap_or_default().as_encoded_bytes();
         let first = written.partition_point(|file| file.time.1 < record.began);
         for file in written[first..].iter_mut().take_while(|file| file.time.0 <= record.ended) {
-            let owner = FileOwner { piece: record.id, start, edition: record.edition, is_displaced: false };
-            file.candidates.push((owner, contains_word(&file.name.0, stem)));
+            let (edition, has_name) = (record.edition, contains_word(&file.name.0, stem));
+            file.candidates.push(FileOwner { piece: record.id, start, edition, is_displaced: false, has_name });
         }
     }
     Ok(pieces)
@@ -206,8 +231,8 @@ fn contains_word(text: &[u8], word: &[u8]) -> bool {
 
 /// Returns the pieces that may have written a file, and those of other editions whose version it has replaced.
 fn list_owners(file: &WrittenFile, before: Option<ListedFile>) -> Vec<FileOwner> {
-    let candidates = file.candidates.iter().filter(|(_, has_name)| *has_name || !file.has_name_of_piece());
-    let mut owners: Vec<FileOwner> = candidates.map(|(owner, _)| owner.clone()).collect();
+    let candidates = file.candidates.iter().filter(|owner| owner.has_name || !file.has_name_of_piece());
+    let mut owners: Vec<FileOwner> = candidates.cloned().collect();
     if let Some(ListedFile { state, role: FileRole::Output(earlier) }) = before {
         let editions: HashSet<EditionId> = owners.iter().map(|owner| owner.edition).collect();
         let differs = state.identify() != file.state.identify();

@@ -74,16 +74,18 @@ fn add_calls(statement: &str, home: &Path, roots: &mut Vec<PathBuf>, imports: &m
         let index = statement.split("parents[").nth(1).and_then(|rest| rest.split(']').next()?.parse::<u8>().ok());
         let steps = steps.saturating_sub(1) + usize::from(index.unwrap_or_default());
         let of_file = (0..steps).fold(home.to_owned(), |path, _| leave_folder(&path, ".."));
-        let base = if statement.contains("__file__") { of_file } else { PathBuf::new() };
-        let root = texts
-            .iter()
-            .fold(base, |path, text| if *text == ".." { leave_folder(&path, text) } else { path.join(text) });
+        // A variable often stands for the folder of the script.
+        let bases = match statement.contains("__file__") {
+            true => vec![of_file],
+            false if statement.contains("join(") || statement.contains(" / ") => vec![home.to_owned(), PathBuf::new()],
+            false => vec![PathBuf::new()],
+        };
+        let step = |path: PathBuf, text: &&str| if *text == ".." { leave_folder(&path, text) } else { path.join(text) };
         let is_known = statement.contains("__file__") || statement.contains("cwd(") || !texts.is_empty();
-        if is_known && Path::new(".").join(&root).is_dir() {
-            roots.push(root);
-        } else {
-            imports.computed.push("sys.path");
-        }
+        let found = bases.into_iter().map(|base| texts.iter().fold(base, step));
+        let known = roots.len();
+        roots.extend(found.filter(|root| is_known && Path::new(".").join(root).is_dir()));
+        imports.computed.extend((roots.len() == known).then_some("sys.path"));
     }
     for call in ["import_module(", "__import__(", "spec_from_file_location(", "run_path("] {
         let Some((_, argument)) = statement.split_once(call) else { continue };

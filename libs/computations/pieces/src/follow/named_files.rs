@@ -5,7 +5,7 @@ use std::{
     path::PathBuf,
 };
 
-use super::code::{CodeFile, CodeFinder};
+use super::code::{CodeFile, CodeFinder, list_matches};
 use crate::{
     ListedPiece, Template, Usage,
     template::names::{Name, NameKind},
@@ -32,9 +32,15 @@ impl<'v> NamedFiles<'v> {
     /// Returns the existing paths that a command names for all pieces, and the code that it loads.
     pub fn find_shared(&self, template: &Template) -> Vec<NamedFile> {
         let mut files = vec![];
-        for name in self.0.list_names(template).known.iter().filter(|name| name.is_shared()) {
-            let path = name.fill_path(&[]);
+        let names = self.0.list_names(template);
+        names.unknown.iter().for_each(|name| self.0.note_unfollowed(&name.source, "only the shell knows its value"));
+        for name in names.known.iter().filter(|name| name.is_shared()) {
+            let (path, pattern) = (name.fill_path(&[]), name.fill_pattern(&[]));
             match name.kind {
+                NameKind::Data(Usage::Read) if pattern.is_some() => {
+                    let matches = pattern.iter().flat_map(list_matches);
+                    files.extend(matches.map(|path| NamedFile { path, is_whole_word: false }));
+                }
                 NameKind::Data(Usage::Read) if path.exists() && path.file_name().is_some() => {
                     let is_whole_word = name.is_whole && name.fill_folder(&[]).as_os_str().is_empty();
                     files.push(NamedFile { path, is_whole_word });

@@ -69,6 +69,11 @@ impl Sight {
         (!is_covered).then_some(Self { seen, target: Target::File })
     }
 
+    /// Returns what sights are sorted by. Of several with one path, the first counts.
+    pub fn rank(&self) -> (&RawText, Usage, bool) {
+        (&self.seen.path, self.seen.usage, !matches!(self.target, Target::Pattern))
+    }
+
     pub fn of_code(file: &CodeFile, word: u32) -> Self {
         let seen = SeenPath { path: file.name.clone(), word, usage: Usage::Input, ..SeenPath::default() };
         Self { seen, target: Target::Code(file.path.clone()) }

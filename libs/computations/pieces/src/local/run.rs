@@ -10,12 +10,12 @@ use super::{
 };
 use crate::{
     BundleWriter, Error, Executor, Folders, IoContext as _, Job, MAX_PIECES, Phase, PieceCommands, PieceId, PieceList,
-    Record, Result, RunDescription, RunStatus, Source, Template,
+    RawText, Record, Result, RunDescription, RunStatus, Source, Template,
     follow::{Follower, InputFiles},
     frames::FileCursor,
     plan::{Writers, find_joined},
     remove_folder,
-    results::run_join,
+    results::{RunData as _, run_join},
     share_threads,
     sources::{OwnOutputs, list_lines},
 };
@@ -197,6 +197,9 @@ impl LocalRun {
         pool.add_notes(notes);
         let notes = pool.writers.lock().list_notes();
         pool.add_notes(notes);
+        pool.add_notes(find_replaced_input(pool, data)?.map(|path| {
+            format!("a piece has changed {path}, which a reused piece names, so the same command runs that one again")
+        }));
         let code = pool.changed_code.lock().clone();
         pool.add_notes(
             code.map(|code| format!("{code} changed while the pieces ran, so the same command runs them again")),
@@ -229,6 +232,9 @@ impl LocalRun {
                 pool.active.store(1, Ordering::Relaxed);
                 let record = run_join(&self.executor, template, data, &pool.folder.join("tmp"), &mut bundle);
                 pool.active.store(0, Ordering::Relaxed);
+                if let Ok(Some(record)) = &record {
+                    pool.follower.settle_join(&mut pool.memory.lock().shared, record.began);
+                }
                 let earlier = data.list_joins()?.into_iter().next().unwrap_or_default().seen;
                 let explain =
                     |record: &Record| Writers::default().explain_changes(record, &before, observe(&before), &earlier);
@@ -250,4 +256,15 @@ impl LocalRun {
         }
         Ok(())
     }
+}
+
+fn find_replaced_input(pool: &Pool<'_>, data: &LocalData) -> Result<Option<RawText>> {
+    let writers = pool.writers.lock();
+    for state in data.read_pieces().take(if writers.has_writes() { usize::MAX } else { 0 }) {
+        let reused = state?.record.filter(|record| record.start != pool.start);
+        if let Some(path) = reused.as_ref().and_then(|record| writers.find_replaced_input(record)) {
+            return Ok(Some(path.clone()));
+        }
+    }
+    Ok(None)
 }

@@ -80,6 +80,18 @@ impl History {
         wanted.max_by_key(|edition| (with_results.contains(&edition.id), edition.used))
     }
 
+    /// Returns the latest edition with results that differs from the basis. Those with its command come first.
+    pub(super) fn find_nearest(&self, with_results: &HashSet<EditionId>, basis: &Basis) -> Option<&Edition> {
+        let others = self.editions.iter().filter(|other| with_results.contains(&other.id));
+        let others = others.filter(|other| other.explain_change(basis).is_some());
+        others.max_by_key(|other| (other.signature.has_same_part(&basis.signature, Signature::COMMAND), other.used))
+    }
+
+    /// Forgets the logs of an edition, which may have been wrong guesses.
+    pub(super) fn forget_logs(&mut self, id: EditionId) {
+        self.editions.iter_mut().filter(|edition| edition.id == id).for_each(|edition| edition.logs.clear());
+    }
+
     /// Gives the chosen edition, or a new one, the signature of a start, and returns its number.
     pub(super) fn begin_start(
         &mut self,

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use xxhash_rust::xxh3::xxh3_64;
 
-use crate::{Change, RawText, Record, SeenPath, Usage, seen::find_seen};
+use crate::{Change, Fingerprint, RawText, Record, SeenPath, Usage, seen::find_seen};
 
 /// Counts changes that did not overlap in time. One edit by a person is seen by all pieces that run at that moment.
 #[derive(Default, Clone, Copy)]
@@ -52,6 +52,8 @@ struct PathActivity {
     /// What an earlier start has seen.
     earlier: Change,
     rounds: Rounds,
+    /// Content after the latest write of this start.
+    content: Option<(u64, u64)>,
 }
 
 /// Knows which words of a command name outputs, and which paths are logs.
@@ -106,14 +108,16 @@ impl Writers {
         after: Vec<SeenPath>,
         earlier: &[SeenPath],
     ) -> Vec<SeenPath> {
+        let is_output = |seen: &&SeenPath| matches!(seen.usage, Usage::Write | Usage::Append);
         let explain = |seen: SeenPath| {
-            let has_changed_before = find_seen(earlier, &seen.path).is_some_and(|old| old.change != Change::None);
+            let is_expected = find_seen(earlier, &seen.path).is_some_and(|old| old.change != Change::None)
+                || before.iter().filter(is_output).any(|output| output.path.as_path().starts_with(seen.path.as_path()));
             let before = find_seen(before, &seen.path).and_then(|before| before.state);
             let change = match seen.usage {
                 Usage::Unfollowed => return None,
                 Usage::SharedFolder => Change::None,
                 _ if self.is_log(&seen) => return None,
-                _ => self.explain_change(record, &seen, before, has_changed_before),
+                _ => self.explain_change(record, &seen, before, is_expected),
             };
             let counts = seen.state.is_some() && (seen.usage.has_content() || !seen.is_shared);
             (counts || change != Change::None).then_some(SeenPath { change, ..seen })
@@ -125,11 +129,11 @@ impl Writers {
         &mut self,
         record: &Record,
         seen: &SeenPath,
-        before: Option<crate::Fingerprint>,
-        has_changed_before: bool,
+        before: Option<Fingerprint>,
+        is_expected: bool,
     ) -> Change {
         let differs = before.map(|state| state.identify()) != seen.state.map(|state| state.identify());
-        let is_touched = differs || before.map(|state| state.stamp) != seen.state.map(|state| state.stamp);
+        let is_touched = before.map(Fingerprint::identify_write) != seen.state.map(Fingerprint::identify_write);
         let word = self.words.entry(seen.word).or_default();
         word.pieces += 1;
         if is_touched && seen.usage != Usage::Input {
@@ -143,7 +147,7 @@ impl Writers {
             }
             let has_grown = before.zip(seen.state).is_some_and(|(before, after)| after.bytes > before.bytes);
             self.look_for_log(record, seen, is_created, has_grown);
-            if is_created || seen.usage != Usage::Read || self.is_written(seen) || has_changed_before {
+            if is_created || seen.usage != Usage::Read || self.is_written(seen) || is_expected {
                 return Change::Written;
             }
         }
@@ -158,6 +162,7 @@ impl Writers {
         let path = self.add_writer(&seen.path, record);
         path.was_created |= is_created;
         path.rounds.add(record);
+        path.content = seen.state.map(Fingerprint::identify).filter(|_| seen.usage.has_content());
         let is_repeated = path.rounds.count >= 2 && (path.was_created || seen.usage == Usage::Write);
         let is_continued = path.earlier == Change::Written || (path.earlier == Change::Unexplained && has_grown);
         if path.has_many_pieces && (is_written || is_repeated || is_continued || !seen.usage.has_content()) {
@@ -165,6 +170,21 @@ impl Writers {
             self.guessed = self.guessed.take().or_else(|| is_guess.then(|| seen.path.clone()));
             self.logs.insert(seen.path.clone());
         }
+    }
+
+    /// Returns true if this start has written any path that a command names.
+    pub fn has_writes(&self) -> bool {
+        self.paths.values().any(|path| path.content.is_some())
+    }
+
+    /// Finds an input of a reused piece that another piece has changed during this start.
+    pub fn find_replaced_input<'r>(&self, reused: &'r Record) -> Option<&'r RawText> {
+        let is_replaced = |seen: &&SeenPath| {
+            let content = self.paths.get(&xxh3_64(&seen.path.0)).and_then(|path| path.content);
+            let is_input = seen.change == Change::None && seen.usage.has_content() && !self.is_log(seen);
+            is_input && content.is_some() && content != seen.state.map(Fingerprint::identify)
+        };
+        reused.seen.iter().find(is_replaced).map(|seen| &seen.path)
     }
 
     /// Returns remarks about the changes during this start.

@@ -3,7 +3,7 @@
 use super::{
     placeholder::Slot,
     shell::ShellText,
-    word::{Atom, SimpleCommand, Word, list_commands, measure_name},
+    word::{Atom, SimpleCommand, Word, find_shell_code, list_commands, measure_name},
 };
 use crate::{Error, Piece, Result, pattern::expand_braces};
 
@@ -54,6 +54,8 @@ const VARIABLES: [&str; 11] = [
 /// Commands that take names of variables, whose indexes are arithmetic.
 const NAME_TAKERS: [&str; 10] =
     ["declare", "typeset", "local", "export", "readonly", "read", "unset", "mapfile", "readarray", "let"];
+/// Variables whose new values bash reads as arithmetic.
+const NUMERIC_VARIABLES: [&str; 5] = ["RANDOM", "SRANDOM", "SECONDS", "OPTIND", "HISTCMD"];
 /// Operators of `[[ … ]]` whose operands are arithmetic.
 const COMPARISONS: [&str; 6] = ["-eq", "-ne", "-lt", "-le", "-gt", "-ge"];
 /// Texts with which an expansion that runs code begins.
@@ -67,12 +69,27 @@ pub(super) fn inspect_commands(text: &mut ShellText) {
     syntax.iter().for_each(|syntax| text.require_bash(syntax));
     list_commands(&statements).for_each(|command| note_arithmetic(command, text));
     for word in list_commands(&statements).flat_map(|command| command.assignments.iter().chain(&command.words)) {
+        if let Some((name, _)) = word.split_assignment().filter(|(name, _)| NUMERIC_VARIABLES.contains(&&**name)) {
+            text.arithmetic.get_or_insert_default().insert(name);
+        }
         let names = text.arithmetic.as_ref();
         if word.split_assignment().is_some_and(|(name, _)| names.is_some_and(|names| names.contains(&name))) {
             require_numbers(word, &mut text.slots);
         }
     }
     text.statements = statements;
+}
+
+/// Notes arithmetic in the text of `bash -c`, which gets values as its arguments.
+pub(super) fn inspect_inner_shells(text: &mut ShellText) {
+    let has_arithmetic = |command: &SimpleCommand| {
+        let mut inner = ShellText::parse_plain(&command.words[find_shell_code(&command.words)?].text()).ok()?;
+        inspect_commands(&mut inner);
+        inner.arithmetic
+    };
+    if list_commands(&text.statements).find_map(has_arithmetic).is_some() {
+        text.arithmetic.get_or_insert_default();
+    }
 }
 
 fn find_syntax(command: &SimpleCommand) -> Option<String> {
@@ -84,6 +101,7 @@ fn find_syntax(command: &SimpleCommand) -> Option<String> {
     let options = arguments.iter().map(Word::text).take_while(|text| text.starts_with(b"-"));
     let letters = OPTIONS.iter().find(|(known, _)| *known == name).map_or("", |(_, letters)| letters);
     let letter = options.filter(|text| text.len() < 6).flatten().find(|letter| letters.as_bytes().contains(letter));
+    let has_in_format = |part| arguments.first().is_some_and(|format| contains(&format.text(), part));
     let is_appending = name.split_once("+=").is_some_and(|(name, _)| measure_name(name.as_bytes()) == name.len());
     let syntax = match &*name {
         name if BUILTINS.contains(&name) => Some(name),
@@ -91,7 +109,8 @@ fn find_syntax(command: &SimpleCommand) -> Option<String> {
         "[" | "test" if has(&["-v"]) => Some("test -v"),
         "set" if has(&["pipefail"]) => Some("pipefail"),
         "trap" if has(&["ERR", "SIGINT", "SIGTERM"]) => Some("trap with such a name"),
-        "printf" if arguments.first().is_some_and(|format| contains(&format.text(), "%q")) => Some("printf %q"),
+        "printf" if has_in_format("%q") => Some("printf %q"),
+        "printf" if has_in_format("\\x") || has_in_format("\\u") => Some("printf with such an escape"),
         _ if is_appending => Some("+="),
         _ => None,
     };
@@ -110,7 +129,13 @@ fn find_syntax_in_word(word: &Word) -> Option<String> {
 fn note_arithmetic(command: &SimpleCommand, text: &mut ShellText) {
     let Some((program, arguments)) = command.words.split_first() else { return };
     let has_option = |option| arguments.iter().any(|word| word.is_one_of(&[option]));
-    if program.is_one_of(&NAME_TAKERS) || (program.is_one_of(&["printf", "test", "[", "[["]) && has_option("-v")) {
+    let is_plain = |word: &Word| {
+        let is_name = measure_name(&word.source) == word.source.len() && !word.is_one_of(&NUMERIC_VARIABLES);
+        is_name
+            || (word.is_one_of(&["-r"]) || word.split_assignment().is_some()) && program.is_one_of(&["read", "export"])
+    };
+    let takes_names = program.is_one_of(&NAME_TAKERS) && !arguments.iter().all(is_plain);
+    if takes_names || (program.is_one_of(&["printf", "test", "[", "[["]) && has_option("-v")) {
         text.arithmetic.get_or_insert_default();
     }
     let mut operands: Vec<&Word> = vec![];

@@ -8,7 +8,7 @@ use std::{
 };
 
 pub(crate) use self::arguments::Language;
-use self::arguments::{Role, assign_roles, split_fragments};
+use self::arguments::{Role, assign_roles, insert_document, may_be_text, split_at_blanks, split_fragments};
 use super::{
     shell::{SCRIPT_FOLDER, ShellText},
     word::{Atom, Redirection, SimpleCommand, Statement, Word, to_atoms, to_literal},
@@ -21,11 +21,9 @@ const MAX_ATOMS: usize = 4_096;
 const MAX_NESTING: u32 = 4;
 /// Variables that say where and when a command runs, not what it computes.
 const INCIDENTAL_VARIABLES: [&str; 9] = ["HOME", "PWD", "OLDPWD", "PATH", "TMPDIR", "HOSTNAME", "PPID", "SHLVL", "_"];
-/// Programs whose arguments are text, even if they look like `.` or come from an expansion.
-const TEXT_PROGRAMS: [&str; 22] = [
-    "echo", "printf", "jq", "yq", "tr", "cut", "expr", "awk", "sed", "paste", "sort", "basename", "dirname", "seq",
-    "sleep", "kill", "exit", "wait", "test", "[", "[[", ":",
-];
+
+/// Stands for the working folder of the run at the beginning of a path. No path contains this byte.
+const RUN_FOLDER: u8 = 0;
 
 /// Returns the value of an environment variable.
 pub(crate) type Environment<'e> = &'e dyn Fn(&str) -> Option<Vec<u8>>;
@@ -111,6 +109,7 @@ fn fill_atoms(atoms: &[Atom], values: &[Vec<u8>], is_pattern: bool) -> Vec<u8> {
     let mut text = vec![];
     for atom in atoms {
         let literal = match atom {
+            _ if atom.byte() == Some(RUN_FOLDER) => b".",
             Atom::Slot(number) => &values[*number][..],
             Atom::Byte(byte) => std::slice::from_ref(byte),
             other => {
@@ -169,6 +168,13 @@ impl Names {
 struct Scope {
     variables: HashMap<String, Vec<Atom>>,
     folder: Vec<Atom>,
+    /// Folders that `popd` returns to.
+    pushed: Vec<Vec<Atom>>,
+}
+
+/// Returns true for a path that doesn't depend on `cd`.
+fn is_rooted(path: &[Atom]) -> bool {
+    matches!(path.first().and_then(Atom::byte), Some(b'/' | RUN_FOLDER))
 }
 
 struct Collector<'e> {
@@ -198,20 +204,33 @@ impl Collector<'_> {
     fn look_up(&self, name: &str) -> Option<Vec<Atom>> {
         match self.scope.variables.get(name) {
             Some(value) => Some(value.clone()),
-            None if name == "PWD" => Some(to_atoms(b".")),
+            None if name == "PWD" => Some(self.locate_folder()),
             None => (self.environment)(name).map(|value| to_atoms(&value)),
+        }
+    }
+
+    fn locate_folder(&self) -> Vec<Atom> {
+        match &self.scope.folder[..] {
+            [] => to_atoms(&[RUN_FOLDER]),
+            folder if is_rooted(folder) => folder.to_vec(),
+            folder => [&to_atoms(&[RUN_FOLDER, b'/']), folder].concat(),
         }
     }
 
     /// Replaces the variables by their values.
     fn expand(&self, atoms: &[Atom]) -> Vec<Atom> {
-        let expand = |atom: &Atom| match atom {
-            Atom::Variable { name, default } => match self.look_up(name).filter(|value| !value.is_empty()) {
-                Some(value) if value.len() <= MAX_ATOMS => value,
+        let expand = |atom: &Atom| {
+            let Atom::Variable { name, default, is_split } = atom else { return vec![atom.clone()] };
+            let requote = |atom: Atom| match atom.byte() {
+                Some(byte) if *is_split && b" \t\n*?[]".contains(&byte) => Atom::Unquoted(byte),
+                Some(byte) if byte.is_ascii_whitespace() => Atom::Byte(byte),
+                _ => atom,
+            };
+            match self.look_up(name).filter(|value| !value.is_empty()) {
+                Some(value) if value.len() <= MAX_ATOMS => value.into_iter().map(requote).collect(),
                 None if !default.is_empty() => to_atoms(default),
                 _ => vec![Atom::Unknown],
-            },
-            other => vec![other.clone()],
+            }
         };
         atoms.iter().flat_map(expand).collect()
     }
@@ -241,11 +260,11 @@ impl Collector<'_> {
         }
         let words: Vec<Word> =
             command.words.iter().map(|word| Word { atoms: self.expand(&word.atoms), ..word.clone() }).collect();
-        let Some((program, arguments)) = words.split_first() else { return };
-        if self.change_scope(program, arguments) {
+        if words.split_first().is_none_or(|(program, arguments)| self.change_scope(program, arguments)) {
             return;
         }
-        let may_be_text = program.is_one_of(&TEXT_PROGRAMS);
+        let mut words: Vec<Word> = words.iter().flat_map(split_at_blanks).collect();
+        insert_document(&mut words, command.document.as_deref());
         for (at, (word, role)) in words.iter().zip(assign_roles(&words)).enumerate() {
             match role {
                 Role::Ignored => {}
@@ -254,14 +273,14 @@ impl Collector<'_> {
                     self.add_data(word, Usage::Read, true);
                 }
                 Role::ShellCode => self.add_shell_code(&words[at..]),
-                Role::Name(NameKind::Data(usage)) => self.add_data(word, usage, may_be_text),
+                Role::Name(NameKind::Data(usage)) => self.add_data(word, usage, false),
                 Role::Name(kind @ NameKind::Inline(_)) => {
                     self.add_name(word, &word.atoms, kind, true);
                     self.add_data(word, Usage::Read, true);
                 }
                 Role::Name(kind) => self.add_name(word, &word.atoms, kind, false),
                 Role::Argument { also } => {
-                    self.add_data(word, Usage::Read, may_be_text || arguments::is_search_text(&words, at));
+                    self.add_data(word, Usage::Read, may_be_text(&words, at));
                     also.iter().for_each(|kind| self.add_name(word, &word.atoms, *kind, true));
                 }
             }
@@ -272,15 +291,8 @@ impl Collector<'_> {
     /// Follows a command that changes the state of the shell. Returns false for any other.
     fn change_scope(&mut self, program: &Word, arguments: &[Word]) -> bool {
         let name_of = |word: &Word| String::from_utf8_lossy(&word.text()).into_owned();
-        if program.is_one_of(&["cd", "pushd"]) {
-            let target = arguments.iter().rfind(|word| word.text() != b"--");
-            let target = target.map_or(vec![Atom::Unknown], |word| word.atoms.clone());
-            let is_absolute = target.first().is_some_and(|first| first.byte() == Some(b'/'));
-            if is_absolute || self.scope.folder.is_empty() || self.scope.folder.len() > MAX_ATOMS {
-                self.scope.folder = target;
-            } else {
-                self.scope.folder.extend([Atom::Byte(b'/')].into_iter().chain(target));
-            }
+        if program.is_one_of(&["cd", "pushd", "popd"]) {
+            self.change_folder(program, arguments.iter().rfind(|word| word.text() != b"--"));
         } else if program.is_one_of(&["export", "local", "readonly", "declare", "typeset"]) {
             for word in arguments {
                 self.assign(word);
@@ -296,6 +308,27 @@ impl Collector<'_> {
             return false;
         }
         true
+    }
+
+    fn change_folder(&mut self, program: &Word, argument: Option<&Word>) {
+        let here = self.locate_folder();
+        let target = match argument {
+            None if program.is_one_of(&["popd"]) => self.scope.pushed.pop(),
+            Some(word) if word.is_one_of(&["-"]) => self.scope.variables.get("OLDPWD").cloned(),
+            word => word.map(|word| word.atoms.clone()),
+        };
+        let target = target.unwrap_or(vec![Atom::Unknown]);
+        // Programs such as `make` read the folder of a piece without naming anything in it.
+        if let Some(word) = argument.filter(|_| to_literal(&target).is_none()) {
+            self.add_name(word, &target, NameKind::Data(Usage::Read), false);
+        }
+        self.scope.pushed.extend(program.is_one_of(&["pushd"]).then(|| here.clone()));
+        self.scope.variables.insert("OLDPWD".to_owned(), here);
+        if is_rooted(&target) || self.scope.folder.is_empty() || self.scope.folder.len() > MAX_ATOMS {
+            self.scope.folder = target;
+        } else {
+            self.scope.folder.extend([Atom::Byte(b'/')].into_iter().chain(target));
+        }
     }
 
     /// Adds the text of `sh -c`, which is the first word. The others are its parameters.
@@ -338,9 +371,8 @@ impl Collector<'_> {
 
     fn add_name(&mut self, word: &Word, atoms: &[Atom], kind: NameKind, may_be_text: bool) {
         let has_folder = atoms.iter().any(|atom| atom.byte() == Some(b'/'));
-        let is_absolute = atoms.first().is_some_and(|first| first.byte() == Some(b'/'));
         let is_searched = kind == NameKind::Program && !has_folder;
-        let folder = if is_absolute || is_searched { &[][..] } else { &self.scope.folder };
+        let folder = if is_rooted(atoms) || is_searched { &[][..] } else { &self.scope.folder };
         let all = || folder.iter().chain(atoms);
         let is_inline = matches!(kind, NameKind::Inline(_));
         if atoms.is_empty() || (!is_inline && (atoms.len() > MAX_ATOMS || all().any(|a| self.own_folders.contains(a))))

@@ -10,7 +10,7 @@ use std::{collections::BTreeSet, ops::Range};
 pub(crate) use self::words::SCRIPT_FOLDER;
 use super::{
     placeholder::{Slot, Vocabulary},
-    word::{Atom, Redirection, SimpleCommand, Statement, Word},
+    word::{Atom, Quoting, Redirection, SimpleCommand, Statement, Word},
 };
 use crate::{Error, RawText, Result};
 
@@ -83,7 +83,7 @@ struct ShellReader<'t> {
     depth: usize,
     vocabulary: Vocabulary<'t>,
     /// Last lines of the here-documents that begin after the current line.
-    here_ends: Vec<Vec<u8>>,
+    here_ends: Vec<Word>,
     found: ShellText,
 }
 
@@ -167,7 +167,7 @@ impl<'t> ShellReader<'t> {
         if let Some(syntax) = ["|&", ";&"].into_iter().find(|syntax| self.skip(syntax)) {
             self.found.require_bash(syntax);
         } else if self.skip("\n") {
-            self.skip_here_documents()?;
+            self.read_here_documents()?;
         } else if !self.skip("&&") && !self.skip("||") {
             self.at += 1;
         }
@@ -220,8 +220,9 @@ impl<'t> ShellReader<'t> {
     fn read_redirection(&mut self, command: &mut SimpleCommand, end: Option<u8>) -> Result<()> {
         if !self.rest().starts_with(b"<<<") && (self.skip("<<-") || self.skip("<<")) {
             self.skip_blanks();
-            let last_line = self.read_word(false, end)?.text();
+            let last_line = self.read_word(false, end)?;
             self.here_ends.push(last_line);
+            command.document = Some(vec![]);
             return Ok(());
         }
         let found = REDIRECTIONS.into_iter().find(|(operator, ..)| self.skip(operator));
@@ -240,32 +241,40 @@ impl<'t> ShellReader<'t> {
         Ok(())
     }
 
-    fn skip_here_documents(&mut self) -> Result<()> {
+    fn read_here_documents(&mut self) -> Result<()> {
         for last_line in std::mem::take(&mut self.here_ends) {
+            let mut document = vec![b'\n'];
+            let is_expanded = last_line.text() == last_line.source;
             while let Some(line) = self.rest().split_inclusive(|byte| *byte == b'\n').next() {
                 let slots = self.found.slots.len();
                 let end = self.at + line.len();
                 while self.at < end {
-                    self.skip_here_text()?;
+                    self.read_here_text(is_expanded)?;
                 }
                 if self.found.slots.len() > slots {
                     let hint = "set a variable in the first line, as in `file={}`, and use $file";
                     return Err(Error::invalid("a placeholder cannot be used in a here-document", hint));
                 }
-                if line.trim_ascii() == last_line {
+                if line.trim_ascii() == last_line.text() {
                     break;
                 }
+                document.extend(line);
             }
+            let waiting = self.found.statements.iter_mut().find_map(|statement| match statement {
+                Statement::Command(command) => command.document.as_mut().filter(|text| text.is_empty()),
+                Statement::Enter | Statement::Leave => None,
+            });
+            waiting.into_iter().for_each(|text| text.clone_from(&document));
         }
         Ok(())
     }
 
-    /// Moves past one byte or placeholder of a here-document, and notes arithmetic.
-    fn skip_here_text(&mut self) -> Result<()> {
-        if self.rest().starts_with(b"$((") {
-            self.found.arithmetic.get_or_insert_default();
-        }
-        if !self.read_braces(super::word::Quoting::None, false, &mut Vec::<Atom>::new())? {
+    /// Reads one byte, placeholder or expansion of a here-document.
+    fn read_here_text(&mut self, is_expanded: bool) -> Result<()> {
+        let mut atoms: Vec<Atom> = vec![];
+        if is_expanded && matches!(self.rest(), [b'$' | b'`', ..] | [b'\\', b'$' | b'`' | b'\\', ..]) {
+            self.read_part(Quoting::Double, false, &mut atoms)?;
+        } else if !self.read_braces(Quoting::None, false, &mut atoms)? {
             self.at += 1;
         }
         Ok(())

@@ -23,15 +23,15 @@ pub(crate) enum Atom {
     Unquoted(u8),
     /// The placeholder with this number.
     Slot(usize),
-    /// A variable of the shell, and the text that replaces it if it is empty.
-    Variable { name: String, default: Vec<u8> },
+    /// A variable of the shell, and the text that replaces it if it is empty. Outside of quotes, its value is split.
+    Variable { name: String, default: Vec<u8>, is_split: bool },
     /// An expansion whose result only the running shell knows.
     Unknown,
 }
 
 impl Atom {
     pub fn variable(name: &str) -> Self {
-        Self::Variable { name: name.to_owned(), default: vec![] }
+        Self::Variable { name: name.to_owned(), default: vec![], is_split: false }
     }
 
     pub fn byte(&self) -> Option<u8> {
@@ -110,6 +110,8 @@ pub(crate) struct SimpleCommand {
     pub assignments: Vec<Word>,
     pub words: Vec<Word>,
     pub redirections: Vec<(Redirection, Word)>,
+    /// Text of its here-document; empty until the reader has reached that.
+    pub document: Option<Vec<u8>>,
 }
 
 /// Part of a command, in the order in which a shell reaches it.

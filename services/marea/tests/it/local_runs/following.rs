@@ -42,6 +42,12 @@ fn a_path_that_is_built_from_a_piece_repeats_only_that_piece() {
         "sh -c 'cat data/$1/x.txt' _ {}",
         "echo \"$(cat data/{}/x.txt)\"",
         "sort <(cat data/{}/x.txt)",
+        "cd data/{} && grep -rh '[a-z]'",
+        "cd data; true; cd - >/dev/null; cat data/{}/x.txt",
+        "pushd data >/dev/null; popd >/dev/null; cat data/{}/x.txt",
+        "top=$PWD; cd data; cat $top/data/{}/x.txt",
+        "files='ids data/{}/*.txt'; cat $files",
+        "f={}; cat <<END\n$(cat data/$f/x.txt)\nEND",
     ];
     for text in texts {
         assert_follows(text, &[("data/b/x.txt", "b\n")], "data/a/x.txt", "old\n", 1);
@@ -67,6 +73,7 @@ fn files_folders_and_programs_of_all_pieces_repeat_everything() {
         "$PWD/bin/../bin/tool {}",
         "if true; then (cd bin; ./tool {}); fi",
         "./wrap {}",
+        "chmod +x bin/tool; bin/tool {}",
     ];
     for text in texts {
         assert_follows(text, &[("wrap", "#!/bin/sh\nexec tool \"$@\"\n")], "bin/tool", "#!/bin/sh\necho old\n", 0);
@@ -81,9 +88,13 @@ fn source_files_count_with_those_that_they_load() {
         ("src/lib/__main__.py", "from .model import WORD; print(WORD)"),
         ("src/lib/model.py", "from .words import WORD"),
     ];
-    for text in
-        ["python3 -u src/fit.py", "src/fit.py", "PYTHONPATH=src python3 -m lib", "cd src; python3 -c 'import fit'"]
-    {
+    for text in [
+        "python3 -u src/fit.py",
+        "src/fit.py",
+        "PYTHONPATH=src python3 -m lib",
+        "cd src; python3 -c 'import fit'",
+        "cd src/lib; PYTHONPATH=.. python3 - {} <<'END'\nimport fit\nEND",
+    ] {
         assert_follows(text, &python, "src/lib/words.py", "WORD = 'old'", 0);
     }
     let shell =
@@ -91,6 +102,8 @@ fn source_files_count_with_those_that_they_load() {
     for text in ["src/run.sh", "sh src/run.sh", "source src/first.sh; printenv WORD; :"] {
         assert_follows(text, &shell, "words.sh", "export WORD=old", 0);
     }
+    let parts = [("run.sh", "for part in lib/*.sh; do . \"$part\"; done\necho $WORD")];
+    assert_follows("./run.sh {}", &parts, "lib/words.sh", "WORD=old", 0);
     // R is not installed for the tests, so a stand-in prints the file that it would load.
     let r = [
         ("bin/Rscript", "#!/bin/sh\nhead R/wo*"),
@@ -117,7 +130,7 @@ fn what_cannot_be_followed_is_named_at_every_start() {
     let user = User::new();
     (0..20_001).for_each(|number| user.write(format!("huge/{number}"), ""));
     user.write("data/a.txt", "");
-    let text = "ls huge . >/dev/null; cat \"data/$(echo a).txt\"; : {}";
+    let text = "ls huge . >/dev/null; sort \"data/$(echo a).txt\"; : {}";
     for reused in [", 0 reused", ", 2 reused"] {
         let notes = [
             "`huge` repeat nothing",
@@ -195,4 +208,41 @@ fn a_file_that_changes_during_a_piece_repeats_it() {
         assert!(ok(run_text(&user, "", &text)).starts_with("new"), "{file}");
         assert_reports(&run_text(&user, "", &text), 0, &["2 reused"]);
     }
+}
+
+#[test]
+fn kept_results_are_those_of_the_same_command_and_replace_no_newer_ones() {
+    let user = User::new();
+    user.write("fit.sh", "echo $2");
+    ok(run_text(&user, "", "sh fit.sh {} good"));
+    ok(run_text(&user, "", "sh fit.sh {} typo"));
+    user.write("fit.sh", "[ $1 = a ] && echo newer");
+    assert_reports(&run_text(&user, "", "sh fit.sh {} good"), 1, &["1 of 2"]);
+    assert_eq!(ok(run_text(&user, "--keep-results", "sh fit.sh {} good")), "newer\ngood\n");
+    assert_eq!(ok(run_text(&user, "", "sh fit.sh {} good")), "newer\ngood\n");
+}
+
+#[test]
+fn a_file_of_a_shared_folder_stays_an_input_after_edits_during_two_starts() {
+    let user = User::new();
+    user.write("model/w", "first\n");
+    user.write("edit.sh", "[ $1 = b ] || [ ! -e next ] || mv next model/w");
+    let text = "grep -rh . model; sh edit.sh {}";
+    for word in ["second\n", "third\n"] {
+        user.write("next", word);
+        assert_reports(&run_text(&user, "--workers 1 --again", text), 0, &["model/w changed while"]);
+        assert_eq!(ok(run_text(&user, "", text)), word.repeat(2));
+    }
+}
+
+#[test]
+fn a_start_says_that_a_piece_has_changed_the_input_of_a_reused_one() {
+    let user = User::new();
+    user.write("jobs", "sort a > b\ncat b\n");
+    let run = || user.run("run r --lines jobs --commands --workers 1");
+    user.write("a", "old\n");
+    ok(run());
+    user.write("a", "new\n");
+    assert_reports(&run(), 0, &["a piece has changed b, which a reused piece names"]);
+    assert_eq!(ok(run()), "new\n");
 }

@@ -106,3 +106,29 @@ fn replaced_results_leave_the_disk() {
     assert_eq!([1, 2, 3, 4, 3].map(measure), [2_000, 4_000, 4_000, 4_000, 4_000].map(Some));
     assert_eq!(ok(user.run("result r --local")).len(), 2_000);
 }
+
+#[test]
+fn the_join_sees_all_of_a_shared_folder_and_its_output_there_repeats_no_piece() {
+    let user = create_user();
+    user.write("res/.gitkeep", "");
+    let join = "grep -rh . res --include '*.txt' | sort > res/total";
+    let run = || user.run_with(&format!("{LINE} --join"), &[join, "--", "cp", "{}", "res"]);
+    ok(run());
+    assert_reports(&run(), 0, &["3 reused"]);
+    user.write("in/a.txt", "d");
+    assert_reports(&run(), 0, &["2 reused"]);
+    assert_eq!(user.read("res/total"), "b\nc\nd\n");
+}
+
+#[test]
+fn outputs_that_marea_cannot_see_and_saved_files_of_earlier_results_get_a_note() {
+    let user = create_user();
+    let line = "run r --each in/*.txt -- gzip -k";
+    ok(user.run(line));
+    assert_reports(&user.run(line), 0, &["written no file that the command names", "--again"]);
+
+    let line = "run saved --each in/*.txt --save saved -- cp {} {out}/{name}";
+    ok(user.run(line));
+    fs::rename(user.locate("in/a.txt"), user.locate("in/d.txt")).expect("renamed");
+    assert_reports(&user.run(line), 0, &["saved 3 files", "it also holds 1 file of earlier results"]);
+}

@@ -15,6 +15,28 @@ fn the_syntax_of_bash_is_run_by_bash_or_refused_without_it() {
 }
 
 #[test]
+fn reading_a_file_and_escapes_mean_what_they_do_in_bash() {
+    let user = User::new();
+    user.write("a", "text");
+    for (text, printed) in [("echo $(<{})", "text\n"), (r"printf '\x41%s' {}", "Aa"), ("echo $\"b\"{}", "ba\n")] {
+        assert_eq!(ok(user.run_shell("run r --each a", text)), printed);
+    }
+}
+
+#[test]
+fn a_value_with_code_fails_in_hidden_arithmetic_and_is_text_elsewhere() {
+    let user = User::new();
+    let value = "a[$(touch ran)]\n";
+    user.write("list", value);
+    for text in ["RANDOM={}; echo $RANDOM", "bash -c 'echo $(($1 + 1))' _ {}", "[[ x ]]; read {} < list"] {
+        assert_reports(&user.run_shell("run r --lines list", text), 1, &["0 of 1"]);
+        assert!(!user.locate("ran").exists(), "{text}");
+    }
+    let text = "export LC_ALL=C; echo {} | while read -r line; do echo \"$line\"; done";
+    assert_eq!(ok(user.run_shell("run r --lines list", text)), value);
+}
+
+#[test]
 fn a_piece_fails_if_a_process_that_it_left_running_is_killed() {
     let user = User::new();
     let ran = user.run_shell("run r --range 1..1", "sleep 60 > {out}/{} 2>&1 &");
@@ -38,6 +60,7 @@ fn the_lines_of_a_list_can_be_whole_commands_or_end_with_zero_bytes() {
     user.write("a", "one\n");
     user.write("jobs", "tr a-z A-Z < a\n[[ x ]] && echo '{}'\necho 'open\n");
     assert_reports(&user.run("run jobs --lines jobs --commands"), 1, &["quotation mark is not closed", "2 of 3"]);
+    assert_reports(&user.run("run jobs --lines jobs --commands --dry-run"), 0, &["piece #2 would fail", "1 of 3"]);
     user.write("a", "two\n");
     assert_reports(&user.run("run jobs --lines jobs --commands"), 1, &["because a has changed", "1 reused"]);
     assert_eq!(user.run("result jobs --local").out, "TWO\n{}\n");

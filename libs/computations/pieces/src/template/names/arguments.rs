@@ -5,7 +5,7 @@ use std::path::Path;
 use super::NameKind;
 use crate::{
     seen::Usage,
-    template::word::{Atom, Word, find_shell_code, is_shell_name},
+    template::word::{Atom, Word, find_shell_code, is_shell_name, to_atoms},
 };
 
 /// Programs that run the command in their arguments.
@@ -13,6 +13,14 @@ const WRAPPERS: [&str; 18] = [
     "env", "nice", "ionice", "nohup", "timeout", "time", "stdbuf", "taskset", "xargs", "exec", "command", "setsid",
     "flock", "sudo", "srun", "mpirun", "mpiexec", "parallel",
 ];
+/// Programs whose arguments are text, even if they look like `.` or come from an expansion.
+const TEXT_PROGRAMS: [&str; 16] = [
+    "echo", "printf", "tr", "expr", "basename", "dirname", "seq", "sleep", "kill", "exit", "wait", "test", "[", "[[",
+    ":", "return",
+];
+/// Programs whose arguments are text too, apart from files at the end, and the number of texts before those.
+const FILTERS: [(&str, usize); 7] =
+    [("jq", 1), ("yq", 1), ("awk", 1), ("sed", 1), ("cut", 0), ("paste", 0), ("sort", 0)];
 /// Interpreters of languages whose imports Marea does not read. A version may follow, as in `php8`.
 const OTHER_INTERPRETERS: [&str; 7] = ["node", "perl", "ruby", "php", "julia", "lua", "deno"];
 /// Bytes that separate several paths in one word, or a path from an option or from code.
@@ -130,10 +138,36 @@ fn find_code(arguments: &[Word], language: Language) -> Option<(usize, NameKind)
     }
 }
 
-/// Returns true for the text that `grep` searches.
-pub(super) fn is_search_text(words: &[Word], at: usize) -> bool {
+/// Returns true for an argument that is more likely text than a path, such as what `grep` searches.
+pub(super) fn may_be_text(words: &[Word], at: usize) -> bool {
+    let program = words[0].file_name();
     let is_option = |word: &Word| word.text().starts_with(b"-");
-    words[0].file_name().ends_with("grep") && words[1..at].iter().all(is_option)
+    let Some((_, texts)) = FILTERS.iter().find(|(name, _)| *name == program) else {
+        return TEXT_PROGRAMS.contains(&&*program) || (program.ends_with("grep") && words[1..at].iter().all(is_option));
+    };
+    let is_value = is_option(&words[at]) || words[at - 1].is_one_of(&["-d", "-f", "-c", "-t", "-k", "-e"]);
+    let is_file = at + 1 == words.len() && words[1..at].iter().filter(|word| !is_option(word)).count() >= *texts;
+    is_value || !is_file || !words[at].atoms.contains(&Atom::Unknown)
+}
+
+/// Splits a word at the blanks that a variable outside of quotes has brought into it.
+pub(super) fn split_at_blanks(word: &Word) -> Vec<Word> {
+    let parts = word.atoms.split(|atom| matches!(atom, Atom::Unquoted(b' ' | b'\t' | b'\n')));
+    let parts: Vec<Word> =
+        parts.filter(|atoms| !atoms.is_empty()).map(|atoms| Word { atoms: atoms.to_vec(), ..word.clone() }).collect();
+    if parts.is_empty() { vec![word.clone()] } else { parts }
+}
+
+/// Makes the here-document of an interpreter without a script its argument, as after `-c`.
+pub(super) fn insert_document(words: &mut Vec<Word>, document: Option<&[u8]>) {
+    let Some(document) = document else { return };
+    let find_language = |(at, word): (usize, &Word)| Some((at, Language::of_interpreter(&word.file_name())?));
+    let Some((at, language)) = words.iter().enumerate().find_map(find_language) else { return };
+    if find_code(&words[at + 1..], language).is_none() {
+        let option = if matches!(language, Language::Python | Language::Shell) { b"-c" } else { b"-e" };
+        let to_word = |text: &[u8]| Word { atoms: to_atoms(text), source: text.to_vec(), slots: 0..0 };
+        words.splice(at + 1..at + 1, [to_word(option), to_word(document)]);
+    }
 }
 
 /// Part of a word that may be a path.

@@ -108,7 +108,7 @@ impl ShellReader<'_> {
     }
 
     /// Reads one byte, quoted text or expansion, outside of quotes or within double quotes.
-    fn read_part(&mut self, quoting: Quoting, begins_word: bool, atoms: &mut Vec<Atom>) -> Result<()> {
+    pub(super) fn read_part(&mut self, quoting: Quoting, begins_word: bool, atoms: &mut Vec<Atom>) -> Result<()> {
         let is_quoted = quoting == Quoting::Double;
         let rest = self.rest();
         self.at += 1;
@@ -126,7 +126,13 @@ impl ShellReader<'_> {
                 self.at += 1;
                 self.read_quoted(Quoting::Escaped, begins_word, atoms)?;
             }
-            [b'$', ..] => self.descend(|reader| reader.read_expansion(quoting, atoms))?,
+            [b'$', b'"', ..] if !is_quoted => self.found.require_bash("$\""),
+            [b'$', ..] => {
+                self.descend(|reader| reader.read_expansion(quoting, atoms))?;
+                if let (Quoting::None, Some(Atom::Variable { is_split, .. })) = (quoting, atoms.last_mut()) {
+                    *is_split = true;
+                }
+            }
             [b'`', ..] => self.read_substitution(b'`', atoms)?,
             [byte, ..] => atoms.push(if is_quoted { Atom::Byte(*byte) } else { Atom::Unquoted(*byte) }),
             [] => {}
@@ -199,6 +205,9 @@ impl ShellReader<'_> {
     /// Reads `$(…)` or backticks. Knows the results of the usual ways to ask for a folder.
     fn read_substitution(&mut self, end: u8, atoms: &mut Vec<Atom>) -> Result<()> {
         let begin = self.at;
+        if matches!(self.rest().trim_ascii_start(), [b'<', next, ..] if !b"<(".contains(next)) {
+            self.found.require_bash("$(<");
+        }
         self.read_subshell(end)?;
         let inner = String::from_utf8_lossy(&self.text[begin..self.at.min(self.text.len())]);
         if inner.contains("dirname") && ["$0", "${0}", "BASH_SOURCE"].iter().any(|name| inner.contains(name)) {
@@ -250,7 +259,7 @@ impl ShellReader<'_> {
             _ if !is_plain || operator != begin + name.len() => Atom::Unknown,
             b"}" => Atom::variable(&name),
             [b':', b'-' | b'=', default @ .., b'}'] if is_text(default) => {
-                Atom::Variable { name, default: default.to_vec() }
+                Atom::Variable { name, default: default.to_vec(), is_split: false }
             }
             _ => Atom::Unknown,
         })

@@ -90,7 +90,7 @@ impl Contests {
             async move {
                 ballots_confirmed.cancelled().await;
                 if tokio::time::timeout(COUNT_TIMEOUT, wait_until_empty(&*bus)).await.is_err() {
-                    tracing::warn!("time limit reached; the remaining ballots will be counted after the next start");
+                    tracing::warn!(target: "marea", "time limit reached; the remaining ballots will be counted after the next start");
                 }
                 stop.cancel();
             }

@@ -110,12 +110,12 @@ async fn move_waiting_messages(data: &Database, bus: &dyn Bus) -> Result<(), Fai
         match move_messages(data, bus).await {
             Ok(0) => return Ok(()),
             Ok(messages) => {
-                tracing::info!(messages, "moved the messages in the data folder to RabbitMQ");
+                tracing::info!(target: "marea", messages, "moved the messages in the data folder to RabbitMQ");
                 return Ok(());
             }
             Err(MoveError::Database(error)) => return Err(Failure::failed(error)),
             Err(error) => {
-                tracing::warn!(%error, "could not move the messages in the data folder to RabbitMQ; trying again");
+                tracing::warn!(target: "marea", %error, "could not move the messages in the data folder to RabbitMQ; trying again");
             }
         }
         tokio::time::sleep(MOVE_RETRY_PAUSE).await;

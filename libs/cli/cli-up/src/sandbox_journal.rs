@@ -44,7 +44,7 @@ fn update_index(transaction: &Transaction<'_>) -> rusqlite::Result<Option<i64>> 
     let Some(stored) = version.filter(|_| version != read_version("sandbox_index_version").unwrap_or(None)) else {
         return Ok(version);
     };
-    tracing::info!("building the index of the simulated cluster");
+    tracing::info!(target: "marea", "building the index of the simulated cluster");
     transaction.execute("DELETE FROM sandbox_index", [])?;
     let mut index = IndexBuilder::default();
     let mut select = transaction.prepare("SELECT key, object FROM sandbox_objects")?;

@@ -191,7 +191,7 @@ async fn run_service(
     match &ended {
         Ok(()) => drop((failed.disarm(), stop.disarm())),
         Err(error) => {
-            tracing::error!(service = name, error = format!("{error:#}"), "service failed; stopping all services");
+            tracing::error!(target: "marea", service = name, error = format!("{error:#}"), "service failed; stopping all services");
         }
     }
     (name, ended)
@@ -255,7 +255,7 @@ impl RunningServices {
                 if !uses_servers {
                     return Err(Failure::failed(format!("not ready after {} s: {all}", READY_TIMEOUT.as_secs())));
                 }
-                tracing::warn!(missing = all, "not ready yet; waiting for every part to answer");
+                tracing::warn!(target: "marea", missing = all, "not ready yet; waiting for every part to answer");
                 until += READY_TIMEOUT;
             }
             tokio::time::sleep(CHECK_INTERVAL).await;

@@ -39,7 +39,7 @@ pub struct ComputationOptions {
     pub join: Option<String>,
     /// Number of pieces that run at the same time, for example 5 or 3..15 [default: the number of cores; 1..10 on a
     /// cluster].
-    #[arg(long, short = 'j', alias = "jobs", value_name = "N|MIN..MAX")]
+    #[arg(long, short_alias = 'j', alias = "jobs", value_name = "N|MIN..MAX")]
     pub workers: Option<Workers>,
     /// Environment variable of the commands; may be repeated. A new value repeats all pieces.
     #[arg(long, value_name = "NAME=VALUE", value_parser = parse_variable)]

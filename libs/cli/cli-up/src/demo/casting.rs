@@ -47,7 +47,7 @@ async fn cast_ballots(client: &Client, definition: &Definition, per_request: usi
         if let Err(error) = client.cast(&definition.name, request.to_string().into_bytes()).await
             && !std::mem::replace(&mut is_logged, true)
         {
-            tracing::warn!(%error, "the demo could not cast ballots; further failures are not logged");
+            tracing::warn!(target: "marea", %error, "the demo could not cast ballots; further failures are not logged");
         }
     }
 }

@@ -67,7 +67,7 @@ pub async fn run(client: &Client, settings: &versions::Config) {
             Ok(true) => sleep(PAUSE).await,
             Ok(false) => return,
             Err(error) => {
-                tracing::warn!(%error, "the demo stopped deploying its service");
+                tracing::warn!(target: "marea", %error, "the demo stopped deploying its service");
                 return;
             }
         }

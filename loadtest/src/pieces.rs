@@ -23,7 +23,7 @@ const PIECES: u32 = 5_000;
 /// Number of runs of Marea and of xargs. They alternate, so that a slow minute affects both.
 const ROUNDS: usize = 5;
 /// Goal: Marea's time divided by that of xargs.
-const MAX_RATIO: f64 = 1.25;
+const MAX_RATIO: f64 = 1.1;
 /// Interval at which the peak memory is read. The value disappears with the process.
 const MEMORY_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -58,7 +58,7 @@ pub async fn measure() -> Result<Vec<Row>> {
             ours: describe_speed(PIECES, ours),
             bare: format!("`xargs -P 2`: {}", describe_speed(PIECES, xargs)),
             ratio: format!("{:.2}", ours / xargs),
-            goal: "≤ 1.25 times the time",
+            goal: "≤ 1.1 times the time",
             met: ours / xargs <= MAX_RATIO,
         },
         Row {

@@ -323,7 +323,7 @@ impl CodeSearch<'_> {
 
     fn find_imports(&self, script: &Path, text: &[u8], home: &Path, roots: &mut Vec<PathBuf>) -> Vec<PathBuf> {
         let imports = find_python_imports(&String::from_utf8_lossy(text), home, roots);
-        imports.computed.iter().for_each(|call| self.note_unfollowed(script, call, "computes what it imports"));
+        imports.computed.iter().for_each(|call| self.note_unfollowed(script, call, "computes that name"));
         imports.files
     }
 

@@ -179,7 +179,7 @@ impl From<client::Error> for Failure {
     }
 }
 
-/// Returns the message of an error without [`HTTP_ADVICE`].
+/// Returns the message of an error without the advice for users of HTTP.
 pub fn describe_error(error: &client::Error) -> String {
     HTTP_ADVICE.iter().fold(error.to_string(), |message, advice| message.replace(advice, ""))
 }

@@ -1,6 +1,6 @@
 //! The formats of stored values, in the state folder and in object storage.
 //!
-//! - Format 1 is positional (`postcard`). [`format1`] has its types, which never change.
+//! - Format 1 is positional (`postcard`). `format1` has its types, which never change.
 //! - Format 2 is MessagePack with the names of the fields. A new field needs a default, and no new format.
 //!
 //! Every value says which format it has, so one run may contain both.

@@ -93,18 +93,39 @@ async fn acknowledged_messages_are_not_delivered_again_after_a_restart() {
     wait_until_empty(&bus).await;
 }
 
+/// Occupies the database's writer, so that later writes wait.
+struct BlockedWriter {
+    release: std::sync::mpsc::Sender<()>,
+    write: tokio::task::JoinHandle<bool>,
+}
+
+impl BlockedWriter {
+    /// Returns only when the writer is blocked: a write that is sent earlier could overtake the blocking one.
+    async fn start(database: Database) -> Self {
+        let (release, released) = std::sync::mpsc::channel();
+        let (blocked, mut is_blocked) = tokio::sync::mpsc::unbounded_channel();
+        let write = tokio::spawn(async move {
+            database.write(move |_| Ok(blocked.send(()).is_ok() && released.recv().is_ok())).await.unwrap()
+        });
+        is_blocked.recv().await.unwrap();
+        Self { release, write }
+    }
+
+    async fn release(self) {
+        self.release.send(()).unwrap();
+        assert!(self.write.await.unwrap());
+    }
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_message_is_delivered_although_its_publisher_stopped_waiting() {
     let database = Database::open_temporary().unwrap();
     let bus: Arc<dyn Bus> = Arc::new(EmbeddedBus::open(database.clone()).await.unwrap());
-    // Blocks the writer until the publisher has stopped waiting.
-    let (release, held) = std::sync::mpsc::channel::<()>();
-    let holding = tokio::spawn(async move { database.write(move |_| Ok(held.recv().is_ok())).await });
+    let writer = BlockedWriter::start(database).await;
     let route = Route::Queue(&YAML_MANAGER);
     let publish = bus.publish(&route, message("one"));
     assert!(tokio::time::timeout(Duration::from_millis(50), publish).await.is_err());
-    release.send(()).unwrap();
-    assert!(holding.await.unwrap().unwrap());
+    writer.release().await;
     let handler = ScriptedHandler::accepting();
     let consumer = Consumer::start(&bus, &YAML_MANAGER, handler.clone());
     handler.wait_for_deliveries("one", 1).await;
@@ -117,13 +138,10 @@ async fn a_requeued_dead_letter_is_delivered_although_the_caller_stopped_waiting
     let database = Database::open_temporary().unwrap();
     let bus: Arc<dyn Bus> = Arc::new(EmbeddedBus::open(database.clone()).await.unwrap());
     bus.publish(&Route::Dead(&YAML_MANAGER, "on purpose".to_owned()), message("one")).await.unwrap();
-    // Blocks the writer until the caller has stopped waiting.
-    let (release, held) = std::sync::mpsc::channel::<()>();
-    let holding = tokio::spawn(async move { database.write(move |_| Ok(held.recv().is_ok())).await });
+    let writer = BlockedWriter::start(database).await;
     let requeue = bus.requeue_dead_letter("one");
     assert!(tokio::time::timeout(Duration::from_millis(50), requeue).await.is_err());
-    release.send(()).unwrap();
-    assert!(holding.await.unwrap().unwrap());
+    writer.release().await;
     let handler = ScriptedHandler::accepting();
     let consumer = Consumer::start(&bus, &YAML_MANAGER, handler.clone());
     handler.wait_for_deliveries("one", 1).await;

@@ -11,6 +11,9 @@ The only argument is the setup as JSON. A request is a line of JSON. A reply is 
 A reply escapes backslashes and line breaks. In the setup and in requests, text that is not UTF-8 is a list of bytes.
 """
 
+# The loop runs the user's code and must survive whatever that code raises.
+# ruff: noqa: BLE001, S102, S112
+
 from __future__ import annotations
 
 import os
@@ -27,8 +30,9 @@ from importlib.machinery import SourceFileLoader
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
+    from collections.abc import Callable, Iterator
     from inspect import Parameter
-    from typing import Any, BinaryIO, Callable, Iterator
+    from typing import Any, BinaryIO
 
     Converter = Callable[[Any], Any]
     # Picks one argument from the values of a request.
@@ -277,7 +281,7 @@ def list_choices(kind: Any) -> dict[str, Any]:
 def parse_json(text: str, kind: type) -> Any:
     value = json.loads(text)
     if not isinstance(value, kind):
-        raise ValueError(text)
+        raise TypeError(text)
     return value
 
 
@@ -391,7 +395,7 @@ class Binding:
                     hint += f"; the columns are: {', '.join(columns)}"
                 raise SetupError(f"nothing fills the parameter `{name}` of `{self.name}`", hint)
             if parameter.kind is parameter.POSITIONAL_ONLY:
-                self.positional.append(self.keywords.pop(name, None) or build_constant(parameter.default))
+                self.positional.append(self.keywords.pop(name, build_constant(parameter.default)))
 
     def build_call(self, function: Callable[..., Any]) -> Getter:
         positional = self.positional
@@ -590,7 +594,7 @@ def redirect_descriptor(descriptor: int, path: str, inheritable: bool = True) ->
 def redirect_stdin(path: str) -> None:
     redirect_descriptor(0, path)
     # A new object, because the old one may hold unread input of the previous piece.
-    sys.stdin = open(0, encoding="utf-8", errors="surrogateescape", closefd=False)
+    sys.stdin = open(0, encoding="utf-8", errors="surrogateescape", closefd=False)  # noqa: SIM115
 
 
 def take_pipes() -> tuple[BinaryIO, int]:

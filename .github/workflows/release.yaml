@@ -1,4 +1,5 @@
-# Publishes the command line of a version for Linux and macOS, with checksums, provenance and an installation script.
+# Publishes the command line of a version for Linux and macOS, as archives and Python wheels, with checksums, provenance
+# and an installation script.
 name: release
 
 on:
@@ -50,8 +51,54 @@ jobs:
           path: ${{ env.ARCHIVE }}
           if-no-files-found: error
 
+  # The light program with the Python package, for the same systems as `build`.
+  wheels:
+    timeout-minutes: 90
+    strategy:
+      matrix:
+        include:
+          - {target: x86_64-linux, runner: ubuntu-24.04, container: "rust:1.95-bookworm"}
+          - {target: aarch64-linux, runner: ubuntu-24.04-arm, container: "rust:1.95-bookworm"}
+          - {target: aarch64-darwin, runner: macos-15, container: ""}
+          - {target: x86_64-darwin, runner: macos-15-intel, container: ""}
+    runs-on: ${{ matrix.runner }}
+    container: ${{ matrix.container }}
+    permissions:
+      contents: read
+      id-token: write
+      attestations: write
+    env:
+      CARGO_PROFILE_RELEASE_LTO: fat
+      CARGO_PROFILE_RELEASE_CODEGEN_UNITS: "1"
+      CARGO_PROFILE_RELEASE_STRIP: symbols
+    steps:
+      - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+        with:
+          persist-credentials: false
+      - if: matrix.container == ''
+        run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - if: matrix.container != ''
+        run: apt-get update && apt-get install --yes --no-install-recommends python3-venv
+      - name: Build
+        run: |
+          python3 -m venv "$RUNNER_TEMP/venv"
+          "$RUNNER_TEMP/venv/bin/pip" install maturin==1.17.0
+          "$RUNNER_TEMP/venv/bin/maturin" build --release --out dist
+      - name: Install the wheel, and test it
+        run: |
+          "$RUNNER_TEMP/venv/bin/pip" install --no-index dist/*.whl
+          "$RUNNER_TEMP/venv/bin/python" -m unittest discover -s python/tests
+      - uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
+        with:
+          subject-path: dist/*.whl
+      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        with:
+          name: wheel-${{ matrix.target }}
+          path: dist/*.whl
+          if-no-files-found: error
+
   publish:
-    needs: build
+    needs: [build, wheels]
     runs-on: ubuntu-24.04
     timeout-minutes: 10
     permissions:
@@ -70,13 +117,15 @@ jobs:
         run: |
           sed "s#@REPOSITORY@#$GITHUB_REPOSITORY#" .github/scripts/install.sh >release/install.sh
           cd release
-          sha256sum ./*.tar.gz | sed 's#\./##' >SHA256SUMS
+          sha256sum ./*.tar.gz ./*.whl | sed 's#\./##' >SHA256SUMS
           {
             echo "Install into \`~/.local/bin\`:"
             echo '```sh'
             echo "curl -fsSL https://github.com/$GITHUB_REPOSITORY/releases/download/$GITHUB_REF_NAME/install.sh | MAREA_VERSION=$GITHUB_REF_NAME sh"
             echo '```'
-            echo "Verify the provenance of an archive: \`gh attestation verify FILE --repo $GITHUB_REPOSITORY\`"
+            echo "For \`import marea\`, download the wheel for your system and run \`pip install FILE\`."
+            echo
+            echo "Verify the provenance of an archive or a wheel: \`gh attestation verify FILE --repo $GITHUB_REPOSITORY\`"
           } >notes.md
           gh release create "$GITHUB_REF_NAME" --title "$GITHUB_REF_NAME" --notes-file notes.md --verify-tag \
-            ./*.tar.gz SHA256SUMS install.sh
+            ./*.tar.gz ./*.whl SHA256SUMS install.sh

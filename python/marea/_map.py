@@ -1,0 +1,113 @@
+"""`marea.map`: sends items to a Python function as the rows of a run, and reads its results."""
+
+from __future__ import annotations
+
+import inspect
+import json
+import os
+import re
+import sys
+from collections.abc import Callable, Iterable, Mapping
+from pathlib import Path
+from typing import Any
+
+from ._errors import Error
+from ._options import format_option, list_values
+from ._run import Run
+
+# The program's limits.
+MAX_ROW_BYTES = 64 * 1024
+MAX_NAME_CHARACTERS = 52
+# These options would change the pieces, or the output that carries the results.
+RESERVED_OPTIONS = ("batch", "call", "chunks", "each", "from_", "grid", "lines", "range", "rows", "shell", "split")
+
+
+def map(
+    function: Callable[..., Any] | str, items: Iterable[Any], name: str | None = None, **options: object
+) -> list[Any]:
+    """Calls `function` for each item, in parallel, and returns the results in order.
+
+    `function` is defined at the top level of a file, or named as "FILE.py:FUNCTION". Each worker loads that file once.
+    Items and results travel as JSON, so tuples and arrays arrive as lists, and keys as strings. A path arrives as a
+    string unless the parameter is annotated as `Path`. An item has at most 64 KiB.
+
+    The same call again runs only the items that failed, are new, or name a file that has changed. `name` identifies
+    the run, and defaults to the function's name. `options` are those of `run`, such as `workers=4` or `image=...`.
+
+    Raises `PiecesFailed`, which has the successful results, if the function raises for any item.
+    """
+    for option in RESERVED_OPTIONS:
+        if option in options:
+            raise TypeError(f"marea.map does not take `{option}`; use marea.run for it")
+    target = function if isinstance(function, str) else locate_function(function)
+    items = list(items)
+    if not items:
+        return []
+    paths = [find_file(item) for item in items]
+    table = b"item,path\n" + b"".join(encode_row(index, item, paths[index]) for index, item in enumerate(items))
+    options.update(call=target, rows="-", set=[*format_option("set", options.get("set") or []), "MAREA_CALL_JSON=1"])
+    if options.get("image"):
+        options["input"] = [*list_values(options.get("input") or []), *dict.fromkeys(filter(None, paths))]
+    rows = Run(name or derive_name(target), options).execute([], table, read_result)
+    if len(rows) != len(items):
+        raise Error(f"expected {len(items)} results, but got {len(rows)}; give concurrent runs different names")
+    return [read_result(row) for row in rows]
+
+
+def locate_function(function: Callable[..., Any]) -> str:
+    """Returns "FILE.py:FUNCTION", or raises if a worker could not load the function by that name."""
+    name = getattr(function, "__qualname__", "")
+    module = sys.modules.get(getattr(function, "__module__", ""))
+    file = getattr(module, "__file__", None) or ""
+    advice = "define it with `def` at the top level of a .py file"
+    if name.endswith("<lambda>"):
+        raise Error(f"workers cannot load a lambda; {advice}")
+    if "<locals>" in name:
+        raise Error(f"workers cannot load `{name}`, because it is inside another function; {advice}")
+    if not name.isidentifier() or inspect.ismethod(function):
+        raise Error(f"workers cannot load {function!r}, because it is not a plain function; {advice}")
+    if not os.path.isfile(file) or not (file.endswith(".py") or function.__module__ == "__main__"):
+        raise Error(f"workers cannot load `{name}`, because it has no source file, as in a notebook; {advice}")
+    path = Path(os.path.realpath(os.path.dirname(file)), os.path.basename(file))
+    # A relative path is also valid on a cluster.
+    return f"{path.relative_to(Path.cwd()) if Path.cwd() in path.parents else path}:{name}"
+
+
+def derive_name(target: str) -> str:
+    name = re.sub(r"[^A-Za-z0-9_.-]", "-", target.rpartition(":")[2])
+    return re.sub(r"^[^A-Za-z]+", "", name)[:MAX_NAME_CHARACTERS].rstrip("_.-") or "map"
+
+
+def find_file(item: object) -> str:
+    """Returns the item as text if it names a file, so that Marea notices changes of that file. Otherwise ""."""
+    path = os.fsdecode(item) if isinstance(item, (str, os.PathLike)) else ""
+    return path if path and os.path.isfile(path) else ""
+
+
+def encode_row(index: int, item: object, path: str) -> bytes:
+    try:
+        text = json.dumps(item, ensure_ascii=False, default=simplify_item)
+    except (TypeError, ValueError) as error:
+        raise Error(f"cannot send item {index}: {error}") from None
+    # For bytes that are not UTF-8, `backslashreplace` writes the escapes of JSON.
+    row = ",".join('"' + cell.replace('"', '""') + '"' for cell in (text, path)).encode("utf-8", "backslashreplace")
+    if len(row) >= MAX_ROW_BYTES:
+        raise Error(f"item {index} has {len(row)} bytes, but the limit is 64 KiB; pass the path of a file instead")
+    return row + b"\n"
+
+
+def simplify_item(value: object) -> object:
+    if isinstance(value, os.PathLike):
+        return os.fsdecode(value)
+    if hasattr(value, "tolist"):
+        return value.tolist()
+    raise TypeError(f"expected a path or a type that JSON can hold, but got {type(value).__name__}")
+
+
+def read_result(row: Mapping[str, Any]) -> Any:
+    # The worker adds `exact` if strict JSON cannot hold the result, as with NaN.
+    if row.get("exact") is not None:
+        return json.loads(row["exact"])
+    if "result" not in row:
+        raise Error(f"the table has no result for item {row['index']}; write large results to a parameter `out`")
+    return row["result"]

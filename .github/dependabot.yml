@@ -25,7 +25,7 @@ updates:
       # All modules must use the same version of the provider.
       providers: {patterns: ["*"]}
   - package-ecosystem: pip
-    directories: [/docs/samples/primes/python, /loadtest/locust]
+    directories: [/docs/samples/embed, /docs/samples/primes/python, /loadtest/locust]
     schedule: {interval: weekly}
   - package-ecosystem: npm
     directory: /loadtest/peers/fastify

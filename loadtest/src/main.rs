@@ -98,7 +98,14 @@ enum Scenario {
     Audience,
     /// `marea run` with 5,000 short pieces on this computer, compared with xargs and GNU parallel.
     Pieces,
-    /// `marea run --image` with 10,000 short pieces on a real node, compared with an Indexed Job. Needs root.
+    /// `marea run --call` with 100,000 calls of a trivial function, compared with Python's multiprocessing.
+    PiecesCall,
+    /// `marea run --call` with a real model, compared with two hand-written loops. Downloads the model.
+    PiecesModel,
+    /// `marea run --chunks` with grep over a table of 1 GB, compared with GNU parallel.
+    PiecesChunks,
+    /// `marea run --image` with short pieces on a real node, also with --persistent, compared with an Indexed Job. Needs
+    /// root.
     PiecesNode,
     /// Only if named: `marea run` with a million pieces, and with one output of 5 GB; 15 minutes.
     PiecesScale,
@@ -183,6 +190,9 @@ async fn measure(scenario: Scenario, cli: &Cli) -> Result<Vec<Row>> {
         Scenario::Visible => visible::measure(cli.seconds).await,
         Scenario::Audience => audience::measure().await,
         Scenario::Pieces => pieces::measure().await,
+        Scenario::PiecesCall => pieces::heavy::measure_calls().await,
+        Scenario::PiecesModel => pieces::heavy::measure_model().await,
+        Scenario::PiecesChunks => pieces::heavy::measure_chunks().await,
         Scenario::PiecesNode => pieces::node::measure().await,
         Scenario::PiecesScale => pieces::scale::measure().await,
         Scenario::Installation => installation::measure(cli.seconds).await,

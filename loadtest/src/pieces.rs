@@ -1,5 +1,6 @@
 //! Measures `marea run` with many short pieces on this computer, next to xargs and GNU parallel.
 
+pub mod heavy;
 pub mod node;
 pub mod scale;
 
@@ -94,9 +95,19 @@ async fn run_echo(folder: &Path, count: u32, options: &[&str]) -> Result<RunUsag
 
 /// Runs `marea run` with two workers. It works in `folder`, and keeps its runs there.
 async fn run_marea(folder: &Path, arguments: &[&str], output: &mut (impl AsyncWrite + Unpin)) -> Result<RunUsage> {
+    run_marea_with(folder, arguments, &[], output).await
+}
+
+/// The same with further environment variables.
+async fn run_marea_with(
+    folder: &Path,
+    arguments: &[&str],
+    variables: &[(&str, &str)],
+    output: &mut (impl AsyncWrite + Unpin),
+) -> Result<RunUsage> {
     let log = folder.join("marea.log");
     let mut command = Command::new(binary("marea")?);
-    command.args(["run", "x", "--workers", "2"]).args(arguments);
+    command.args(["run", "x", "--workers", "2"]).args(arguments).envs(variables.iter().copied());
     command.current_dir(folder).env("XDG_STATE_HOME", folder.join("state")).env_remove("MAREA_TOKEN");
     command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(File::create(&log)?).kill_on_drop(true);
     let began = Instant::now();

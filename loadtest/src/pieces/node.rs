@@ -8,7 +8,7 @@ use kube::{Api, api::PostParams};
 use serde_json::json;
 use testkit::{BUSYBOX_IMAGE, NodeInstallation, in_own_network};
 
-use super::{describe_speed, run_echo};
+use super::{describe_speed, list_numbers, run_echo, run_marea};
 use crate::report::{NO_GOAL, Row};
 
 /// Number of pieces.
@@ -17,6 +17,9 @@ const PIECES: u32 = 10_000;
 const COMPLETIONS: u32 = 30;
 /// Goal: pieces per second, including the start of the pods and the download of the result.
 const MIN_RATE: f64 = 300.0;
+/// Number of pieces for `--persistent`, and the goal for their rate.
+const PERSISTENT_PIECES: u32 = 100_000;
+const MIN_PERSISTENT_RATE: f64 = 2_500.0;
 /// Time limit of each run.
 const TIMEOUT: Duration = Duration::from_mins(10);
 /// Interval at which the Job is read: short compared with its duration, and no load for the API server.
@@ -29,30 +32,50 @@ pub async fn measure() -> Result<Vec<Row>> {
         let ours = "skipped: this machine cannot start the node".into();
         return Ok(vec![Row { what, ours, bare: NO_GOAL.into(), ratio: NO_GOAL.into(), goal: NO_GOAL, met: true }]);
     };
-    let (ours, job) = measured?;
+    let [ours, persistent, job] = measured?;
+    let persistent_rate = f64::from(PERSISTENT_PIECES) / persistent;
     let (rate, job_rate) = (f64::from(PIECES) / ours, f64::from(COMPLETIONS) / job);
-    Ok(vec![Row {
-        what,
-        ours: describe_speed(PIECES, ours),
-        bare: format!("Indexed Job, {COMPLETIONS} pieces: {}", describe_speed(COMPLETIONS, job)),
-        ratio: format!("{:.0} times the rate", rate / job_rate),
-        goal: "≥ 300 pieces/s",
-        met: rate >= MIN_RATE,
-    }])
+    Ok(vec![
+        Row {
+            what,
+            ours: describe_speed(PIECES, ours),
+            bare: format!("Indexed Job, {COMPLETIONS} pieces: {}", describe_speed(COMPLETIONS, job)),
+            ratio: format!("{:.0} times the rate", rate / job_rate),
+            goal: "≥ 300 pieces/s",
+            met: rate >= MIN_RATE,
+        },
+        Row {
+            what: format!("`marea run --image --persistent`, {PERSISTENT_PIECES} pieces through `cat`, likewise"),
+            ours: describe_speed(PERSISTENT_PIECES, persistent),
+            bare: format!("a process per piece: {}", describe_speed(PIECES, ours)),
+            ratio: format!("{:.1} times the rate", persistent_rate / rate),
+            goal: "≥ 2,500 pieces/s",
+            met: persistent_rate >= MIN_PERSISTENT_RATE,
+        },
+    ])
 }
 
-/// Returns the seconds of Marea and of the Indexed Job, or `None` if a program of the node is not installed.
-async fn start_and_run() -> Option<Result<(f64, f64)>> {
+/// Returns the seconds of both runs of Marea and of the Indexed Job, or `None` if a program of the node is not installed.
+async fn start_and_run() -> Option<Result<[f64; 3]>> {
     let installation = Box::pin(NodeInstallation::start()).await?;
-    Some(Box::pin(run_both(&installation)).await)
+    Some(Box::pin(run_all(&installation)).await)
 }
 
-async fn run_both(installation: &NodeInstallation) -> Result<(f64, f64)> {
+async fn run_all(installation: &NodeInstallation) -> Result<[f64; 3]> {
     // First, because Marea's pods are still ending when its command returns.
     let job = run_indexed_job(installation.cluster.client().await).await?;
     let (folder, timeout) = (tempfile::tempdir()?, format!("{}s", TIMEOUT.as_secs()));
     let options = ["--image", BUSYBOX_IMAGE, "--server", installation.url.as_str(), "--timeout", timeout.as_str()];
-    Ok((run_echo(folder.path(), PIECES, &options).await?.seconds, job))
+    let echo = run_echo(folder.path(), PIECES, &options).await?.seconds;
+    let range = format!("1..{PERSISTENT_PIECES}");
+    let mut output = vec![];
+    let arguments = [&options[..], &["--range", &range, "--persistent", "--", "cat"]].concat();
+    let persistent = run_marea(folder.path(), &arguments, &mut output).await?.seconds;
+    ensure!(
+        output == list_numbers(PERSISTENT_PIECES).into_bytes(),
+        "marea run did not print the numbers {range} in order"
+    );
+    Ok([echo, persistent, job])
 }
 
 /// Runs `/bin/echo` in one pod per piece, two at a time, and returns the seconds until all have succeeded.

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bootstrap::Context;
 use cluster::{ApplyResult, Session, StepError};
-use domain::{Problem, Rendered, Revision, TaskKey, TaskServer};
-use manifests::annotations::UPLOAD;
+use domain::{Problem, Rendered, Revision, TaskId, TaskKey, TaskServer};
+use manifests::annotations::{FROM, UPLOAD};
 use task_services::{Limits, ServerAccess, TaskServers};
 use tasks::{History, missing_tenant_problem};
 
@@ -46,8 +46,7 @@ impl RevisionApplier<'_> {
         let kept = earlier.iter().flat_map(|earlier| &earlier.needs).copied();
         let kept = kept.filter(|need| self.context.platform.offers(*need));
         let needs: BTreeSet<TaskServer> = rendered.needs.iter().copied().chain(kept).collect();
-        let uploads = list_uploads(rendered);
-        let ServerAccess { variables, warnings } = self.provide(&needs, &uploads, generation, &known).await?;
+        let ServerAccess { variables, warnings } = self.provide(&needs, rendered, generation, &known).await?;
         let mut applied = self.session.clone().with_credentials(variables, generation).apply(rendered).await?;
         applied.warnings.extend(warnings);
         Ok(applied)
@@ -72,17 +71,36 @@ impl RevisionApplier<'_> {
         self.history.credentials_generation(self.revision).await.map_err(records_unavailable)
     }
 
+    /// Returns the task whose outputs a revision wants to read. Anybody can write its id into a manifest, so this checks
+    /// that it belongs to the tenant.
+    async fn find_earlier_run(&self, rendered: &Rendered) -> Result<Option<TaskId>, StepError> {
+        let Some(id) = list_annotations(rendered, FROM).find_map(|id| id.parse().ok()) else { return Ok(None) };
+        let key = TaskKey { tenant: self.key.tenant.clone(), id };
+        match self.context.states.read_status(&key).await.map_err(records_unavailable)? {
+            Some(_) => Ok(Some(id)),
+            None => {
+                let message = format!("{FROM} names the task {id}, which this tenant does not have");
+                Err(StepError::Failed(vec![Problem::error("annotation_value", message)]))
+            }
+        }
+    }
+
     async fn provide(
         &self,
         needs: &BTreeSet<TaskServer>,
-        uploads: &[&str],
+        rendered: &Rendered,
         generation: Revision,
         known: &BTreeMap<String, String>,
     ) -> Result<ServerAccess, StepError> {
         let tenant = self.context.access.find_tenant(&self.key.tenant).await.map_err(records_unavailable)?;
         let tenant = tenant.ok_or_else(|| StepError::Failed(vec![missing_tenant_problem()]))?;
-        let uploads_of = (!uploads.is_empty()).then(|| tenant.name.clone());
-        let limits = Limits { max_queues: tenant.max_queues, max_queue_bytes: tenant.max_queue_bytes, uploads_of };
+        let uploads: Vec<&str> = list_annotations(rendered, UPLOAD).collect();
+        let limits = Limits {
+            max_queues: tenant.max_queues,
+            max_queue_bytes: tenant.max_queue_bytes,
+            uploads_of: (!uploads.is_empty()).then(|| tenant.name.clone()),
+            outputs_of: self.find_earlier_run(rendered).await?,
+        };
         // On the heap, because the clients of three servers are large.
         let change = Box::pin(async {
             if needs.contains(&TaskServer::Redis) {
@@ -107,7 +125,7 @@ impl RevisionApplier<'_> {
     }
 }
 
-/// Returns the ids of the uploads that the objects of a revision name.
-fn list_uploads(rendered: &Rendered) -> Vec<&str> {
-    rendered.objects.iter().filter_map(|object| object.manifest["metadata"]["annotations"][UPLOAD].as_str()).collect()
+/// Returns the values that the objects of a revision have for an annotation.
+fn list_annotations<'r>(rendered: &'r Rendered, key: &'static str) -> impl Iterator<Item = &'r str> {
+    rendered.objects.iter().filter_map(move |object| object.manifest["metadata"]["annotations"][key].as_str())
 }

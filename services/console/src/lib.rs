@@ -138,6 +138,8 @@ pub fn routes_in_process(
         )
         .route("/runs/{key}", get(handlers::local_runs::show_page))
         .route("/runs/{key}/changes", get(handlers::local_runs::show_changes))
+        .route("/runs/{key}/pieces", get(handlers::local_runs::show_table))
+        .route("/tasks/{id}/run/pieces", get(handlers::run_outputs::show_table))
         .route("/runs/{key}/{download}", get(handlers::local_runs::send_output))
         .route("/tasks/{id}/run/{download}", get(handlers::run_outputs::send_output))
         .route("/tasks/{id}", get(handlers::task::show_page))

@@ -59,7 +59,7 @@ pub use revision_diff::{RevisionPair, revision_diff};
 pub use revisions::task_history;
 pub use rule::{Period, RuleDetails, rule, rule_live};
 pub use rules::{rule_path, rules, rules_live};
-pub use run::{ListedRun, RunView, find_picture_type, local_run, run_live};
+pub use run::{ListedRun, RunView, find_picture_type, local_run, piece_table, run_live};
 pub use run_form::{
     LastRun, RunForm,
     command::{COMMAND_PATH, render_command_form},

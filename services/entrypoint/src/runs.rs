@@ -1,4 +1,4 @@
-//! `GET /swj/{id}/…`: progress, output, files and log of a computation that consists of one command.
+//! `GET /swj/{id}/…`: progress, output, files, table and log of a computation that consists of one command.
 
 use axum::{
     Json,
@@ -15,8 +15,11 @@ use bootstrap::{
     },
 };
 use computation::{RunSpec, read_run_spec};
-use domain::{TaskKey, TaskStatus, access::Scope};
-use pieces::{Phase, RunStatus};
+use domain::{TaskKey, TaskStatus, TenantName, access::Scope};
+use pieces::{
+    Phase, PieceTail, RunStatus,
+    results::{SortedTable, TableFormat},
+};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
@@ -45,9 +48,50 @@ pub struct LogQuery {
     piece: Option<String>,
 }
 
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct OutputQuery {
+    /// Position of the first piece. With `from` or `to`, the output is that of the pieces, even if there is a `join`.
+    #[param(nullable = false)]
+    from: Option<u32>,
+    /// Position after the last piece.
+    #[param(nullable = false)]
+    to: Option<u32>,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct TableQuery {
+    /// Format; by default `csv`.
+    #[param(inline, nullable = false)]
+    format: Option<TableFormat>,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct PiecesQuery {
+    /// Name of the column to sort by; by default `index`.
+    #[param(nullable = false)]
+    sort: Option<String>,
+    /// True if the largest value comes first.
+    #[param(nullable = false)]
+    descending: Option<bool>,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct TailQuery {
+    /// Value of the piece, or its position such as `#3`.
+    piece: String,
+}
+
 /// Get the progress of a computation
 ///
-/// Returns the numbers of done and failed pieces, the time left, the first failures and the first files.
+/// Returns the numbers of done and failed pieces, the time left, the running pieces, the first failures and the first files.
 #[utoipa::path(
     get, path = "/swj/{id}/progress", tag = "tasks", operation_id = "progress",
     params(("id" = String, Path, description = "Id or name of the task, or the end of its id.")),
@@ -62,23 +106,8 @@ pub async fn read_progress(
     Path(id): Path<String>,
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<Json<RunStatus>, HttpError> {
-    let (key, RunSpec { run, start, .. }) = service.find_run(&caller, &id).await?;
-    // Read first: a coordinator stores its last status before the task ends.
-    let task = service.context.states.read_status(&key).await?;
-    let stored: Option<RunStatus> = bootstrap::read_answer(service.read_run(&key, "progress", None).await?).await?;
-    let new = || RunStatus {
-        name: run.name.to_string(),
-        command: run.describe(None).show_command(),
-        start,
-        ..RunStatus::default()
-    };
-    let mut status = stored.filter(|status| status.start >= start).unwrap_or_else(new);
-    // For a moment after a new revision, the state is still that of the last one.
-    let is_current = |task: &&TaskStatus| task.updated >= status.started();
-    if let Some(reason) = task.as_deref().filter(is_current).and_then(explain_failure) {
-        status.end(Phase::Failed, reason);
-    }
-    Ok(Json(status))
+    let (key, spec) = service.find_run(&caller, &id).await?;
+    Ok(Json(service.read_run_status(&key, spec).await?))
 }
 
 /// Returns why a task has failed, for a computation that could not say so itself.
@@ -101,7 +130,7 @@ fn explain_failure(task: &TaskStatus) -> Option<String> {
 /// Streams the standard output of `join`, or else that of the successful pieces in their order.
 #[utoipa::path(
     get, path = "/swj/{id}/output", tag = "tasks", operation_id = "output",
-    params(("id" = String, Path, description = "Id or name of the task, or the end of its id.")),
+    params(("id" = String, Path, description = "Id or name of the task, or the end of its id."), OutputQuery),
     responses(
         (status = 200, description = "The output so far.", body = String, content_type = "text/plain"),
         Invalid, Denied, NoRun, AmbiguousId, Busy,
@@ -111,9 +140,10 @@ pub async fn read_output(
     State(service): State<EntrypointService>,
     caller: Caller,
     Path(id): Path<String>,
-    Query(NoParameters {}): Query<NoParameters>,
+    Query(OutputQuery { from, to }): Query<OutputQuery>,
 ) -> Result<Response, HttpError> {
-    service.read_run(&service.find_run(&caller, &id).await?.0, "output", None).await
+    let query = [("from", from.map(|from| from.to_string())), ("to", to.map(|to| to.to_string()))];
+    service.read_run(&service.find_run(&caller, &id).await?.0, "output", &query).await
 }
 
 /// Get the files of a computation
@@ -133,9 +163,7 @@ pub async fn read_files(
     Path(id): Path<String>,
     Query(FilesQuery { path }): Query<FilesQuery>,
 ) -> Result<Response, HttpError> {
-    service
-        .read_run(&service.find_run(&caller, &id).await?.0, "files", path.as_deref().map(|path| ("path", path)))
-        .await
+    service.read_run(&service.find_run(&caller, &id).await?.0, "files", &[("path", path)]).await
 }
 
 /// Get the log of a computation
@@ -155,9 +183,71 @@ pub async fn read_log(
     Path(id): Path<String>,
     Query(LogQuery { piece }): Query<LogQuery>,
 ) -> Result<Response, HttpError> {
-    service
-        .read_run(&service.find_run(&caller, &id).await?.0, "log", piece.as_deref().map(|piece| ("piece", piece)))
-        .await
+    service.read_run(&service.find_run(&caller, &id).await?.0, "log", &[("piece", piece)]).await
+}
+
+/// Get the table of a computation
+///
+/// Streams one row per piece or batch: its values, state, exit code, seconds, memory and output. An output that is a
+/// JSON object becomes columns.
+#[utoipa::path(
+    get, path = "/swj/{id}/table", tag = "tasks", operation_id = "piece_table",
+    params(("id" = String, Path, description = "Id or name of the task, or the end of its id."), TableQuery),
+    responses(
+        (status = 200, description = "The table.", content((String = "text/csv"), (String = "application/x-ndjson"))),
+        Invalid, Denied, NoRun, AmbiguousId, Busy,
+    ),
+)]
+pub async fn read_table(
+    State(service): State<EntrypointService>,
+    caller: Caller,
+    Path(id): Path<String>,
+    Query(TableQuery { format }): Query<TableQuery>,
+) -> Result<Response, HttpError> {
+    let query = [("format", (format == Some(TableFormat::Jsonl)).then(|| "jsonl".to_owned()))];
+    service.read_run(&service.find_run(&caller, &id).await?.0, "table", &query).await
+}
+
+/// Get the first pieces of a computation
+///
+/// Returns the first 200 rows of its table, sorted by any column. Long cells are shortened.
+#[utoipa::path(
+    get, path = "/swj/{id}/pieces", tag = "tasks", operation_id = "sorted_pieces",
+    params(("id" = String, Path, description = "Id or name of the task, or the end of its id."), PiecesQuery),
+    responses(
+        (status = 200, description = "The rows.", body = SortedTable),
+        Invalid, Denied, NoRun, AmbiguousId, Busy,
+    ),
+)]
+pub async fn read_pieces(
+    State(service): State<EntrypointService>,
+    caller: Caller,
+    Path(id): Path<String>,
+    Query(PiecesQuery { sort, descending }): Query<PiecesQuery>,
+) -> Result<Response, HttpError> {
+    let query = [("sort", sort), ("descending", descending.map(|descending| descending.to_string()))];
+    service.read_run(&service.find_run(&caller, &id).await?.0, "pieces", &query).await
+}
+
+/// Get the latest output of a piece
+///
+/// Returns the ends of its standard output and standard error, also while it runs.
+#[utoipa::path(
+    get, path = "/swj/{id}/tail", tag = "tasks", operation_id = "piece_tail",
+    params(("id" = String, Path, description = "Id or name of the task, or the end of its id."), TailQuery),
+    responses(
+        (status = 200, description = "The ends, with their positions.", body = PieceTail),
+        Invalid, Denied, NoRun, AmbiguousId, Busy,
+    ),
+)]
+pub async fn read_tail(
+    State(service): State<EntrypointService>,
+    caller: Caller,
+    Path(id): Path<String>,
+    Query(TailQuery { piece }): Query<TailQuery>,
+) -> Result<Response, HttpError> {
+    let query = [("piece", Some(piece))];
+    service.read_run(&service.find_run(&caller, &id).await?.0, "tail", &query).await
 }
 
 /// Get the records of a computation
@@ -178,23 +268,57 @@ pub async fn read_records(
     Path(id): Path<String>,
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<Response, HttpError> {
-    service.read_run(&service.find_run(&caller, &id).await?.0, "records", None).await
+    service.read_run(&service.find_run(&caller, &id).await?.0, "records", &[]).await
 }
 
 impl EntrypointService {
     /// Finds a task of the caller whose latest revision runs a command.
     async fn find_run(&self, caller: &Caller, id: &str) -> Result<(TaskKey, RunSpec), HttpError> {
         caller.require_scope(Scope::Read)?;
-        let key = self.task_finder(&caller.tenant.name).find(id).await?;
+        self.find_run_of(&caller.tenant.name, id).await
+    }
+
+    pub(crate) async fn find_run_of(&self, tenant: &TenantName, id: &str) -> Result<(TaskKey, RunSpec), HttpError> {
+        let key = self.task_finder(tenant).find(id).await?;
         let (history, last) = self.read_history(&key).await?;
         let spec = read_run_spec(&take_files(history.follow_reverts(last).await?.0)?);
         let detail = "the task is deleted, or runs no command over pieces";
         Ok((key, spec.ok_or_else(|| HttpError::new(StatusCode::NOT_FOUND, "no-pieces", detail))?))
     }
 
-    async fn read_run(&self, key: &TaskKey, part: &str, query: Option<(&str, &str)>) -> Result<Response, HttpError> {
+    /// Returns the progress of the latest start.
+    pub(crate) async fn read_run_status(
+        &self,
+        key: &TaskKey,
+        RunSpec { run, start, .. }: RunSpec,
+    ) -> Result<RunStatus, HttpError> {
+        // Read first: a coordinator stores its last status before the task ends.
+        let task = self.context.states.read_status(key).await?;
+        let stored: Option<RunStatus> = bootstrap::read_answer(self.read_run(key, "progress", &[]).await?).await?;
+        let new = || RunStatus {
+            name: run.name.to_string(),
+            command: run.describe(None).show_command(),
+            start,
+            ..RunStatus::default()
+        };
+        let mut status = stored.filter(|status| status.start >= start).unwrap_or_else(new);
+        // For a moment after a new revision, the state is still that of the last one.
+        let is_current = |task: &&TaskStatus| task.updated >= status.started();
+        if let Some(reason) = task.as_deref().filter(is_current).and_then(explain_failure) {
+            status.end(Phase::Failed, reason);
+        }
+        Ok(status)
+    }
+
+    async fn read_run(
+        &self,
+        key: &TaskKey,
+        part: &str,
+        query: &[(&str, Option<String>)],
+    ) -> Result<Response, HttpError> {
         let path = ["runs", &key.id.to_string(), part];
-        let mut answer = self.applier.call_storage(Method::GET, &path, query.as_slice(), Bytes::new()).await?;
+        let query: Vec<_> = query.iter().filter_map(|(name, value)| Some((*name, value.as_deref()?))).collect();
+        let mut answer = self.applier.call_storage(Method::GET, &path, &query, Bytes::new()).await?;
         answer.headers_mut().insert(header::CONTENT_SECURITY_POLICY, CONTENT_POLICY);
         Ok(answer)
     }

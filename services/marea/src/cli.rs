@@ -39,7 +39,7 @@ pub enum Command {
     /// Apply manifests as a task, or as a new revision of an existing task.
     #[cfg(feature = "full")]
     Apply(ApplyOptions),
-    /// Run one command for each file, line, row or number: on this computer, or with --image on a cluster.
+    /// Run one command for each file, line, row or number: here, or with --image on a cluster.
     ///
     /// The result is the output of all pieces in their order, and the files that they write to {out}. A failed piece
     /// does not stop the others. The same command again runs only the pieces that failed, are new or unfinished, or
@@ -147,11 +147,28 @@ fn add_examples(command: clap::Command) -> clap::Command {
     if !examples::COMMANDS.contains(&name.as_str()) {
         return command;
     }
+    if name == "run" {
+        return arrange_run_help(command);
+    }
     let groups = examples::SUBCOMMAND_EXAMPLES.iter().filter(|(group, _)| *group == name);
     let command = command.after_help(examples::examples_for(&name));
     groups.flat_map(|(_, examples)| *examples).fold(command, |group, (name, text)| {
         group.mut_subcommand(name, |sub| sub.after_help(format!("Examples:\n{text}")))
     })
+}
+
+/// Puts the examples of `run` first, and lets `-h` fit on one screen.
+fn arrange_run_help(command: clap::Command) -> clap::Command {
+    let hide_rare = |option: clap::Arg| {
+        let is_common = cli_runs::options::COMMON_RUN_OPTIONS.contains(&option.get_id().as_str());
+        option.hide_short_help(!is_common)
+    };
+    command
+        .mut_args(hide_rare)
+        .help_template("{about-with-newline}\n{before-help}{usage-heading} {usage}\n\n{all-args}{after-help}")
+        .before_help(examples::examples_for("run"))
+        .after_help("--help has all options: retries, time limits, rates, GPUs, chunks and clusters.")
+        .after_long_help(examples::MORE_RUN)
 }
 
 /// Lists the settings without a flag in the help of `up`.

@@ -16,6 +16,7 @@ use tokio::{task::spawn_blocking, time::Instant};
 
 use self::{dispatcher::Dispatcher, ledger::Ledger};
 use crate::{
+    pace::issue_turns,
     queue::{Broker, Message},
     task::{Task, listen_for_termination},
 };
@@ -34,6 +35,7 @@ pub async fn run(task: Task) -> Result<ExitCode> {
         Some(status) if status.phase.has_ended() => status,
         earlier => tokio::select! {
             status = Coordinator::new(&task, &task, earlier).lead() => status?,
+            never = Box::pin(issue_turns(&task)) => match never {},
             () = terminated => return Ok(ExitCode::FAILURE),
         },
     };
@@ -84,6 +86,7 @@ impl<'t, B: Broker> Coordinator<'t, B> {
             self.finish(state).await?;
         }
         self.dispatcher.clear().await;
+        self.tracker.set_running(vec![]);
         let status = self.tracker.update(0).clone();
         self.task.store.write_status(&status).await?;
         Ok(status)
@@ -96,11 +99,7 @@ impl<'t, B: Broker> Coordinator<'t, B> {
         self.tracker.status.phase = Phase::Running;
         self.dispatcher.begin();
         loop {
-            for (step, record) in self.collect_records().await? {
-                if let Step::Piece(index) = step {
-                    ledger.file_record(index, Record { edition: state.edition, ..record }, &mut self.tracker).await?;
-                }
-            }
+            ledger.file_records(self.collect_records().await?, &mut self.tracker).await?;
             self.check_limits();
             let is_over = self.has_ended() || self.tracker.status.count_unfinished() == 0;
             if is_over || self.saved.elapsed() > SAVE_INTERVAL {
@@ -117,8 +116,8 @@ impl<'t, B: Broker> Coordinator<'t, B> {
             if self.dispatcher.needs_refill(ledger.list_handed_out()).await? {
                 ledger.hand_out_again();
             }
-            while let Some(pieces) = ledger.hand_out_next(self.dispatcher.is_connected()).await? {
-                let messages = pieces.into_iter().map(|listed| Message::for_piece(state.start, listed));
+            while let Some(groups) = ledger.hand_out_next(self.dispatcher.is_connected()).await? {
+                let messages = groups.into_iter().map(|pieces| Message::for_pieces(state.start, pieces));
                 self.dispatcher.publish(messages.collect()).await;
             }
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -133,6 +132,11 @@ impl<'t, B: Broker> Coordinator<'t, B> {
             status.end(Phase::Failed, format!("the outputs exceed the {limit} that the tenant has left; {advice}"));
         } else if spec.run.fail_fast && status.failed > 0 && status.count_unfinished() > 0 {
             self.tracker.fail_fast();
+        } else if status.count_unfinished() > 0
+            && self.tracker.has_only_failures()
+            && spec.run.describe(None).work.shares_processes()
+        {
+            self.tracker.give_up();
         }
     }
 
@@ -191,7 +195,8 @@ impl<'t, B: Broker> Coordinator<'t, B> {
 
     /// Stores the status of a run in progress. Its end is stored last, when everything else is.
     async fn save_status(&mut self) -> Result<()> {
-        let workers = self.dispatcher.count_workers().await?;
+        let (workers, running) = self.dispatcher.read_workers().await?;
+        self.tracker.set_running(running);
         let status = self.tracker.update(workers);
         if self.logged.elapsed() > LOG_INTERVAL {
             println!("{}: {}, {workers} workers", status.phase.as_str(), status.describe_counts());

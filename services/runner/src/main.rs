@@ -9,6 +9,7 @@
 
 mod coordinator;
 mod install;
+mod pace;
 mod queue;
 mod task;
 mod worker;

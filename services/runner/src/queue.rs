@@ -13,8 +13,10 @@ use lapin::{
     },
     types::{AMQPValue, FieldTable},
 };
-use pieces::{ListedPiece, Piece, PieceId, Start, Step};
-use serde::{Deserialize, Serialize};
+use pieces::{
+    ListedPiece, Piece, PieceId, Start, Step,
+    stored::{decode_object, encode_object},
+};
 
 use crate::task::Task;
 
@@ -27,24 +29,50 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 /// Value of `delivery_mode` for messages that survive a restart.
 const PERSISTENT: u8 = 2;
 
-/// One step for a worker. Encoded by position, because workers of an earlier version may still read the queue.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+/// Work for one worker: a command, a piece, a batch, or several pieces that are too short for a message each.
+#[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Message {
-    /// Start that the step belongs to.
+    /// Start that the work belongs to.
     pub start: Start,
+    /// The command, or the first piece.
     pub step: Step,
-    /// Id and values of a piece; empty for the other steps.
-    pub id: PieceId,
-    pub piece: Piece,
+    /// Empty for a command.
+    pub pieces: Vec<ListedPiece>,
 }
 
 impl Message {
-    pub fn for_piece(start: Start, ListedPiece { index, id, piece }: ListedPiece) -> Self {
-        Self { start, step: Step::Piece(index), id, piece }
+    pub fn for_pieces(start: Start, pieces: Vec<ListedPiece>) -> Self {
+        Self { start, step: Step::Piece(pieces[0].index), pieces }
     }
 
     pub fn for_command(start: Start, step: Step) -> Self {
-        Self { start, step, id: PieceId::JOIN, piece: Piece::default() }
+        Self { start, step, pieces: vec![] }
+    }
+
+    pub fn list_steps(&self) -> impl Iterator<Item = Step> {
+        [self.step].into_iter().chain(self.pieces.iter().skip(1).map(|listed| Step::Piece(listed.index)))
+    }
+
+    /// Begins with the positional form of one piece, because workers of an earlier version may still read the queue and
+    /// must recognize a later start. Anything more follows as a list.
+    pub fn encode(&self) -> Vec<u8> {
+        let (id, piece, rest) = match &self.pieces[..] {
+            [] => (PieceId::JOIN, Piece::NONE, vec![]),
+            [ListedPiece { id, piece, input: None, .. }] => (*id, piece, vec![]),
+            pieces => (PieceId::JOIN, Piece::NONE, encode_object(pieces)),
+        };
+        [postcard::to_stdvec(&(self.start, self.step, id, piece)).expect("a Vec takes all that is written"), rest]
+            .concat()
+    }
+
+    pub fn decode(bytes: &[u8]) -> Option<Self> {
+        let ((start, step, id, piece), rest) = postcard::take_from_bytes(bytes).ok()?;
+        let pieces = match (step, rest) {
+            (Step::Piece(index), []) => vec![ListedPiece { index, id, piece, input: None }],
+            (Step::Piece(_), rest) => Some(decode_object::<Vec<_>>(rest).ok()?).filter(|pieces| !pieces.is_empty())?,
+            (Step::Split | Step::Join, _) => vec![],
+        };
+        Some(Self { start, step, pieces })
     }
 }
 
@@ -74,7 +102,7 @@ pub trait StepQueue {
 
 /// A connection to the queue. After an error, open a new one.
 pub struct Queue {
-    channel: Channel,
+    pub channel: Channel,
     _connection: Connection,
 }
 
@@ -118,7 +146,7 @@ impl StepQueue for Queue {
         let publish_all = async {
             let mut confirms = vec![];
             for message in messages {
-                let body = postcard::to_stdvec(message).expect("a Vec takes all that is written");
+                let body = message.encode();
                 let properties = BasicProperties::default().with_delivery_mode(PERSISTENT);
                 let options = BasicPublishOptions::default();
                 confirms.push(self.channel.basic_publish("".into(), QUEUE.into(), options, &body, properties).await?);
@@ -149,10 +177,10 @@ impl Queue {
     }
 
     /// Starts a consumer that holds at most `prefetch` messages.
-    pub async fn subscribe(&self, prefetch: u16) -> Result<Consumer> {
+    pub async fn subscribe(&self, queue: &str, prefetch: u16) -> Result<Consumer> {
         limit_time(self.channel.basic_qos(prefetch, BasicQosOptions::default())).await?;
         let (options, arguments) = (BasicConsumeOptions::default(), FieldTable::default());
-        limit_time(self.channel.basic_consume(QUEUE.into(), "".into(), options, arguments)).await
+        limit_time(self.channel.basic_consume(queue.into(), "".into(), options, arguments)).await
     }
 
     /// Ends a consumer, and returns the messages that wait in it to the queue.

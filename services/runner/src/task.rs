@@ -24,12 +24,14 @@ pub struct Task {
     pub amqp_certificates: Certificates,
     pub store: RunStore,
     pub uploads: UploadStore,
+    /// The computation of `--from`, which this one may only read.
+    pub earlier: Option<RunStore>,
 }
 
 impl Task {
     pub fn from_environment() -> Result<Self> {
         tls::install_tls();
-        let spec = serde_json::from_str(&read_variable(SPEC_VARIABLE)?)
+        let spec: RunSpec = serde_json::from_str(&read_variable(SPEC_VARIABLE)?)
             .context("this runner does not know the computation's fields")?;
         let mut builder = AmazonS3Builder::new()
             .with_bucket_name(read_variable("STORAGE_BUCKET")?)
@@ -43,13 +45,14 @@ impl Task {
         let folder = |name| read_variable(name).map(|prefix| bucket.join(prefix.trim_end_matches('/')));
         let (store, uploads) =
             (RunStore::new(&folder("STORAGE_PREFIX")?), UploadStore::new(folder("STORAGE_UPLOADS")?));
+        let earlier = spec.earlier_task.map(|_| folder("STORAGE_FROM")).transpose()?.map(RunStore::open);
         let amqp_certificates = Certificates {
             authorities: env::var("RABBITMQ_TLS_CA").ok(),
             certificate: env::var("RABBITMQ_TLS_CERT").ok(),
             key: env::var("RABBITMQ_TLS_KEY").ok(),
         };
         let (pod, amqp_url) = (read_variable("HOSTNAME")?, read_variable("AMQP_URL")?);
-        Ok(Self { spec, pod, amqp_url, amqp_certificates, store, uploads })
+        Ok(Self { spec, pod, amqp_url, amqp_certificates, store, uploads, earlier })
     }
 
     /// Returns what the computation does.

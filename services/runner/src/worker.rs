@@ -2,6 +2,7 @@
 
 mod deaths;
 mod outbox;
+mod signs;
 mod workspace;
 
 use std::{
@@ -18,19 +19,17 @@ use lapin::{
     message::Delivery,
     options::{BasicAckOptions, BasicNackOptions},
 };
-use piece_store::{Heartbeat, Report};
-use pieces::{Record, Step};
+use piece_store::Report;
+use pieces::{ListedPiece, Outcome, PieceId, Record, Step};
 use tokio::{sync::watch, time::sleep};
 
-pub use self::deaths::Deaths;
-use self::{outbox::Outbox, workspace::Workspace};
+pub use self::{deaths::Deaths, signs::HEARTBEAT_INTERVAL};
+use self::{outbox::Outbox, signs::SignSender, workspace::Workspace};
 use crate::{
     queue::{Broker as _, Message, Queue, StepQueue as _, limit_time},
     task::{Task, listen_for_termination},
 };
 
-/// Time between two signs of life.
-pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(4);
 /// Work that a worker holds at a time, and whose outputs share a bundle. Longer pieces are taken one by one.
 const BATCH_TIME: Duration = Duration::from_millis(500);
 /// Maximum number of messages that a worker holds.
@@ -60,24 +59,15 @@ pub async fn run(task: Task) -> Result<ExitCode> {
     };
     let (outbox, held) = Outbox::new(&task);
     let (deaths, workspace) = (prepared.0, Arc::new(prepared.1));
-    let beating = tokio::spawn(send_heartbeats(task.clone(), held, Arc::clone(&workspace)));
-    let mut worker = Worker { task: &task, workspace, deaths, outbox, stopped, piece_time: None };
-    let worked = worker.work().await;
-    beating.abort();
-    worked?;
-    task.store.delete_heartbeats(vec![task.pod.clone()]).await?;
-    Ok(ExitCode::SUCCESS)
-}
-
-async fn send_heartbeats(task: Task, held: watch::Receiver<Vec<Step>>, workspace: Arc<Workspace>) {
-    loop {
-        let heartbeat = Heartbeat { start: task.spec.start, held: held.borrow().clone() };
-        if let Err(error) = task.store.write_heartbeat(&task.pod, &heartbeat).await {
-            eprintln!("the storage is not available, trying again: {error}");
-        }
-        workspace.executor.reap_orphans();
-        sleep(HEARTBEAT_INTERVAL).await;
+    let mut signs = SignSender::new(&task, held, &workspace);
+    let mut worker = Worker { task: &task, workspace, deaths, outbox, stopped, message_time: None };
+    tokio::select! {
+        worked = Box::pin(worker.work()) => worked?,
+        never = Box::pin(signs.send_regularly()) => match never {},
     }
+    signs.finish().await?;
+    worker.call_workspace(Workspace::close).await??;
+    Ok(ExitCode::SUCCESS)
 }
 
 /// Holds a placeholder from the time when the connection of the running piece is lost.
@@ -95,9 +85,9 @@ async fn stay_busy(task: &Task, queue: &Queue) -> Infallible {
     }
 }
 
-/// Returns the number of messages that a worker should hold, from its recent time per piece.
-fn choose_prefetch(piece_time: Option<Duration>) -> u16 {
-    let batch = piece_time.map_or(1.0, |time| BATCH_TIME.div_duration_f64(time));
+/// Returns the number of messages that a worker should hold, from its recent time per message.
+fn choose_prefetch(message_time: Option<Duration>) -> u16 {
+    let batch = message_time.map_or(1.0, |time| BATCH_TIME.div_duration_f64(time));
     (batch as u16).clamp(1, MAX_PREFETCH)
 }
 
@@ -108,8 +98,8 @@ struct Worker<'t> {
     outbox: Outbox<'t>,
     /// Becomes true at SIGTERM.
     stopped: watch::Receiver<bool>,
-    /// Recent time per piece.
-    piece_time: Option<Duration>,
+    /// Recent time per message.
+    message_time: Option<Duration>,
 }
 
 /// Consumer of a queue, with its limit.
@@ -131,7 +121,7 @@ impl Worker<'_> {
             };
             if let Some(error) = error {
                 eprintln!("RabbitMQ is not available, trying again: {error:#}");
-                self.outbox.flush().await?;
+                self.store_results().await?;
                 sleep(RETRY_PAUSE).await;
             }
         }
@@ -144,26 +134,46 @@ impl Worker<'_> {
         while !self.is_stopped() {
             match self.receive(queue, &mut subscription).await {
                 Ok(Some(delivery)) => self.handle(delivery, queue, &mut subscription).await?,
-                Ok(None) => self.outbox.flush().await?,
+                Ok(None) => self.store_results().await?,
                 Err(error) => return Ok(Err(error)),
             }
             if self.outbox.is_due(subscription.as_ref().map_or(1, |subscription| subscription.prefetch)) {
-                self.outbox.flush().await?;
+                self.store_results().await?;
             }
         }
-        self.outbox.flush().await.map(Ok)
+        self.store_results().await.map(Ok)
+    }
+
+    async fn call_workspace<T: Send + 'static>(&self, call: fn(&Workspace) -> T) -> Result<T> {
+        let workspace = Arc::clone(&self.workspace);
+        Ok(tokio::task::spawn_blocking(move || call(&workspace)).await?)
+    }
+
+    /// Stores the results while no piece runs.
+    async fn store_results(&mut self) -> Result<()> {
+        if self.task.spec.run.persistent && !self.outbox.is_empty() {
+            self.call_workspace(Workspace::check_last_answer).await??;
+        }
+        self.revoke_last_result();
+        self.outbox.flush().await
+    }
+
+    /// Fails the last piece if its process has printed more than its answer.
+    fn revoke_last_result(&mut self) {
+        self.workspace.take_fault().into_iter().for_each(|reason| self.outbox.revoke_last(reason));
     }
 
     /// Returns the next message; `None` at SIGTERM, and if results wait while there is none.
     async fn receive(&mut self, queue: &Queue, subscription: &mut Option<Subscription>) -> Result<Option<Delivery>> {
-        let prefetch = choose_prefetch(self.piece_time);
+        let prefetch = choose_prefetch(self.message_time);
         let is_unfit = |old: &mut Subscription| prefetch > 2 * old.prefetch || 2 * prefetch <= old.prefetch;
         if let Some(old) = subscription.take_if(|old| self.outbox.is_empty() && is_unfit(old)) {
             queue.unsubscribe(old.consumer).await?;
         }
         let subscription = match subscription {
             Some(subscription) => subscription,
-            None => subscription.insert(Subscription { consumer: queue.subscribe(prefetch).await?, prefetch }),
+            None => subscription
+                .insert(Subscription { consumer: queue.subscribe(computation::QUEUE, prefetch).await?, prefetch }),
         };
         tokio::select! {
             delivery = subscription.consumer.next() => Ok(Some(delivery.context("the consumer was cancelled")??)),
@@ -180,9 +190,9 @@ impl Worker<'_> {
     ) -> Result<()> {
         let (start, began) = (self.task.spec.start, Instant::now());
         // If the connection is lost, the next message shows it.
-        let message = match postcard::from_bytes::<Message>(&delivery.data) {
-            Ok(message) if message.start == start => message,
-            Ok(message) if message.start > start => {
+        let message = match Message::decode(&delivery.data) {
+            Some(message) if message.start == start => message,
+            Some(message) if message.start > start => {
                 let _ = limit_time(delivery.nack(BasicNackOptions { requeue: true, multiple: false })).await;
                 sleep(RETRY_PAUSE).await;
                 return Ok(());
@@ -192,28 +202,70 @@ impl Worker<'_> {
                 return Ok(());
             }
         };
-        let Message { step, id, .. } = message;
-        self.outbox.hold(step);
-        let record = match self.deaths.refuse(step, delivery.redelivered).await? {
-            Some(failure) => Some(failure),
-            None => self.run_step(message, queue, subscription).await?,
-        };
-        let Some(record) = record else { return Ok(()) };
-        let time = began.elapsed();
-        self.piece_time = Some(self.piece_time.map_or(time, |before| (before * 3 + time) / 4));
-        self.outbox.add(step, Record { id, start, ..record }, &self.workspace, delivery.acker).await
+        self.outbox.hold(message.list_steps());
+        if self.run_message(message, delivery.redelivered, queue, subscription).await? {
+            let time = began.elapsed();
+            self.message_time = Some(self.message_time.map_or(time, |before| (before * 3 + time) / 4));
+            self.outbox.acknowledge_later(delivery.acker);
+        }
+        Ok(())
     }
 
-    /// Returns `None` if the worker has to end.
-    async fn run_step(
+    /// Runs the command, the batch or the pieces of a message. Returns false if the worker has to end.
+    async fn run_message(
         &mut self,
-        message: Message,
+        Message { start, step, pieces }: Message,
+        is_redelivered: bool,
         queue: &Queue,
         subscription: &mut Option<Subscription>,
-    ) -> Result<Option<Record>> {
-        self.deaths.mark(message.step)?;
+    ) -> Result<bool> {
+        let split = |pieces: Vec<ListedPiece>| pieces.into_iter().rev().map(|listed| vec![listed]);
+        // The next ones are at the end.
+        let mut pending: Vec<Vec<ListedPiece>> = if self.task.spec.run.batch.is_some() || pieces.is_empty() {
+            vec![pieces]
+        } else {
+            split(pieces).collect()
+        };
+        let mut deadly_batch = None;
+        while let Some(mut pieces) = pending.pop() {
+            let step = pieces.first().map_or(step, |listed| Step::Piece(listed.index));
+            let outcome = match self.deaths.refuse(step, is_redelivered, deadly_batch == Some(step)).await? {
+                Some(_) if pieces.len() > 1 => {
+                    deadly_batch = Some(step);
+                    pending.extend(split(pieces));
+                    continue;
+                }
+                Some(failure) => Outcome::Ended(vec![failure]),
+                None => self.run_step(step, pieces.clone(), queue, subscription).await?,
+            };
+            match outcome {
+                Outcome::Stopped => return Ok(false),
+                Outcome::Halved(half) => pending.extend([pieces.split_off(half), pieces]),
+                Outcome::Ended(records) => {
+                    let identify = |(at, record): (usize, Record)| match pieces.get(at) {
+                        Some(listed) => (Step::Piece(listed.index), Record { id: listed.id, start, ..record }),
+                        None => (step, Record { id: PieceId::JOIN, start, ..record }),
+                    };
+                    self.outbox.add(records.into_iter().enumerate().map(identify).collect(), &self.workspace).await?;
+                }
+            }
+            if !pending.is_empty() && self.outbox.is_due(u16::MAX) {
+                self.store_results().await?;
+            }
+        }
+        Ok(true)
+    }
+
+    async fn run_step(
+        &mut self,
+        step: Step,
+        pieces: Vec<ListedPiece>,
+        queue: &Queue,
+        subscription: &mut Option<Subscription>,
+    ) -> Result<Outcome> {
+        self.deaths.mark(step)?;
         let workspace = Arc::clone(&self.workspace);
-        let mut running = tokio::task::spawn_blocking(move || workspace.run(message));
+        let mut running = tokio::task::spawn_blocking(move || workspace.run(step, &pieces));
         let (mut is_long, mut staying_busy) = (false, Box::pin(stay_busy(self.task, queue)));
         let ran = loop {
             tokio::select! {
@@ -224,19 +276,21 @@ impl Worker<'_> {
                     if let Some(old) = subscription.take_if(|old| old.prefetch > 1) {
                         let _ = queue.unsubscribe(old.consumer).await;
                     }
+                    self.revoke_last_result();
                     self.outbox.flush().await?;
                 }
                 never = &mut staying_busy => match never {},
                 Ok(()) = self.stopped.changed() => self.workspace.executor.stop(),
             }
         };
+        self.revoke_last_result();
         // After SIGTERM, the mark ends with the pod. If the container starts again, the piece has sent the signal.
         if !self.is_stopped() {
             self.deaths.clear()?;
         }
         match ran {
-            Ok(record) => Ok(record),
-            Err(error) => self.give_up(error).await.map(|()| None),
+            Ok(outcome) => Ok(outcome),
+            Err(error) => self.give_up(error).await.map(|()| Outcome::Stopped),
         }
     }
 

@@ -4,7 +4,7 @@
 use cli_base::{connect::RETRY_TIME, failure::Failure};
 use client::{Client, TaskFilter};
 use document::find_nearest;
-use domain::{TaskId, TaskStatus, id::is_distinct_suffix};
+use domain::{RunName, TaskId, TaskStatus, id::is_distinct_suffix};
 
 /// Maximum number of tasks that a request for a list asks for. Longer lists take several requests.
 pub const MAX_TASKS_PER_REQUEST: usize = 100;
@@ -19,7 +19,7 @@ pub async fn find_task_to_change(client: &Client, text: &str) -> Result<(Client,
         Err(error) if error.status() == Some(404) => return Err(missing_task(client, text).await),
         Err(error) => return Err(error.into()),
     };
-    if text != task.name.as_str() && text.parse::<TaskId>().is_err() && !is_distinct_suffix(text) {
+    if RunName::translate(text) != task.name.as_str() && text.parse::<TaskId>().is_err() && !is_distinct_suffix(text) {
         let hint = format!(
             "the id of `{}` ends with this text; to change that task, use its full name or the id {}",
             task.name, task.id

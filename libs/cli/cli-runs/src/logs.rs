@@ -21,17 +21,26 @@ pub async fn run(options: &LogsOptions, global: &GlobalOptions, ui: &mut Ui) -> 
     let has_pod_options =
         options.object.is_some() || options.container.is_some() || options.tail.is_some() || options.follow;
     let is_plain = options.piece.is_none() && !options.local;
-    if is_plain && has_pod_options {
+    if is_plain
+        && has_pod_options
+        && !(options.follow && options.object.is_none() && find_local_run(&options.task).is_ok())
+    {
         return print_pod_logs(&create_client(global)?, options, ui).await;
     }
     // Only a run of this folder can take the place of the task.
     if is_plain && find_local_run(&options.task).is_err() {
         return print_task_logs(create_client(global)?, options, ui).await;
     }
-    match find_task_or_run(&options.task, options.local, global).await? {
-        Found::Local(folder) => Run::Local(folder).print(log, ui).await,
-        Found::Task(client, _) if is_plain => print_task_logs(client, options, ui).await,
-        Found::Task(client, task) => Run::Remote(client, task.id.to_string()).print(log, ui).await,
+    let run = match find_task_or_run(&options.task, options.local, global).await? {
+        Found::Local(folder) => Run::Local(folder),
+        Found::Task(client, _) if is_plain => return print_task_logs(client, options, ui).await,
+        Found::Task(client, task) => Run::Remote(client, task.id.to_string()),
+    };
+    match (&options.piece, options.follow) {
+        (Some(piece), true) => run.follow_piece(piece, ui).await,
+        (None, true) => Err(Failure::usage("--follow needs --piece for a run on this computer")
+            .hint(format_args!("`{{marea}} status {} --local` shows the pieces that run", options.task))),
+        (_, false) => run.print(log, ui).await,
     }
 }
 

@@ -61,15 +61,16 @@ async fn deliver_run(run: &Run, status: &RunStatus, options: &ResultOptions, ui:
         let reason = status.error.as_deref().unwrap_or("it has not listed its pieces yet");
         return Err(Failure::failed(format!("the run {} has no result: {}", status.name, escape_controls(reason))));
     }
+    let what = options.table.map_or(RunOutput::Text, RunOutput::Table);
     match (&options.output, &options.saving.save) {
         (Some(OutputTarget::File(path)), _) if path != Path::new("-") => {
-            write_file(path, true, ui, async |file| run.write(RunOutput::Text, file).await).await?;
+            write_file(path, true, ui, async |file| run.write(what, file).await).await?;
         }
         (Some(OutputTarget::File(_)), _) => {
-            run.write(RunOutput::Text, ui.writer()).await.or_else(Failure::ignore_closed_output)?
+            run.write(what, ui.writer()).await.or_else(Failure::ignore_closed_output)?
         }
-        (_, None) => run.print(RunOutput::Text, ui).await.or_else(Failure::ignore_closed_output)?,
-        (_, Some(_)) => {}
+        (_, Some(_)) if options.table.is_none() => {}
+        _ => run.print(what, ui).await.or_else(Failure::ignore_closed_output)?,
     }
     match &options.saving.save {
         Some(folder) => run.save(status, folder, options.saving.overwrite).await?,
@@ -83,9 +84,10 @@ async fn deliver_run(run: &Run, status: &RunStatus, options: &ResultOptions, ui:
 
 /// Prints or saves the file that a joiner has stored.
 async fn deliver_file(client: &Client, task: &TaskStatus, options: &ResultOptions, ui: &mut Ui) -> CommandResult {
-    if options.saving.save.is_some() {
+    if options.saving.save.is_some() || options.table.is_some() {
+        let missing = if options.table.is_some() { "table" } else { "files for --save" };
         return Err(Failure::usage(format!(
-            "the task {} runs no command over pieces, so it has no files for --save",
+            "the task {} runs no command over pieces, so it has no {missing}",
             task.name
         ))
         .hint("save its result with -o FILE"));

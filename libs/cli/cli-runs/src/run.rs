@@ -4,6 +4,8 @@ mod cluster;
 mod description;
 mod dry_run;
 mod local;
+mod machine;
+mod plain_text;
 mod programs;
 mod signals;
 mod source;
@@ -12,7 +14,7 @@ mod upload;
 use std::path::PathBuf;
 
 use cli_base::{CommandResult, connect::create_client, failure::Failure, options::GlobalOptions, report, ui::Ui};
-use pieces::{PieceCommands, PieceKind, RawText, RunDescription, follow::InputFiles};
+use pieces::{PieceCommands, PieceKind, RawText, RunDescription, Work, follow::InputFiles};
 
 use crate::options::ComputationOptions;
 
@@ -60,10 +62,15 @@ fn check_commands(
     let commands = run.check_commands(kind)?;
     let Some(template) = commands.shared() else { return Ok(commands) };
     template.find_warnings().into_iter().for_each(warn);
-    if matches!(kind, PieceKind::Rows(columns) if columns.iter().any(|column| column == "out")) {
+    let unused = run.grid.list_names().into_iter().find(|name| !run.work.is_resident() && !template.uses_column(name));
+    unused
+        .into_iter()
+        .for_each(|name| warn(format!("the command does not use {{{name}}}, so all its values of --grid do the same")));
+    if kind.list_columns().contains(&"out") {
         warn("{out} is the column of that name; for a folder of files, rename the column".to_owned());
     } else if options.pieces.saving.save.is_some()
         && !template.uses_out()
+        && !matches!(run.work, Work::Call(_))
         && !run.check_join()?.is_some_and(|join| join.uses_out())
     {
         warn("--save has no files to write, because the command does not use {out}; it prints its result".to_owned());

@@ -4,6 +4,7 @@ mod follow;
 mod local;
 mod progress;
 mod report;
+mod tail;
 mod terminal;
 
 use std::{
@@ -21,19 +22,21 @@ use cli_base::{
     ui::Ui,
 };
 use client::{Client, RunOutput};
-use domain::{State, TaskStatus};
+use domain::{RunName, State, TaskStatus};
 use futures::TryStreamExt as _;
 use pieces::{Phase, RunStatus, Saver, format::format_count, local::RunFolder, results};
 use tokio_util::io::{StreamReader, SyncIoBridge};
 
-pub(crate) use self::progress::{RunProgress, StatusLine};
-use self::terminal::TerminalText;
 pub use self::{
     follow::follow_task,
     local::{delete_local_runs, find_local_run, list_local_runs, open_local_runs, print_run, show_local_run},
     report::describe_run,
 };
-use crate::{find, options::SaveOptions, result::copy_result};
+pub(crate) use self::{
+    progress::{RunProgress, StatusLine},
+    terminal::TerminalText,
+};
+use crate::{find, options::PieceOptions, result::copy_result};
 
 /// Number of lines of the result that `run` shows on a terminal.
 const PREVIEW_LINES: usize = 20;
@@ -61,7 +64,7 @@ pub async fn find_task_or_run(name: &str, is_local: bool, global: &GlobalOptions
     }
     let client = create_client(global)?;
     match (client.get_status(name).await, find_local_run(name)) {
-        (Ok(task), Ok(folder)) if task.state == State::RolledBack || task.name.as_str() != name => {
+        (Ok(task), Ok(folder)) if task.state == State::RolledBack || task.name.as_str() != RunName::translate(name) => {
             Ok(Found::Local(folder))
         }
         (Ok(task), local) => {
@@ -95,6 +98,7 @@ impl Run {
         Ok(match what {
             RunOutput::Log(Some(piece)) => results::write_piece_log(&data, &results::find_piece(&data, piece)?, output),
             RunOutput::Log(None) => results::write_run_log(&data, output),
+            RunOutput::Table(format) => results::write_table(&data, format, output),
             _ => results::write_output(&data, output),
         }?)
     }
@@ -145,7 +149,8 @@ impl Run {
 }
 
 /// Reports the end of a run, saves its files and prints its result.
-pub async fn finish_run(run: &Run, status: &RunStatus, saving: &SaveOptions, ui: &mut Ui) -> CommandResult {
+pub async fn finish_run(run: &Run, status: &RunStatus, options: &PieceOptions, ui: &mut Ui) -> CommandResult {
+    let saving = &options.saving;
     describe_run(status).iter().for_each(|line| report!("{line}"));
     if status.error_output.is_some() && status.failures.is_empty() {
         report!("see all of it: {} logs {}{}", ui.program, status.name, run.option());
@@ -154,7 +159,7 @@ pub async fn finish_run(run: &Run, status: &RunStatus, saving: &SaveOptions, ui:
         Some(folder) if status.has_files() => run.save(status, folder, saving.overwrite).await,
         _ => Ok(()),
     };
-    print_outcome(run, status, saving, ui).await.or_else(Failure::ignore_closed_output)?;
+    print_outcome(run, status, options, ui).await.or_else(Failure::ignore_closed_output)?;
     match explain_end(run, status) {
         Some(failure) => {
             saved.err().iter().for_each(|unsaved| _ = unsaved.report(&ui.program));
@@ -164,31 +169,35 @@ pub async fn finish_run(run: &Run, status: &RunStatus, saving: &SaveOptions, ui:
     }
 }
 
-async fn print_outcome(run: &Run, status: &RunStatus, saving: &SaveOptions, ui: &mut Ui) -> CommandResult {
+async fn print_outcome(run: &Run, status: &RunStatus, options: &PieceOptions, ui: &mut Ui) -> CommandResult {
     if ui.print_json_or_yaml(status)? {
         return Ok(());
     }
     match ui.format {
         OutputFormat::Name => Ok(ui.print_line(&status.name)?),
-        _ if status.phase == Phase::Done => print_result(run, status, saving, ui).await,
+        _ if status.phase == Phase::Done => print_result(run, status, options, ui).await,
         _ => Ok(()),
     }
 }
 
 /// Prints the output of a successful run; on a terminal only its beginning.
-async fn print_result(run: &Run, status: &RunStatus, saving: &SaveOptions, ui: &mut Ui) -> CommandResult {
+async fn print_result(run: &Run, status: &RunStatus, options: &PieceOptions, ui: &mut Ui) -> CommandResult {
     let command = format!("{} result {}{}", ui.program, status.name, run.option());
-    if status.output_bytes > 0 && !io::stdout().is_terminal() {
+    let has_output = status.output_bytes > 0 && !options.stream;
+    if has_output && !io::stdout().is_terminal() {
         run.write(RunOutput::Text, ui.writer()).await.or_else(Failure::ignore_closed_output)?;
-    } else if status.output_bytes > 0 {
+    } else if has_output {
         let mut text = TerminalText::new(ui.writer(), PREVIEW_LINES);
         run.write(RunOutput::Text, &mut text).await.or_else(Failure::ignore_closed_output)?;
         if !text.finish()? {
             report!("… print the whole result: {command}");
         }
     }
-    if status.file_count > 0 && saving.save.is_none() {
+    if status.file_count > 0 && options.saving.save.is_none() {
         report!("save the result's {}: {command} --save DIR", format_count(status.file_count, "file"));
+    }
+    if !options.grid.is_empty() && io::stdout().is_terminal() {
+        report!("compare the combinations: {command} --table csv");
     }
     Ok(())
 }

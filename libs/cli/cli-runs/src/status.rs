@@ -61,7 +61,7 @@ async fn show_task(client: &Client, mut status: TaskStatus, options: &StatusOpti
     // The task is shown even if its progress cannot be read.
     let mut run = if is_for_people { client.find_progress(&status).await.ok().flatten() } else { None };
     if options.watch && run.is_some() {
-        run = Some(runs::follow_task(client, status.id, &status.name, status.desired_revision, None).await?);
+        run = Some(runs::follow_task(client, status.id, &status.name, status.desired_revision, None, None).await?);
         status = client.get_status(&status.id.to_string()).await?;
     } else if options.watch {
         return watch_task(client, status, ui).await;

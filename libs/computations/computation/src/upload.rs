@@ -32,6 +32,8 @@ pub enum FileRole {
     Lines,
     /// Table with a heading, in UTF-8, with one piece per row.
     Rows,
+    /// Plain text, with one piece per chunk.
+    Chunks,
     /// Needed by all commands. If it changes, all pieces run again.
     Input,
     /// Like `input`, but Marea has found it: a script loads it, or it is a part of a word of the command.
@@ -43,7 +45,7 @@ pub enum FileRole {
 impl FileRole {
     /// Returns true if files of this role give the pieces.
     pub fn gives_pieces(self) -> bool {
-        matches!(self, Self::Each | Self::Lines | Self::Rows)
+        matches!(self, Self::Each | Self::Lines | Self::Rows | Self::Chunks)
     }
 }
 
@@ -156,8 +158,10 @@ impl FileUpload {
             }
         }
         let count = |role| self.select(role).count();
-        let sources = count(FileRole::Each).min(1) + count(FileRole::Lines) + count(FileRole::Rows);
-        (sources > 1)
-            .then(|| "expected one source of pieces: files as `each`, or one file as `lines` or `rows`".to_owned())
+        let sources =
+            count(FileRole::Each).min(1) + count(FileRole::Lines) + count(FileRole::Rows) + count(FileRole::Chunks);
+        (sources > 1).then(|| {
+            "expected one source of pieces: files as `each`, or one file as `lines`, `rows` or `chunks`".to_owned()
+        })
     }
 }

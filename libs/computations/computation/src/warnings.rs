@@ -5,7 +5,7 @@ use domain::Problem;
 use crate::{Computation, split_arguments};
 
 /// Variables that the servers for tasks provide.
-pub const SERVER_VARIABLES: [&str; 26] = [
+pub const SERVER_VARIABLES: [&str; 27] = [
     "AMQP_URL",
     "AWS_ACCESS_KEY_ID",
     "AWS_DEFAULT_REGION",
@@ -30,6 +30,7 @@ pub const SERVER_VARIABLES: [&str; 26] = [
     "REDIS_USERNAME",
     "STORAGE_BUCKET",
     "STORAGE_PREFIX",
+    "STORAGE_FROM",
     "STORAGE_UPLOADS",
     "STORAGE_URL",
 ];

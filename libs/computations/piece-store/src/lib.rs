@@ -9,6 +9,7 @@
 //!     inbox/<id>                records that the coordinator has not filed yet
 //!     bundles/<number>          outputs
 //!     workers/<pod>             sign of life, with the pieces that the worker holds
+//!     live/<start>-<piece>-<n>  latest outputs of a piece, or of a batch of n, that runs or was interrupted
 //!     deaths/<start>-<piece>-<id>
 //! marea-uploads/<tenant>/
 //!     lists/<id>                files of an upload
@@ -22,6 +23,8 @@ mod earlier;
 mod folder;
 mod reader;
 mod run;
+mod tails;
+mod uploaded_file;
 mod uploads;
 
 pub use folder::StoreFolder;
@@ -30,4 +33,5 @@ pub use run::{
     CHUNK_PIECES, Heartbeat, MAX_CHUNK_NAME_BYTES, MAX_CHUNK_VALUE_BYTES, Report, RunState, RunStore, count_name_bytes,
     refuse_names,
 };
+pub use uploaded_file::UploadedFile;
 pub use uploads::{UploadError, UploadStore};

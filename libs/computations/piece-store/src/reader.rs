@@ -9,12 +9,12 @@ use bytes::{Buf as _, Bytes};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use parking_lot::Mutex;
 use pieces::{
-    Extent, IoContext as _, Record,
+    Bundles, Extent, IoContext as _, PieceKind, PieceTail, Record,
     results::{PieceState, RunData},
 };
 use tokio::runtime::Handle;
 
-use crate::{RunState, RunStore, run::MAX_REQUESTS};
+use crate::{CHUNK_PIECES, RunState, RunStore, run::MAX_REQUESTS};
 
 /// Bytes that one request fetches of a large output, and that are fetched ahead of small ones.
 const WINDOW_BYTES: u64 = 4 << 20;
@@ -109,19 +109,35 @@ impl ReadAhead {
 }
 
 impl RunData for RemoteData {
+    fn kind(&self) -> Option<&PieceKind> {
+        self.state.as_ref().map(|state| &state.kind)
+    }
+
     fn read_pieces(&self) -> Box<dyn Iterator<Item = pieces::Result<PieceState>> + '_> {
+        self.read_pieces_from(0)
+    }
+
+    fn read_pieces_from(&self, first: u32) -> Box<dyn Iterator<Item = pieces::Result<PieceState>> + '_> {
+        let numbers = move |state: &RunState| first / CHUNK_PIECES..state.count_chunks();
         let chunks =
-            self.state.iter().flat_map(|state| (0..state.count_chunks()).map(|number| self.read_chunk(state, number)));
-        Box::new(chunks.flat_map(|chunk| match chunk {
-            Ok(pieces) => pieces.into_iter().map(Ok).collect(),
+            self.state.iter().flat_map(move |state| numbers(state).map(|number| self.read_chunk(state, number)));
+        Box::new(chunks.flat_map(move |chunk| match chunk {
+            Ok(pieces) => pieces.into_iter().filter(|piece| piece.listed.index >= first).map(Ok).collect(),
             Err(error) => vec![Err(error)],
         }))
+    }
+
+    fn read_tails(&self, wanted: Option<u32>) -> pieces::Result<Vec<PieceTail>> {
+        let start = self.state.as_ref().map_or(0, |state| state.start);
+        self.runtime.block_on(self.store.read_tails(start, wanted)).during("read the logs of running pieces")
     }
 
     fn joined(&self) -> Option<&Record> {
         self.state.as_ref()?.joined.as_ref()
     }
+}
 
+impl Bundles for RemoteData {
     fn open_extent(&self, extent: Extent) -> io::Result<Box<dyn Read + '_>> {
         Ok(match self.read_small(extent)? {
             Some(content) => Box::new(Cursor::new(content)),

@@ -6,7 +6,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
 use object_store::{MultipartUpload, ObjectStoreExt as _};
 use pieces::{
-    Record, RunStatus, Signature, Start, Step,
+    Record, RunStatus, RunningPiece, Signature, Start, Step,
     plan::{EditionId, History},
     results::PieceState,
     stored::{FORMAT, Stored, decode_object, encode_object, take_positional},
@@ -117,7 +117,7 @@ impl Stored for Report {
 
 impl Stored for Heartbeat {
     fn take_format1(bytes: &[u8]) -> io::Result<(Self, &[u8])> {
-        take_positional(bytes).map(|((start, held), rest)| (Self { start, held }, rest))
+        take_positional(bytes).map(|((start, held), rest)| (Self { start, held, ..Self::default() }, rest))
     }
 }
 
@@ -128,6 +128,12 @@ pub struct Heartbeat {
     pub start: Start,
     /// Steps that it runs, or has run and not reported yet.
     pub held: Vec<Step>,
+    /// The piece that it runs, unless that has just begun.
+    #[serde(default)]
+    pub running: Option<RunningPiece>,
+    /// Time of the sign, in milliseconds since 1970.
+    #[serde(default)]
+    pub sent: i64,
 }
 
 /// The folder of a computation. Cheap to clone.
@@ -138,6 +144,11 @@ impl RunStore {
     /// Opens the computation in the folder of a task.
     pub fn new(task_folder: &StoreFolder) -> Self {
         Self(task_folder.join("run"))
+    }
+
+    /// Opens the computation that is in this very folder.
+    pub fn open(folder: StoreFolder) -> Self {
+        Self(folder)
     }
 
     async fn get_json<T: DeserializeOwned>(&self, name: &str) -> io::Result<Option<T>> {
@@ -191,12 +202,13 @@ impl RunStore {
         self.put_value(&format!("pieces/{start}/{number}"), pieces).await
     }
 
-    /// Deletes what the plan of a start does not need: other plans, reports, deaths, and all other bundles.
+    /// Deletes what the plan of a start does not need: other plans, reports, deaths, live logs, and all other bundles.
     pub async fn remove_outdated(&self, start: Start, bundles: &HashSet<u64>) -> io::Result<()> {
         let own = format!("{start}/");
         self.0.retain("pieces", |name| name.starts_with(&own)).await?;
         self.0.retain("inbox", |_| false).await?;
         self.0.retain("deaths", |_| false).await?;
+        self.0.retain("live", |_| false).await?;
         self.0.retain("bundles", |name| name.parse().is_ok_and(|number| bundles.contains(&number))).await
     }
 
@@ -271,11 +283,11 @@ impl RunStore {
         Ok(alive.into_iter().map(|sign| sign.name).collect())
     }
 
-    /// Returns the steps that these workers hold for a start.
-    pub async fn read_held_pieces(&self, pods: &[String], start: Start) -> io::Result<HashSet<Step>> {
+    /// Returns the signs of life that these workers have sent during a start.
+    pub async fn read_heartbeats(&self, pods: &[String], start: Start) -> io::Result<Vec<Heartbeat>> {
         let read = async |pod: &String| self.get_value::<Heartbeat>(&format!("workers/{pod}")).await;
         let signs: Vec<_> = stream::iter(pods).map(read).buffer_unordered(MAX_REQUESTS).try_collect().await?;
-        Ok(signs.into_iter().flatten().filter(|sign| sign.start == start).flat_map(|sign| sign.held).collect())
+        Ok(signs.into_iter().flatten().filter(|sign| sign.start == start).collect())
     }
 
     /// Records that a container died while it ran a piece.

@@ -1,21 +1,57 @@
-//! Writes bundles: files with the outputs of many pieces, one after the other.
+//! Bundles: files with the outputs of many pieces, one after the other.
 
 use std::{
     fs::File,
-    io::{self, Read as _, Seek as _, SeekFrom, Write as _},
+    io::{self, Read, Seek as _, SeekFrom, Write as _},
     os::unix::fs::{FileExt as _, PermissionsExt as _},
     path::{Path, PathBuf},
 };
 
 use walkdir::WalkDir;
 
-use crate::{Extent, IoContext as _, OutputFile, OutputFolder, RawText, Record, Result, format::format_number};
+use crate::{
+    Extent, IoContext as _, OutputFile, OutputFolder, RawText, Record, Result, format::format_number,
+    frames::FileCursor,
+};
 
 /// Maximum number of files in one `{out}` folder. Their names are in one record.
 const MAX_FILES: usize = 100_000;
 
 /// Permissions that are kept: not those that change the user or the group of a program.
 pub(crate) const PERMISSION_BITS: u32 = 0o777;
+
+/// Stored bytes, on a disk or in object storage.
+pub trait Bundles: Sync {
+    /// Opens bytes of a bundle. The reader may end early if the bundle is damaged, and may continue after the extent.
+    fn open_extent(&self, extent: Extent) -> io::Result<Box<dyn Read + '_>>;
+}
+
+/// A file is the only bundle for its chunks.
+impl Bundles for File {
+    fn open_extent(&self, extent: Extent) -> io::Result<Box<dyn Read + '_>> {
+        Ok(Box::new(FileCursor { file: self, offset: extent.offset }))
+    }
+}
+
+/// Reads exactly this many bytes, or fails.
+pub(crate) struct WholeReader<'r>(pub io::Take<Box<dyn Read + 'r>>);
+
+impl Read for WholeReader<'_> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        match self.0.read(buffer)? {
+            0 if self.0.limit() > 0 && !buffer.is_empty() => {
+                Err(io::Error::other("a stored output is incomplete; run the command with --again"))
+            }
+            read => Ok(read),
+        }
+    }
+}
+
+/// Opens bytes of a bundle. The reader fails if some are missing.
+pub fn open_whole(data: &dyn Bundles, extent: Extent) -> io::Result<impl Read + '_> {
+    let reader = if extent.bytes == 0 { Box::new(io::empty()) } else { data.open_extent(extent)? };
+    Ok(WholeReader(reader.take(extent.bytes)))
+}
 
 /// Appends the outputs of one worker's pieces to a bundle.
 pub struct BundleWriter {

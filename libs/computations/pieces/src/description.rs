@@ -5,9 +5,14 @@ use std::{borrow::Cow, collections::BTreeMap, time::Duration};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    CommandLine, Piece, PieceKind, RawText, Result, Signature, Template,
-    sources::{NumberRange, Separator},
+    Attempts, CommandLine, Error, Piece, PieceKind, Rate, RawText, Result, Signature, Template,
+    sources::{ChunkRules, Grid, NumberRange, Separator},
 };
+
+/// Maximum number of pieces in a batch.
+pub const MAX_BATCH_PIECES: u32 = 10_000;
+/// Program that runs the function of `--call`.
+const PYTHON: &str = "python3";
 
 /// A run.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -16,14 +21,20 @@ pub struct RunDescription {
     pub name: String,
     /// Where the pieces come from.
     pub source: Source,
+    /// Values with whose combinations each piece runs.
+    pub grid: Grid,
     /// What runs for each piece.
     pub work: Work,
+    /// True if the first line of each output is a heading, which the result has only once.
+    pub has_output_heading: bool,
     /// Text for a shell that joins the outputs.
     pub join: Option<RawText>,
     /// Further environment variables.
     pub variables: BTreeMap<String, String>,
     /// How often and how long a piece may run.
     pub attempts: Attempts,
+    /// Limit of the starts of all workers.
+    pub rate: Option<Rate>,
     /// Time after which the run fails.
     pub time_limit: Option<Duration>,
     /// True if the first failed piece ends the run.
@@ -45,6 +56,12 @@ pub enum Source {
     Range(NumberRange),
     /// One piece per item that a shell prints for this text.
     Split(RawText, Separator),
+    /// One piece per chunk of a text.
+    Chunks(ChunkRules),
+    /// One piece per piece of the run with this name.
+    Earlier(String),
+    /// Only the combinations of the grid.
+    Grid,
 }
 
 /// What runs for each piece.
@@ -54,15 +71,56 @@ pub enum Work {
     Command(CommandLine),
     /// The piece itself, as text for a shell.
     Listed,
+    /// One process of this command for up to this many pieces.
+    Batch(CommandLine, u32),
+    /// One process of this command per worker, which answers a line per piece with a line.
+    Persistent(CommandLine),
+    /// A function of Python, in one process per worker.
+    Call(PythonFunction),
 }
 
-/// How often and how long a command may run.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub struct Attempts {
-    /// Number of times that a failed command runs again.
-    pub retries: u16,
-    /// Time limit of each attempt.
-    pub time_limit: Option<Duration>,
+/// The argument of `--call`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PythonFunction {
+    /// Path of the file.
+    pub file: String,
+    /// Name of the function.
+    pub name: String,
+}
+
+impl std::str::FromStr for PythonFunction {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let is_name = |name: &str| !name.is_empty() && name.chars().all(|c| c.is_alphanumeric() || c == '_');
+        let parts =
+            text.rsplit_once(':').filter(|(file, name)| !file.is_empty() && !file.contains('\0') && is_name(name));
+        let (file, name) = parts.ok_or("expected FILE.py:FUNCTION, such as embed.py:embed")?;
+        Ok(Self { file: file.to_owned(), name: name.to_owned() })
+    }
+}
+
+impl std::fmt::Display for PythonFunction {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(formatter, "{}:{}", self.file, self.name)
+    }
+}
+
+impl Work {
+    /// Returns the maximum number of pieces of one command.
+    pub fn batch_size(&self) -> u32 {
+        if let Self::Batch(_, size) = self { *size } else { 1 }
+    }
+
+    /// Returns true if a worker keeps one process for all its pieces.
+    pub fn is_resident(&self) -> bool {
+        matches!(self, Self::Persistent(_) | Self::Call(_))
+    }
+
+    /// Returns true if one process handles several pieces.
+    pub fn shares_processes(&self) -> bool {
+        !matches!(self, Self::Command(_) | Self::Listed)
+    }
 }
 
 /// Which results of earlier starts count.
@@ -154,10 +212,39 @@ impl PieceCommands {
 impl RunDescription {
     /// Checks the command against the kind of the pieces.
     pub fn check_commands(&self, kind: &PieceKind) -> Result<PieceCommands> {
-        Ok(match &self.work {
-            Work::Command(command) => PieceCommands::Same(Box::new(Template::for_pieces(command, kind)?)),
-            Work::Listed => PieceCommands::Listed,
-        })
+        self.check_combination()?;
+        let template = match &self.work {
+            Work::Listed => return Ok(PieceCommands::Listed),
+            Work::Command(command) => Template::for_pieces(command, kind)?,
+            Work::Batch(command, _) => Template::for_batches(command, kind)?,
+            Work::Persistent(command) => Template::for_persistent(command)?,
+            Work::Call(function) => {
+                let file =
+                    if function.file.starts_with('-') { format!("./{}", function.file) } else { function.file.clone() };
+                Template::for_split(&CommandLine::Words(vec![PYTHON.into(), file.as_str().into()]))?
+            }
+        };
+        Ok(PieceCommands::Same(Box::new(template)))
+    }
+
+    /// Refuses a source and a kind of work that do not go together.
+    pub fn check_combination(&self) -> Result<()> {
+        let (message, hint) = match (&self.work, &self.source) {
+            (Work::Batch(_, size), _) if !(1..=MAX_BATCH_PIECES).contains(size) => {
+                return Err(Error::invalid(format!("--batch: expected 1 to {MAX_BATCH_PIECES} pieces"), ""));
+            }
+            (work, Source::Chunks(_)) if work.shares_processes() => (
+                "--chunks does not go with --persistent, --call or --batch, because a chunk is a whole standard input",
+                "to start the command less often, raise --chunk-size",
+            ),
+            (Work::Batch(..), _) if !self.grid.0.is_empty() && self.source != Source::Grid => (
+                "--batch does not go with --grid and another source, because a batch would mix the combinations",
+                "use --persistent or --call",
+            ),
+            (Work::Listed, _) if !self.grid.0.is_empty() => ("--commands does not go with --grid", "use --shell"),
+            _ => return Ok(()),
+        };
+        Err(Error::invalid(message, hint))
     }
 
     /// Checks the command of `--split`, if there is one.
@@ -174,7 +261,8 @@ impl RunDescription {
     /// Returns the command of the pieces, for people.
     pub fn show_command(&self) -> String {
         match &self.work {
-            Work::Command(command) => command.to_string(),
+            Work::Command(command) | Work::Batch(command, _) | Work::Persistent(command) => command.to_string(),
+            Work::Call(function) => format!("--call {}", RawText::from(function.to_string().as_str())),
             Work::Listed => "each line is a command".to_owned(),
         }
     }
@@ -185,10 +273,23 @@ impl RunDescription {
         match &self.work {
             Work::Command(command) => signature.add(Signature::COMMAND, command),
             Work::Listed => signature.add(Signature::COMMAND, &"listed"),
+            Work::Batch(command, size) => {
+                signature.add(Signature::COMMAND, command);
+                signature.add("--batch", size);
+            }
+            Work::Persistent(command) => signature.add(Signature::COMMAND, &("persistent", command)),
+            Work::Call(function) => signature.add(Signature::COMMAND, &("call", function.to_string())),
+        }
+        if self.has_output_heading {
+            signature.add("--output-heading", &());
         }
         signature.add("a value of --set", &self.variables);
-        if let PieceKind::Rows(columns) = kind {
-            signature.add("the heading of the table", columns);
+        match kind {
+            PieceKind::Rows(columns) if self.source == Source::Rows => {
+                signature.add("the heading of the table", columns)
+            }
+            _ if kind.list_columns().is_empty() => {}
+            _ => signature.add("the list of columns", &kind.list_columns()),
         }
         // Results of format 1 come from another reading of such commands.
         if commands.shared().is_some_and(|template| template.bash_syntax().is_some()) {

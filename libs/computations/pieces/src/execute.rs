@@ -4,6 +4,8 @@ mod open_files;
 mod process;
 mod program;
 mod relatives;
+mod request;
+mod resident;
 
 use std::{
     ffi::OsString,
@@ -18,21 +20,26 @@ use std::{
 
 use parking_lot::Mutex;
 
-use self::{
-    process::{Finished, Watched},
-    relatives::Relatives,
+pub(crate) use self::{
+    process::Finished,
+    request::{Protocol, RequestWriter},
+    resident::{Resident, ResidentJob},
 };
+use self::{process::Watched, relatives::Relatives};
 use crate::{
-    Attempts, BundleWriter, Ending, Extent, Folders, Invocation, IoContext as _, ListedPiece, Piece, PieceCommands,
-    RawText, Record, Result, Template,
+    Attempts, BundleWriter, Ending, Extent, Folders, Invocation, IoContext as _, ListedPiece, LiveLog, Record, Result,
+    Template, text::find_last_lines,
 };
 
 /// Kept end of the standard output of a failed piece, where some programs print their errors.
 const FAILED_STDOUT_BYTES: u64 = 64 << 10;
 /// Number of lines of standard error in the report of a failure.
 const LAST_LINES: usize = 5;
-/// Maximum characters of such a line.
-const MAX_LINE_CHARACTERS: usize = 300;
+/// Longest time until a stop or a time limit is noticed.
+const CHECK_INTERVAL: Duration = Duration::from_millis(50);
+/// Size of the pipe for standard input. With the usual 64 KiB, writer and reader would take turns too often.
+#[cfg(target_os = "linux")]
+const INPUT_PIPE_BYTES: usize = 512 << 10;
 /// Variables by which numeric libraries choose their number of threads. Without them, each piece takes all cores.
 const THREAD_VARIABLES: [&str; 6] = [
     "OMP_NUM_THREADS",
@@ -46,29 +53,35 @@ const THREAD_VARIABLES: [&str; 6] = [
 /// Writes the standard input of a command.
 pub type InputWriter<'w> = &'w (dyn Fn(&mut dyn Write) -> Result<()> + Sync);
 
-/// A command to run.
+/// One attempt of a command.
 #[derive(Clone, Copy)]
 pub struct Job<'j> {
     /// Command with placeholders.
     pub template: &'j Template,
-    /// Position of the piece.
-    pub index: u32,
-    /// Values of the piece.
-    pub piece: &'j Piece,
-    /// Folders. `out` must not exist: it is created for each attempt, and removed afterwards.
+    /// The piece, or the pieces of a batch.
+    pub pieces: &'j [ListedPiece],
+    /// Folders. `out` must not exist: it is created, and removed afterwards.
     pub folders: Folders<'j>,
-    /// How often and how long it may run.
+    /// Its time limit and exit codes.
     pub attempts: Attempts,
     /// Standard input; `/dev/null` without one.
     pub input: Option<InputWriter<'j>>,
+    /// Environment variables of the worker.
+    pub variables: &'j [(String, OsString)],
+    /// Gets a copy of the outputs.
+    pub live: Option<&'j LiveLog>,
 }
 
 impl<'j> Job<'j> {
-    /// Creates the job of `--split` or `--join`: it has no piece, one attempt and no time limit.
+    /// Creates the job of `--split` or `--join`: it has no values and no time limit.
     pub fn once(template: &'j Template, folders: Folders<'j>) -> Self {
-        Self { template, index: 0, piece: Piece::NONE, folders, attempts: Attempts::default(), input: None }
+        let pieces = std::slice::from_ref(&NO_PIECE);
+        Self { template, pieces, folders, attempts: Attempts::default(), input: None, variables: &[], live: None }
     }
 }
+
+static NO_PIECE: ListedPiece =
+    ListedPiece { index: 0, id: crate::PieceId::JOIN, piece: crate::Piece(Vec::new()), input: None };
 
 /// Runs commands as children of this process, each in a process group of its own. Threads may share it.
 pub struct Executor {
@@ -129,28 +142,13 @@ impl Executor {
         self.relatives.find_orphan()
     }
 
-    /// Runs a piece, like [`Executor::run`]. `out` is its folder `{out}`.
-    pub fn run_piece(
-        &self,
-        commands: &PieceCommands,
-        attempts: Attempts,
-        listed: &ListedPiece,
-        out: &Path,
-        bundle: &mut BundleWriter,
-    ) -> Result<Option<Record>> {
-        let checked = commands.select(&listed.piece).and_then(|template| match commands {
-            PieceCommands::Listed => self.check_shell(&template).map(|()| template),
-            PieceCommands::Same(_) => Ok(template),
-        });
-        let template = match checked {
-            Ok(template) => template,
-            Err(error) => {
-                return Ok(Some(Record { attempts: 1, ..Finished::without_process(error.describe()).record }));
-            }
-        };
-        let folders = Folders { out, results: out };
-        let job = Job { index: listed.index, piece: &listed.piece, attempts, ..Job::once(&template, folders) };
-        self.run(job, bundle)
+    /// Waits for some time, or until the executor is stopped.
+    #[expect(clippy::disallowed_methods, reason = "this crate blocks")]
+    pub fn sleep(&self, time: Duration) {
+        let began = Instant::now();
+        while let Some(rest) = time.checked_sub(began.elapsed()).filter(|rest| !rest.is_zero() && !self.is_stopped()) {
+            std::thread::sleep(rest.min(CHECK_INTERVAL));
+        }
     }
 
     /// Ends the running commands, and lets no further one start.
@@ -179,56 +177,35 @@ impl Executor {
     /// # Errors
     /// If the outputs cannot be stored, or the program cannot start for any piece.
     pub fn run(&self, job: Job<'_>, bundle: &mut BundleWriter) -> Result<Option<Record>> {
-        let (begin, mut cpu_micros) = (bundle.end(), 0);
-        for attempts in 1.. {
-            let attempt = if self.is_stopped() { Ok(None) } else { self.run_attempt(job, bundle) };
-            if job.template.uses_out() {
-                remove_folder(job.folders.out);
-            }
-            match attempt {
-                Ok(Some(record)) if record.is_success() || attempts > job.attempts.retries.into() => {
-                    return Ok(Some(Record { attempts, cpu_micros: cpu_micros + record.cpu_micros, ..record }));
-                }
-                Ok(Some(record)) => cpu_micros += record.cpu_micros,
-                Ok(None) => break,
-                Err(error) => {
-                    // Frees the disk. The first error is the one to report.
-                    let _ = bundle.truncate(begin.offset);
-                    return Err(error);
-                }
-            }
-            bundle.truncate(begin.offset)?;
+        if self.is_stopped() {
+            return Ok(None);
         }
-        bundle.truncate(begin.offset).map(|()| None)
+        let begin = bundle.end();
+        let ran = self.run_attempt(job, bundle);
+        if job.template.uses_out() {
+            remove_folder(job.folders.out);
+        }
+        if !matches!(ran, Ok(Some(_))) {
+            // Frees the disk. The first error is the one to report.
+            let _ = bundle.truncate(begin.offset);
+        }
+        ran
     }
 
     fn run_attempt(&self, job: Job<'_>, bundle: &mut BundleWriter) -> Result<Option<Record>> {
         let begin = bundle.end();
-        if job.template.uses_out() {
-            fs::create_dir(job.folders.out).on_path("create", job.folders.out)?;
-        }
-        let filled = job.template.fill(job.index, job.piece, job.folders).and_then(create_folders);
-        let finished = match &filled {
-            Ok(invocation) => self.run_process(job, invocation, bundle)?,
-            Err(reason) => Some(Finished::without_process(reason.clone())),
-        };
-        let Some(Finished { mut record, stderr }) = finished else { return Ok(None) };
-        let stdout_bytes = bundle.end().offset - begin.offset;
-        record.stdout = Extent { bytes: stdout_bytes, ..begin };
-        if record.is_success() && job.template.uses_out() {
-            filled.iter().for_each(|invocation| remove_unused_folders(invocation, job.folders.out));
-            if let Err(reason) = bundle.append_folder(job.folders.out, &mut record)? {
-                record.ending = Ending::Other(reason);
+        let out = Some(job.folders.out).filter(|_| job.template.uses_out());
+        out.map_or(Ok(()), |out| fs::create_dir(out).on_path("create", out))?;
+        let finished = match job.template.fill(job.pieces, job.folders).and_then(create_folders) {
+            Ok(mut invocation) => {
+                invocation.variables.extend_from_slice(job.variables);
+                let finished = self.run_process(job, &invocation, bundle)?;
+                remove_unused_folders(&invocation, job.folders.out);
+                finished
             }
-        }
-        if !record.is_success() {
-            bundle.truncate(begin.offset + stdout_bytes)?;
-            bundle.keep_end(begin.offset, FAILED_STDOUT_BYTES)?;
-            record.stdout.bytes = stdout_bytes.min(FAILED_STDOUT_BYTES);
-        }
-        record.last_lines = find_last_lines(&stderr, if record.is_success() { 1 } else { LAST_LINES });
-        bundle.append(&stderr)?;
-        Ok(Some(Record { stderr_bytes: stderr.len() as u64, ..record }))
+            Err(reason) => Some(Finished::without_process(reason)),
+        };
+        finished.map(|finished| store_outputs(finished, begin, out, bundle)).transpose()
     }
 
     fn run_process(
@@ -243,12 +220,18 @@ impl Executor {
         let mut child = match self.relatives.spawn(&mut command) {
             Ok(child) => child,
             Err(error) => {
-                return self.explain_start(job, invocation, error).map(|why| Some(Finished::without_process(why)));
+                return self
+                    .explain_start(job.template, invocation, error)
+                    .map(|why| Some(Finished::without_process(why)));
             }
         };
         let input = child.stdin.take().zip(job.input);
-        let watch = || Watched::new(child, self).finish(job.attempts.time_limit, bundle);
+        let mut append = |bytes: &[u8]| bundle.append(bytes);
+        let watch = || Watched::new(child, self, job.live).finish(job.attempts, &mut append);
         let Some((mut pipe, write_input)) = input else { return watch() };
+        // A user's pipes have a total limit, beyond which the usual size stays.
+        #[cfg(target_os = "linux")]
+        let _ = rustix::pipe::fcntl_setpipe_size(&pipe, INPUT_PIPE_BYTES);
         std::thread::scope(|scope| {
             let writer = scope.spawn(move || write_input(&mut pipe));
             let finished = watch();
@@ -281,6 +264,30 @@ impl Executor {
         command.envs(invocation.variables.iter().map(|(name, value)| (name, value)));
         command
     }
+}
+
+/// Completes the outputs of an attempt, whose standard output is in the bundle from `begin` on.
+pub(crate) fn store_outputs(
+    Finished { mut record, stderr }: Finished,
+    begin: Extent,
+    out: Option<&Path>,
+    bundle: &mut BundleWriter,
+) -> Result<Record> {
+    let stdout_bytes = bundle.end().offset - begin.offset;
+    record.stdout = Extent { bytes: stdout_bytes, ..begin };
+    if let Some(out) = out.filter(|_| record.is_success())
+        && let Err(reason) = bundle.append_folder(out, &mut record)?
+    {
+        record.ending = Ending::Other(reason);
+    }
+    if !record.is_success() {
+        bundle.truncate(begin.offset + stdout_bytes)?;
+        bundle.keep_end(begin.offset, FAILED_STDOUT_BYTES)?;
+        record.stdout.bytes = stdout_bytes.min(FAILED_STDOUT_BYTES);
+    }
+    record.last_lines = find_last_lines(&stderr, if record.is_success() { 1 } else { LAST_LINES });
+    bundle.append(&stderr)?;
+    Ok(Record { stderr_bytes: stderr.len() as u64, attempts: 1, ..record })
 }
 
 /// Creates the folders that the values name below `{out}`.
@@ -317,17 +324,4 @@ pub fn remove_folder(folder: &Path) {
     }
     // If this fails too, the next attempt to create the folder reports it.
     let _ = fs::remove_dir_all(folder);
-}
-
-/// Returns the last lines that are not blank. Of a line that redraws itself with `\r`, only its last state counts.
-fn find_last_lines(stderr: &[u8], count: usize) -> Vec<String> {
-    let lines = stderr.rsplit(|byte| *byte == b'\n');
-    let lines = lines.filter_map(|line| line.rsplit(|byte| *byte == b'\r').find(|part| !part.trim_ascii().is_empty()));
-    let show = |line: &[u8]| {
-        let line = RawText(line.iter().map(|byte| if *byte == b'\t' { b' ' } else { *byte }).collect());
-        line.to_string().chars().take(MAX_LINE_CHARACTERS).collect()
-    };
-    let mut lines: Vec<String> = lines.take(count).map(show).collect();
-    lines.reverse();
-    lines
 }

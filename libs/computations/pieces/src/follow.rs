@@ -205,15 +205,17 @@ impl<'f> Follower<'f> {
         let values = template.list_values(listed.index, &listed.piece);
         let own_names;
         let (names, has_values) = match self.commands {
-            PieceCommands::Same(_) => (&self.names, self.kind != PieceKind::Numbers),
+            PieceCommands::Same(_) => (&self.names, true),
             PieceCommands::Listed => {
                 own_names = self.list_names(&template);
                 (&own_names, false)
             }
         };
         let mut sights = self.list_sights(names, &values, self.commands.shared().is_some());
-        let usage = if self.kind == PieceKind::Files { Usage::Input } else { Usage::Read };
-        for (column, value) in listed.piece.0.iter().enumerate().filter(|_| has_values) {
+        for (column, value) in
+            listed.piece.0.iter().enumerate().filter(|(at, _)| has_values && self.kind.may_be_path(*at))
+        {
+            let usage = if self.kind.is_file(column) { Usage::Input } else { Usage::Read };
             sights.extend(Sight::of_value(value, usage, column, &sights));
         }
         self.read_sights(sights, listed.id, earlier, is_log)

@@ -6,7 +6,7 @@ mod tests;
 use std::{cmp::Reverse, collections::HashSet, fs::File, io, os::unix::fs::FileExt as _};
 
 use crate::{
-    PieceId, Record,
+    IoContext as _, ListedPiece, PieceId, Record,
     frames::{FrameReader, append_frame},
     plan::{EditionId, History},
 };
@@ -110,6 +110,12 @@ impl JournalIndex {
         let mut entries: Vec<&IndexEntry> = self.select_entries(id).collect();
         entries.sort_unstable_by_key(|entry| Reverse(entry.offset));
         entries.into_iter().map(|entry| self.read_record(entry)).collect()
+    }
+
+    /// Returns a piece with its records, for the planner.
+    pub fn add_records(&self, listed: ListedPiece) -> crate::Result<(ListedPiece, Vec<Record>)> {
+        let records = self.find_all(listed.id).during("read the journal")?;
+        Ok((listed, records))
     }
 
     /// Returns the newest record of a piece in an edition; with `must_succeed`, the newest successful one.

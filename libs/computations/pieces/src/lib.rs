@@ -1,12 +1,14 @@
 //! Runs one command over many inputs. `marea run` and the runner in pods use the same code.
 //!
 //! A [`RunDescription`] says what to do. [`sources`] lists the pieces, and [`plan`] decides which of them run. A
-//! [`Template`] turns each into a command, and an [`Executor`] runs it. The outputs of a piece go into a *bundle*, a
+//! [`Template`] turns each into a command, which a [`PieceWorker`] runs with an [`Executor`]. The outputs of a piece go into a *bundle*, a
 //! file of many outputs, and its [`Record`] says where they are. [`results`] reads them back in the order of the pieces.
 //! [`local`] keeps all of this in a folder on this computer.
 //!
 //! Everything here blocks. Queues and object storage belong to `runner` and `piece-store`.
 
+mod attempts;
+mod batch;
 mod bundle;
 mod description;
 mod error;
@@ -14,8 +16,11 @@ mod execute;
 pub mod follow;
 pub mod format;
 mod frames;
+mod input;
 mod journal;
+mod kind;
 mod list;
+mod live;
 pub mod local;
 mod merge;
 mod pattern;
@@ -31,19 +36,29 @@ pub mod stored;
 mod template;
 mod text;
 mod tracker;
+mod worker;
 
-pub use bundle::BundleWriter;
-pub use description::{Attempts, PieceCommands, Reuse, RunDescription, Source, Step, Work};
+pub use attempts::{Attempts, ExitCodes, Pacer, Rate};
+pub use batch::Batcher;
+pub use bundle::{BundleWriter, Bundles, open_whole};
+pub use description::{MAX_BATCH_PIECES, PieceCommands, PythonFunction, Reuse, RunDescription, Source, Step, Work};
 pub use error::{Error, IoContext, Result};
 pub use execute::{Executor, InputWriter, Job, remove_folder, share_threads};
+pub use input::{Chunk, PieceInput};
 pub use journal::{Journal, JournalIndex};
-pub use list::{ListedPiece, MAX_PIECES, Piece, PieceId, PieceKind, PieceList};
+pub use kind::PieceKind;
+pub use list::{ListedPiece, MAX_PIECES, Piece, PieceId, PieceList};
+pub use live::{LiveLog, PieceTail, RunningPiece, StreamTail};
 pub use merge::{Conflict, FileMerger};
-pub use record::{Ending, Extent, OutputFile, OutputFolder, Record, Start};
+pub use record::{BatchPlace, Ending, Extent, OutputFile, OutputFolder, Record, Start};
 pub use save::{Permissions, SaveReport, Saver};
 pub use seen::{Change, Fingerprint, SeenPath, Usage};
 pub use signature::{Signature, hash_value};
 pub use status::{ErrorOutput, FailedPiece, Phase, ResultFile, RunStatus, WorkerSample};
-pub use template::{CommandLine, Folders, Invocation, Template};
+pub use template::{
+    CommandLine, Folders, Invocation, Template,
+    names::{GPU_VARIABLE, WORKER_VARIABLE},
+};
 pub use text::RawText;
-pub use tracker::Tracker;
+pub use tracker::{MAX_REPORTED_RUNNING, Tracker};
+pub use worker::{Outcome, PieceWorker, WorkContext};

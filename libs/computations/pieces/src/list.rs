@@ -6,9 +6,10 @@ use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
 
 use crate::{
-    Error, IoContext as _, RawText, Result,
+    Error, IoContext as _, PieceInput, PieceKind, RawText, Result,
     format::{format_bytes, format_number},
     frames::{FrameReader, append_frame},
+    stored::Stored,
 };
 
 /// Maximum number of pieces. A run needs some 60 bytes of memory for each.
@@ -23,19 +24,6 @@ const BUFFER_BYTES: usize = 1 << 16;
 const MAX_LABEL_CHARACTERS: usize = 200;
 
 const WRITE_LIST: &str = "write the list of pieces to a temporary file";
-
-/// What the values of the pieces are.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub enum PieceKind {
-    /// Paths of files.
-    Files,
-    /// Lines of text.
-    Lines,
-    /// Whole numbers.
-    Numbers,
-    /// Rows of a table with these columns.
-    Rows(Vec<String>),
-}
 
 /// Input of one command: one value, or one per column.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -94,6 +82,32 @@ pub struct ListedPiece {
     pub id: PieceId,
     /// Values.
     pub piece: Piece,
+    /// Standard input, if the kind of the pieces has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub input: Option<PieceInput>,
+}
+
+/// Gives positions and ids to pieces that arrive while the run is in progress. The ids are those of a [`PieceList`].
+#[derive(Default)]
+pub(crate) struct PieceCounter {
+    count: u32,
+    occurrences: HashMap<u64, u32>,
+}
+
+impl PieceCounter {
+    pub fn add(&mut self, piece: Piece, uses_index: bool) -> Result<ListedPiece> {
+        let index = self.count;
+        check_piece(&piece, index, MAX_PIECES)?;
+        self.count += 1;
+        let hash = piece.hash_values();
+        let seen = self.occurrences.entry(PieceId::from_hash(hash.clone()).to_number()).or_default();
+        let number = if uses_index { index } else { std::mem::replace(seen, *seen + 1) };
+        Ok(ListedPiece { index, id: identify(hash, number), piece, input: None })
+    }
+}
+
+fn identify(values: Sha256, number: u32) -> PieceId {
+    PieceId::from_hash(values.chain_update(number.to_le_bytes()))
 }
 
 /// Pieces in their order.
@@ -124,20 +138,15 @@ impl PieceList {
 
     /// Adds a piece. Fails if it or the list is too large, or if no command could get it as an argument.
     pub fn push(&mut self, piece: &Piece) -> Result<()> {
-        check_count(u64::from(self.count()) + 1, self.limit)?;
-        let refuse = |fault: &str, hint| Err(Error::invalid(format!("piece #{} {fault}", self.count()), hint));
-        if piece.0.iter().map(|value| value.0.len()).sum::<usize>() > MAX_VALUE_BYTES {
-            let fault = format!("is longer than {}", format_bytes(MAX_VALUE_BYTES as u64));
-            return refuse(&fault, "put long values into files, and use --each");
-        }
-        if piece.0.iter().any(|value| value.0.contains(&0)) {
-            return refuse(
-                "contains a zero byte",
-                "expected one piece per line; if zero bytes separate them, add --null",
-            );
-        }
+        self.push_with_input(piece, None)
+    }
+
+    /// Adds a piece, which must have an input if its kind has one.
+    pub(crate) fn push_with_input(&mut self, piece: &Piece, input: Option<&PieceInput>) -> Result<()> {
+        check_piece(piece, self.count(), self.limit)?;
         self.hashes.push(PieceId::from_hash(piece.hash_values()).to_number());
         append_frame(&mut self.buffer, piece);
+        input.into_iter().for_each(|input| append_frame(&mut self.buffer, input));
         if self.buffer.len() > BUFFER_BYTES { self.flush() } else { Ok(()) }
     }
 
@@ -160,17 +169,35 @@ impl PieceList {
         // Equal pieces all run, so each needs an id of its own.
         let mut occurrences: HashMap<u64, u32> = repeated.map(|equal| (equal[0], 0)).collect();
         let mut reader = FrameReader::new(&self.file);
+        let has_input = self.kind.has_input();
         Ok((0..self.count()).map(move |index| {
-            let read =
-                reader.read_value::<Piece>().and_then(|piece| piece.ok_or(std::io::ErrorKind::UnexpectedEof.into()));
-            let piece = read.during("read the list of pieces")?;
+            let piece: Piece = read_next(&mut reader)?;
+            let input = has_input.then(|| read_next(&mut reader)).transpose()?;
             let hash = piece.hash_values();
             let seen = occurrences.get_mut(&PieceId::from_hash(hash.clone()).to_number());
             let occurrence = seen.map_or(0, |seen| std::mem::replace(seen, *seen + 1));
             let number = if uses_index { index } else { occurrence };
-            Ok(ListedPiece { index, id: PieceId::from_hash(hash.chain_update(number.to_le_bytes())), piece })
+            Ok(ListedPiece { index, id: identify(hash, number), piece, input })
         }))
     }
+}
+
+fn read_next<T: Stored>(reader: &mut FrameReader<'_>) -> Result<T> {
+    let read = reader.read_value().and_then(|value| value.ok_or(std::io::ErrorKind::UnexpectedEof.into()));
+    read.during("read the list of pieces")
+}
+
+fn check_piece(piece: &Piece, index: u32, limit: u32) -> Result<()> {
+    check_count(u64::from(index) + 1, limit)?;
+    let refuse = |fault: &str, hint| Err(Error::invalid(format!("piece #{index} {fault}"), hint));
+    if piece.0.iter().map(|value| value.0.len()).sum::<usize>() > MAX_VALUE_BYTES {
+        let fault = format!("is longer than {}", format_bytes(MAX_VALUE_BYTES as u64));
+        return refuse(&fault, "put long values into files, and use --each");
+    }
+    if piece.0.iter().any(|value| value.0.contains(&0)) {
+        return refuse("contains a zero byte", "expected one piece per line; if zero bytes separate them, add --null");
+    }
+    Ok(())
 }
 
 /// Fails if a run would have more than `limit` pieces.

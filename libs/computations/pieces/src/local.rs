@@ -9,11 +9,13 @@
 //!     plan          the pieces of the latest start
 //!     journal       the records of all starts
 //!     bundles/      the outputs
+//!     live/         the latest outputs of the pieces that run or were interrupted
 //!     tmp/          the `{out}` folders of running pieces
 //! saved/<hash>      the files that a run has written into one folder
 //! ```
 
 mod data;
+mod feed;
 mod folder;
 mod memory;
 mod moves;
@@ -21,6 +23,9 @@ mod pool;
 mod prepare;
 mod run;
 mod start;
+mod stream;
+mod tails;
+mod work;
 
 use std::{
     fs::{self, DirBuilder},
@@ -31,7 +36,7 @@ use std::{
 
 pub use data::LocalData;
 pub use folder::RunFolder;
-pub use run::{LocalRun, MAX_WORKERS, Stop};
+pub use run::{LocalPieces, LocalRun, MAX_WORKERS, Stop};
 
 use crate::{IoContext as _, RawText, Result, Saver, hash_value};
 
@@ -52,11 +57,13 @@ impl LocalRuns {
         create_private_folder(&self.root.join("runs"))
     }
 
-    /// Returns the folder of a run, which need not exist. `name` must be a valid name of a task.
+    /// Returns the folder of a run, which need not exist. `name` must be a valid name of a run.
     pub fn locate(&self, working_folder: &Path, name: &str) -> RunFolder {
-        RunFolder::new(
-            self.root.join("runs").join(format!("{name}-{:016x}", hash_value(&RawText::from(working_folder)))),
-        )
+        let folder = RawText::from(working_folder);
+        // Some disks ignore case.
+        let has_capitals = name.contains(char::is_uppercase);
+        let hash = if has_capitals { hash_value(&(folder, name)) } else { hash_value(&folder) };
+        RunFolder::new(self.root.join("runs").join(format!("{name}-{hash:016x}")))
     }
 
     /// Returns the path of the state folder.
@@ -66,7 +73,8 @@ impl LocalRuns {
 
     /// Returns the run with this [`RunFolder::key`].
     pub fn find_by_key(&self, key: &str) -> Option<RunFolder> {
-        let is_plain = !key.is_empty() && key.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-');
+        let is_plain = key.starts_with(char::is_alphabetic)
+            && key.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
         Some(RunFolder::new(self.root.join("runs").join(key))).filter(|folder| is_plain && folder.exists())
     }
 

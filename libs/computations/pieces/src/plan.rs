@@ -17,7 +17,9 @@ pub use self::{
     history::{EditionId, History},
     writers::Writers,
 };
-use crate::{ListedPiece, Record, Reuse, SeenPath, Signature, Start, Usage, format::format_count};
+use crate::{
+    ExitCodes, ListedPiece, PieceInput, Record, Reuse, SeenPath, Signature, Start, Usage, format::format_count,
+};
 
 const UNKNOWN_OUTPUTS: &str = "the reused pieces have printed nothing, and written no file that the command names; \
     if files that they wrote are gone, use --again";
@@ -73,6 +75,19 @@ pub struct Planner {
     kept: Option<(u32, Cause)>,
     /// True while no reused piece has shown a result; `None` before the first.
     lacks_outputs: Option<bool>,
+    ok_exits: ExitCodes,
+    /// The first pieces of an earlier batch. Their results count only if all others follow.
+    open_batch: Vec<(ListedPiece, Decision)>,
+}
+
+impl Decision {
+    /// Returns the record that counts.
+    pub fn record(&self) -> Option<&Record> {
+        match self {
+            Self::Run => None,
+            Self::Reuse(record) | Self::Refresh(record) => Some(record),
+        }
+    }
 }
 
 impl Planner {
@@ -125,7 +140,70 @@ impl Planner {
             causes: Causes::default(),
             kept: None,
             lacks_outputs: None,
+            ok_exits: ExitCodes::default(),
+            open_batch: vec![],
         }
+    }
+
+    /// Sets the exit codes with which an earlier result counts.
+    #[must_use]
+    pub fn with_ok_exits(self, ok_exits: ExitCodes) -> Self {
+        Self { ok_exits, ..self }
+    }
+
+    /// Decides about the next piece of the list. `earlier` has its records of all editions, the newest first. Returns
+    /// the decisions that are final now, in their order: those about an earlier batch wait for its last piece.
+    pub fn add_piece(
+        &mut self,
+        listed: ListedPiece,
+        earlier: Vec<Record>,
+        observer: &dyn Observer,
+    ) -> Vec<(ListedPiece, Decision)> {
+        let decision = self.decide(&listed, earlier, observer);
+        let locate = |decision: &Decision| decision.record().and_then(|record| Some((record.start, record.batch?)));
+        let Some((start, place)) = locate(&decision) else {
+            let mut decisions = self.end_list();
+            decisions.push((listed, decision));
+            return decisions;
+        };
+        let first = self.open_batch.first().and_then(|(_, decision)| locate(decision));
+        let continues = first.is_some_and(|(other, first)| (other, first.key) == (start, place.key))
+            && place.position as usize == self.open_batch.len();
+        let mut decisions = if continues { vec![] } else { self.end_list() };
+        self.open_batch.push((listed, decision));
+        if !continues && place.position > 0 {
+            decisions.extend(self.end_list());
+        } else if place.position + 1 == place.size {
+            decisions.append(&mut self.open_batch);
+        }
+        decisions
+    }
+
+    /// Returns the decisions that still wait. These pieces run, because their batch is not complete.
+    pub fn end_list(&mut self) -> Vec<(ListedPiece, Decision)> {
+        self.open_batch.iter().for_each(|_| self.causes.add(Cause::without_path(CauseKind::BatchChanged)));
+        self.open_batch.drain(..).map(|(listed, _)| (listed, Decision::Run)).collect()
+    }
+
+    /// Decides about all pieces of a list, and visits the decisions in their order.
+    pub fn decide_all(
+        &mut self,
+        pieces: impl Iterator<Item = crate::Result<(ListedPiece, Vec<Record>)>>,
+        observer: &dyn Observer,
+        mut visit: impl FnMut(ListedPiece, Decision) -> crate::Result<()>,
+    ) -> crate::Result<()> {
+        for piece in pieces {
+            let (listed, earlier) = piece?;
+            self.add_piece(listed, earlier, observer)
+                .into_iter()
+                .try_for_each(|(listed, decision)| visit(listed, decision))?;
+        }
+        self.end_list().into_iter().try_for_each(|(listed, decision)| visit(listed, decision))
+    }
+
+    /// Returns what is known about writers before any piece is decided.
+    pub fn open_writers(&self) -> Writers {
+        self.history.open_writers(self.edition)
     }
 
     /// Returns the edition that new records belong to.
@@ -138,8 +216,7 @@ impl Planner {
         &self.history
     }
 
-    /// Decides about a piece. `earlier` has its records of all editions, the newest first.
-    pub fn decide(&mut self, listed: &ListedPiece, earlier: Vec<Record>, observer: &dyn Observer) -> Decision {
+    fn decide(&mut self, listed: &ListedPiece, earlier: Vec<Record>, observer: &dyn Observer) -> Decision {
         earlier.first().iter().for_each(|record| self.writers.remember(record));
         let donated = earlier.iter().find(|record| Some(record.edition) == self.donor && record.is_success()).cloned();
         let mut own = earlier.into_iter().filter(|record| record.edition == self.edition).peekable();
@@ -163,6 +240,12 @@ impl Planner {
     ) -> Result<Decision, Cause> {
         if record.is_format1 && record.stamp != observer.stamp_format1(listed) {
             return Err(Cause { kind: CauseKind::Format1, path: listed.piece.value().clone() });
+        }
+        if record.input_version != listed.input.as_ref().map_or(0, PieceInput::version) {
+            return Err(Cause::without_path(CauseKind::InputChanged));
+        }
+        if !self.ok_exits.contains(record.exit_code) {
+            return Err(Cause::without_path(CauseKind::ExitCode));
         }
         let now = observer.observe(listed, &record.seen);
         let mut is_kept = false;

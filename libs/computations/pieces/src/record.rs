@@ -4,7 +4,7 @@ use std::{fmt, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{PieceId, RawText, SeenPath, format::format_seconds, plan::EditionId, stored::is_default};
+use crate::{Permissions, PieceId, RawText, SeenPath, format::format_seconds, plan::EditionId, stored::is_default};
 
 /// Identifies one start of a run: its time in milliseconds since 1970.
 pub type Start = u64;
@@ -62,6 +62,23 @@ pub struct OutputFile {
     /// Permissions; `None` in a record of format 1.
     #[serde(default)]
     pub mode: Option<u32>,
+}
+
+impl OutputFile {
+    pub(crate) fn permissions(&self) -> Permissions {
+        self.mode.map_or(Permissions::Usual { is_executable: self.executable }, Permissions::Exact)
+    }
+}
+
+/// Place of a piece among those that one command has handled. The record of the first has the outputs of all.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BatchPlace {
+    /// Hash of the ids of all these pieces.
+    pub key: u64,
+    /// Their number.
+    pub size: u32,
+    /// Position among them, from 0.
+    pub position: u32,
 }
 
 /// Folder that a piece made in `{out}`, and that is empty or has other permissions than `{out}`.
@@ -134,12 +151,39 @@ pub struct Record {
     /// Last lines of standard error after a failure; otherwise only one.
     #[serde(skip_serializing_if = "is_default")]
     pub last_lines: Vec<String>,
+    /// Exit code of a success, which `--ok-exit` has allowed if it is not 0.
+    #[serde(skip_serializing_if = "is_default")]
+    pub exit_code: u8,
+    /// Length of the first line of standard output if that is a heading, which the result has only once.
+    #[serde(skip_serializing_if = "is_default")]
+    pub heading_bytes: u64,
+    /// [Version](crate::PieceInput::version) of the input that the piece has read, or 0.
+    #[serde(skip_serializing_if = "is_default")]
+    pub input_version: u64,
+    /// Its place in a batch of several pieces, which has succeeded.
+    #[serde(skip_serializing_if = "is_default")]
+    pub batch: Option<BatchPlace>,
 }
 
 impl Record {
     /// Returns true if the outputs count.
     pub fn is_success(&self) -> bool {
         self.ending == Ending::Success
+    }
+
+    /// Returns true if the first piece of its batch has the outputs.
+    pub fn follows_in_batch(&self) -> bool {
+        self.batch.is_some_and(|place| place.position > 0)
+    }
+
+    /// Turns a success into a failure, for a reason that was found afterwards. The log stays, unless files precede it.
+    pub fn revoke(&mut self, reason: String) {
+        if self.is_success() {
+            self.ending = Ending::Other(reason);
+            self.stderr_bytes = if self.files.is_empty() { self.stderr_bytes } else { 0 };
+            self.files.clear();
+            self.folders.clear();
+        }
     }
 
     /// Returns the files with their places.

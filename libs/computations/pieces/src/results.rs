@@ -1,5 +1,8 @@
 //! Reads the result of a run in the order of its pieces, wherever it is stored.
 
+mod logs;
+mod table;
+
 use std::{
     io::{self, BufWriter, Read, Write},
     path::Path,
@@ -7,15 +10,16 @@ use std::{
 
 use serde::{Deserialize, Serialize};
 
+pub use self::{
+    logs::{LoggedStep, find_piece, read_tail, write_piece_log, write_run_log},
+    table::{SortedTable, TableFormat, TableOrder, read_sorted_table, write_table},
+};
 use crate::{
-    BundleWriter, Conflict, Ending, Error, Executor, Extent, FileMerger, Folders, IoContext as _, Job, ListedPiece,
-    OutputFolder, Permissions, RawText, Record, Result, RunStatus, Saver, Step, Template,
-    format::{format_bytes, format_count, format_seconds},
-    remove_folder,
+    BundleWriter, Bundles, Conflict, Ending, Error, Executor, Extent, FileMerger, Folders, IoContext as _, Job,
+    ListedPiece, OutputFolder, Permissions, PieceKind, PieceTail, RawText, Record, Result, RunStatus, Saver, Template,
+    bundle::WholeReader, open_whole, remove_folder,
 };
 
-/// Shown end of the standard output in the log of a piece.
-const LOGGED_STDOUT_BYTES: u64 = 64 << 10;
 /// Size of the buffer for an output.
 const BUFFER_BYTES: usize = 1 << 16;
 
@@ -30,34 +34,24 @@ pub struct PieceState {
     pub record: Option<Record>,
 }
 
-/// A piece or the command of `--join`, for its log.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum LoggedStep {
-    /// A piece.
-    Piece(PieceState),
-    /// The record of `--join`.
-    Join(Record),
-}
-
-impl LoggedStep {
-    fn record(&self) -> Option<&Record> {
-        match self {
-            Self::Piece(state) => state.record.as_ref(),
-            Self::Join(record) => Some(record),
-        }
-    }
-}
-
 /// Stored pieces and outputs of a run.
-pub trait RunData: Sync {
+pub trait RunData: Bundles {
+    /// Returns what the values are; `None` for a start of an earlier version.
+    fn kind(&self) -> Option<&PieceKind>;
+
     /// Returns all pieces in their order.
     fn read_pieces(&self) -> Box<dyn Iterator<Item = Result<PieceState>> + '_>;
 
     /// Returns the record of `--join`, if it has run.
     fn joined(&self) -> Option<&Record>;
 
-    /// Opens bytes of a bundle. The reader may end early if the bundle is damaged.
-    fn open_extent(&self, extent: Extent) -> io::Result<Box<dyn Read + '_>>;
+    /// Returns the pieces from this position on.
+    fn read_pieces_from(&self, first: u32) -> Box<dyn Iterator<Item = Result<PieceState>> + '_> {
+        Box::new(self.read_pieces().skip(first as usize))
+    }
+
+    /// Returns what the pieces that run or were interrupted have printed. With a position, the others may be missing.
+    fn read_tails(&self, wanted: Option<u32>) -> Result<Vec<PieceTail>>;
 }
 
 /// File of a result.
@@ -74,28 +68,8 @@ pub struct MergedFile {
     pub conflict: Option<Conflict>,
 }
 
-/// Reads exactly this many bytes, or fails.
-struct WholeReader<'r>(io::Take<Box<dyn Read + 'r>>);
-
-impl Read for WholeReader<'_> {
-    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        match self.0.read(buffer)? {
-            0 if self.0.limit() > 0 && !buffer.is_empty() => {
-                Err(io::Error::other("a stored output is incomplete; run the command with --again"))
-            }
-            read => Ok(read),
-        }
-    }
-}
-
-/// Opens bytes of a bundle. The reader fails if some are missing.
-pub fn open_whole(data: &dyn RunData, extent: Extent) -> io::Result<impl Read + '_> {
-    let reader = if extent.bytes == 0 { Box::new(io::empty()) } else { data.open_extent(extent)? };
-    Ok(WholeReader(reader.take(extent.bytes)))
-}
-
 /// Writes bytes of a bundle.
-pub fn copy_extent(data: &dyn RunData, extent: Extent, output: &mut (impl Write + ?Sized)) -> Result<()> {
+pub fn copy_extent(data: &dyn Bundles, extent: Extent, output: &mut (impl Write + ?Sized)) -> Result<()> {
     open_whole(data, extent).and_then(|mut reader| io::copy(&mut reader, output)).map(drop).during(COPY)
 }
 
@@ -114,8 +88,43 @@ fn visit_records(data: &dyn RunData, mut visit: impl FnMut(u32, &Record) -> Resu
 /// Writes the standard output of the result.
 pub fn write_output(data: &dyn RunData, output: &mut dyn Write) -> Result<()> {
     let mut output = BufWriter::with_capacity(BUFFER_BYTES, output);
-    visit_records(data, |_, record| copy_extent(data, record.stdout, &mut output))?;
+    let mut joiner = OutputJoiner::default();
+    visit_records(data, |_, record| {
+        copy_extent(data, joiner.select(record.stdout, record.heading_bytes), &mut output)
+    })?;
     output.flush().during(COPY)
+}
+
+/// Writes the part of that output that comes from some pieces. `status` says whether an earlier one has the heading.
+pub fn write_output_range(
+    data: &dyn RunData,
+    status: &RunStatus,
+    pieces: std::ops::Range<u32>,
+    output: &mut dyn Write,
+) -> Result<()> {
+    let mut output = BufWriter::with_capacity(BUFFER_BYTES, output);
+    let mut joiner = OutputJoiner { has_heading: status.heading_piece.is_some_and(|first| first < pieces.start) };
+    for state in data.read_pieces_from(pieces.start).take(pieces.len()) {
+        if let Some(record) = state?.record.filter(Record::is_success) {
+            copy_extent(data, joiner.select(record.stdout, record.heading_bytes), &mut output)?;
+        }
+    }
+    output.flush().during(COPY)
+}
+
+/// Leaves out all headings but the first.
+#[derive(Default)]
+pub(crate) struct OutputJoiner {
+    has_heading: bool,
+}
+
+impl OutputJoiner {
+    /// Returns the part of the next output that belongs to the result.
+    pub fn select(&mut self, stdout: Extent, heading_bytes: u64) -> Extent {
+        let skipped = if self.has_heading { heading_bytes.min(stdout.bytes) } else { 0 };
+        self.has_heading |= heading_bytes > 0;
+        Extent { offset: stdout.offset + skipped, bytes: stdout.bytes - skipped, ..stdout }
+    }
 }
 
 /// Visits the files of the result.
@@ -124,9 +133,7 @@ pub fn visit_files(data: &dyn RunData, visit: &mut dyn FnMut(MergedFile) -> Resu
     visit_records(data, |index, record| {
         record.list_files().try_for_each(|(file, place)| {
             let (path, conflict) = merger.place(index, &file.path);
-            let permissions =
-                file.mode.map_or(Permissions::Usual { is_executable: file.executable }, Permissions::Exact);
-            visit(MergedFile { path, index, place, permissions, conflict })
+            visit(MergedFile { path, index, place, permissions: file.permissions(), conflict })
         })
     })
 }
@@ -234,81 +241,4 @@ pub fn save_archive(mut archive: impl Read, saver: &mut Saver) -> Result<()> {
     }
     // An archive has an end even if its writer has failed. The error follows it.
     io::copy(&mut archive, &mut io::sink()).map(drop).during(COPY)
-}
-
-/// Finds a piece by its value, else by its file name, else by its position. `#3` is always a position.
-pub fn find_piece(data: &dyn RunData, wanted: &str) -> Result<LoggedStep> {
-    let position: Option<u32> = wanted.strip_prefix('#').unwrap_or(wanted).parse().ok();
-    let (mut by_name, mut by_position) = (None, None);
-    for state in data.read_pieces() {
-        let state = state?;
-        let (piece, path) = (&state.listed.piece, state.listed.piece.value().as_path());
-        if path == Path::new(wanted.strip_prefix("./").unwrap_or(wanted))
-            || [piece.label(), piece.label().replace(", ", ",")].iter().any(|label| label == wanted)
-        {
-            return Ok(LoggedStep::Piece(state));
-        } else if by_name.is_none() && path.file_name().is_some_and(|name| name == wanted) {
-            by_name = Some(state);
-        } else if position == Some(state.listed.index) {
-            by_position = Some(state);
-        }
-    }
-    let joined = data.joined().filter(|_| wanted.trim_start_matches('-') == "join").cloned().map(LoggedStep::Join);
-    by_name.or(by_position).map(LoggedStep::Piece).or(joined).ok_or_else(|| {
-        let hint = "expected its value, such as the path of a file, or its position from 0, such as #3";
-        Error::invalid(format!("the run has no piece `{}`", RawText::from(wanted)), hint)
-    })
-}
-
-/// Writes how a piece ended, its standard error, and the end of its standard output.
-pub fn write_piece_log(data: &dyn RunData, state: &LoggedStep, output: &mut dyn Write) -> Result<()> {
-    writeln!(output, "{}", describe_piece(state)).during(COPY)?;
-    let Some(record) = state.record() else { return Ok(()) };
-    let skipped = record.stdout.bytes.saturating_sub(LOGGED_STDOUT_BYTES);
-    let stdout =
-        Extent { offset: record.stdout.offset + skipped, bytes: record.stdout.bytes - skipped, ..record.stdout };
-    let stdout_title = if skipped > 0 { "end of standard output" } else { "standard output" };
-    for (title, extent) in [("standard error", record.stderr()), (stdout_title, stdout)] {
-        if extent.bytes > 0 {
-            writeln!(output, "--- {title}").during(COPY)?;
-            write_lines(data, extent, output)?;
-        }
-    }
-    Ok(())
-}
-
-/// Writes the standard error of all pieces that have failed or have written any.
-pub fn write_run_log(data: &dyn RunData, output: &mut dyn Write) -> Result<()> {
-    let mut output = BufWriter::with_capacity(BUFFER_BYTES, output);
-    let pieces = data.read_pieces().map(|state| state.map(LoggedStep::Piece));
-    for state in pieces.chain(data.joined().cloned().map(LoggedStep::Join).map(Ok)) {
-        let state = state?;
-        if let Some(record) = state.record().filter(|record| !record.is_success() || record.stderr_bytes > 0) {
-            writeln!(output, "--- {}", describe_piece(&state)).during(COPY)?;
-            write_lines(data, record.stderr(), &mut output)?;
-        }
-    }
-    output.flush().during(COPY)
-}
-
-/// Writes a short text, and ends its last line.
-fn write_lines(data: &dyn RunData, extent: Extent, output: &mut dyn Write) -> Result<()> {
-    let mut last = vec![];
-    let before_last = extent.bytes.saturating_sub(1);
-    let mut reader = open_whole(data, extent).during(COPY)?;
-    io::copy(&mut (&mut reader).take(before_last), output).and_then(|_| reader.read_to_end(&mut last)).during(COPY)?;
-    last.extend(last.first().filter(|byte| **byte != b'\n').map(|_| b'\n'));
-    output.write_all(&last).during(COPY)
-}
-
-fn describe_piece(step: &LoggedStep) -> String {
-    let name = match step {
-        LoggedStep::Join(_) => Step::Join.to_string(),
-        LoggedStep::Piece(PieceState { listed, .. }) => {
-            format!("{} ({})", Step::Piece(listed.index), listed.piece.label())
-        }
-    };
-    let Some(record) = step.record() else { return format!("{name}: not finished") };
-    let (time, memory) = (format_seconds(record.micros as f64 / 1e6), format_bytes(record.memory_kib << 10));
-    format!("{name}: {}; {time}, at most {memory}, {}", record.ending, format_count(record.attempts, "attempt"))
 }

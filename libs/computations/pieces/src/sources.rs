@@ -1,6 +1,9 @@
-//! Lists the pieces of a run: files, lines, rows or numbers.
+//! Lists the pieces of a run: files, lines, rows, numbers, combinations, chunks or earlier results.
 
+mod chunks;
+mod earlier;
 mod files;
+mod grid;
 mod own_outputs;
 mod rows;
 #[cfg(test)]
@@ -8,8 +11,12 @@ mod tests;
 
 use std::{fmt, io::BufRead, str::FromStr};
 
+pub(crate) use chunks::MAX_HEADING_BYTES;
+pub use chunks::{ChunkRules, DEFAULT_CHUNK_BYTES, list_chunks};
 use document::csv::remove_byte_order_mark;
+pub use earlier::{check_earlier_run, list_earlier};
 pub use files::{FileSearch, FoundFiles};
+pub use grid::{Grid, GridAxis};
 pub use own_outputs::OwnOutputs;
 pub use rows::list_rows;
 
@@ -74,8 +81,19 @@ pub enum Separator {
 }
 
 /// Lists one piece per line that is not blank. `name` is for messages.
-pub fn list_lines(mut reader: impl BufRead, separator: Separator, name: &str, limit: u32) -> Result<PieceList> {
-    let (mut list, mut line) = (PieceList::new(PieceKind::Lines, limit)?, Vec::new());
+pub fn list_lines(reader: impl BufRead, separator: Separator, name: &str, limit: u32) -> Result<PieceList> {
+    let mut list = PieceList::new(PieceKind::Lines, limit)?;
+    visit_lines(reader, separator, name, |piece| list.push(&piece)).map(|()| list)
+}
+
+/// Visits the same pieces, each as soon as its line has ended.
+pub fn visit_lines(
+    mut reader: impl BufRead,
+    separator: Separator,
+    name: &str,
+    mut visit: impl FnMut(Piece) -> Result<()>,
+) -> Result<()> {
+    let mut line = vec![];
     let action = format!("read {name}");
     let is_end = |byte: &u8| if separator == Separator::Null { *byte == 0 } else { matches!(byte, b'\n' | b'\r') };
     loop {
@@ -91,11 +109,11 @@ pub fn list_lines(mut reader: impl BufRead, separator: Separator, name: &str, li
                 remove_byte_order_mark(&mut value);
             }
             if !value.is_empty() && (separator == Separator::Null || !value.trim_ascii().is_empty()) {
-                list.push(&Piece(vec![RawText(value)]))?;
+                visit(Piece(vec![RawText(value)]))?;
             }
         }
         if is_last {
-            return Ok(list);
+            return Ok(());
         }
     }
 }

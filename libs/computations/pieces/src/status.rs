@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::{
-    Extent, Start,
+    Extent, RunningPiece, Start,
     format::{format_bytes, format_count, format_number, format_seconds},
 };
 
@@ -61,6 +61,13 @@ pub struct FailedPiece {
     pub attempts: u32,
     /// Last lines of standard error.
     pub last_lines: Vec<String>,
+}
+
+impl FailedPiece {
+    /// Returns true if another piece has failed with the same messages.
+    pub fn is_like(&self, other: &Self) -> bool {
+        (&self.reason, &self.last_lines) == (&other.reason, &other.last_lines)
+    }
 }
 
 /// What commands that succeeded have written to standard error. It may be the only sign of a failure within a pipe.
@@ -134,6 +141,12 @@ pub struct RunStatus {
     pub failed: u32,
     /// Pieces whose result is from an earlier start.
     pub reused: u32,
+    /// Number of pieces from the beginning of the list that have all ended.
+    pub ended_in_order: u32,
+    /// Position of the first piece whose output begins with a heading.
+    pub heading_piece: Option<u32>,
+    /// Up to 20 of the pieces that run, the oldest first.
+    pub running: Vec<RunningPiece>,
     /// Pieces per second, lately.
     pub rate: Option<f64>,
     /// Estimated time until the last piece ends.
@@ -190,6 +203,7 @@ impl RunStatus {
     pub fn end(&mut self, phase: Phase, error: impl Into<String>) {
         if !self.phase.has_ended() {
             (self.phase, self.error, self.seconds_left) = (phase, Some(error.into()), None);
+            self.running.clear();
         }
     }
 

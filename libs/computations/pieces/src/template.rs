@@ -2,6 +2,7 @@
 //! and a shell gets it through a variable.
 
 mod bash;
+mod fill;
 pub(crate) mod names;
 mod out_paths;
 mod placeholder;
@@ -14,7 +15,6 @@ mod word;
 use std::{
     ffi::OsString,
     fmt,
-    os::unix::ffi::OsStringExt as _,
     path::{Path, PathBuf},
 };
 
@@ -33,8 +33,6 @@ use crate::{Error, Piece, PieceKind, RawText, Result};
 const SHELL: &str = "/bin/sh";
 /// Shell for a text with its syntax.
 pub(crate) const BASH: &str = "bash";
-/// Beginning of the names of the variables through which a shell gets values.
-const VARIABLE_PREFIX: &str = "MAREA_VALUE_";
 
 /// A command as the user wrote it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -76,7 +74,7 @@ impl fmt::Display for CommandLine {
 pub struct Folders<'f> {
     /// `{out}`
     pub out: &'f Path,
-    /// `{results}`
+    /// `{results}`. With `--from`, it has the folder of each piece, named by its position.
     pub results: &'f Path,
 }
 
@@ -106,7 +104,53 @@ pub struct Template {
 impl Template {
     /// Reads the command of the pieces. Appends their value if it has no placeholder for them.
     pub fn for_pieces(command: &CommandLine, kind: &PieceKind) -> Result<Self> {
-        Self::parse(command, Vocabulary::Pieces(kind))
+        let template = Self::parse(command, Vocabulary::Pieces(kind))?;
+        if *kind.without_grid() == PieceKind::Chunks && template.has_word("{}") {
+            let hint = "leave out {}, or write - or /dev/stdin for a program that needs the name of a file";
+            return Err(Error::invalid("a chunk is no file: the command reads it on standard input", hint));
+        }
+        Ok(template)
+    }
+
+    /// Reads a command for several pieces, in which each word with a placeholder is repeated for all of them.
+    pub fn for_batches(command: &CommandLine, kind: &PieceKind) -> Result<Self> {
+        let template = Self::for_pieces(command, kind)?;
+        let varying = (0..template.parsed.slots.len()).filter(|at| template.parsed.slots[*at].placeholder.varies());
+        let mut words = list_commands(&template.parsed.statements).flat_map(|command| &command.words);
+        let is_argument = |at: usize| words.clone().any(|word| word.atoms == [Atom::Slot(at)]);
+        if template.is_shell && !varying.clone().all(is_argument) {
+            return Err(Error::invalid(
+                "with --batch, a placeholder stands for several arguments, so in --shell it must be a word of its own",
+                "to handle them one by one, write: for f in {}; do …; done",
+            ));
+        }
+        let has_value = |word: &&Word| word.slots.clone().any(|at| template.parsed.slots[at].placeholder.varies());
+        if !kind.has_value() && kind.list_columns().len() > 1 && words.by_ref().filter(has_value).count() > 1 {
+            return Err(Error::invalid(
+                "with --batch, each argument with a placeholder is repeated by itself, which would separate the cells of a row",
+                "name one column, join several in one argument such as {a}:{b}, or use --persistent or --call",
+            ));
+        }
+        drop(words);
+        Ok(template)
+    }
+
+    /// Reads the command of `--persistent`. Its only placeholder is `{out}`.
+    pub fn for_persistent(command: &CommandLine) -> Result<Self> {
+        let template = Self::parse(command, Vocabulary::Listed)?;
+        if template.has_word("{}") {
+            let hint = "leave out {}, and read one piece per line from standard input";
+            return Err(Error::invalid(
+                "with --persistent, the command starts once for many pieces, so it has no {}",
+                hint,
+            ));
+        }
+        Ok(template)
+    }
+
+    fn has_word(&self, text: &str) -> bool {
+        let mut words = list_commands(&self.parsed.statements).flat_map(|command| &command.words);
+        words.any(|word| word.source == text.as_bytes())
     }
 
     /// Reads a piece that is a whole command. Its only placeholder is `{out}`.
@@ -132,8 +176,8 @@ impl Template {
         };
         let is_shell = matches!(command, CommandLine::Shell(_));
         let mut template = Self { kind, words, is_shell, parsed, out_paths: OutPaths::default() };
-        if !template.parsed.slots.iter().any(|slot| slot.placeholder.is_of_piece()) {
-            vocabulary.list_appended().try_for_each(|slot| template.append_value(slot))?;
+        for placeholder in vocabulary.list_appended(&template.parsed.slots) {
+            template.append_value(Slot::new(placeholder, true, Quoting::None))?;
         }
         list_commands(&template.parsed.statements).try_for_each(|command| refuse_values_as_code(&command.words))?;
         if is_shell {
@@ -149,6 +193,10 @@ impl Template {
         let number = self.parsed.slots.len();
         let last = self.parsed.statements.last_mut().filter(|_| self.parsed.is_open_ended);
         let Some(Statement::Command(command)) = last else {
+            // Such a command may need only the standard input.
+            if slot.placeholder == Placeholder::Inputs {
+                return Ok(());
+            }
             let hint = "write {} where the value of the piece belongs";
             return Err(Error::invalid("the command has no placeholder, and no value can be appended to it", hint));
         };
@@ -175,6 +223,17 @@ impl Template {
     /// Returns true if the command contains `{results}`.
     pub fn uses_results(&self) -> bool {
         self.uses(Placeholder::Results)
+    }
+
+    /// Returns true if the command names the folder with the files of an earlier piece.
+    pub(crate) fn uses_inputs(&self) -> bool {
+        self.uses(Placeholder::Inputs)
+    }
+
+    /// Returns true if the command contains the column with this name.
+    pub fn uses_column(&self, name: &str) -> bool {
+        let position = self.kind.list_columns().iter().position(|column| *column == name);
+        position.is_some_and(|at| self.uses(Placeholder::Column(at + usize::from(self.kind.has_value()))))
     }
 
     /// Returns true if the command contains `{index}`.
@@ -216,87 +275,12 @@ impl Template {
         self.parsed.slots.iter().map(|slot| slot.placeholder.select_value(index, piece)).collect()
     }
 
-    /// Returns the command of a piece. The error says why the piece cannot run.
-    pub fn fill(&self, index: u32, piece: &Piece, folders: Folders<'_>) -> Result<Invocation, String> {
-        let values = self.fill_slots(index, piece, folders);
-        let mut invocation = Invocation { folders: self.out_paths.list_folders(&values)?, ..Invocation::default() };
-        if self.is_shell {
-            invocation.words.extend(self.list_shell_words().iter().map(OsString::from));
-        }
-        for tokens in &self.words {
-            let mut word = vec![];
-            for token in tokens {
-                match token {
-                    Token::Text(text) => word.extend_from_slice(text),
-                    Token::Slot(number) if self.is_shell => {
-                        let name = format!("{VARIABLE_PREFIX}{number}");
-                        word.extend(self.parsed.slots[*number].refer_to(&name, &values[*number])?.into_bytes());
-                        invocation.variables.push((name, OsString::from_vec(values[*number].0.clone())));
-                    }
-                    Token::Slot(number) => word.extend_from_slice(&values[*number].0),
-                }
-            }
-            invocation.words.push(OsString::from_vec(word));
-        }
-        if self.parsed.arithmetic.is_some() && self.parsed.slots.iter().any(|slot| slot.placeholder.is_of_piece()) {
-            bash::refuse_code_in_values(piece)?;
-        }
-        Ok(invocation)
-    }
-
     /// Returns the shell and its options, which the text follows.
     pub(crate) fn list_shell_words(&self) -> &'static [&'static str] {
         match self.bash_syntax() {
             Some(_) if self.parsed.has_extended_pattern => &[BASH, "-O", "extglob", "-c"],
             Some(_) => &[BASH, "-c"],
             None => &[SHELL, "-c"],
-        }
-    }
-
-    /// Returns the command of a piece as a person would type it. `{out}` stays.
-    pub fn show(&self, index: u32, piece: &Piece) -> String {
-        let folders = Folders { out: Path::new("{out}"), results: Path::new("{results}") };
-        let values = self.fill_slots(index, piece, folders);
-        let show_token = |token: &Token| match token {
-            Token::Text(text) => text.clone(),
-            Token::Slot(number) => match self.parsed.slots[*number] {
-                slot if self.is_shell && slot.placeholder.is_of_piece() => {
-                    slot.insert_value(&values[*number]).into_bytes()
-                }
-                _ => values[*number].0.clone(),
-            },
-        };
-        let mut words = self.words.iter().map(|tokens| RawText(tokens.iter().flat_map(show_token).collect()));
-        match self.is_shell {
-            true => words.next().unwrap_or_default().to_string(),
-            false => CommandLine::Words(words.collect()).to_string(),
-        }
-    }
-
-    fn fill_slots(&self, index: u32, piece: &Piece, folders: Folders<'_>) -> Vec<RawText> {
-        self.parsed.slots.iter().map(|slot| self.fill_slot(*slot, index, piece, folders)).collect()
-    }
-
-    fn fill_slot(&self, slot: Slot, index: u32, piece: &Piece, folders: Folders<'_>) -> RawText {
-        let value = match slot.placeholder {
-            Placeholder::Out => return folders.out.into(),
-            Placeholder::Results => return folders.results.into(),
-            placeholder => placeholder.select_value(index, piece),
-        };
-        // Other values may be meant as options, or be negative numbers.
-        let is_path = || match self.kind {
-            PieceKind::Files => true,
-            PieceKind::Numbers => false,
-            PieceKind::Lines | PieceKind::Rows(_) => {
-                slot.placeholder.select_source(piece).as_path().symlink_metadata().is_ok()
-            }
-        };
-        if slot.is_below_out {
-            RawText(out_paths::remove_parent_steps(&value))
-        } else if slot.begins_word && value.starts_with(b"-") && is_path() {
-            RawText([b"./", &value[..]].concat())
-        } else {
-            RawText(value)
         }
     }
 }

@@ -10,6 +10,9 @@ use std::{
 use domain::text::{escape_invisible, find_disguise};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
+/// Maximum characters of a line in a report.
+const MAX_LINE_CHARACTERS: usize = 300;
+
 /// Bytes that are usually text. JSON has a string, or a list of bytes if they are not UTF-8. [`fmt::Display`] escapes
 /// everything that could affect a terminal.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -83,4 +86,17 @@ impl<'de> Deserialize<'de> for RawText {
             Readable::Bytes(bytes) => Self(bytes),
         })
     }
+}
+
+/// Returns the last lines that are not blank. Of a line that redraws itself with `\r`, only its last state counts.
+pub(crate) fn find_last_lines(text: &[u8], count: usize) -> Vec<String> {
+    let lines = text.rsplit(|byte| *byte == b'\n');
+    let lines = lines.filter_map(|line| line.rsplit(|byte| *byte == b'\r').find(|part| !part.trim_ascii().is_empty()));
+    let show = |line: &[u8]| {
+        let line = RawText(line.iter().map(|byte| if *byte == b'\t' { b' ' } else { *byte }).collect());
+        line.to_string().chars().take(MAX_LINE_CHARACTERS).collect()
+    };
+    let mut lines: Vec<String> = lines.take(count).map(show).collect();
+    lines.reverse();
+    lines
 }

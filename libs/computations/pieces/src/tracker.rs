@@ -1,11 +1,14 @@
 //! Computes the status of a run from the records of its pieces.
 
-use std::{collections::VecDeque, time::Duration};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    time::Duration,
+};
 
 use jiff::Timestamp;
 
 use crate::{
-    FailedPiece, ListedPiece, Phase, Record, Result, ResultFile, RunStatus, Start, Step, WorkerSample,
+    FailedPiece, ListedPiece, Phase, Record, Result, ResultFile, RunStatus, RunningPiece, Start, Step, WorkerSample,
     format::{format_count, format_number},
     hash_value,
     results::{RunData, visit_files},
@@ -13,6 +16,10 @@ use crate::{
 
 /// Maximum number of failed pieces and of conflicts in a status.
 const MAX_REPORTED_FAILURES: usize = 20;
+/// Maximum number of running pieces in a status.
+pub const MAX_REPORTED_RUNNING: usize = 20;
+/// Number of failures before any success that ends a run whose pieces share their processes.
+const MAX_EARLY_FAILURES: u32 = 20;
 /// Maximum number of files in a status.
 const MAX_REPORTED_FILES: usize = 100;
 /// Maximum number of characters of the map.
@@ -29,6 +36,9 @@ pub struct Tracker {
     pub status: RunStatus,
     /// Done and failed pieces of each character of the map.
     cells: Vec<(u32, u32)>,
+    pieces_per_cell: u32,
+    /// Ranges of pieces that have ended after an unfinished one: the first position, and that after the last.
+    ended: BTreeMap<u32, u32>,
     /// Seconds since the start, and the number of pieces that had ended then.
     progress: VecDeque<(f64, u32)>,
     /// Hash of the successful pieces, with their positions and the starts in which they ran.
@@ -39,22 +49,48 @@ impl Tracker {
     /// Begins the status of a start.
     pub fn new(name: &str, command: String, start: Start) -> Self {
         let status = RunStatus { name: name.to_owned(), command, start, ..RunStatus::default() };
-        Self { status, cells: vec![], progress: VecDeque::new(), results: 0 }
+        Self {
+            status,
+            cells: vec![],
+            pieces_per_cell: 1,
+            ended: BTreeMap::new(),
+            progress: VecDeque::new(),
+            results: 0,
+        }
     }
 
-    /// Sets the number of pieces.
+    /// Sets the number of pieces, which may grow.
     pub fn set_total(&mut self, total: u32) {
         self.status.total = total;
-        self.cells = vec![(0, 0); total.div_ceil(self.pieces_per_cell()) as usize];
+        let factor = total.div_ceil(self.pieces_per_cell).div_ceil(MAX_CELLS).max(1);
+        if factor > 1 {
+            let add = |sum: (u32, u32), cell: &(u32, u32)| (sum.0 + cell.0, sum.1 + cell.1);
+            self.cells = self.cells.chunks(factor as usize).map(|cells| cells.iter().fold((0, 0), add)).collect();
+            self.pieces_per_cell *= factor;
+        }
+        self.cells.resize(total.div_ceil(self.pieces_per_cell) as usize, (0, 0));
     }
 
-    fn pieces_per_cell(&self) -> u32 {
-        self.status.total.div_ceil(MAX_CELLS).max(1)
+    /// Sets the pieces that run.
+    pub fn set_running(&mut self, mut running: Vec<RunningPiece>) {
+        running.sort_unstable_by(|a, b| b.seconds.total_cmp(&a.seconds));
+        running.truncate(MAX_REPORTED_RUNNING);
+        self.status.running = running;
+    }
+
+    fn mark_ended(&mut self, index: u32) {
+        let end = self.ended.remove(&(index + 1)).unwrap_or(index + 1);
+        match self.ended.range_mut(..index).next_back() {
+            _ if index == self.status.ended_in_order => self.status.ended_in_order = end,
+            Some((_, before)) if *before == index => *before = end,
+            _ => _ = self.ended.insert(index, end),
+        }
     }
 
     /// Counts the record of a piece. Call it once per piece.
     pub fn add_piece(&mut self, listed: &ListedPiece, record: &Record) {
-        let cell = (listed.index / self.pieces_per_cell()) as usize;
+        let cell = (listed.index / self.pieces_per_cell) as usize;
+        self.mark_ended(listed.index);
         self.add_usage(record);
         self.status.memory_bytes = self.status.memory_bytes.max(record.memory_kib << 10);
         if !record.is_success() {
@@ -101,7 +137,10 @@ impl Tracker {
 
     fn add_outputs(&mut self, index: u32, record: &Record) {
         let status = &mut self.status;
-        status.output_bytes += record.stdout.bytes;
+        status.output_bytes += record.stdout.bytes - status.heading_piece.map_or(0, |_| record.heading_bytes);
+        if record.heading_bytes > 0 {
+            status.heading_piece = Some(status.heading_piece.map_or(index, |first| first.min(index)));
+        }
         status.file_count += record.files.len() as u64;
         status.folder_count += record.folders.len() as u64;
         let files = record.list_files().take(MAX_REPORTED_FILES - status.files.len());
@@ -145,6 +184,24 @@ impl Tracker {
     /// Ends the run at the first failure, for `--fail-fast`.
     pub fn fail_fast(&mut self) {
         self.status.end(Phase::Failed, "a piece has failed, and --fail-fast has stopped the others");
+    }
+
+    /// Returns true if so many pieces have failed before any success that the others would fail, too.
+    pub fn has_only_failures(&self) -> bool {
+        self.status.done == 0 && self.status.failed >= MAX_EARLY_FAILURES
+    }
+
+    /// Ends such a run, and keeps only the failures of the most common kind.
+    pub fn give_up(&mut self) {
+        let failures = &mut self.status.failures;
+        let count = |failed: &&FailedPiece| failures.iter().filter(|other| other.is_like(failed)).count();
+        if let Some(common) = failures.iter().rev().max_by_key(count).cloned() {
+            failures.retain(|other| other.is_like(&common));
+        }
+        self.status.end(
+            Phase::Failed,
+            format!("{MAX_EARLY_FAILURES} pieces failed before any succeeded, so the run was stopped"),
+        );
     }
 
     /// Ends the run at its time limit.
@@ -195,7 +252,7 @@ impl Tracker {
         let seconds = Timestamp::now().duration_since(self.status.started()).as_secs_f64().max(self.status.seconds);
         self.status.seconds = seconds;
         self.update_rate(seconds);
-        let (size, total) = (self.pieces_per_cell(), self.status.total);
+        let (size, total) = (self.pieces_per_cell, self.status.total);
         let draw = |(at, cell): (usize, &(u32, u32))| match *cell {
             (_, 1..) => '!',
             (0, _) => '.',

@@ -1,28 +1,14 @@
 //! Rankings and ballots as CSV.
 
-use std::{borrow::Cow, collections::BTreeMap, iter};
+use std::{collections::BTreeMap, iter};
 
+use document::csv::{csv_line, escape_formula};
 use serde_json::{Map, Value};
 
-use crate::{Definition, generate::csv_line, standings::Ranking};
+use crate::{Definition, standings::Ranking};
 
 #[cfg(test)]
 mod tests;
-
-/// Returns true if a spreadsheet may run this text as a formula.
-pub fn looks_like_formula(text: &str) -> bool {
-    text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
-}
-
-/// Puts an apostrophe before a text that a spreadsheet may run as a formula. Also after a semicolon, at which
-/// spreadsheets in many languages begin another cell.
-pub fn escape_formula(text: &str) -> Cow<'_, str> {
-    if !text.split(';').any(looks_like_formula) {
-        return text.into();
-    }
-    let parts = text.split(';').map(|part| if looks_like_formula(part) { format!("'{part}") } else { part.to_owned() });
-    parts.collect::<Vec<_>>().join(";").into()
-}
 
 /// Writes the lines of a table, each with its line break.
 #[derive(Debug, Default)]

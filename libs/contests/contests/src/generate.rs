@@ -128,15 +128,6 @@ pub fn csv_columns(definition: &Definition) -> Vec<&str> {
     voter.into_iter().chain(definition.fields.iter().map(|f| f.name.as_str())).collect()
 }
 
-/// Returns one line of CSV without its line break, quoted where needed.
-pub fn csv_line<'a>(cells: impl IntoIterator<Item = &'a str>) -> String {
-    let quoted = |cell: &str| match cell.contains([',', '"', '\n', '\r']) || cell.trim() != cell {
-        true => format!("\"{}\"", cell.replace('"', "\"\"")),
-        false => cell.to_owned(),
-    };
-    cells.into_iter().map(quoted).collect::<Vec<_>>().join(",")
-}
-
 fn json_number(n: i64) -> Value {
     Value::Number(Number::from(n))
 }

@@ -3,7 +3,10 @@
 use bytes::Bytes;
 use computation::{CommandRun, FileRole, FileUpload, UploadState};
 use domain::{ObjectStatus, State, TaskStatus};
-use pieces::RunStatus;
+use pieces::{
+    PieceTail, RunStatus,
+    results::{SortedTable, TableFormat, TableOrder},
+};
 use reqwest::{
     Method, RequestBuilder,
     multipart::{Form as Multipart, Part},
@@ -36,6 +39,8 @@ pub enum RunOutput<'a> {
     File(&'a str),
     /// Log of one piece, or of all.
     Log(Option<&'a str>),
+    /// One row per piece.
+    Table(TableFormat),
 }
 
 fn attach_run(request: RequestBuilder, run: &CommandRun, files: &[AttachedFile]) -> RequestBuilder {
@@ -47,6 +52,7 @@ fn attach_run(request: RequestBuilder, run: &CommandRun, files: &[AttachedFile])
                 FileRole::Each => "each",
                 FileRole::Lines => "lines",
                 FileRole::Rows => "rows",
+                FileRole::Chunks => "chunks",
                 FileRole::Input | FileRole::Source | FileRole::Tool => "inputs",
             };
             form.part(field, Part::bytes(file.content.to_vec()).file_name(file.path.clone()))
@@ -107,6 +113,24 @@ impl Client {
         Ok(ComputationResult::new(self.clone(), response))
     }
 
+    /// Opens the standard output of the pieces at these positions.
+    pub async fn get_output_range(&self, task: &str, pieces: std::ops::Range<u32>) -> Result<ComputationResult, Error> {
+        let query = [("from", &*pieces.start.to_string()), ("to", &*pieces.end.to_string())];
+        let response = self.send(&Method::GET, &self.build_url(&["swj", task, "output"], &query)?, |r| r).await?;
+        Ok(ComputationResult::new(self.clone(), response))
+    }
+
+    /// Returns the end of what a piece has printed, also while it runs.
+    pub async fn get_piece_tail(&self, task: &str, piece: &str) -> Result<PieceTail, Error> {
+        self.get_json(self.build_url(&["swj", task, "tail"], &[("piece", piece)])?).await
+    }
+
+    /// Returns the first rows of the table of the pieces.
+    pub async fn get_sorted_table(&self, task: &str, order: &TableOrder) -> Result<SortedTable, Error> {
+        let query = [("sort", order.sort.as_deref()), ("descending", order.descending.then_some("true"))];
+        self.get_json(self.build_url(&["swj", task, "pieces"], &present_parameters(query.into_iter()))?).await
+    }
+
     /// Opens an output of a computation.
     pub async fn get_run_output(&self, task: &str, output: RunOutput<'_>) -> Result<ComputationResult, Error> {
         let (part, query) = match output {
@@ -114,6 +138,8 @@ impl Client {
             RunOutput::Archive => ("files", None),
             RunOutput::File(path) => ("files", Some(("path", path))),
             RunOutput::Log(piece) => ("log", piece.map(|piece| ("piece", piece))),
+            RunOutput::Table(TableFormat::Csv) => ("table", Some(("format", "csv"))),
+            RunOutput::Table(TableFormat::Jsonl) => ("table", Some(("format", "jsonl"))),
         };
         let response = self.send(&Method::GET, &self.build_url(&["swj", task, part], query.as_slice())?, |r| r).await?;
         Ok(ComputationResult::new(self.clone(), response))

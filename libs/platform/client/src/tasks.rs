@@ -218,7 +218,7 @@ impl Client {
 
     /// Returns a task's status, by id, name or id suffix.
     pub async fn get_status(&self, task: &str) -> Result<TaskStatus, Error> {
-        self.get_json(self.build_url(&["status", task], &[])?).await
+        self.get_json(self.build_url(&["status", &domain::RunName::translate(task)], &[])?).await
     }
 
     /// Returns a task's status once its version differs from `after`, or after `wait`.
@@ -259,7 +259,7 @@ impl Client {
         let query = present_parameters(
             [("object", object), ("container", container), ("tail", tail.as_deref()), ("follow", follow)].into_iter(),
         );
-        let url = self.build_url(&["status", task, "logs"], &query)?;
+        let url = self.build_url(&["status", &domain::RunName::translate(task), "logs"], &query)?;
         let client = if wanted.follow { self.without_timeout()? } else { self.clone() };
         let sent = client.send(&Method::GET, &url, |r| r.header("accept", "text/plain"));
         let response = tokio::time::timeout(RESPONSE_TIMEOUT, sent).await.map_err(|_| self.no_answer())??;

@@ -1,9 +1,12 @@
-//! Reads tables as spreadsheets save them: quoted cells may hold separators, doubled quotes and line breaks.
+//! Reads and writes tables as spreadsheets save them: quoted cells may hold separators, doubled quotes and line breaks.
 //!
 //! The `csv` crate is not used, because it miscounts lines after blank ones, and ids and messages depend on the line
 //! number. It also reads a quote after a space as a letter, and accepts a quote that is never closed.
 
-use std::io::{self, BufRead};
+use std::{
+    borrow::Cow,
+    io::{self, BufRead},
+};
 
 #[cfg(test)]
 mod tests;
@@ -149,4 +152,28 @@ fn has_space_behind_each(text: &str, separators: &[u8]) -> bool {
     parts.next();
     let mut parts = parts.peekable();
     parts.peek().is_some() && parts.all(|part| part.starts_with(' '))
+}
+
+/// Returns one line of CSV without its line break, quoted where needed.
+pub fn csv_line<'a>(cells: impl IntoIterator<Item = &'a str>) -> String {
+    let quoted = |cell: &str| match cell.contains([',', '"', '\n', '\r']) || cell.trim() != cell {
+        true => format!("\"{}\"", cell.replace('"', "\"\"")),
+        false => cell.to_owned(),
+    };
+    cells.into_iter().map(quoted).collect::<Vec<_>>().join(",")
+}
+
+/// Returns true if a spreadsheet may run this text as a formula.
+fn looks_like_formula(text: &str) -> bool {
+    text.trim_start().starts_with(['=', '+', '-', '@', '＝', '＋', '－', '＠'])
+}
+
+/// Puts an apostrophe before a text that a spreadsheet may run as a formula. Also after a semicolon, at which
+/// spreadsheets in many languages begin another cell.
+pub fn escape_formula(text: &str) -> Cow<'_, str> {
+    if !text.split(';').any(looks_like_formula) {
+        return text.into();
+    }
+    let parts = text.split(';').map(|part| if looks_like_formula(part) { format!("'{part}") } else { part.to_owned() });
+    parts.collect::<Vec<_>>().join(";").into()
 }

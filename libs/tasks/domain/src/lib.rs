@@ -15,6 +15,7 @@ pub mod need;
 pub mod object;
 pub mod problem;
 pub mod record;
+pub mod run_name;
 pub mod status;
 pub mod text;
 
@@ -27,4 +28,5 @@ pub use need::{TaskServer, credentials_secret_name};
 pub use object::{Health, ObjectRef, ObjectStatus};
 pub use problem::{Problem, Severity};
 pub use record::{Action, Command, OnFailure, Options, Outcome, Rendered, SourceFile};
+pub use run_name::RunName;
 pub use status::{State, TaskStatus};

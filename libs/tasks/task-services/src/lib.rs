@@ -46,6 +46,8 @@ pub struct Limits {
     pub max_queue_bytes: u64,
     /// Tenant whose uploads the task may read, if it needs any.
     pub uploads_of: Option<TenantName>,
+    /// Task of the same tenant whose pieces and outputs the task may read.
+    pub outputs_of: Option<TaskId>,
 }
 
 /// Access of a task to its servers.
@@ -249,7 +251,9 @@ impl Servers {
         if self.is_simulated {
             return Ok(ServerAccess { variables: storage.list_shared_variables(&name), warnings: vec![] });
         }
-        let uploads = limits.uploads_of.as_ref().map(|tenant| format!("{UPLOADS_FOLDER}/{tenant}"));
-        storage.provide(&name, uploads.as_deref(), known).await
+        let uploads =
+            limits.uploads_of.as_ref().map(|tenant| ("STORAGE_UPLOADS", format!("{UPLOADS_FOLDER}/{tenant}")));
+        let outputs = limits.outputs_of.map(|task| ("STORAGE_FROM", format!("{}/run", account_name(task))));
+        storage.provide(&name, &uploads.into_iter().chain(outputs).collect::<Vec<_>>(), known).await
     }
 }

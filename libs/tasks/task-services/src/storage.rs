@@ -58,22 +58,23 @@ impl Storage {
     }
 
     /// Creates the user of the folder, and returns the variables for the pods of the task. Keeps the key in `known` if
-    /// it is still valid. The user may also read the files in the folder `uploads`.
+    /// it is still valid. The user may also read the folders in `readable`, each of which has a variable.
     pub async fn provide(
         &self,
         name: &str,
-        uploads: Option<&str>,
+        readable: &[(&str, String)],
         known: &BTreeMap<String, String>,
     ) -> Result<ServerAccess, Error> {
-        let mut access = self.create_user(name, uploads, known).await?;
-        access.variables.extend(uploads.map(|uploads| ("STORAGE_UPLOADS".to_owned(), self.location.folder(uploads))));
+        let mut access = self.create_user(name, readable, known).await?;
+        let folders = readable.iter().map(|(variable, folder)| ((*variable).to_owned(), self.location.folder(folder)));
+        access.variables.extend(folders);
         Ok(access)
     }
 
     async fn create_user(
         &self,
         name: &str,
-        uploads: Option<&str>,
+        readable: &[(&str, String)],
         known: &BTreeMap<String, String>,
     ) -> Result<ServerAccess, Error> {
         let Some(iam) = &self.iam else {
@@ -84,7 +85,8 @@ impl Storage {
         };
         let known = known.get(KEY_ID).zip(known.get(SECRET_KEY));
         let known = known.map(|(id, secret)| Credentials { key_id: id.clone(), secret_key: secret.clone() });
-        let credentials = iam.create_user(name, &self.location.encode_policy(name, uploads), known).await?;
+        let policy = self.location.encode_policy(name, readable.iter().map(|(_, folder)| folder.as_str()));
+        let credentials = iam.create_user(name, &policy, known).await?;
         Ok(ServerAccess { variables: self.list_variables(name, &credentials), warnings: vec![] })
     }
 

@@ -17,7 +17,11 @@ use bootstrap::{
 };
 use domain::TaskId;
 use piece_store::{RemoteData, RunStore};
-use pieces::{IoContext as _, RunStatus, results, stored::write_earlier_starts};
+use pieces::{
+    IoContext as _, RunStatus,
+    results::{self, TableFormat, TableOrder},
+    stored::write_earlier_starts,
+};
 use serde::Deserialize;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
@@ -42,6 +46,9 @@ pub(super) enum RunPart {
     Files,
     Log,
     Records,
+    Table,
+    Pieces,
+    Tail,
 }
 
 #[derive(Deserialize)]
@@ -50,6 +57,13 @@ pub(super) struct PartQuery {
     piece: Option<String>,
     /// One of the files.
     path: Option<String>,
+    /// Positions of the pieces of the output: the first, and that after the last.
+    from: Option<u32>,
+    to: Option<u32>,
+    format: Option<TableFormat>,
+    sort: Option<String>,
+    #[serde(default)]
+    descending: bool,
 }
 
 /// Returns a part of a run. The caller has checked that its tenant owns the task.
@@ -61,7 +75,31 @@ pub(super) async fn read_run(
     let store = api.servers.open_run(id);
     match (part, query.piece, query.path) {
         (RunPart::Progress, ..) => Ok(Json(read_status(store.as_ref()).await?).into_response()),
+        (RunPart::Output, ..) if query.from.is_some() || query.to.is_some() => {
+            let status = read_status(store.as_ref()).await?.unwrap_or_default();
+            let pieces = query.from.unwrap_or_default()..query.to.unwrap_or(u32::MAX);
+            Ok(stream(TEXT, open_data(store).await?, move |data, out| {
+                results::write_output_range(data, &status, pieces, out)
+            }))
+        }
         (RunPart::Output, ..) => stream_output(store).await,
+        (RunPart::Table, ..) => {
+            let format = query.format.unwrap_or(TableFormat::Csv);
+            Ok(stream(format.media_type(), open_data(store).await?, move |data, out| {
+                results::write_table(data, format, out)
+            }))
+        }
+        (RunPart::Pieces, ..) => {
+            let order = TableOrder { sort: query.sort, descending: query.descending };
+            Ok(Json(search(open_data(store).await?, move |data| results::read_sorted_table(data, &order)).await?.1)
+                .into_response())
+        }
+        (RunPart::Tail, wanted, _) => {
+            let read = move |data: &RemoteData| {
+                results::read_tail(data, &results::find_piece(data, &wanted.unwrap_or_default())?)
+            };
+            Ok(Json(search(open_data(store).await?, read).await?.1).into_response())
+        }
         (RunPart::Records, ..) => stream_records(store).await,
         (RunPart::Files, _, Some(path)) => stream_file(store, path).await,
         (RunPart::Files, ..) => {

@@ -16,12 +16,12 @@ use maud::Markup;
 use pieces::{
     IoContext as _,
     local::{LocalRuns, RunFolder},
-    results,
+    results::{self, TableOrder},
 };
 
 use super::{
     ANNOUNCEMENT_HEADER, PAUSE_HEADER, escape_header,
-    run_outputs::{Download, DownloadQuery, PREVIEW_BYTES, decode_preview, describe_download},
+    run_outputs::{Download, DownloadQuery, PREVIEW_BYTES, decode_preview, describe_download, has_table_preview},
 };
 use crate::{
     ConsoleService,
@@ -99,13 +99,28 @@ fn read_view(run: &RunFolder) -> pieces::Result<RunView> {
         let _ = results::write_output(&run.open_data()?, &mut preview);
     }
     let length = preview.position() as usize;
-    Ok(RunView { status, output: decode_preview(&buffer[..length]), base: format!("/runs/{}", run.key()) })
+    let read_table = || results::read_sorted_table(&run.open_data()?, &TableOrder::default());
+    let table = has_table_preview(&status).then(read_table).and_then(Result::ok);
+    Ok(RunView { status, output: decode_preview(&buffer[..length]), table, base: format!("/runs/{}", run.key()) })
 }
 
 pub async fn show_page(reader: PageReader, runs: VisibleRuns, Path(key): Path<String>) -> Result<Markup, PageError> {
     let run = runs.find(&reader.client, &key).await?;
     let (view, folder) = read_files(move || Ok((read_view(&run)?, run.read_working_folder()?))).await?;
     Ok(page::local_run(&view, &folder.to_string(), reader.signed_in))
+}
+
+pub async fn show_table(
+    reader: PageReader,
+    runs: VisibleRuns,
+    Path(key): Path<String>,
+    Query(order): Query<TableOrder>,
+) -> Result<Markup, PageError> {
+    let run = runs.find(&reader.client, &key).await?;
+    let base = format!("/runs/{}", run.key());
+    let read = move || Ok((results::read_sorted_table(&run.open_data()?, &order)?, order, run.read_status()?.name));
+    let (table, order, name) = read_files(read).await?;
+    Ok(page::piece_table(&table, &order, (&name, &base, &base), reader.signed_in))
 }
 
 pub async fn show_changes(
@@ -149,6 +164,7 @@ fn open_output(run: RunFolder, output: RunOutput<'_>) -> pieces::Result<OutputWr
     Ok(match output {
         RunOutput::Text => Box::new(move |out| results::write_output(&data, out)),
         RunOutput::Archive => Box::new(move |out| results::write_archive(&data, out)),
+        RunOutput::Table(format) => Box::new(move |out| results::write_table(&data, format, out)),
         RunOutput::Log(None) => Box::new(move |out| results::write_run_log(&data, out)),
         RunOutput::Log(Some(wanted)) => {
             let piece = results::find_piece(&data, wanted)?;

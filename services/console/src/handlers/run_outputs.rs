@@ -10,7 +10,12 @@ use axum::{
 use client::{Client, RunOutput};
 use domain::TaskStatus;
 use futures::TryStreamExt as _;
+use maud::Markup;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use pieces::{
+    RunStatus,
+    results::{TableFormat, TableOrder},
+};
 use serde::Deserialize;
 
 use super::result::{PICTURE_POLICY, RESULT_TIMEOUT};
@@ -23,6 +28,26 @@ use crate::{
 /// Shown beginning of an output.
 pub(super) const PREVIEW_BYTES: usize = 8 << 10;
 
+/// The page of a run with more pieces only links to their table, because it would read all of them at each refresh.
+const MAX_TABLE_PIECES: u32 = 5_000;
+
+/// Returns true if the page of a run shows the first rows of its table.
+pub(super) fn has_table_preview(status: &RunStatus) -> bool {
+    status.phase.has_ended() && (1..=MAX_TABLE_PIECES).contains(&status.total)
+}
+
+/// Shows the table of a task's run.
+pub async fn show_table(
+    reader: PageReader,
+    Path(id): Path<String>,
+    Query(order): Query<TableOrder>,
+) -> Result<Markup, PageError> {
+    let task = reader.client.get_status(&id).await?;
+    let table = reader.client.get_sorted_table(&task.id.to_string(), &order).await?;
+    let page = format!("/tasks/{}", task.id);
+    Ok(page::piece_table(&table, &order, (task.name.as_str(), &format!("{page}/run"), &page), reader.signed_in))
+}
+
 /// Last part of the path of a download.
 #[derive(Debug, Clone, Copy, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -30,6 +55,7 @@ pub enum Download {
     Output,
     Files,
     Log,
+    Table,
 }
 
 #[derive(Debug, Deserialize)]
@@ -45,6 +71,7 @@ impl DownloadQuery {
         match download {
             Download::Output => RunOutput::Text,
             Download::Files => self.path.as_deref().map_or(RunOutput::Archive, RunOutput::File),
+            Download::Table => RunOutput::Table(TableFormat::Csv),
             Download::Log => RunOutput::Log(self.piece.as_deref()),
         }
     }
@@ -64,6 +91,7 @@ pub async fn send_output(
 pub(super) fn describe_download(output: RunOutput<'_>, body: Body) -> Response {
     let (shown_as, name) = match output {
         RunOutput::Text => (None, "output.txt"),
+        RunOutput::Table(_) => (None, "pieces.csv"),
         RunOutput::Archive => (None, "files.tar"),
         RunOutput::Log(_) => (Some("text/plain; charset=utf-8"), "log.txt"),
         RunOutput::File(path) => (page::find_picture_type(path), path.rsplit('/').next().unwrap_or(path)),
@@ -104,5 +132,10 @@ pub(super) async fn read_run(client: &Client, task: &TaskStatus) -> Option<RunVi
         true => tokio::time::timeout(RESULT_TIMEOUT, read_output).await.ok().flatten(),
         false => None,
     };
-    Some(RunView { status, output, base: format!("/tasks/{}/run", task.id) })
+    let read_table = async { client.get_sorted_table(&task.id.to_string(), &TableOrder::default()).await.ok() };
+    let table = match has_table_preview(&status) {
+        true => tokio::time::timeout(RESULT_TIMEOUT, read_table).await.ok().flatten(),
+        false => None,
+    };
+    Some(RunView { status, output, table, base: format!("/tasks/{}/run", task.id) })
 }

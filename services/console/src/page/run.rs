@@ -2,6 +2,7 @@
 //! of a run on this computer.
 
 mod figures;
+mod table;
 #[cfg(test)]
 mod tests;
 
@@ -11,9 +12,11 @@ use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use pieces::{
     FailedPiece, Phase, ResultFile, RunStatus,
     format::{format_bytes, format_count, format_number, format_rate, format_seconds},
+    results::SortedTable,
 };
 
 use self::figures::{render_map, render_workers};
+pub use self::table::piece_table;
 use super::frame::{Frame, NavigationItem};
 use crate::time::render_age;
 
@@ -41,7 +44,9 @@ pub struct RunView {
     pub status: RunStatus,
     /// Beginning of the output; `None` while the run is in progress, and if it is no text.
     pub output: Option<String>,
-    /// Path below which `output`, `files` and `log` are.
+    /// First rows of the pieces; `None` while the run is in progress, and if it is large.
+    pub table: Option<SortedTable>,
+    /// Path below which `output`, `files`, `table`, `pieces` and `log` are.
     pub base: String,
 }
 
@@ -131,9 +136,11 @@ pub fn run_live(view: &RunView) -> Markup {
             progress max=(status.total.max(1)) value=(status.done) aria-label="Pieces that are done" {}
             (render_facts(status))
         }
+        @if !status.running.is_empty() { (render_running(view)) }
         @if !status.failures.is_empty() || !status.conflicts.is_empty() { (render_failures(view)) }
         @if has_result { (render_result(view)) }
         @if status.total > 0 {
+            (table::render_preview(view.table.as_ref(), &view.base))
             div.pair #figures {
                 section { h2 { "Pieces" } (render_map(view)) }
                 section { h2 { "Workers" } (render_workers(status)) }
@@ -156,6 +163,23 @@ fn render_facts(status: &RunStatus) -> Markup {
             } @else {
                 div { dt { "Time left" } dd { (status.seconds_left.map_or("–".to_owned(), format_seconds)) } }
                 div { dt { "Rate" } dd { (status.rate.map_or("–".to_owned(), format_rate)) } }
+            }
+        }
+    }
+}
+
+fn render_running(view: &RunView) -> Markup {
+    html! {
+        section #running {
+            h2 { "Running" }
+            ul.lines {
+                @for piece in &view.status.running {
+                    li {
+                        a href={ (view.base) "/log?piece=%23" (piece.index) } { (piece.label) } " "
+                        span.soft { (format_seconds(piece.seconds)) }
+                        @if !piece.last_line.is_empty() { " " code { (piece.last_line) } }
+                    }
+                }
             }
         }
     }

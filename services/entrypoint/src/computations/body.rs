@@ -22,8 +22,13 @@ use crate::request_files::{check_encoding, malformed_multipart, open_multipart};
 /// Media type of the computation.
 const JSON: &str = "application/json";
 /// Names of the parts with files. Only a command can have others than the first.
-const FILE_PARTS: [(&str, FileRole); 4] =
-    [("inputs", FileRole::Input), ("each", FileRole::Each), ("lines", FileRole::Lines), ("rows", FileRole::Rows)];
+const FILE_PARTS: [(&str, FileRole); 5] = [
+    ("inputs", FileRole::Input),
+    ("each", FileRole::Each),
+    ("lines", FileRole::Lines),
+    ("rows", FileRole::Rows),
+    ("chunks", FileRole::Chunks),
+];
 
 /// One command that runs for each piece, or a splitter, workers and a joiner.
 #[derive(ToSchema, Serialize)]
@@ -52,6 +57,9 @@ pub struct ComputationForm {
     /// For a command: a table with one piece per row.
     #[schema(value_type = Option<String>, format = Binary, nullable = false)]
     rows: String,
+    /// For a command: a plain text with one piece per chunk.
+    #[schema(value_type = Option<String>, format = Binary, nullable = false)]
+    chunks: String,
 }
 
 /// Computation in a request, with its files.
@@ -112,7 +120,7 @@ async fn parse_computation(
     let mut request = Request::new(Body::from(json));
     request.headers_mut().extend(content_type.map(|value| (header::CONTENT_TYPE, value)));
     if !fields.contains_key("work")
-        && ["command", "shell", "range", "upload"].iter().any(|field| fields.contains_key(*field))
+        && ["command", "shell", "call", "range", "upload"].iter().any(|field| fields.contains_key(*field))
     {
         return Ok(SentComputation::Command(Json::from_request(request, &()).await?.0, files));
     }

@@ -11,7 +11,7 @@ use computation::{
     CommandRun, DEFAULT_MAX_WORKERS, FileRole, FileUpload, PART_BYTES, RunSpec, UploadFile, UploadState, Workers,
     check_worker_limit, digest_bytes, read_run_spec,
 };
-use domain::{Problem, SourceFile, TaskId, TaskServer, Tenant};
+use domain::{Problem, RunName, SourceFile, TaskId, TaskServer, Tenant};
 use jiff::Timestamp;
 
 use super::invalid_computation;
@@ -74,6 +74,7 @@ impl EntrypointService {
         if !problems.is_empty() {
             return Err(invalid_computation(problems));
         }
+        let earlier_task = self.find_earlier_run(run.from.as_deref(), tenant).await?;
         let state = match known {
             Some(state) => state,
             None if is_dry_run => UploadState { id: digest_bytes(&[]), missing: vec![], source: None, free_bytes: 0 },
@@ -82,8 +83,29 @@ impl EntrypointService {
         self.check_runnable(&state, is_dry_run)?;
         let earlier = last.and_then(|(_, files)| read_run_spec(files)).map_or(0, |spec| spec.start);
         let start = Timestamp::now().as_millisecond().unsigned_abs().max(earlier.saturating_add(1));
-        let spec = RunSpec { run: CommandRun { upload: Some(state.id), ..run }, start, max_bytes: state.free_bytes };
+        let spec = RunSpec {
+            run: CommandRun { upload: Some(state.id), ..run },
+            start,
+            max_bytes: state.free_bytes,
+            earlier_task,
+        };
         Ok(spec.write_manifests(&self.runner_image))
+    }
+
+    /// Returns the task of the complete computation that `from` names.
+    async fn find_earlier_run(&self, name: Option<&str>, tenant: &Tenant) -> Result<Option<TaskId>, HttpError> {
+        let Some(name) = name else { return Ok(None) };
+        let refuse = |message: String| invalid_computation(vec![Problem::error("pieces", message).at("from")]);
+        let (key, spec) = match self.find_run_of(&tenant.name, &RunName::translate(name)).await {
+            Err(error) if error.status() == StatusCode::NOT_FOUND => {
+                return Err(refuse(format!(
+                    "the cluster has no run `{name}`; a step there can only follow another step there"
+                )));
+            }
+            found => found?,
+        };
+        let complete = pieces::sources::check_earlier_run(name, &self.read_run_status(&key, spec).await?);
+        complete.map(|()| Some(key.id)).map_err(|error| refuse(error.describe().replacen("--from: ", "", 1)))
     }
 
     fn check_runnable(&self, upload: &UploadState, is_dry_run: bool) -> Result<(), HttpError> {

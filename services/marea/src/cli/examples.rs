@@ -91,10 +91,18 @@ Examples:
 const RUN: &str = "\
 Examples:
   marea run thumbs --each photos --save small -- convert {} -resize 25% {out}/{name}
+  marea run emb --each texts --call embed.py:embed
+  marea run fits --grid rate=0.1,0.01 --grid depth=1..4 -- python3 fit.py {rate} {depth}
+  marea run clean --chunks big.csv.gz --heading -- python3 filter.py";
+
+pub const MORE_RUN: &str = "\
+More examples:
   marea run packed --each '*.log' --save packed --shell 'gzip < {} > {out}/{name}.gz'
   marea run fits --rows trials.csv -- python3 fit.py --rate {rate} --depth {depth}
+  marea run sums --each data --batch 100 -- sha256sum {}
+  marea run counts --from trimmed -- ./count {}
   marea run primes --range 0..99 --join 'python3 add.py' -- python3 count.py {}
-  marea run primes --range 0..99 --join 'python3 add.py' --image python:3.14-slim -- python3 count.py {}
+  marea run primes --range 0..99 --image python:3.14-slim -- python3 count.py {}
 
 With your own programs, in an image that the cluster can pull:
   marea run pi --image registry.example/swj:1 --split split --work work --join join --workers 3..15 --wait";
@@ -102,6 +110,7 @@ With your own programs, in an image that the cluster can pull:
 const RESULT: &str = "\
 Examples:
   marea result thumbs --save small         write the files of all pieces
+  marea result fits --table csv            one row per piece, with its values and its output
   marea result pi                          print a text; save a picture as pi-result.png
   marea result pi -o pi.png                replace the file if it exists
   marea result pi -o - | wc -c";
@@ -152,6 +161,7 @@ const LOGS: &str = "\
 Examples:
   marea logs shop                          all pods of the task, up to 20 containers
   marea logs shop Deployment/web -f        one object, with new lines as they come
+  marea logs fits --piece '#3' -f          one piece of a run, while it runs
   marea logs shop Pod/web-7d4b9-x2x7q --container web --tail 20";
 
 const CHECK: &str = "\

@@ -1,14 +1,21 @@
 //! Tests of `marea run` on this computer. This file has the working folder that they share.
 
 mod bad_input;
+mod batches;
+mod calls;
 mod cases;
+mod chunks;
 mod commands;
 mod earlier_versions;
 mod failures;
 mod following;
+mod grids;
+mod live;
+mod machine;
 mod odd_names;
 mod outputs;
 mod page;
+mod persistent;
 mod random_changes;
 mod results;
 mod reuse;
@@ -16,6 +23,8 @@ mod shell;
 mod signals;
 mod simulated;
 mod sources;
+mod steps;
+mod tables;
 
 use std::{
     fs,
@@ -106,6 +115,12 @@ impl User {
     /// Runs the program with the words of `line`, followed by `more`.
     fn run_with(&self, line: &str, more: &[&str]) -> Ran {
         self.prepare(line, more).output().expect("started").into()
+    }
+
+    /// Returns the rows of a run's table.
+    fn read_table(&self, name: &str) -> Vec<serde_json::Value> {
+        let rows = self.run(&format!("result {name} --local --table jsonl")).out;
+        rows.lines().map(|row| serde_json::from_str(row).expect("JSON")).collect()
     }
 
     /// Runs the program with the words of `line`, and a text for `--shell`.

@@ -3,6 +3,7 @@
 mod commands;
 mod full_cluster;
 mod health;
+mod heavy_work;
 mod kills;
 
 use std::{
@@ -45,6 +46,17 @@ fn each_piece_counts_once_whatever_is_killed() {
         kills::a_piece_fails_with_the_third_death_of_its_container(&User::new(&installation)).await;
         kills::a_long_piece_keeps_its_worker_when_the_broker_restarts(&User::new(&installation)).await;
         kills::a_run_outlives_its_servers_its_coordinator_and_its_joiner(&User::new(&installation)).await;
+        Some(())
+    });
+}
+
+#[test]
+fn heavy_work_gives_the_local_bytes_despite_killed_workers() {
+    in_own_network(async || {
+        let installation = NodeInstallation::start().await?;
+        installation.node.load_python();
+        heavy_work::a_pipeline_of_all_forms_equals_the_local_one(&User::new(&installation)).await;
+        heavy_work::a_piece_is_followed_and_outputs_are_streamed_at_a_rate(&User::new(&installation)).await;
         Some(())
     });
 }

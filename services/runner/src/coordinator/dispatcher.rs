@@ -3,7 +3,8 @@
 use std::{collections::HashSet, time::Duration};
 
 use anyhow::Result;
-use pieces::Step;
+use piece_store::Heartbeat;
+use pieces::{MAX_REPORTED_RUNNING, RunningPiece, Step};
 use tokio::time::Instant;
 
 use crate::{
@@ -52,8 +53,17 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
         self.quiet_since = Instant::now();
     }
 
-    pub async fn count_workers(&self) -> Result<u32> {
-        Ok(self.task.store.list_workers(WORKER_TIMEOUT).await?.len() as u32)
+    /// Returns the number of workers, and the pieces that some of them run.
+    pub async fn read_workers(&self) -> Result<(u32, Vec<RunningPiece>)> {
+        let workers = self.task.store.list_workers(WORKER_TIMEOUT).await?;
+        let shown = &workers[..workers.len().min(MAX_REPORTED_RUNNING)];
+        let now = jiff::Timestamp::now().as_millisecond();
+        let update = |sign: Heartbeat| {
+            let age = now.saturating_sub(sign.sent).max(0) as f64 / 1e3;
+            sign.running.map(|piece| RunningPiece { seconds: piece.seconds + age, ..piece })
+        };
+        let signs = self.task.store.read_heartbeats(shown, self.task.spec.start).await?;
+        Ok((workers.len() as u32, signs.into_iter().filter_map(update).collect()))
     }
 
     /// Returns true if all unfinished pieces have to be published again; the queue is empty then. That is so after each
@@ -94,12 +104,13 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
 
     async fn read_held_pieces(&self) -> Result<HashSet<Step>> {
         let workers = self.task.store.list_workers(WORKER_TIMEOUT).await?;
-        Ok(self.task.store.read_held_pieces(&workers, self.task.spec.start).await?)
+        let signs = self.task.store.read_heartbeats(&workers, self.task.spec.start).await?;
+        Ok(signs.into_iter().flat_map(|sign| sign.held).collect())
     }
 
     /// Publishes pieces. If that fails, the next call of [`Dispatcher::needs_refill`] connects again.
     pub async fn publish(&mut self, mut messages: Vec<Message>) {
-        messages.retain(|message| !self.held.contains(&message.step));
+        messages.retain(|message| !message.list_steps().all(|step| self.held.contains(&step)));
         if let Some(queue) = &self.queue
             && report_outage(queue.publish(&messages).await).is_none()
         {

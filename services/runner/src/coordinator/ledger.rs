@@ -3,14 +3,21 @@
 use std::collections::{BTreeMap, VecDeque, btree_map::Entry};
 
 use anyhow::Result;
+use computation::Workers;
 use piece_store::{CHUNK_PIECES, MAX_CHUNK_NAME_BYTES, RunState, count_name_bytes, refuse_names};
-use pieces::{ListedPiece, Record, Step, Tracker, results::PieceState};
+use pieces::{BatchPlace, Batcher, ListedPiece, Record, Step, Tracker, plan::EditionId, results::PieceState};
 
 use crate::task::Task;
 
 /// Number of unfinished pieces in the queue from which no further chunk is added. Twice the maximum number of workers,
 /// so that the autoscaler always sees enough.
 const MAX_HANDED_OUT: usize = 20_000;
+
+/// Pieces for a resident process share a message, but only as long as each worker still gets this many messages. So no
+/// worker is left with much work at the end, however long the pieces take.
+const MIN_MESSAGES_PER_WORKER: u32 = 500;
+/// Maximum number of such pieces in a message.
+const MAX_MESSAGE_PIECES: u32 = 64;
 
 struct Chunk {
     pieces: Vec<PieceState>,
@@ -28,6 +35,9 @@ impl Chunk {
 pub struct Ledger<'t> {
     task: &'t Task,
     total: u32,
+    edition: EditionId,
+    /// Has the pieces at the end of the last chunk that was handed out, whose batch continues in the next.
+    batcher: Batcher,
     loaded: BTreeMap<u32, Chunk>,
     /// Chunks with unfinished pieces that are not in the queue.
     waiting: VecDeque<u32>,
@@ -46,7 +56,14 @@ impl<'t> Ledger<'t> {
                 .for_each(|piece| piece.record.iter().for_each(|record| tracker.add_piece(&piece.listed, record)));
             waiting.extend(pieces.iter().any(|piece| piece.record.is_none()).then_some(number));
         }
-        Ok(Self { task, total: state.total, loaded: BTreeMap::new(), waiting })
+        let run = task.spec.run.describe(None);
+        let mut batcher = Batcher::new(&run, &run.check_commands(&state.kind)?);
+        if run.work.is_resident() {
+            let workers = task.spec.run.workers.map_or(1, Workers::max);
+            let size = tracker.status.count_unfinished() / workers / MIN_MESSAGES_PER_WORKER;
+            batcher = batcher.with_size(size.clamp(1, MAX_MESSAGE_PIECES));
+        }
+        Ok(Self { task, total: state.total, edition: state.edition, batcher, loaded: BTreeMap::new(), waiting })
     }
 
     async fn load_chunk(&mut self, number: u32) -> Result<&mut Chunk> {
@@ -60,8 +77,38 @@ impl<'t> Ledger<'t> {
         })
     }
 
-    /// Files and counts a record, unless its piece has one.
-    pub async fn file_record(&mut self, position: u32, record: Record, tracker: &mut Tracker) -> Result<()> {
+    /// Files and counts the records of pieces that have none. Those of a batch follow each other, and count all or not
+    /// at all, because the first has the outputs of the others.
+    pub async fn file_records(&mut self, records: Vec<(Step, Record)>, tracker: &mut Tracker) -> Result<()> {
+        let mut counts = true;
+        for (step, record) in records {
+            let Step::Piece(index) = step else { continue };
+            match record.batch {
+                Some(place) if place.position == 0 => counts = self.has_room_for(index, place).await?,
+                Some(_) => {}
+                None => counts = true,
+            }
+            if counts {
+                self.file_record(index, Record { edition: self.edition, ..record }, tracker).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns true unless a piece of a batch has the record of another command. A killed coordinator may have stored
+    /// a part of this very batch.
+    async fn has_room_for(&mut self, first: u32, place: BatchPlace) -> Result<bool> {
+        for index in first..first.saturating_add(place.size).min(self.total) {
+            let chunk = self.load_chunk(index / CHUNK_PIECES).await?;
+            let record = chunk.pieces.get((index % CHUNK_PIECES) as usize).and_then(|piece| piece.record.as_ref());
+            if record.is_some_and(|record| record.batch.is_none_or(|other| other.key != place.key)) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+
+    async fn file_record(&mut self, position: u32, record: Record, tracker: &mut Tracker) -> Result<()> {
         if position >= self.total {
             return Ok(());
         }
@@ -95,19 +142,26 @@ impl<'t> Ledger<'t> {
         chunks.flat_map(Chunk::list_unfinished).map(|listed| Step::Piece(listed.index))
     }
 
-    /// Returns the unfinished pieces of the next chunk, if the queue is available and needs more.
-    pub async fn hand_out_next(&mut self, is_connected: bool) -> Result<Option<Vec<ListedPiece>>> {
+    /// Returns the unfinished pieces of the next chunk in groups for one message each, if the queue is available and
+    /// needs more.
+    pub async fn hand_out_next(&mut self, is_connected: bool) -> Result<Option<Vec<Vec<ListedPiece>>>> {
         if !is_connected || self.list_handed_out().count() >= MAX_HANDED_OUT {
             return Ok(None);
         }
         let Some(number) = self.waiting.pop_front() else { return Ok(None) };
         let chunk = self.load_chunk(number).await?;
         chunk.is_handed_out = true;
-        Ok(Some(chunk.list_unfinished().cloned().collect()))
+        let pieces: Vec<ListedPiece> = chunk.list_unfinished().cloned().collect();
+        let mut groups: Vec<_> = pieces.into_iter().filter_map(|listed| self.batcher.push(listed)).collect();
+        if self.waiting.is_empty() {
+            groups.extend(self.batcher.finish());
+        }
+        Ok(Some(groups))
     }
 
     /// Takes back everything that was handed out.
     pub fn hand_out_again(&mut self) {
+        self.batcher.finish();
         for (number, chunk) in self.loaded.iter_mut().rev().filter(|(_, chunk)| chunk.is_handed_out) {
             chunk.is_handed_out = false;
             self.waiting.push_front(*number);

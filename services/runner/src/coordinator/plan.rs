@@ -8,12 +8,13 @@ use std::{
 
 use anyhow::Result;
 use computation::{FileRole, FileUpload, MAX_CLUSTER_PIECES, UploadedFiles};
-use piece_store::{CHUNK_PIECES, MAX_CHUNK_VALUE_BYTES, RunState, UploadError};
+use piece_store::{CHUNK_PIECES, MAX_CHUNK_VALUE_BYTES, RunState, UploadError, count_name_bytes};
 use pieces::{
-    JournalIndex, Phase, Piece, PieceId, PieceKind, PieceList, Record, Source, Step, Tracker,
-    plan::{Decision, Planner, find_joined},
-    results::{PieceState, open_whole},
-    sources::{Separator, list_lines, list_rows},
+    Bundles as _, Extent, JournalIndex, Phase, Piece, PieceId, PieceInput, PieceKind, PieceList, Record,
+    RunDescription, Source, Step, Tracker, open_whole,
+    plan::{Planner, find_joined},
+    results::PieceState,
+    sources::{ChunkRules, Separator, check_earlier_run, list_chunks, list_earlier, list_lines, list_rows},
 };
 use tokio::task::spawn_blocking;
 
@@ -42,7 +43,7 @@ impl<B: Broker> Coordinator<'_, B> {
         let (spec, store) = (&self.task.spec, &self.task.store);
         let upload = self.task.read_upload().await?;
         let run = self.task.describe(&upload);
-        let Some(mut list) = self.list_pieces(&run.source, &upload).await? else { return Ok(None) };
+        let Some(mut list) = self.list_pieces(&run, &upload).await? else { return Ok(None) };
         if list.count() == 0 {
             return Err(pieces::Error::invalid("there are no pieces", "the list of lines or rows is empty").into());
         }
@@ -51,7 +52,8 @@ impl<B: Broker> Coordinator<'_, B> {
         let basis = files.sign(&run, &commands, &list.kind, &spec.run.image);
         let journal = JournalIndex::read(store.copy_records(earlier.as_ref()).await?)?;
         let history = earlier.map(|earlier| earlier.history).unwrap_or_default();
-        let mut planner = Planner::new(history, &journal.list_editions(), &basis, run.reuse, spec.start);
+        let mut planner = Planner::new(history, &journal.list_editions(), &basis, run.reuse, spec.start)
+            .with_ok_exits(run.attempts.ok_exits);
         let mut state =
             RunState::new(spec.start, planner.history().clone(), planner.edition(), list.kind.clone(), list.count());
         let mut reused = Tracker::new(&run.name, String::new(), spec.start);
@@ -60,17 +62,20 @@ impl<B: Broker> Coordinator<'_, B> {
         let mut chunk = vec![];
         for listed in list.read_pieces(commands.uses_index())? {
             let listed = listed?;
-            let index = listed.index;
-            let record = match planner.decide(&listed, journal.find_all(listed.id)?, &files) {
-                Decision::Run => None,
-                Decision::Reuse(record) | Decision::Refresh(record) => Some(record),
-            };
-            record.iter().for_each(|record| reused.add_piece(&listed, record));
-            used.add(record.as_ref());
-            chunk.push(PieceState { listed, record });
-            if chunk.len() == CHUNK_PIECES as usize || index + 1 == state.total {
-                check_values(&chunk)?;
-                store.write_chunk(spec.start, index / CHUNK_PIECES, &std::mem::take(&mut chunk)).await?;
+            let is_last = listed.index + 1 == state.total;
+            let earlier = journal.find_all(listed.id)?;
+            let mut decisions = planner.add_piece(listed, earlier, &files);
+            decisions.extend(if is_last { planner.end_list() } else { vec![] });
+            for (listed, decision) in decisions {
+                let index = listed.index;
+                let record = decision.record().cloned();
+                record.iter().for_each(|record| reused.add_piece(&listed, record));
+                used.add(record.as_ref());
+                chunk.push(PieceState { listed, record });
+                if chunk.len() == CHUNK_PIECES as usize || index + 1 == state.total {
+                    check_values(&chunk)?;
+                    store.write_chunk(spec.start, index / CHUNK_PIECES, &std::mem::take(&mut chunk)).await?;
+                }
             }
         }
         state.notes = [list.notes, planner.finish(commands.uses_index()).1].concat();
@@ -99,9 +104,15 @@ impl<B: Broker> Coordinator<'_, B> {
     }
 
     /// Returns `None` if the command of `--split` has failed.
-    async fn list_pieces(&mut self, source: &Source, upload: &FileUpload) -> Result<Option<PieceList>> {
-        Ok(Some(match source {
-            Source::Split(_, separator) => return self.split(*separator).await,
+    async fn list_pieces(&mut self, run: &RunDescription, upload: &FileUpload) -> Result<Option<PieceList>> {
+        let list = match &run.source {
+            Source::Grid => return Ok(Some(run.grid.list(None, MAX_CLUSTER_PIECES)?)),
+            Source::Split(_, separator) => match self.split(*separator).await? {
+                Some(list) => list,
+                None => return Ok(None),
+            },
+            Source::Chunks(rules) => self.cut_file(upload, *rules).await?,
+            Source::Earlier(name) => self.read_earlier_run(name.clone()).await?,
             Source::Range(range) => range.list(MAX_CLUSTER_PIECES)?,
             Source::Lines(separator) => {
                 let (text, name) = self.fetch_list(upload, FileRole::Lines).await?;
@@ -116,7 +127,24 @@ impl<B: Broker> Coordinator<'_, B> {
                 upload.select(FileRole::Each).try_for_each(|file| list.push(&Piece(vec![file.path.clone()])))?;
                 list
             }
-        }))
+        };
+        Ok(Some(run.grid.list(Some(list), MAX_CLUSTER_PIECES)?))
+    }
+
+    async fn cut_file(&self, upload: &FileUpload, rules: ChunkRules) -> Result<PieceList> {
+        let file = upload.select(FileRole::Chunks).next().ok_or(UploadError::Missing)?;
+        let name = file.path.to_string();
+        let text = self.task.uploads.open_file(file);
+        let cut = move || Ok(list_chunks(text.open_extent(Extent::default())?, rules, &name, MAX_CLUSTER_PIECES)?);
+        spawn_blocking(cut).await?
+    }
+
+    async fn read_earlier_run(&self, name: String) -> Result<PieceList> {
+        let missing = || pieces::Error::invalid(format!("--from: the run `{name}` has no results"), "");
+        let store = self.task.earlier.as_ref().ok_or_else(missing)?;
+        check_earlier_run(&name, &store.read_status().await?.ok_or_else(missing)?)?;
+        let data = store.open_data(Some(store.read_state().await?.ok_or_else(missing)?));
+        Ok(spawn_blocking(move || list_earlier(&name, &data, MAX_CLUSTER_PIECES)).await??)
     }
 
     async fn split(&mut self, separator: Separator) -> Result<Option<PieceList>> {
@@ -163,6 +191,14 @@ impl UsedRecords {
 
 fn check_values(chunk: &[PieceState]) -> pieces::Result<()> {
     let bytes: usize = chunk.iter().flat_map(|piece| &piece.listed.piece.0).map(|value| value.0.len()).sum();
+    let names = chunk.iter().filter_map(|piece| match &piece.listed.input {
+        Some(PieceInput::Earlier(record)) => Some(count_name_bytes(record)),
+        _ => None,
+    });
+    if names.sum::<usize>() + bytes > MAX_CHUNK_VALUE_BYTES && bytes <= MAX_CHUNK_VALUE_BYTES {
+        let message = format!("--from: {CHUNK_PIECES} pieces of the earlier run have too many files for a cluster");
+        return Err(pieces::Error::invalid(message, "pack the files of a piece into an archive"));
+    }
     if bytes > MAX_CHUNK_VALUE_BYTES {
         let message = format!("the values of {CHUNK_PIECES} pieces exceed {} MiB", MAX_CHUNK_VALUE_BYTES >> 20);
         return Err(pieces::Error::invalid(message, "put long values into files, and use --each"));

@@ -186,8 +186,37 @@ async fn a_run_of_format_1_is_read_and_reused_and_adopts_the_files_that_its_scri
 
 #[test]
 fn messages_keep_the_bytes_that_earlier_workers_read() {
-    let listed = ListedPiece { index: 3, id: PieceId([9; 16]), piece: Piece(vec!["a".into()]) };
-    let encode = |message: Message| postcard::to_stdvec(&message).expect("encoded");
-    assert_eq!(encode(Message::for_piece(5, listed)), [&[5, 3][..], &[9; 16], &[1, 1, b'a']].concat());
+    let listed = ListedPiece { index: 3, id: PieceId([9; 16]), piece: Piece(vec!["a".into()]), input: None };
+    let encode = |message: Message| message.encode();
+    assert_eq!(encode(Message::for_pieces(5, vec![listed.clone()])), [&[5, 3][..], &[9; 16], &[1, 1, b'a']].concat());
     assert_eq!(encode(Message::for_command(5, Step::Join)), [&[5, 255, 255, 255, 255, 15][..], &[0; 17]].concat());
+    let several = Message::for_pieces(5, vec![listed.clone(), ListedPiece { index: 4, ..listed }]);
+    assert!(several.encode().starts_with(&[5, 3]));
+    assert_eq!(Message::decode(&several.encode()), Some(several));
+}
+
+#[tokio::test(start_paused = true)]
+async fn each_piece_of_a_batch_is_in_the_result_once_whatever_fails() {
+    for seed in 0..8 {
+        // Batches of 70 reach from one stored group of pieces into the next.
+        let simulation =
+            Simulation::new(&json!({"range": "0..2499", "batch": 70}), |_| Behavior::Takes(Duration::from_secs(5)))
+                .await;
+        let mut pods = ["a", "b"].map(|name| simulation.start_pod(name));
+        let mut lifetimes = StdRng::seed_from_u64(!seed);
+        let lead = async {
+            for _ in 0..5 {
+                let _ =
+                    tokio::time::timeout(Duration::from_millis(lifetimes.random_range(0..20_000)), simulation.lead())
+                        .await;
+            }
+            simulation.lead().await
+        };
+        let mut faults = StdRng::seed_from_u64(seed);
+        let (status, ()) = tokio::join!(lead, inject_faults(&simulation, &mut pods, &mut faults));
+        assert_eq!((status.phase, status.done, status.ended_in_order), (Phase::Done, 2_500, 2_500), "seed {seed}");
+        assert!(simulation.read_output().await == list_numbers(0..2_500), "seed {seed}");
+        let firsts = simulation.runs.lock().clone().into_keys();
+        assert!(firsts.map(u32::from).all(|first| first % 70 == 0), "seed {seed}: the batches differ from local ones");
+    }
 }

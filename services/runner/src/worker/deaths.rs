@@ -43,14 +43,15 @@ impl<'t> Deaths<'t> {
         Ok(Self { task, mark, known: task.store.list_deaths(task.spec.start).await?, read_at: Instant::now() })
     }
 
-    /// Returns the record of a step that must not run again, because too many containers have died with it.
-    pub async fn refuse(&mut self, step: Step, is_redelivered: bool) -> Result<Option<Record>> {
+    /// Returns the record of a step that must not run again, because too many containers have died with it. The deaths
+    /// of a batch count for its first piece; with `has_led_batch`, that piece gets its own chances after those.
+    pub async fn refuse(&mut self, step: Step, is_redelivered: bool, has_led_batch: bool) -> Result<Option<Record>> {
         if self.read_at.elapsed() > if is_redelivered { SUSPECT_MAX_AGE } else { MAX_AGE } {
             self.known = self.task.store.list_deaths(self.task.spec.start).await?;
             self.read_at = Instant::now();
         }
         let deaths = self.known.iter().filter(|known| **known == step).count() as u32;
-        Ok((deaths >= MAX_DEATHS).then(|| {
+        Ok((deaths >= MAX_DEATHS * (1 + u32::from(has_led_batch))).then(|| {
             let reason =
                 format!("its container died {MAX_DEATHS} times while it ran, probably out of memory; raise --memory");
             Record { ending: Ending::Other(reason), attempts: MAX_DEATHS, ..Record::default() }

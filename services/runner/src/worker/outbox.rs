@@ -1,6 +1,7 @@
 //! Results that are not stored yet. The outputs of many short pieces go into one bundle.
 
 use std::{
+    collections::HashSet,
     os::unix::fs::FileExt as _,
     time::{Duration, Instant},
 };
@@ -54,23 +55,52 @@ impl<'t> Outbox<'t> {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.records.is_empty()
+        self.records.is_empty() && self.ackers.is_empty()
     }
 
-    /// Returns true if the results should be stored now. With `prefetch` of them, the broker sends no more.
+    /// Returns true if the results should be stored now. With `prefetch` finished messages, the broker sends no more.
     pub fn is_due(&self, prefetch: u16) -> bool {
-        self.records.len() >= prefetch.into()
+        self.ackers.len() >= prefetch.into()
             || self.bundle.len() + self.name_bytes >= BUNDLE_BYTES
-            || self.oldest.elapsed() > MAX_WAIT
+            || (!self.is_empty() && self.oldest.elapsed() > MAX_WAIT)
     }
 
-    /// Notes that a piece is about to run.
-    pub fn hold(&self, step: Step) {
-        self.held.send_modify(|held| held.push(step));
+    /// Notes that steps are about to run.
+    pub fn hold(&self, steps: impl Iterator<Item = Step>) {
+        self.held.send_modify(|held| held.extend(steps));
     }
 
-    /// Takes over the result of the last piece from the workspace.
-    pub async fn add(&mut self, step: Step, mut record: Record, workspace: &Workspace, acker: Acker) -> Result<()> {
+    /// Acknowledges a message when the results so far are stored.
+    pub fn acknowledge_later(&mut self, acker: Acker) {
+        self.ackers.push(acker);
+    }
+
+    /// Turns the last result into a failure, unless it is stored already.
+    pub fn revoke_last(&mut self, reason: String) {
+        eprintln!("the last piece has failed: {reason}");
+        self.records.last_mut().into_iter().for_each(|(_, record)| record.revoke(reason.clone()));
+    }
+
+    /// Takes over the results of the last command from the workspace. The first record has the outputs of a batch.
+    pub async fn add(&mut self, records: Vec<(Step, Record)>, workspace: &Workspace) -> Result<()> {
+        let mut records = records.into_iter();
+        let Some((step, first)) = records.next() else { return Ok(()) };
+        let first = self.add_outputs(step, first, workspace).await?;
+        if self.records.is_empty() {
+            self.oldest = Instant::now();
+        }
+        // The outputs may exceed a limit.
+        let batch = first.batch.filter(|_| first.is_success());
+        let stdout = Extent { bytes: 0, ..first.stdout };
+        let ending = first.ending.clone();
+        self.records.push((step, Record { batch, ..first }));
+        let follow =
+            |record: Record| Record { stdout, ending: ending.clone(), batch: batch.and(record.batch), ..record };
+        self.records.extend(records.map(|(step, record)| (step, follow(record))));
+        Ok(())
+    }
+
+    async fn add_outputs(&mut self, step: Step, mut record: Record, workspace: &Workspace) -> Result<Record> {
         if count_name_bytes(&record) > MAX_CHUNK_NAME_BYTES {
             record = refuse_names(record);
         }
@@ -96,12 +126,7 @@ impl<'t> Outbox<'t> {
             workspace.outputs.read_exact_at(&mut self.bundle[offset..], 0)?;
             record.stdout = Extent { bundle: self.number, offset: offset as u64, ..record.stdout };
         }
-        if self.is_empty() {
-            self.oldest = Instant::now();
-        }
-        self.records.push((step, record));
-        self.ackers.push(acker);
-        Ok(())
+        Ok(record)
     }
 
     /// Stores the outputs, then the records, and then acknowledges their messages.
@@ -116,7 +141,8 @@ impl<'t> Outbox<'t> {
         self.name_bytes = 0;
         let report = Report { start: self.task.spec.start, records: std::mem::take(&mut self.records), fatal: None };
         self.task.store.write_report(&report).await?;
-        self.held.send_modify(|held| held.retain(|step| !report.records.iter().any(|(stored, _)| stored == step)));
+        let stored: HashSet<Step> = report.records.iter().map(|(step, _)| *step).collect();
+        self.held.send_modify(|held| held.retain(|step| !stored.contains(step)));
         let ackers = std::mem::take(&mut self.ackers);
         let acks = ackers.iter().map(|acker| acker.ack(BasicAckOptions::default()));
         // If this fails, the pieces may run again, and the coordinator ignores their second records.

@@ -1,25 +1,26 @@
 //! The folders of a worker, the files that it has fetched, and its commands.
 
 use std::{
-    collections::HashSet,
+    collections::{HashMap, HashSet},
     ffi::OsString,
     fs::{self, File},
     io::Write as _,
     os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
-    sync::{Mutex, PoisonError},
+    sync::{Arc, Mutex, MutexGuard, PoisonError},
 };
 
 use anyhow::{Context as _, Result};
 use computation::{FileRole, FileUpload, RUNNER_FOLDER, SERVER_VARIABLES, SPEC_VARIABLE, UploadFile, list_seen_paths};
 use piece_store::UploadError;
 use pieces::{
-    BundleWriter, Ending, Executor, Folders, IoContext as _, Job, ListedPiece, PieceCommands, RawText, Record,
-    RunDescription, Step, Template, remove_folder, results::run_join, share_threads,
+    BundleWriter, Bundles, Ending, Executor, Folders, IoContext as _, Job, ListedPiece, LiveLog, Outcome, Pacer,
+    PieceCommands, PieceWorker, RawText, Record, RunDescription, Step, Template, WorkContext, remove_folder,
+    results::run_join, share_threads,
 };
 use tokio::runtime::Handle;
 
-use crate::{queue::Message, task::Task};
+use crate::{pace::QueuePacer, task::Task};
 
 /// Files in which cgroups v2 and v1 count the processes that were killed for lack of memory.
 const MEMORY_EVENTS: [&str; 2] = ["/sys/fs/cgroup/memory.events", "/sys/fs/cgroup/memory/memory.oom_control"];
@@ -28,23 +29,33 @@ pub struct Workspace {
     pub executor: Executor,
     /// Outputs of the last command, from the beginning.
     pub outputs: File,
+    pub live: Arc<LiveLog>,
     task: Task,
     run: RunDescription,
-    /// Files of all pieces, in their order.
-    each: Vec<UploadFile>,
+    /// Files of all pieces, by their paths.
+    each: HashMap<RawText, UploadFile>,
     /// All other files.
     shared: FileUpload,
+    /// The file of `--chunks`, or the outputs of the run of `--from`.
+    inputs: Option<Box<dyn Bundles + Send>>,
+    pacer: Option<QueuePacer>,
+    /// Why the last piece has failed, although it had answered.
+    fault: Mutex<Option<String>>,
     runtime: Handle,
     state: Mutex<WorkState>,
 }
 
 struct WorkState {
     bundle: BundleWriter,
-    /// Command of the pieces, after its first use.
-    commands: Option<PieceCommands>,
+    /// Command of the pieces and its worker, after the first piece.
+    prepared: Option<(PieceCommands, PieceWorker)>,
     /// Paths of the fetched files that stay.
     fetched: HashSet<RawText>,
     memory_kills: u64,
+}
+
+fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
+    value.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 fn locate(name: &str) -> PathBuf {
@@ -69,64 +80,127 @@ impl Workspace {
         let (executor, outputs) = (Executor::new(list_variables(task, working_folder)), bundle.file().try_clone()?);
         let state = Mutex::new(WorkState {
             bundle,
-            commands: None,
+            prepared: None,
             fetched: HashSet::new(),
             memory_kills: count_memory_kills(),
         });
+        let chunks = files.iter().find(|file| file.role == FileRole::Chunks);
+        let inputs: Option<Box<dyn Bundles + Send>> = match (chunks, &task.earlier) {
+            (Some(file), _) => Some(Box::new(task.uploads.open_file(file))),
+            (None, Some(earlier)) => Some(Box::new(earlier.open_data(None))),
+            (None, None) => None,
+        };
         Ok(Self {
             executor,
             outputs,
+            live: Arc::default(),
+            inputs,
+            pacer: run.rate.as_ref().map(|_| QueuePacer::new(task)),
+            fault: Mutex::default(),
             task: task.clone(),
             run,
-            each,
+            each: each.into_iter().map(|file| (file.path.clone(), file)).collect(),
             shared: FileUpload { files },
             runtime: Handle::current(),
             state,
         })
     }
 
-    /// Runs a piece, `--split` or `--join`, and blocks until its end. Returns `None` if the executor was stopped.
-    pub fn run(&self, Message { step, id, piece, .. }: Message) -> Result<Option<Record>> {
-        let state = &mut *self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        state.bundle.truncate(0)?;
-        let ran = match step {
-            Step::Split => self.run_split(state),
-            Step::Piece(index) => self.run_piece(&ListedPiece { index, id, piece }, state),
-            Step::Join => self.run_join(state),
-        };
-        match ran {
-            Ok(record) => Ok(record.map(|record| self.explain_kill(record, state))),
-            // Such as a full disk, which other workers may not have. Errors of the storage have no code of the system.
-            Err(error) if matches!(error.downcast_ref(), Some(pieces::Error::Io { cause, .. }) if cause.raw_os_error().is_some()) => {
-                Ok(Some(Record {
-                    ending: Ending::Other(format!("its worker {error}")),
-                    attempts: 1,
-                    ..Record::default()
-                }))
-            }
-            Err(error) => Err(error),
+    fn describe_work<'c>(&'c self, commands: &'c PieceCommands) -> WorkContext<'c> {
+        WorkContext {
+            executor: &self.executor,
+            run: &self.run,
+            commands,
+            inputs: self.inputs.as_deref().map(|inputs| inputs as &dyn Bundles),
+            pacer: self.pacer.as_ref().map(|pacer| pacer as &dyn Pacer),
         }
     }
 
-    fn run_piece(&self, listed: &ListedPiece, state: &mut WorkState) -> Result<Option<Record>> {
-        if state.commands.is_none() {
+    /// Looks for a second line after the last answer of a persistent command.
+    pub fn check_last_answer(&self) -> Result<()> {
+        if let Some((commands, worker)) = &mut lock(&self.state).prepared {
+            *lock(&self.fault) = worker.check_last_answer(self.describe_work(commands), None)?;
+        }
+        Ok(())
+    }
+
+    /// Returns why the last piece has failed, if that was found after its end.
+    pub fn take_fault(&self) -> Option<String> {
+        lock(&self.fault).take()
+    }
+
+    /// Ends the process of `--persistent` or `--call`.
+    pub fn close(&self) -> Result<()> {
+        if let Some((commands, worker)) = &mut lock(&self.state).prepared {
+            worker.close(self.describe_work(commands))?;
+        }
+        Ok(())
+    }
+
+    /// Runs a piece, a batch, `--split` or `--join`, and blocks until its end.
+    pub fn run(&self, step: Step, pieces: &[ListedPiece]) -> Result<Outcome> {
+        let state = &mut *lock(&self.state);
+        state.bundle.truncate(0)?;
+        let to_outcome =
+            |record: Option<Record>| record.map_or(Outcome::Stopped, |record| Outcome::Ended(vec![record]));
+        let ran = match step {
+            Step::Split => self.run_split(state).map(to_outcome),
+            Step::Piece(_) => self.run_pieces(pieces, state),
+            Step::Join => self.run_join(state).map(to_outcome),
+        };
+        let error = match ran {
+            Ok(Outcome::Ended(records)) => {
+                return Ok(Outcome::Ended(
+                    records.into_iter().map(|record| self.explain_kill(record, state)).collect(),
+                ));
+            }
+            Ok(outcome) => return Ok(outcome),
+            Err(error) => error,
+        };
+        let Some(pieces::Error::Io { cause, .. }) = error.downcast_ref() else { return Err(error) };
+        match (cause.raw_os_error(), &self.task.spec.run.from) {
+            // Such as a full disk, which other workers may not have. Errors of the storage have no code of the system.
+            (Some(_), _) if pieces.len() > 1 => Ok(Outcome::Halved(pieces.len().div_ceil(2))),
+            (Some(_), _) => {
+                let ending = Ending::Other(format!("its worker {error}"));
+                Ok(Outcome::Ended(vec![Record { ending, attempts: 1, ..Record::default() }]))
+            }
+            (None, Some(name)) if step != Step::Join => {
+                let message = format!("the results of the run `{name}` cannot be read: {cause}");
+                Err(pieces::Error::invalid(message, "if it was deleted or started again, repeat this step").into())
+            }
+            (None, _) => Err(error),
+        }
+    }
+
+    fn run_pieces(&self, pieces: &[ListedPiece], state: &mut WorkState) -> Result<Outcome> {
+        if state.prepared.is_none() {
             self.fetch_shared(&[FileRole::Input, FileRole::Source], state)?;
             let plan = self.runtime.block_on(self.task.store.read_state())?.context("the plan is missing")?;
             let commands = self.run.check_commands(&plan.kind)?;
             commands.shared().map_or(Ok(()), |template| self.executor.check_program(template))?;
-            state.commands = Some(commands);
+            // Each pod has one worker.
+            let worker = PieceWorker::new(0, &locate("scratch"), &self.run, &plan.kind, Arc::clone(&self.live));
+            state.prepared = Some((commands, worker));
         }
-        let file = self.each.get(listed.index as usize);
-        let own_file = file.filter(|file| !state.fetched.contains(&file.path));
-        let fetched = own_file.map_or(Ok(()), |file| self.fetch_file(file));
-        let commands = state.commands.as_ref().expect("it was set above");
-        let out = locate("scratch/out");
-        let ran = fetched.and_then(|()| {
-            Ok(self.executor.run_piece(commands, self.run.attempts, listed, &out, &mut state.bundle)?)
+        let WorkState { prepared, bundle, fetched, .. } = state;
+        let (commands, worker) = prepared.as_mut().expect("it was set above");
+        let files: Vec<_> = pieces.iter().map(|listed| self.each.get(listed.piece.value())).collect();
+        let own_files = || files.iter().flatten().filter(|file| !fetched.contains(&file.path));
+        let ran = own_files().try_for_each(|file| self.fetch_file(file)).and_then(|()| {
+            let context = self.describe_work(commands);
+            *lock(&self.fault) = worker.check_last_answer(context, pieces.first())?;
+            Ok(worker.run(context, pieces, bundle)?)
         });
         // The piece may have removed it.
-        own_file.into_iter().for_each(|file| drop(fs::remove_file(file.path.as_path())));
-        Ok(ran?.map(|record| Record { seen: list_seen_paths(file), ..record }))
+        own_files().for_each(|file| drop(fs::remove_file(file.path.as_path())));
+        Ok(match ran? {
+            Outcome::Ended(records) => {
+                let add_seen = |(record, file): (Record, &Option<_>)| Record { seen: list_seen_paths(*file), ..record };
+                Outcome::Ended(records.into_iter().zip(&files).map(add_seen).collect())
+            }
+            outcome => outcome,
+        })
     }
 
     fn run_split(&self, state: &mut WorkState) -> Result<Option<Record>> {
@@ -136,6 +210,10 @@ impl Workspace {
     }
 
     fn run_join(&self, state: &mut WorkState) -> Result<Option<Record>> {
+        // The memory of a model is free for the joiner then.
+        if let Some((commands, worker)) = &mut state.prepared {
+            worker.close(self.describe_work(commands))?;
+        }
         let template = self.prepare_tool(self.run.check_join()?, state)?;
         let mut plan = self.runtime.block_on(self.task.store.read_state())?.context("the plan is missing")?;
         plan.joined = None;

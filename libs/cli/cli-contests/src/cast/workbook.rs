@@ -9,7 +9,7 @@ use std::{
 
 use calamine::{DataRef, ExcelDateTime, Reader as _, SheetType, SheetVisible, Xlsx, XlsxError};
 use cli_base::{failure::Failure, report, ui::escape_controls};
-use contests::generate::csv_line;
+use document::csv::csv_line;
 
 use super::{text::TextFile, unreadable, values::join_lines};
 use crate::options::CastOptions;

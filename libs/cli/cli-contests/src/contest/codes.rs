@@ -3,7 +3,7 @@
 use audience::{MAX_CODES, code_path};
 use cli_base::{CommandResult, failure::Failure, options::OutputFormat, ui::Ui};
 use client::Client;
-use contests::generate::csv_line;
+use document::csv::csv_line;
 use serde::Serialize;
 use serde_json::json;
 

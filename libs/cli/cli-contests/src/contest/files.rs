@@ -16,7 +16,7 @@ use cli_platform::{check::print_verdict, sources::Sources};
 use contests::{
     Definition,
     definition::{RESERVED_NAME, is_contest_name},
-    generate::{GeneratedLine, Generator, csv_columns, csv_line},
+    generate::{GeneratedLine, Generator, csv_columns},
     samples,
 };
 use domain::{Problem, SourceFile};
@@ -116,7 +116,7 @@ pub fn generate(options: &GenerateOptions, ui: &mut Ui) -> CommandResult {
     let lines = Generator::new(&definition, options.seed, hostile).filter(fits).take(count);
     let columns = csv_columns(&definition);
     if options.format == FileFormat::Csv {
-        ui.print_line(csv_line(columns.iter().copied()))?;
+        ui.print_line(document::csv::csv_line(columns.iter().copied()))?;
     }
     let mut out = io::BufWriter::new(ui.writer());
     for (i, line) in lines.enumerate() {

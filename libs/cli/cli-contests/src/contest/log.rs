@@ -8,8 +8,8 @@ use client::{Client, name_field_filter};
 use contests::{
     Definition,
     export::{BallotTable, CsvWriter},
-    generate::csv_line,
 };
+use document::csv::csv_line;
 use pages::Pages;
 use printer::Printer;
 use serde_json::{Map, Value, json};

@@ -145,14 +145,14 @@ pub struct LogsOptions {
     /// Number of lines from the end of each container's log [default: 1000].
     #[arg(long, value_name = "N", value_parser = parse_positive)]
     pub tail: Option<u32>,
-    /// Keep printing new lines as they come.
+    /// Keep printing new lines as they come; with --piece, until that piece ends.
     #[arg(long, short)]
     pub follow: bool,
     /// Show one piece of a run: its value, its position from 0 such as '#3', or `join`.
-    #[arg(long, value_name = "PIECE", allow_hyphen_values = true, conflicts_with_all = ["object", "container", "tail", "follow"])]
+    #[arg(long, value_name = "PIECE", allow_hyphen_values = true, conflicts_with_all = ["object", "container", "tail"])]
     pub piece: Option<String>,
     /// Show the pieces of a run on this computer, without asking a server.
-    #[arg(long, conflicts_with_all = ["object", "container", "tail", "follow"])]
+    #[arg(long, conflicts_with_all = ["object", "container", "tail"])]
     pub local: bool,
 }
 

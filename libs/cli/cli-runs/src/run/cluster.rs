@@ -12,9 +12,9 @@ use cli_base::{
 };
 use client::Client;
 use computation::{CommandRun, FileUpload, MAX_CLUSTER_PIECES, MAX_UPLOAD_FILES, UploadedFiles};
-use domain::State;
+use domain::{RunName, State};
 use pieces::{
-    IoContext as _, JournalIndex, PieceCommands, PieceKind, PieceList, RunDescription, Work,
+    IoContext as _, JournalIndex, PieceCommands, PieceKind, PieceList, RunDescription, Source, Work,
     plan::{Decision, History, Planner},
     stored::read_earlier_starts,
 };
@@ -52,7 +52,13 @@ pub async fn run(
     let run = create_run(image, description, options)?;
     let source = OpenSource::open(&description.source, options, MAX_UPLOAD_FILES)?;
     let mut list = source.list(options.pieces.encoding, MAX_CLUSTER_PIECES)?;
-    let commands = check_commands(description, list.as_ref().map_or(&PieceKind::Lines, |list| &list.kind), options)?;
+    description.grid.check_size(list.as_ref().map_or(1, PieceList::count), MAX_CLUSTER_PIECES)?;
+    let kind = description.grid.extend_kind(guess_kind(&description.source, list.as_ref()).as_ref())?;
+    let commands = match description.source {
+        // Its columns are unknown here, so the coordinator checks the placeholders.
+        Source::Earlier(_) => description.check_commands(kind.without_grid())?,
+        _ => check_commands(description, &kind, options)?,
+    };
     let has_values = matches!(source, OpenSource::Lines(..) | OpenSource::Rows(..)) && description.work != Work::Listed;
     if let Some(list) = list.as_mut().filter(|_| has_values) {
         warn_about_unsent_file(list, options)?;
@@ -64,10 +70,14 @@ pub async fn run(
     }
     if options.pieces.dry_run {
         report!("would send {}", files.describe());
-        let list = files.list_pieces()?.or(list).ok_or_else(|| {
-            Failure::usage("the command of --split runs in the image, so the pieces are not known here")
-                .hint("leave out --image to run it on this computer")
-        })?;
+        let list = files.list_pieces()?.or(list);
+        if list.is_none() && description.source != Source::Grid {
+            return Err(Failure::usage(
+                "the cluster lists the pieces of --split and --from, so they are not known here",
+            )
+            .hint("leave out --image to run it on this computer"));
+        }
+        let list = description.grid.list(list, MAX_CLUSTER_PIECES)?;
         return DryRun { description, commands, image, files }.print(list, global, ui).await;
     }
     let client = create_client(global)?;
@@ -81,8 +91,18 @@ pub async fn run(
         return wait::print_accepted(&accepted, ui);
     }
     report!("task {} ({}) revision {}; Ctrl-C only stops waiting", accepted.name, accepted.id, accepted.revision);
-    let status = follow_task(&client, accepted.id, &accepted.name, accepted.revision, options.timeout).await?;
-    finish_run(&Run::Remote(client, accepted.id.to_string()), &status, &options.pieces.saving, ui).await
+    let stream = Some(&mut *ui).filter(|_| options.pieces.stream);
+    let status = follow_task(&client, accepted.id, &accepted.name, accepted.revision, options.timeout, stream).await?;
+    finish_run(&Run::Remote(client, accepted.id.to_string()), &status, &options.pieces, ui).await
+}
+
+/// Returns the kind of the pieces without the grid, as far as it is known here.
+fn guess_kind(source: &Source, list: Option<&PieceList>) -> Option<PieceKind> {
+    match source {
+        Source::Grid => None,
+        Source::Earlier(_) => Some(PieceKind::Earlier { values: Box::new(PieceKind::Lines), has_only_files: false }),
+        _ => Some(list.map_or(PieceKind::Lines, |list| list.kind.clone())),
+    }
 }
 
 /// Warns if the first line or row names a file of this computer, which the workers will not have.
@@ -127,29 +147,27 @@ struct DryRun<'d> {
 impl DryRun<'_> {
     /// Prints the commands. If the server answers, plans like the coordinator would.
     async fn print(&self, mut list: PieceList, global: &GlobalOptions, ui: &mut Ui) -> CommandResult {
-        let (history, journal) = match read_earlier(&self.description.name, global).await {
+        let (history, journal) = match read_earlier(&RunName::translate(&self.description.name), global).await {
             Ok(earlier) => earlier,
             Err(failure) => {
                 warn(format!("it is not known which results would be reused: {}", failure.message()));
                 let visit_all = |visit: PieceVisitor<'_>| {
-                    list.read_pieces(false)?.try_for_each(|listed| visit(&listed?, false)).map(|()| None)
+                    list.read_pieces(false)?.try_for_each(|listed| visit(listed?, false)).map(|()| None)
                 };
-                return print_preview(&self.commands, visit_all, ui);
+                return print_preview(self.description, &self.commands, visit_all, ui);
             }
         };
         let upload = if history == History::default() { FileUpload::default() } else { read_parts(&self.files)? };
         let files = UploadedFiles::new(&upload);
         let basis = files.sign(self.description, &self.commands, &list.kind, self.image);
-        let mut planner = Planner::new(history, &journal.list_editions(), &basis, self.description.reuse, 0);
+        let mut planner = Planner::new(history, &journal.list_editions(), &basis, self.description.reuse, 0)
+            .with_ok_exits(self.description.attempts.ok_exits);
         let preview = |visit: PieceVisitor<'_>| {
-            for listed in list.read_pieces(self.commands.uses_index())? {
-                let listed = listed?;
-                let earlier = journal.find_all(listed.id).during("read the records")?;
-                visit(&listed, planner.decide(&listed, earlier, &files) != Decision::Run)?;
-            }
+            let pieces = list.read_pieces(self.commands.uses_index())?.map(|listed| journal.add_records(listed?));
+            planner.decide_all(pieces, &files, |listed, decision| visit(listed, decision != Decision::Run))?;
             Ok(Some([list.notes, planner.finish(self.commands.uses_index()).1].concat()))
         };
-        print_preview(&self.commands, preview, ui)
+        print_preview(self.description, &self.commands, preview, ui)
     }
 }
 
@@ -168,7 +186,7 @@ async fn read_earlier(name: &str, global: &GlobalOptions) -> Result<(History, Jo
 }
 
 fn create_run(image: &str, description: &RunDescription, options: &ComputationOptions) -> Result<CommandRun, Failure> {
-    let run = CommandRun::from_description(description, options.name.clone(), image.to_owned())
+    let run = CommandRun::from_description(description, options.name.to_task_name(), image.to_owned())
         .map_err(|text| Failure::usage(format!("`{text}` is not UTF-8, as a command for a cluster must be")))?;
     Ok(CommandRun {
         workers: options.workers,

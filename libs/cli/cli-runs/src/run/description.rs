@@ -1,10 +1,13 @@
 //! Turns the options of `run` into the description of a run, for this computer and for a cluster.
 
-use std::time::Duration;
+use std::{path::Path, time::Duration};
 
 use cli_base::failure::Failure;
 use computation::{MAX_RETRIES, find_variable_problem};
-use pieces::{Attempts, CommandLine, RawText, Reuse, RunDescription, Source, Work, sources::Separator};
+use pieces::{
+    Attempts, CommandLine, ExitCodes, RawText, Reuse, RunDescription, Source, Work,
+    sources::{ChunkRules, DEFAULT_CHUNK_BYTES, Grid, Separator},
+};
 
 use super::EXAMPLE;
 use crate::options::ComputationOptions;
@@ -18,15 +21,19 @@ pub fn describe_run(options: &ComputationOptions) -> Result<RunDescription, Fail
         return Err(Failure::usage(format!("--set: {}", problem.message)));
     }
     let pieces = &options.pieces;
-    Ok(RunDescription {
+    let run = RunDescription {
         name: options.name.to_string(),
         work: read_work(options)?,
         source: read_source(options)?,
+        grid: Grid(pieces.grid.clone()),
+        has_output_heading: pieces.output_heading,
+        rate: pieces.rate.clone(),
         join: options.join.as_deref().map(RawText::from),
         variables: options.set.iter().cloned().collect(),
         attempts: Attempts {
             retries,
             time_limit: parse_limit("--piece-time-limit", pieces.piece_time_limit.as_deref())?,
+            ok_exits: ExitCodes::new(&pieces.ok_exit),
         },
         time_limit: parse_limit("--time-limit", options.time_limit.as_deref())?,
         fails_fast: pieces.fail_fast,
@@ -35,38 +42,70 @@ pub fn describe_run(options: &ComputationOptions) -> Result<RunDescription, Fail
             (false, true) => Reuse::DespiteChanges,
             (false, false) => Reuse::Unchanged,
         },
-    })
+    };
+    run.check_combination()?;
+    Ok(run)
 }
 
 fn read_work(options: &ComputationOptions) -> Result<Work, Failure> {
-    match (&options.pieces.shell, &options.pieces.command[..]) {
-        _ if options.pieces.commands => Ok(Work::Listed),
-        (Some(text), _) => Ok(Work::Command(CommandLine::Shell(text.clone().into()))),
-        (None, []) if options.pieces.lines.is_some() => {
+    let pieces = &options.pieces;
+    if let Some(function) = &pieces.call {
+        return match Path::new(&function.file).is_file() || options.image.is_some() {
+            true => Ok(Work::Call(function.clone())),
+            false => Err(Failure::usage(format!("--call: there is no file `{}`", RawText::from(&*function.file)))),
+        };
+    }
+    let command = match (&pieces.shell, &pieces.command[..]) {
+        _ if pieces.commands => return Ok(Work::Listed),
+        (Some(text), _) => CommandLine::Shell(text.clone().into()),
+        (None, []) if pieces.lines.is_some() => {
             let message =
                 "expected a command after `--`, its text after --shell, or --commands if each line is a command";
-            Err(Failure::usage(message).hint(EXAMPLE))
+            return Err(Failure::usage(message).hint(EXAMPLE));
         }
-        (None, []) => Err(Failure::usage("expected a command after `--`, or its text after --shell").hint(EXAMPLE)),
-        (None, words) => Ok(Work::Command(CommandLine::Words(words.iter().cloned().map(RawText::from).collect()))),
-    }
+        (None, []) => {
+            let message = "expected a command after `--`, its text after --shell, or a function after --call";
+            return Err(Failure::usage(message).hint(EXAMPLE));
+        }
+        (None, words) => CommandLine::Words(words.iter().cloned().map(RawText::from).collect()),
+    };
+    Ok(match pieces.batch {
+        Some(size) => Work::Batch(command, size),
+        None if pieces.persistent => Work::Persistent(command),
+        None => Work::Command(command),
+    })
 }
 
 fn read_source(options: &ComputationOptions) -> Result<Source, Failure> {
     let pieces = &options.pieces;
     let separator = if pieces.null { Separator::Null } else { Separator::Line };
+    let rules = ChunkRules {
+        bytes: pieces.chunk_size.unwrap_or(DEFAULT_CHUNK_BYTES),
+        group_lines: pieces.chunk_group.unwrap_or(1),
+        has_heading: pieces.heading,
+    };
+    rules.check().map_err(|(field, message)| Failure::usage(format!("--{}: {message}", field.replace('_', "-"))))?;
+    if pieces.from.as_ref() == Some(&options.name) {
+        return Err(Failure::usage("--from: a run cannot continue itself").hint("give this step another name"));
+    }
     let given = [
         (!pieces.each.is_empty()).then_some(Source::Files),
         pieces.lines.as_ref().map(|_| Source::Lines(separator)),
         pieces.rows.as_ref().map(|_| Source::Rows),
         pieces.range.map(Source::Range),
         options.split.as_deref().map(|text| Source::Split(text.into(), separator)),
+        pieces.chunks.as_ref().map(|_| Source::Chunks(rules)),
+        pieces.from.as_ref().map(|name| Source::Earlier(name.to_string())),
     ];
-    let [source] = <[Source; 1]>::try_from(given.into_iter().flatten().collect::<Vec<_>>()).map_err(|_| {
-        Failure::usage("expected exactly one source of pieces: --each, --lines, --rows, --range or --split")
-            .hint(EXAMPLE)
-    })?;
-    Ok(source)
+    let mut given = given.into_iter().flatten();
+    match (given.next(), given.next()) {
+        (Some(source), None) => Ok(source),
+        (None, _) if !pieces.grid.is_empty() => Ok(Source::Grid),
+        _ => Err(Failure::usage(
+            "expected exactly one source of pieces: --each, --lines, --rows, --range, --grid, --chunks, --from or --split",
+        )
+        .hint(EXAMPLE)),
+    }
 }
 
 fn parse_limit(option: &str, text: Option<&str>) -> Result<Option<Duration>, Failure> {

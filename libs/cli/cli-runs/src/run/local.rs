@@ -1,7 +1,8 @@
 //! Runs the pieces on this computer.
 
 use std::{
-    num::NonZero,
+    io::{self, IsTerminal as _, Write},
+    path::Path,
     sync::{Arc, Mutex},
 };
 
@@ -13,21 +14,23 @@ use cli_base::{
     ui::{Ui, escape_controls},
 };
 use pieces::{
-    IoContext as _, MAX_PIECES, PieceList, RunDescription, RunStatus,
-    local::{LocalRun, MAX_WORKERS, Stop},
+    IoContext as _, MAX_PIECES, PieceKind, PieceList, RunDescription, RunStatus, Source,
+    local::{LocalPieces, LocalRun, RunFolder, Stop},
+    sources::{check_earlier_run, list_earlier},
 };
 
 use super::{
     check_commands,
     dry_run::print_preview,
     find_inputs,
+    machine::{MachineShares, share_machine},
     signals::forward_signals,
-    source::{OpenSource, find_own_outputs, refuse_empty},
+    source::{OpenSource, find_own_outputs, read_lines_meanwhile, refuse_empty},
     warn_about_options,
 };
 use crate::{
     options::ComputationOptions,
-    runs::{Run, RunProgress, finish_run, open_local_runs},
+    runs::{Run, RunProgress, TerminalText, find_local_run, finish_run, open_local_runs},
 };
 
 pub async fn run(
@@ -36,61 +39,112 @@ pub async fn run(
     global: &GlobalOptions,
     ui: &mut Ui,
 ) -> CommandResult {
-    warn_about_cluster_options(options, global);
-    let workers = count_workers(options)?;
+    let MachineShares { workers, gpus } = share_machine(options)?;
+    warn_about_cluster_options(options, global, !gpus.is_empty());
     let inputs = find_inputs(options, MAX_PIECES)?;
-    let listed =
-        OpenSource::open(&description.source, options, MAX_PIECES)?.list(options.pieces.encoding, MAX_PIECES)?;
-    let run = Arc::new(LocalRun::new(description.clone(), inputs, find_own_outputs(options), workers));
+    let listed = list_pieces(&description, options)?;
+    let run = Arc::new(LocalRun::new(description.clone(), inputs, find_own_outputs(options), workers).with_gpus(gpus));
     // Only from here on, so that Ctrl-C also ends the reading of a list from the terminal.
     forward_signals(&run)?;
     limit_time(&run, &description);
-    let mut list = match listed {
-        Some(list) => list,
-        None => split(Arc::clone(&run)).await?,
+    let mut pieces = match listed {
+        Some(pieces) => pieces,
+        None => {
+            let list = description.grid.list(Some(split(Arc::clone(&run)).await?), MAX_PIECES)?;
+            LocalPieces { list, more: None, inputs: None }
+        }
     };
-    list.notes.iter().for_each(|note| report!("{}", escape_controls(note)));
-    let commands = check_commands(&description, &list.kind, options)?;
+    pieces.list.notes.iter().for_each(|note| report!("{}", escape_controls(note)));
+    let commands = check_commands(&description, &pieces.list.kind, options)?;
     let here = std::env::current_dir().during("read the working folder")?;
     let (folder, moved) = open_local_runs()?.locate_for_start(&here, &description.name, !options.pieces.dry_run)?;
     moved.iter().for_each(|note| report!("{note}"));
     if options.pieces.dry_run {
         let run = Arc::into_inner(run).ok_or_else(|| Failure::new(Exit::Interrupted, "the dry run was interrupted"))?;
-        return print_preview(&commands, |visit| run.preview(&folder, &mut list, visit).map(Some), ui);
+        return print_preview(
+            &description,
+            &commands,
+            |visit| run.preview(&folder, &mut pieces.list, visit).map(Some),
+            ui,
+        );
     }
-    let progress = Mutex::new(RunProgress::new(format!("on this computer, up to {workers} at a time")));
+    let streams = options.pieces.stream;
+    let progress = RunProgress::new(format!("on this computer, up to {workers} at a time"));
+    let progress = if streams { progress.beside_output(pieces.more.is_some()) } else { progress };
     let own_folder = folder.clone();
-    let (status, signal) = wait_for(move || {
-        let report =
-            |status: &RunStatus| progress.lock().into_iter().for_each(|mut progress| progress.show(status, ""));
-        Ok((run.run(&own_folder, list, &report)?, find_signal(&run)))
-    })
-    .await?;
-    let finished = finish_run(&Run::Local(folder), &status, &options.pieces.saving, ui).await;
+    let (status, stopped) =
+        wait_for(move || Ok((run_pieces(&run, &own_folder, pieces, progress, streams)?, run.stopped()))).await?;
+    let signal = stopped.and_then(find_signal);
+    if stopped == Some(Stop::ClosedOutput) && status.phase != pieces::Phase::Done {
+        return Err(io::Error::from(io::ErrorKind::BrokenPipe).into());
+    }
+    let finished = finish_run(&Run::Local(folder), &status, &options.pieces, ui).await;
     // A signal ends the program even if the last piece has just ended.
     let finished = finished.and_then(|()| signal.map_or(Ok(()), |_| Err(Failure::new(Exit::Interrupted, ""))));
     finished.map_err(|failure| failure.by_signal(signal))
 }
 
-fn find_signal(run: &LocalRun) -> Option<i32> {
-    if let Some(Stop::Signal(signal)) = run.stopped() { Some(signal) } else { None }
+/// Returns the pieces; `None` for `--split`, whose command has to run first.
+fn list_pieces(run: &RunDescription, options: &ComputationOptions) -> Result<Option<LocalPieces>, Failure> {
+    let is_piped = options.pieces.lines.as_deref() == Some(Path::new("-")) && options.pieces.encoding.is_none();
+    let mut pieces = LocalPieces { list: PieceList::new(PieceKind::Lines, MAX_PIECES)?, more: None, inputs: None };
+    let base = match &run.source {
+        Source::Split(..) => return Ok(None),
+        Source::Lines(separator) if is_piped && options.pieces.stream && !options.pieces.dry_run => {
+            pieces.more = Some(read_lines_meanwhile(*separator));
+            Some(pieces.list)
+        }
+        Source::Earlier(name) => {
+            let hint = "a step on this computer follows a run of this folder, which `{marea} list --local` shows; to follow \
+                        a run on a cluster, add --image";
+            let missing = |_| Failure::usage(format!("--from: there is no run `{name}` in this folder")).hint(hint);
+            let earlier = find_local_run(name).map_err(missing)?;
+            check_earlier_run(name, &earlier.read_status()?)?;
+            let data = earlier.open_data()?;
+            let list = list_earlier(name, &data, MAX_PIECES)?;
+            pieces.inputs = Some(Box::new(data));
+            Some(list)
+        }
+        source => {
+            let source = OpenSource::open(source, options, MAX_PIECES)?;
+            let list = source.list(options.pieces.encoding, MAX_PIECES)?;
+            if let OpenSource::Chunks(_, text, _) = source {
+                pieces.inputs = Some(Box::new(text.file));
+            }
+            list
+        }
+    };
+    pieces.list = run.grid.list(base, MAX_PIECES)?;
+    Ok(Some(pieces))
 }
 
-fn count_workers(options: &ComputationOptions) -> Result<u32, Failure> {
-    let cores = std::thread::available_parallelism().map_or(1, NonZero::get) as u32;
-    let workers = options.workers.map_or(cores.min(MAX_WORKERS), |workers| cores.clamp(workers.min(), workers.max()));
-    if workers > MAX_WORKERS {
-        return Err(Failure::usage(format!("--workers: expected at most {MAX_WORKERS} on this computer")));
-    }
-    Ok(workers)
+/// Runs the pieces and shows their progress; with `streams`, also their outputs.
+fn run_pieces(
+    run: &LocalRun,
+    folder: &RunFolder,
+    pieces: LocalPieces,
+    progress: RunProgress,
+    streams: bool,
+) -> pieces::Result<RunStatus> {
+    let progress = Mutex::new(progress);
+    let report = |status: &RunStatus| progress.lock().into_iter().for_each(|mut progress| progress.show(status, ""));
+    let mut plain = io::stdout();
+    let mut escaped = TerminalText::new(io::stdout(), usize::MAX);
+    let output: &mut (dyn Write + Send) = if plain.is_terminal() { &mut escaped } else { &mut plain };
+    let status = run.run(folder, pieces, &report, Some(output).filter(|_| streams));
+    // Only a last line without its end is left.
+    let _ = escaped.finish();
+    status
 }
 
-fn warn_about_cluster_options(options: &ComputationOptions, global: &GlobalOptions) {
+fn find_signal(stop: Stop) -> Option<i32> {
+    if let Stop::Signal(signal) = stop { Some(signal) } else { None }
+}
+
+fn warn_about_cluster_options(options: &ComputationOptions, global: &GlobalOptions, has_gpus: bool) {
     let revision = &options.revision_options;
     let unused = [
-        ("--cpu", options.cpu.is_some()),
-        ("--memory", options.memory.is_some()),
-        ("--gpu", options.gpu > 0),
+        ("--gpu", options.gpu > 0 && !has_gpus),
         ("--user", options.pieces.user.is_some()),
         ("--needs", !options.needs.is_empty()),
         ("--split-image", options.split_image.is_some()),
@@ -118,7 +172,7 @@ fn limit_time(run: &Arc<LocalRun>, description: &RunDescription) {
 }
 
 async fn split(run: Arc<LocalRun>) -> Result<PieceList, Failure> {
-    match wait_for(move || Ok((run.split()?, find_signal(&run)))).await? {
+    match wait_for(move || Ok((run.split()?, run.stopped().and_then(find_signal)))).await? {
         (Some(list), _) => refuse_empty(list, "the output of --split"),
         (None, None) => Err(Failure::failed("the command of --split has reached the time limit of the run")),
         (None, signal) => {

@@ -78,7 +78,12 @@ pub fn export(options: &ComputationOptions, folder: &Path, ui: &mut Ui) -> Comma
         write_new_file(file, path).map_err(|error| write_failure(path, &error))?;
     }
     let shown: Vec<String> = paths.iter().map(|path| path.display().to_string()).collect();
-    let next = format!("apply them: {} apply -f {} --name {} --wait", ui.program, quote_path(folder), options.name);
+    let next = format!(
+        "apply them: {} apply -f {} --name {} --wait",
+        ui.program,
+        quote_path(folder),
+        options.name.to_task_name()
+    );
     let written = format!("wrote {} to {}", count(files.len(), "file"), folder.display());
     let sentence = format!("{written}\n{}", ui.paint(Tone::Dim, next));
     Ok(ui.print_result(&json!({ "files": shown }), shown.join("\n"), sentence)?)
@@ -121,7 +126,7 @@ fn read_computation(options: &ComputationOptions) -> Result<Computation, Failure
         Ok(Part::Container(PartContainer { image, args, ..PartContainer::default() }))
     };
     let computation = Computation {
-        name: options.name.clone(),
+        name: options.name.to_task_name(),
         image: options.image.clone().unwrap_or_default(),
         split: part("split", &options.split_image, &options.split)?,
         work: part("work", &options.work_image, &options.work)?,

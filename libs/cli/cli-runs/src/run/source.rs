@@ -4,20 +4,28 @@ use std::{
     fs::{self, File},
     io::{self, BufRead as _, BufReader, Read},
     path::{Path, PathBuf},
+    sync::mpsc,
 };
 
 use cli_base::{failure::Failure, report, text_file::TextFile};
 use encoding_rs::{Encoding, UTF_8};
 use pieces::{
-    IoContext as _, PieceList, RawText, Source,
-    sources::{FileSearch, FoundFiles, NumberRange, OwnOutputs, Separator, list_lines, list_rows},
+    IoContext as _, Piece, PieceList, RawText, Source,
+    sources::{
+        ChunkRules, FileSearch, FoundFiles, NumberRange, OwnOutputs, Separator, list_chunks, list_lines, list_rows,
+        visit_lines,
+    },
 };
 use tempfile::NamedTempFile;
 
+use super::plain_text::PlainText;
 use crate::{options::ComputationOptions, runs::open_local_runs};
 
 /// Maximum size of a table that comes from a pipe. It is read twice, so it is copied to a file first.
 const MAX_PIPED_BYTES: u64 = 1 << 30;
+
+/// Lines of a pipe that are read before a worker takes them.
+const LINES_AHEAD: usize = 1_024;
 
 /// The files of a source.
 pub enum OpenSource<'o> {
@@ -26,28 +34,38 @@ pub enum OpenSource<'o> {
     /// The file as the user named it, and its text in UTF-8.
     Rows(&'o Path, NamedTempFile),
     Range(NumberRange),
-    Split,
+    /// The file as the user named it, and its text.
+    Chunks(&'o Path, PlainText, ChunkRules),
+    /// The pieces come from a command, from another run, or from the grid alone.
+    Other,
 }
 
 impl<'o> OpenSource<'o> {
     /// Finds the files, or decodes the table. There may be at most `max_files` files.
     pub fn open(source: &Source, options: &'o ComputationOptions, max_files: u32) -> Result<Self, Failure> {
         let pieces = &options.pieces;
-        let list = pieces.lines.as_deref().or(pieces.rows.as_deref()).unwrap_or(Path::new("-"));
+        let list =
+            pieces.lines.as_deref().or(pieces.rows.as_deref()).or(pieces.chunks.as_deref()).unwrap_or(Path::new("-"));
         Ok(match source {
             Source::Files => Self::Each(find_files("--each", &pieces.each, options, max_files)?),
             Source::Lines(separator) => Self::Lines(list, *separator),
             Source::Rows => Self::Rows(list, decode_text(list, open_input(list)?, pieces.encoding)?),
             Source::Range(range) => Self::Range(*range),
-            Source::Split(..) => Self::Split,
+            Source::Chunks(rules) => {
+                Self::Chunks(list, PlainText::open(list, open_input(list)?, &name_input(list))?, *rules)
+            }
+            Source::Split(..) | Source::Earlier(_) | Source::Grid => Self::Other,
         })
     }
 
-    /// Lists at most `limit` pieces; `None` for `--split`, whose command has to run first.
+    /// Lists at most `limit` pieces, without the grid; `None` for [`OpenSource::Other`].
     pub fn list(&self, encoding: Option<&'static Encoding>, limit: u32) -> Result<Option<PieceList>, Failure> {
         let reopen = |copy: &NamedTempFile| copy.reopen().map(BufReader::new).during("read a temporary file");
         let (list, name) = match self {
-            Self::Split => return Ok(None),
+            Self::Other => return Ok(None),
+            Self::Chunks(path, text, rules) => {
+                (list_chunks(&text.file, *rules, &name_input(path), limit)?, name_input(path))
+            }
             Self::Each(files) => return Ok(Some(files.list(limit)?)),
             Self::Range(range) => return Ok(Some(range.list(limit)?)),
             Self::Rows(path, copy) => (list_rows(reopen(copy)?, &name_input(path), limit)?, name_input(path)),
@@ -65,6 +83,19 @@ impl<'o> OpenSource<'o> {
         };
         refuse_empty(list, &name).map(Some)
     }
+}
+
+/// Reads the lines of standard input on a thread of its own, as fast as they are taken.
+pub fn read_lines_meanwhile(separator: Separator) -> mpsc::Receiver<pieces::Result<Piece>> {
+    let (sender, lines) = mpsc::sync_channel(LINES_AHEAD);
+    std::thread::spawn(move || {
+        let send = |piece| sender.send(Ok(piece)).map_err(|_| pieces::Error::invalid("the run has ended", ""));
+        if let Err(error) = visit_lines(io::stdin().lock(), separator, &name_input(Path::new("-")), send) {
+            // Without a receiver, the run has ended for another reason.
+            let _ = sender.send(Err(error));
+        }
+    });
+    lines
 }
 
 /// Fails if a list has no piece. `name` says where it comes from.

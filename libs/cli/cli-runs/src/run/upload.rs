@@ -61,6 +61,10 @@ impl LocalFiles {
         match (source, list.as_deref_mut()) {
             (OpenSource::Each(found), _) => files.add_found("--each", &options.pieces.each, found, FileRole::Each)?,
             (OpenSource::Rows(path, copy), _) => files.add_list(path, copy.path(), FileRole::Rows)?,
+            (OpenSource::Chunks(_, text, _), _) => {
+                let bytes = files.add_file(&text.locate(), &text.name, FileRole::Chunks)?;
+                files.groups.push(format!("the text of --chunks ({})", format_bytes(bytes)));
+            }
             (OpenSource::Lines(path, separator), Some(list)) => {
                 let copy = write_lines(list, *separator)?;
                 files.add_list(path, copy.path(), FileRole::Lines)?;
@@ -86,7 +90,11 @@ impl LocalFiles {
     /// Fails if two different files would have the same path on the cluster.
     fn refuse_shared_paths(&self) -> Result<(), Failure> {
         let mut origins = HashMap::new();
-        for file in self.files.iter().filter(|file| !matches!(file.sent.role, FileRole::Lines | FileRole::Rows)) {
+        for file in self
+            .files
+            .iter()
+            .filter(|file| !matches!(file.sent.role, FileRole::Lines | FileRole::Rows | FileRole::Chunks))
+        {
             let first: &PathBuf = origins.entry(&file.sent.path).or_insert(&file.path);
             if *first != file.path && fs::canonicalize(first).ok() != fs::canonicalize(&file.path).ok() {
                 let (first, second) = (RawText::from(&**first), RawText::from(&*file.path));

@@ -1,44 +1,74 @@
 //! Follows a task that runs a command over pieces, until its revision ends.
 
-use std::time::Duration;
+use std::{
+    fs::File,
+    io::{self, IsTerminal as _, Seek as _},
+    ops::Range,
+    time::Duration,
+};
 
-use cli_base::failure::{Exit, Failure};
+use cli_base::{
+    failure::{Exit, Failure},
+    ui::Ui,
+};
 use client::Client;
 use domain::{Health, Revision, State, TaskId, TaskName, TaskStatus};
 use pieces::{Phase, RunStatus};
 
-use super::RunProgress;
-use crate::{problems, wait::find_end};
+use super::{RunProgress, TerminalText};
+use crate::{problems, result::copy_result, wait::find_end};
 
 /// Pause between two requests. The coordinator stores its progress once per second.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
-/// Shows the progress, and returns the last status. Ctrl-C and the time-out end only the waiting.
+/// Shows the progress, and returns the last status. `stream` gets the outputs as they end.
+/// Ctrl-C and the time-out end only the waiting.
 pub async fn follow_task(
     client: &Client,
     id: TaskId,
     name: &TaskName,
     revision: Revision,
     timeout: Option<Duration>,
+    stream: Option<&mut Ui>,
 ) -> Result<RunStatus, Failure> {
     let hint = format!("follow it with `{{marea}} status {name} --watch`, or stop it with `{{marea}} delete {name}`");
     let detached = |exit| Failure::new(exit, format!("stopped waiting; the task {name} carries on")).hint(&hint);
     let id = id.to_string();
     tokio::select! {
-        ended = await_end(client, &id, revision) => ended,
+        ended = await_end(client, &id, revision, stream) => ended,
         Ok(()) = tokio::signal::ctrl_c() => Err(detached(Exit::Interrupted).by_signal(Some(signal_hook::consts::SIGINT))),
         () = tokio::time::sleep(timeout.unwrap_or(Duration::MAX)) => Err(detached(Exit::TimedOut)),
     }
 }
 
-async fn await_end(client: &Client, id: &str, revision: Revision) -> Result<RunStatus, Failure> {
-    let (mut progress, mut is_silent) = (RunProgress::new("on the cluster".to_owned()), false);
+async fn await_end(
+    client: &Client,
+    id: &str,
+    revision: Revision,
+    mut stream: Option<&mut Ui>,
+) -> Result<RunStatus, Failure> {
+    let progress = RunProgress::new("on the cluster".to_owned());
+    let mut progress = if stream.is_some() { progress.beside_output(false) } else { progress };
+    let mut is_silent = false;
+    let mut printed = 0;
     loop {
         // In this order, because the progress is final when the task has ended.
         match async { Ok::<_, client::Error>((client.get_status(id).await?, client.get_progress(id).await?)) }.await {
             Ok((task, status)) => {
                 is_silent = false;
                 status.iter().for_each(|status| progress.show(status, &find_obstacle(&task)));
+                let ended = status
+                    .as_ref()
+                    .filter(|_| task.desired_revision == revision)
+                    .map_or(0, |status| status.ended_in_order);
+                if let Some(ui) = stream.as_deref_mut().filter(|_| ended > printed) {
+                    match fetch_outputs(client, id, printed..ended).await {
+                        Ok(mut outputs) => print_outputs(&mut outputs, ui).map(|()| printed = ended)?,
+                        // The next round tries again.
+                        Err(_) if find_end(&task, revision).is_none() => {}
+                        Err(failure) => return Err(failure),
+                    }
+                }
                 if let Some(end) = find_end(&task, revision) {
                     return conclude(&task, end, status);
                 }
@@ -53,6 +83,21 @@ async fn await_end(client: &Client, id: &str, revision: Revision) -> Result<RunS
         }
         tokio::time::sleep(POLL_INTERVAL).await;
     }
+}
+
+/// Returns a file with the outputs of some pieces. A broken connection must not print a part of them twice.
+async fn fetch_outputs(client: &Client, id: &str, pieces: Range<u32>) -> Result<File, Failure> {
+    let mut copy = tempfile::tempfile()?;
+    copy_result(client.get_output_range(id, pieces).await?, &mut copy).await?;
+    Ok(copy.rewind().map(|()| copy)?)
+}
+
+fn print_outputs(outputs: &mut File, ui: &mut Ui) -> io::Result<()> {
+    if !io::stdout().is_terminal() {
+        return io::copy(outputs, ui.writer()).and_then(|_| ui.writer().flush());
+    }
+    let mut text = TerminalText::new(ui.writer(), usize::MAX);
+    io::copy(outputs, &mut text).and_then(|_| text.finish()).map(drop)
 }
 
 /// Returns what the pods of a task wait for; empty if nothing holds them up.

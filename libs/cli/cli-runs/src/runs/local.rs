@@ -11,7 +11,7 @@ use cli_base::{
     time::format_age,
     ui::{Ui, escape_controls},
 };
-use domain::TaskName;
+use domain::RunName;
 use jiff::Timestamp;
 use pieces::{
     IoContext as _, RunStatus,
@@ -20,7 +20,10 @@ use pieces::{
 };
 use serde_json::json;
 
-use super::{RunProgress, describe_run, progress::describe_progress};
+use super::{
+    RunProgress, describe_run,
+    progress::{describe_progress, describe_running},
+};
 use crate::options::{DeleteOptions, ListOptions};
 
 /// Pause between two looks at a run that another process works on.
@@ -47,7 +50,7 @@ pub fn find_local_run(name: &str) -> Result<RunFolder, Failure> {
             Some(runs.locate(&here, name)).filter(RunFolder::exists).or_else(|| runs.find_moved(&here, name)),
         )
     };
-    let found = if name.parse::<TaskName>().is_ok() { locate()? } else { None };
+    let found = if name.parse::<RunName>().is_ok() { locate()? } else { None };
     found.ok_or_else(|| {
         Failure::failed(format!("there is no run `{}` in this folder", escape_controls(name)))
             .hint("a run belongs to the folder in which it was started; list all with `{marea} list --local`")
@@ -126,6 +129,10 @@ pub fn print_run(status: &RunStatus, ui: &mut Ui) -> CommandResult {
         None if !status.phase.has_ended() => ui.print_line(format_args!("progress  {}", describe_progress(status)))?,
         None => {}
     }
+    status
+        .running
+        .iter()
+        .try_for_each(|piece| ui.print_line(format_args!("running   {}", escape_controls(&describe_running(piece)))))?;
     let (output, files) = (format_bytes(status.output_bytes), format_count(status.file_count, "file"));
     ui.print_line(format_args!("result    {output} of output, {files}"))?;
     let lines = describe_run(status);

@@ -7,10 +7,10 @@ use std::{
 
 use cli_base::ui::escape_controls;
 use pieces::{
-    Phase, RunStatus,
+    Phase, RunStatus, RunningPiece,
     format::{format_count, format_number, format_rate, format_seconds},
 };
-use terminal_size::{Width, terminal_size_of};
+use terminal_size::{Height, Width, terminal_size_of};
 use unicode_width::{UnicodeWidthChar as _, UnicodeWidthStr as _};
 
 /// Minimum time between two updates on a terminal.
@@ -20,17 +20,24 @@ const LOG_INTERVAL: Duration = Duration::from_secs(10);
 /// Width of a bar, if the terminal has room.
 const BAR_COLUMNS: usize = 30;
 
-/// A line that shows progress. On a terminal it is replaced, and removed when it is dropped.
+/// Maximum number of running pieces below the bar.
+const MAX_SHOWN_PIECES: usize = 8;
+/// Age in seconds from which a piece is shown there. Shorter ones would only flicker.
+const MIN_SHOWN_SECONDS: f64 = 1.0;
+
+/// A line that shows progress, with details below it. On a terminal it is replaced, and removed when it is dropped.
 pub struct StatusLine {
     is_terminal: bool,
     updated: Instant,
     is_shown: bool,
+    /// Lines below it. A log gets only the first.
+    details: Vec<String>,
 }
 
 impl StatusLine {
     pub fn new() -> Self {
         let is_terminal = io::stderr().is_terminal() && std::env::var_os("TERM").is_none_or(|term| term != "dumb");
-        Self { is_terminal, updated: Instant::now(), is_shown: false }
+        Self { is_terminal, updated: Instant::now(), is_shown: false, details: vec![] }
     }
 
     /// Shows a text, behind a bar unless `total` is 0, if the last update was long enough ago.
@@ -41,20 +48,24 @@ impl StatusLine {
         self.updated = Instant::now();
         let text = escape_controls(&text());
         if !self.is_terminal {
-            return self.print(&text);
+            let detail = self.details.first().map(|detail| format!("; {}", detail.trim_start())).unwrap_or_default();
+            return self.print(&format!("{text}{detail}"));
         }
+        let (Width(columns), Height(rows)) = terminal_size_of(io::stderr()).unwrap_or((Width(80), Height(24)));
         // A line that fills the terminal would wrap, and could not be replaced.
-        let mut room =
-            terminal_size_of(io::stderr()).map_or(80, |(Width(columns), _)| usize::from(columns)).saturating_sub(1);
+        let room = usize::from(columns).saturating_sub(1);
         let width = BAR_COLUMNS.min(room.saturating_sub(text.width() + 1));
         let filled = (u128::from(done.min(total)) * width as u128).checked_div(total.into()).filter(|_| width >= 5);
         let bar =
             filled.map(|filled| format!("{}{} ", "█".repeat(filled as usize), "░".repeat(width - filled as usize)));
-        let fits = |c: &char| room.checked_sub(c.width().unwrap_or(0)).map(|left| room = left).is_some();
-        let line: String = bar.unwrap_or_default().chars().chain(text.chars()).take_while(fits).collect();
+        let details = self.details.iter().take(usize::from(rows).saturating_sub(2)).map(|line| escape_controls(line));
+        let lines: Vec<String> =
+            [bar.unwrap_or_default() + &text].into_iter().chain(details).map(|line| cut_line(&line, room)).collect();
+        // The cursor returns to the first line, so that clearing needs no count.
+        let back = if lines.len() > 1 { format!("\x1b[{}A", lines.len() - 1) } else { String::new() };
         self.is_shown = true;
         // Progress that cannot be shown is no reason to end the work.
-        let _ = write!(io::stderr(), "\r{line}\x1b[K");
+        let _ = io::stderr().write_all(format!("\r{}\x1b[J{back}", lines.join("\x1b[K\n")).as_bytes());
     }
 
     /// Prints a line that stays.
@@ -65,9 +76,13 @@ impl StatusLine {
 
     fn clear(&mut self) {
         if std::mem::take(&mut self.is_shown) {
-            let _ = write!(io::stderr(), "\r\x1b[K");
+            let _ = write!(io::stderr(), "\r\x1b[J");
         }
     }
+}
+
+fn cut_line(line: &str, mut room: usize) -> String {
+    line.chars().take_while(|c| room.checked_sub(c.width().unwrap_or(0)).map(|left| room = left).is_some()).collect()
 }
 
 impl Drop for StatusLine {
@@ -84,11 +99,19 @@ pub struct RunProgress {
     /// What the run waited for at the last update.
     obstacle: String,
     printed_notes: usize,
+    has_bar: bool,
 }
 
 impl RunProgress {
     pub fn new(place: String) -> Self {
-        Self { line: StatusLine::new(), place: Some(place), obstacle: String::new(), printed_notes: 0 }
+        Self { line: StatusLine::new(), place: Some(place), obstacle: String::new(), printed_notes: 0, has_bar: true }
+    }
+
+    /// Leaves out the bar if the outputs go to the terminal, too. With `is_growing`, the number of pieces is unknown.
+    pub fn beside_output(mut self, is_growing: bool) -> Self {
+        self.has_bar = !io::stdout().is_terminal();
+        self.place.take_if(|_| is_growing);
+        self
     }
 
     /// Shows a status. `obstacle` is what pods wait for, or empty.
@@ -111,7 +134,11 @@ impl RunProgress {
             obstacle.clone_into(&mut self.obstacle);
         }
         let ended = u64::from(status.done) + u64::from(status.failed);
-        self.line.show_bar(ended, status.total.into(), || describe_progress(status));
+        let shown = status.running.iter().filter(|piece| piece.seconds >= MIN_SHOWN_SECONDS).take(MAX_SHOWN_PIECES);
+        self.line.details = shown.map(|piece| format!("  {}", describe_running(piece))).collect();
+        if self.has_bar {
+            self.line.show_bar(ended, status.total.into(), || describe_progress(status));
+        }
     }
 }
 
@@ -129,4 +156,10 @@ pub fn describe_progress(status: &RunStatus) -> String {
         (_, Some((rate, left))) => format!("{counts}, {}, {} left", format_rate(rate), format_seconds(left)),
         (_, None) => counts,
     }
+}
+
+/// Returns a running piece in one line: `#3 a.wav, 12 s: epoch 4`.
+pub fn describe_running(piece: &RunningPiece) -> String {
+    let line = if piece.last_line.is_empty() { String::new() } else { format!(": {}", piece.last_line) };
+    format!("#{} {}, {}{line}", piece.index, piece.label, format_seconds(piece.seconds))
 }

@@ -7,10 +7,7 @@ use pieces::{ErrorOutput, FailedPiece, RunStatus, format::format_number};
 pub fn describe_run(status: &RunStatus) -> Vec<String> {
     let mut groups: Vec<Vec<&FailedPiece>> = vec![];
     for failed in &status.failures {
-        match groups
-            .iter_mut()
-            .find(|group| (&group[0].reason, &group[0].last_lines) == (&failed.reason, &failed.last_lines))
-        {
+        match groups.iter_mut().find(|group| group[0].is_like(failed)) {
             Some(group) => group.push(failed),
             None => groups.push(vec![failed]),
         }

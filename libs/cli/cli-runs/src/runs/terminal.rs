@@ -8,15 +8,15 @@ use cli_base::ui::escape_controls;
 const MAX_LINE_BYTES: usize = 4 << 10;
 
 /// Writes text line by line, with control characters replaced. After `lines_left` lines it acts like a closed pipe.
-pub struct TerminalText<'o> {
-    output: &'o mut dyn Write,
+pub struct TerminalText<W> {
+    output: W,
     line: Vec<u8>,
     lines_left: usize,
     is_whole: bool,
 }
 
-impl<'o> TerminalText<'o> {
-    pub fn new(output: &'o mut dyn Write, lines: usize) -> Self {
+impl<W: Write> TerminalText<W> {
+    pub fn new(output: W, lines: usize) -> Self {
         Self { output, line: vec![], lines_left: lines, is_whole: true }
     }
 
@@ -38,7 +38,7 @@ impl<'o> TerminalText<'o> {
     }
 }
 
-impl Write for TerminalText<'_> {
+impl<W: Write> Write for TerminalText<W> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         for byte in bytes {
             if self.lines_left == 0 {

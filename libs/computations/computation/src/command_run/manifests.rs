@@ -2,7 +2,7 @@
 
 use domain::SourceFile;
 use manifests::{
-    annotations::{COMPUTATION, NEEDS, REPLACE, UPLOAD},
+    annotations::{COMPUTATION, FROM, NEEDS, REPLACE, UPLOAD},
     parse_objects, to_yaml,
 };
 use serde_json::{Value, json};
@@ -82,6 +82,9 @@ fn encode_coordinator(spec: &RunSpec, runner_image: &str) -> Value {
             }},
         },
     });
+    if let Some(task) = spec.earlier_task {
+        job["metadata"]["annotations"][FROM] = task.to_string().into();
+    }
     if let Some(limit) = run.time_limit.as_deref().and_then(document::duration::parse) {
         job["spec"]["activeDeadlineSeconds"] = limit.as_secs().into();
     }

@@ -1,5 +1,7 @@
 //! Shows the planner the files of an upload. The coordinator and `--dry-run` use the same code.
 
+use std::collections::HashMap;
+
 use pieces::{
     Fingerprint, ListedPiece, PieceCommands, PieceKind, RawText, RunDescription, SeenPath, Usage, hash_value,
     plan::{Basis, Observer},
@@ -10,8 +12,8 @@ use crate::{FileRole, FileUpload, UploadFile};
 /// The files of a computation on a cluster.
 pub struct UploadedFiles<'u> {
     upload: &'u FileUpload,
-    /// Files of the pieces, in their order.
-    each: Vec<&'u UploadFile>,
+    /// Files of the pieces, by their paths.
+    each: HashMap<&'u RawText, &'u UploadFile>,
 }
 
 /// Returns what a piece sees of its own file.
@@ -37,7 +39,7 @@ fn name_group(file: &UploadFile) -> String {
 impl<'u> UploadedFiles<'u> {
     /// Opens an upload.
     pub fn new(upload: &'u FileUpload) -> Self {
-        Self { upload, each: upload.select(FileRole::Each).collect() }
+        Self { upload, each: upload.select(FileRole::Each).map(|file| (&file.path, file)).collect() }
     }
 
     /// Returns what all pieces depend on.
@@ -64,10 +66,10 @@ impl<'u> UploadedFiles<'u> {
 
 impl Observer for UploadedFiles<'_> {
     fn observe(&self, listed: &ListedPiece, _: &[SeenPath]) -> Vec<SeenPath> {
-        list_seen_paths(self.each.get(listed.index as usize).copied())
+        list_seen_paths(self.each.get(listed.piece.value()).copied())
     }
 
     fn stamp_format1(&self, listed: &ListedPiece) -> u64 {
-        self.each.get(listed.index as usize).map_or(0, |file| stamp_format1(file))
+        self.each.get(listed.piece.value()).map_or(0, |file| stamp_format1(file))
     }
 }

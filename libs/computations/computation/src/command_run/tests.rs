@@ -66,7 +66,7 @@ fn a_part_of_a_core_counts_as_a_core() {
 #[test]
 fn the_manifests_keep_the_command_and_hide_its_dollar_signs_from_kubernetes() {
     let fields = json!({"command": [], "shell": "echo $(date) $$ \"{}\"\n# é: x", "workers": "3..50"});
-    let spec = RunSpec { run: create_run(&fields), start: 17, max_bytes: 1 << 30 };
+    let spec = RunSpec { run: create_run(&fields), start: 17, max_bytes: 1 << 30, earlier_task: None };
     let files = spec.write_manifests("runner:1");
     assert_eq!(files.iter().map(|file| file.name.as_str()).collect::<Vec<_>>(), ["coordinator.yaml", "worker.yaml"]);
     for file in &files {

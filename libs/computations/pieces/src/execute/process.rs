@@ -18,13 +18,11 @@ use rustix::{
 use wait4::Wait4 as _;
 
 use super::{
-    Executor,
+    CHECK_INTERVAL, Executor,
     relatives::{Descendants, find_member, measure_memory},
 };
-use crate::{BundleWriter, Ending, IoContext as _, RawText, Record, Result, format::format_bytes};
+use crate::{Attempts, Ending, IoContext as _, LiveLog, RawText, Record, Result, format::format_bytes, live::Stream};
 
-/// Longest time until a stop or a time limit is noticed.
-const CHECK_INTERVAL: Duration = Duration::from_millis(50);
 /// Pauses while a process that has closed its pipes ends, on systems that cannot signal its end.
 const END_BACKOFF: Backoff = Backoff::new(Duration::from_micros(100), CHECK_INTERVAL);
 /// Time between SIGTERM and SIGKILL.
@@ -36,12 +34,12 @@ const MEMORY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duratio
 /// Kept end of standard error.
 const MAX_STDERR_BYTES: usize = 1 << 20;
 /// Size of a pipe on Linux.
-const READ_BYTES: usize = 1 << 16;
+pub(super) const READ_BYTES: usize = 1 << 16;
 
-const WATCH: &str = "follow the process of a piece";
+pub(super) const WATCH: &str = "follow the process of a piece";
 
 /// A process that has ended by itself or at its time limit.
-pub(super) struct Finished {
+pub(crate) struct Finished {
     /// Record without outputs.
     pub record: Record,
     pub stderr: Vec<u8>,
@@ -50,6 +48,41 @@ pub(super) struct Finished {
 impl Finished {
     pub fn without_process(reason: String) -> Self {
         Self { record: Record { ending: Ending::Other(reason), ..Record::default() }, stderr: vec![] }
+    }
+}
+
+/// Takes the standard output of a process.
+pub(super) type OutputSink<'s> = &'s mut dyn FnMut(&[u8]) -> Result<()>;
+
+/// The end of the standard error of a piece.
+#[derive(Default)]
+pub(super) struct ErrorLog {
+    bytes: Vec<u8>,
+    dropped: u64,
+}
+
+impl ErrorLog {
+    pub fn append(&mut self, bytes: &[u8]) {
+        self.bytes.extend_from_slice(bytes);
+        if self.bytes.len() > 2 * MAX_STDERR_BYTES {
+            self.shorten();
+        }
+    }
+
+    fn shorten(&mut self) {
+        let excess = self.bytes.len().saturating_sub(MAX_STDERR_BYTES);
+        self.bytes.drain(..excess);
+        self.dropped += excess as u64;
+    }
+
+    pub fn take(&mut self) -> Vec<u8> {
+        self.shorten();
+        match std::mem::take(self) {
+            Self { bytes, dropped: 0 } => bytes,
+            Self { bytes, dropped } => {
+                [format!("[the first {} are not kept]\n", format_bytes(dropped)).as_bytes(), &bytes].concat()
+            }
+        }
     }
 }
 
@@ -72,8 +105,8 @@ pub(super) struct Watched<'e> {
     end_signal: Option<OwnedFd>,
     ended: Option<Instant>,
     interrupted: Option<(Interruption, Instant, Descendants)>,
-    stderr: Vec<u8>,
-    dropped_stderr: u64,
+    pub stderr: ErrorLog,
+    live: Option<&'e LiveLog>,
     /// Time for which the executor had been paused at the beginning.
     earlier_pauses: Duration,
     /// Largest sum of the memory of all processes.
@@ -81,7 +114,7 @@ pub(super) struct Watched<'e> {
 }
 
 impl<'e> Watched<'e> {
-    pub fn new(mut child: Child, executor: &'e Executor) -> Self {
+    pub fn new(mut child: Child, executor: &'e Executor, live: Option<&'e LiveLog>) -> Self {
         let pid = Pid::from_child(&child);
         let pipes = [child.stdout.take().map(OwnedFd::from), child.stderr.take().map(OwnedFd::from)];
         let pipes = pipes.map(|pipe| pipe.map(io::PipeReader::from));
@@ -95,16 +128,16 @@ impl<'e> Watched<'e> {
             end_signal,
             ended: None,
             interrupted: None,
-            stderr: vec![],
-            dropped_stderr: 0,
+            stderr: ErrorLog::default(),
+            live,
             earlier_pauses: executor.measure_pauses(),
             memory_kib: 0,
         }
     }
 
-    /// Appends standard output to the bundle until the process ends. Returns `None` if the executor was stopped.
-    pub fn finish(mut self, time_limit: Option<Duration>, bundle: &mut BundleWriter) -> Result<Option<Finished>> {
-        let followed = self.follow(time_limit, bundle);
+    /// Passes on standard output until the process ends. Returns `None` if the executor was stopped.
+    pub fn finish(mut self, attempts: Attempts, output: OutputSink<'_>) -> Result<Option<Finished>> {
+        let followed = self.follow(attempts.time_limit, output);
         let has_ended_by_itself = followed.is_ok() && self.interrupted.is_none();
         if !has_ended_by_itself {
             // The process is not reaped yet, so its id still names its group. An error means that the group is empty.
@@ -113,23 +146,26 @@ impl<'e> Watched<'e> {
         if let Some((_, _, descendants)) = &self.interrupted {
             descendants.signal(Signal::KILL);
         }
-        let stderr = self.take_stderr();
+        let stderr = self.stderr.take();
         let used = self.child.take().expect("it is taken only here").wait4();
-        let has_succeeded = used.as_ref().is_ok_and(|used| used.status.success());
+        let exit_code = used.as_ref().ok().and_then(|used| u8::try_from(used.status.code()?).ok());
+        let exit_code = exit_code.filter(|code| attempts.ok_exits.contains(*code));
+        let has_succeeded = exit_code.is_some();
         let leftover = has_ended_by_itself.then(|| self.end_leftovers(has_succeeded)).flatten();
         self.executor.relatives.forget(self.pid);
         let wait4::ResUse { status, rusage } = followed.and(used.during(WATCH))?;
         let ending = match (self.interrupted, status.code()) {
             (Some((Interruption::Stopped, ..)), _) => return Ok(None),
             (Some((Interruption::Failed(ending), ..)), _) => ending,
-            (None, Some(0)) => leftover.map_or(Ending::Success, Ending::Other),
+            (None, _) if has_succeeded => leftover.map_or(Ending::Success, Ending::Other),
             (None, Some(code)) => Ending::Exit(code),
             (None, None) => Ending::Signal(status.signal().unwrap_or_default()),
         };
         let micros = self.ended.unwrap_or_else(Instant::now).duration_since(self.began).as_micros() as u64;
         let cpu_micros = (rusage.utime + rusage.stime).as_micros() as u64;
         let memory_kib = self.memory_kib.max(rusage.maxrss >> 10);
-        let record = Record { ending, micros, cpu_micros, memory_kib, ..Record::default() };
+        let exit_code = exit_code.unwrap_or_default();
+        let record = Record { ending, exit_code, micros, cpu_micros, memory_kib, ..Record::default() };
         Ok(Some(Finished { record, stderr }))
     }
 
@@ -159,7 +195,7 @@ impl<'e> Watched<'e> {
         is_writing.then(|| format!("it left a process running in the background that may still print; {advice}"))
     }
 
-    fn follow(&mut self, time_limit: Option<Duration>, bundle: &mut BundleWriter) -> Result<()> {
+    fn follow(&mut self, time_limit: Option<Duration>, output: OutputSink<'_>) -> Result<()> {
         let (mut buffer, mut backoff) = (vec![0; READ_BYTES], END_BACKOFF);
         let mut memory_backoff = MEMORY_BACKOFF;
         let mut next_measurement = self.began + memory_backoff.next_pause();
@@ -171,14 +207,14 @@ impl<'e> Watched<'e> {
             let is_silent = self.pipes.iter().all(Option::is_none);
             let timeout = match self.ended {
                 Some(ended) if is_silent || ended.elapsed() > LINGER_TIME => {
-                    return self.copy_rest(&mut buffer, bundle);
+                    return self.copy_rest(&mut buffer, output);
                 }
                 None if is_silent && self.end_signal.is_none() => backoff.next_pause(),
                 _ => CHECK_INTERVAL,
             };
             let ready = self.await_events(timeout).during(WATCH)?;
             for pipe in (0..2).filter(|pipe| ready[*pipe]) {
-                self.copy_output(pipe, &mut buffer, bundle)?;
+                self.copy_output(pipe, &mut buffer, output)?;
             }
             if self.ended.is_none() && (ready[2] || self.end_signal.is_none() || ready == [false; 3]) {
                 self.read_state().during(WATCH)?;
@@ -203,46 +239,28 @@ impl<'e> Watched<'e> {
         Ok(sources.map(|source| source.is_some() && events.next() == Some(true)))
     }
 
-    fn copy_output(&mut self, pipe: usize, buffer: &mut [u8], bundle: &mut BundleWriter) -> Result<()> {
+    fn copy_output(&mut self, pipe: usize, buffer: &mut [u8], output: OutputSink<'_>) -> Result<()> {
         let Some(reader) = &mut self.pipes[pipe] else { return Ok(()) };
-        match reader.read(buffer).during(WATCH)? {
-            0 => self.pipes[pipe] = None,
-            read if pipe == 0 => bundle.append(&buffer[..read])?,
-            read => {
-                self.stderr.extend_from_slice(&buffer[..read]);
-                if self.stderr.len() > 2 * MAX_STDERR_BYTES {
-                    self.shorten_stderr();
-                }
-            }
+        let length = reader.read(buffer).during(WATCH)?;
+        let stream = if pipe == 0 { Stream::Stdout } else { Stream::Stderr };
+        match (&buffer[..length], stream) {
+            ([], _) => self.pipes[pipe] = None,
+            (bytes, Stream::Stdout) => output(bytes)?,
+            (bytes, Stream::Stderr) => self.stderr.append(bytes),
         }
+        self.live.iter().filter(|_| length > 0).for_each(|live| live.append(stream, &buffer[..length]));
         Ok(())
     }
 
     /// Copies what is in pipes that children of the ended process keep open.
-    fn copy_rest(&mut self, buffer: &mut [u8], bundle: &mut BundleWriter) -> Result<()> {
+    fn copy_rest(&mut self, buffer: &mut [u8], output: OutputSink<'_>) -> Result<()> {
         for pipe in 0..2 {
             let waiting = self.pipes[pipe].as_ref().map_or(Ok(0), rustix::io::ioctl_fionread).during(WATCH)?;
             for _ in 0..waiting.div_ceil(READ_BYTES as u64) {
-                self.copy_output(pipe, buffer, bundle)?;
+                self.copy_output(pipe, buffer, output)?;
             }
         }
         Ok(())
-    }
-
-    fn shorten_stderr(&mut self) {
-        let excess = self.stderr.len().saturating_sub(MAX_STDERR_BYTES);
-        self.stderr.drain(..excess);
-        self.dropped_stderr += excess as u64;
-    }
-
-    fn take_stderr(&mut self) -> Vec<u8> {
-        self.shorten_stderr();
-        match self.dropped_stderr {
-            0 => std::mem::take(&mut self.stderr),
-            dropped => {
-                [format!("[the first {} are not kept]\n", format_bytes(dropped)).as_bytes(), &self.stderr].concat()
-            }
-        }
     }
 
     /// Notices that the process has ended, or that it waits for the terminal, which only the foreground may use.

@@ -10,7 +10,7 @@ use std::{
 
 use rustix::io::Errno;
 
-use super::{Executor, Job};
+use super::Executor;
 use crate::{
     Error, Invocation, IoContext as _, RawText, Result, Template,
     follow::{is_executable, search_program},
@@ -32,7 +32,7 @@ impl Executor {
     }
 
     /// Checks that bash exists, if the command has its syntax.
-    pub(super) fn check_shell(&self, template: &Template) -> Result<()> {
+    pub(crate) fn check_shell(&self, template: &Template) -> Result<()> {
         match template.bash_syntax().filter(|_| self.search_path(&BASH.into()).is_none()) {
             Some(syntax) => Err(Error::invalid(
                 format!("the command needs bash because of `{}`, and bash is not installed", RawText::from(syntax)),
@@ -59,9 +59,14 @@ impl Executor {
     }
 
     /// Returns why one piece could not start. Fails if no other piece could start either.
-    pub(super) fn explain_start(&self, job: Job<'_>, invocation: &Invocation, error: io::Error) -> Result<String> {
+    pub(super) fn explain_start(
+        &self,
+        template: &Template,
+        invocation: &Invocation,
+        error: io::Error,
+    ) -> Result<String> {
         let program = RawText::from(invocation.words.first().map_or(OsStr::new(""), |word| word).to_owned());
-        let is_own_program = !job.template.is_shell() && job.template.program().is_none();
+        let is_own_program = !template.is_shell() && template.program().is_none();
         let (fault, hint) = match Errno::from_io_error(&error) {
             Some(Errno::TOOBIG) => return Ok("the command is too long for the system".to_owned()),
             Some(Errno::NOENT) if is_own_program => {
@@ -73,7 +78,7 @@ impl Executor {
             Some(Errno::NOEXEC | Errno::ACCESS) if is_own_program => {
                 return Ok(format!("`{program}` cannot start: {}", error.kind()));
             }
-            Some(Errno::NOENT) if job.template.is_shell() => {
+            Some(Errno::NOENT) if template.is_shell() => {
                 ("this system has no shell", "give the command as words after --")
             }
             Some(Errno::NOENT) => (

@@ -4,6 +4,7 @@
 use std::{
     collections::HashSet,
     fs, io,
+    path::PathBuf,
     process::{Child, Command},
 };
 
@@ -135,26 +136,55 @@ pub(super) fn find_member(group: Pid) -> Option<String> {
     list_processes().find(|process| process.group == Some(group) && !process.has_ended).map(|process| process.name)
 }
 
-/// Returns the resident memory of a process and all its descendants, in KiB.
-pub(super) fn measure_memory(root: Pid) -> u64 {
-    let mut pending = vec![root];
-    let mut pages = 0;
-    while let Some(pid) = pending.pop() {
-        let folder = format!("/proc/{}", pid.as_raw_nonzero());
-        let sizes = fs::read_to_string(format!("{folder}/statm")).unwrap_or_default();
-        pages += sizes.split(' ').nth(1).and_then(|resident| resident.parse().ok()).unwrap_or(0);
-        for thread in fs::read_dir(format!("{folder}/task")).into_iter().flatten().flatten() {
-            match fs::read_to_string(thread.path().join("children")) {
-                Ok(children) => pending.extend(children.split_whitespace().filter_map(parse_pid)),
+/// Returns a process and all its descendants.
+fn list_tree(root: Pid) -> Vec<Pid> {
+    let mut tree = vec![root];
+    let mut visited = 0;
+    while let Some(pid) = tree.get(visited).copied() {
+        visited += 1;
+        for thread in list_threads(pid) {
+            match fs::read_to_string(thread.join("children")) {
+                Ok(children) => tree.extend(children.split_whitespace().filter_map(parse_pid)),
                 // Not every kernel has that file.
                 Err(_) => {
-                    pending.extend(list_processes().filter(|other| other.parent == Some(pid)).map(|child| child.pid));
+                    tree.extend(list_processes().filter(|other| other.parent == Some(pid)).map(|child| child.pid));
                     break;
                 }
             }
         }
     }
-    (pages * rustix::param::page_size() as u64) >> 10
+    tree
+}
+
+fn list_threads(pid: Pid) -> impl Iterator<Item = PathBuf> {
+    let entries = fs::read_dir(format!("/proc/{}/task", pid.as_raw_nonzero())).into_iter().flatten().flatten();
+    entries.map(|entry| entry.path())
+}
+
+/// Returns the resident memory of a process and all its descendants, in KiB.
+pub(super) fn measure_memory(root: Pid) -> u64 {
+    let count_pages = |pid: Pid| {
+        let sizes = fs::read_to_string(format!("/proc/{}/statm", pid.as_raw_nonzero())).unwrap_or_default();
+        sizes.split(' ').nth(1).and_then(|resident| resident.parse().ok()).unwrap_or(0)
+    };
+    (list_tree(root).into_iter().map(count_pages).sum::<u64>() * rustix::param::page_size() as u64) >> 10
+}
+
+/// Returns the CPU time of a process and all its descendants, in microseconds.
+pub(super) fn measure_cpu(root: Pid) -> u64 {
+    let ticks: u64 = list_tree(root).into_iter().filter_map(read_process).map(|process| process.cpu_ticks).sum();
+    ticks * 1_000_000 / rustix::param::clock_ticks_per_second().max(1)
+}
+
+/// Returns true if some thread of a process or its descendants waits for input, and all others wait for threads or
+/// children. A process that sleeps, computes or waits for a server is not idle.
+pub(super) fn is_waiting_for_input(root: Pid) -> bool {
+    let threads = list_tree(root).into_iter().flat_map(list_threads);
+    let places: Vec<String> =
+        threads.map(|thread| fs::read_to_string(thread.join("wchan")).unwrap_or_default()).collect();
+    let is_reading = |place: &String| place.ends_with("pipe_read") || place == "pipe_wait";
+    let is_passive = |place: &String| ["futex", "do_wait", "sigsuspend"].iter().any(|name| place.contains(name));
+    places.iter().any(is_reading) && places.iter().all(|place| is_reading(place) || is_passive(place))
 }
 
 struct ProcessEntry {
@@ -165,6 +195,8 @@ struct ProcessEntry {
     has_ended: bool,
     /// Clock ticks from the start of the system to that of the process.
     started: u64,
+    /// CPU time, with that of the children that it has waited for.
+    cpu_ticks: u64,
 }
 
 fn list_children() -> impl Iterator<Item = ProcessEntry> {
@@ -177,7 +209,7 @@ fn list_processes() -> impl Iterator<Item = ProcessEntry> {
     entries.filter_map(|entry| read_process(parse_pid(entry.file_name().to_str()?)?))
 }
 
-/// Reads fields 3 to 5 and 22 of `stat` (proc(5)). They follow a name in parentheses, which may contain anything.
+/// Reads fields 3 to 5, 14 to 17 and 22 of `stat` (proc(5)). They follow a name in parentheses, which may contain anything.
 fn read_process(pid: Pid) -> Option<ProcessEntry> {
     let bytes = fs::read(format!("/proc/{}/stat", pid.as_raw_nonzero())).ok()?;
     let text = String::from_utf8_lossy(&bytes);
@@ -191,6 +223,7 @@ fn read_process(pid: Pid) -> Option<ProcessEntry> {
         group: parse_pid(fields[2]),
         has_ended: fields[0] == "Z",
         started,
+        cpu_ticks: fields[11..15].iter().filter_map(|ticks| ticks.parse::<u64>().ok()).sum(),
     })
 }
 

@@ -14,7 +14,7 @@ use parking_lot::Mutex;
 
 use super::imports::{find_module, find_python_imports, find_r_sources};
 use crate::{
-    RawText, Template,
+    GPU_VARIABLE, RawText, Template, WORKER_VARIABLE,
     pattern::{PatternMatch, visit_matches},
     template::names::{Language, Name, NameKind, Names, remove_dots},
 };
@@ -95,6 +95,8 @@ impl<'v> CodeFinder<'v> {
         own.or_else(|| {
             env::var_os(Some(name).filter(|name| self.is_here && !name.is_empty())?).map(|value| value.into_vec())
         })
+        // Each worker has its own value, which names no file.
+        .or_else(|| [WORKER_VARIABLE, GPU_VARIABLE].contains(&name).then(|| b"0".to_vec()))
     }
 
     pub fn list_names(&self, template: &Template) -> Names {

@@ -12,7 +12,8 @@ use serde::{Deserialize, Serialize};
 
 use super::RunFolder;
 use crate::{
-    Error, Extent, IoContext as _, JournalIndex, ListedPiece, PieceId, Record, Result, Start,
+    Bundles, Error, Extent, IoContext as _, JournalIndex, ListedPiece, PieceId, PieceKind, PieceTail, Record, Result,
+    Start,
     frames::{FileCursor, FrameReader},
     plan::EditionId,
     results::{PieceState, RunData},
@@ -28,11 +29,17 @@ pub(super) struct PlanHead {
     pub start: Start,
     pub total: u32,
     pub edition: EditionId,
+    #[serde(default)]
+    pub kind: Option<PieceKind>,
+    /// True if pieces are appended while the run is in progress, so that `total` does not count them.
+    #[serde(default)]
+    pub is_growing: bool,
 }
 
 impl Stored for PlanHead {
     fn take_format1(bytes: &[u8]) -> io::Result<(Self, &[u8])> {
-        take_positional(bytes).map(|((start, total), rest)| (Self { start, total, edition: 0 }, rest))
+        take_positional(bytes)
+            .map(|((start, total), rest)| (Self { start, total, edition: 0, kind: None, is_growing: false }, rest))
     }
 }
 
@@ -75,17 +82,32 @@ impl Plan {
     pub fn read_pieces(&self) -> impl Iterator<Item = Result<PlannedPiece>> + Send + '_ {
         let mut reader = FrameReader::at(&self.file, self.first_piece, 1 << 16);
         let damaged = || Error::invalid("the stored list of pieces is damaged", "run the same command again");
-        (0..self.head.total).map(move |_| reader.read_value().during("read the list of pieces")?.ok_or_else(damaged))
+        let total = if self.head.is_growing { u32::MAX } else { self.head.total };
+        (0..total).map_while(move |_| match reader.read_value().during("read the list of pieces") {
+            Ok(None) if !self.head.is_growing => Some(Err(damaged())),
+            read => read.transpose(),
+        })
     }
 }
 
 /// Pieces and outputs of the latest start of a run, as they were when it was opened.
 pub struct LocalData {
-    folder: RunFolder,
     plan: Plan,
     journal: JournalIndex,
     joined: Option<Record>,
-    bundles: Mutex<HashMap<u64, Arc<File>>>,
+    bundles: LocalBundles,
+}
+
+/// The bundles in the folder of a run.
+pub(super) struct LocalBundles {
+    folder: RunFolder,
+    open: Mutex<HashMap<u64, Arc<File>>>,
+}
+
+impl LocalBundles {
+    pub fn new(folder: &RunFolder) -> Self {
+        Self { folder: folder.clone(), open: Mutex::default() }
+    }
 }
 
 impl RunFolder {
@@ -96,7 +118,7 @@ impl RunFolder {
         let journal = File::open(&path).and_then(JournalIndex::read).on_path("read", &path)?;
         let joined = journal.find(PieceId::JOIN, plan.head.edition, false).on_path("read", &path)?;
         let joined = joined.filter(|record| record.start == plan.head.start);
-        Ok(LocalData { folder: self.clone(), plan, journal, joined, bundles: Mutex::default() })
+        Ok(LocalData { plan, journal, joined, bundles: LocalBundles::new(self) })
     }
 
     /// Opens bytes of a bundle, without reading the journal.
@@ -117,6 +139,10 @@ impl LocalData {
 }
 
 impl RunData for LocalData {
+    fn kind(&self) -> Option<&PieceKind> {
+        self.plan.head.kind.as_ref()
+    }
+
     fn read_pieces(&self) -> Box<dyn Iterator<Item = Result<PieceState>> + '_> {
         Box::new(self.plan.read_pieces().map(|planned| {
             let PlannedPiece { listed, is_reused } = planned?;
@@ -129,8 +155,20 @@ impl RunData for LocalData {
         self.joined.as_ref()
     }
 
+    fn read_tails(&self, _: Option<u32>) -> Result<Vec<PieceTail>> {
+        Ok(self.bundles.folder.read_tails())
+    }
+}
+
+impl Bundles for LocalData {
     fn open_extent(&self, extent: Extent) -> io::Result<Box<dyn Read + '_>> {
-        let mut bundles = self.bundles.lock();
+        self.bundles.open_extent(extent)
+    }
+}
+
+impl Bundles for LocalBundles {
+    fn open_extent(&self, extent: Extent) -> io::Result<Box<dyn Read + '_>> {
+        let mut bundles = self.open.lock();
         if !bundles.contains_key(&extent.bundle) {
             if bundles.len() == MAX_OPEN_BUNDLES {
                 bundles.clear();

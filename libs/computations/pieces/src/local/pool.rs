@@ -4,6 +4,7 @@ use std::{
     collections::HashSet,
     fs::File,
     sync::{
+        Arc,
         atomic::{AtomicU32, Ordering},
         mpsc::{self, RecvTimeoutError},
     },
@@ -14,14 +15,12 @@ use std::{
 use parking_lot::Mutex;
 
 use super::{
-    LocalRun, RunFolder, Stop,
-    data::{Plan, PlannedPiece},
-    folder::sync_folder,
-    memory::Memory,
+    LocalRun, RunFolder, Stop, feed::Feed, folder::sync_folder, memory::Memory, stream::OutputStream,
+    tails::TailWriter, work::WorkerThread,
 };
 use crate::{
-    BundleWriter, Change, Error, IoContext as _, Journal, JournalIndex, ListedPiece, PieceCommands, RawText, Record,
-    Result, RunStatus, SeenPath, Start, Tracker, Usage,
+    BundleWriter, Change, Error, GPU_VARIABLE, IoContext as _, Journal, JournalIndex, ListedPiece, LiveLog, PieceKind,
+    PieceWorker, RawText, Record, Result, RunStatus, SeenPath, Start, Tracker, Usage, WorkContext,
     follow::Follower,
     plan::{EditionId, Writers},
 };
@@ -42,11 +41,13 @@ pub(super) struct PlannedStart {
     pub writers: Writers,
     pub tracker: Tracker,
     pub journal: Journal,
+    pub stream: OutputStream,
 }
 
 /// State that the threads of a start share.
 pub(super) struct Pool<'p> {
     run: &'p LocalRun,
+    pub context: WorkContext<'p>,
     pub folder: &'p RunFolder,
     pub follower: &'p Follower<'p>,
     pub start: Start,
@@ -55,6 +56,10 @@ pub(super) struct Pool<'p> {
     pub memory: Mutex<Memory>,
     pub writers: Mutex<Writers>,
     journal: Mutex<Journal>,
+    pub stream: Mutex<OutputStream>,
+    /// The live log of each worker.
+    logs: Vec<Arc<LiveLog>>,
+    tails: Mutex<Vec<TailWriter>>,
     /// Records that are not in the journal yet.
     pending: Mutex<Vec<Record>>,
     /// Code that has changed since the start. The pieces that end from then on may have run either version.
@@ -66,9 +71,20 @@ pub(super) struct Pool<'p> {
 }
 
 impl<'p> Pool<'p> {
-    pub fn new(run: &'p LocalRun, folder: &'p RunFolder, follower: &'p Follower<'p>, planned: PlannedStart) -> Self {
+    pub fn new(
+        run: &'p LocalRun,
+        context: WorkContext<'p>,
+        folder: &'p RunFolder,
+        follower: &'p Follower<'p>,
+        planned: PlannedStart,
+    ) -> Self {
+        let tails: Vec<TailWriter> = (0..run.workers).map(|_| TailWriter::new()).collect();
         Self {
             run,
+            context,
+            stream: planned.stream.into(),
+            logs: tails.iter().map(|tail| Arc::clone(&tail.log)).collect(),
+            tails: tails.into(),
             folder,
             follower,
             start: planned.tracker.status.start,
@@ -87,7 +103,10 @@ impl<'p> Pool<'p> {
     /// Does some work, and meanwhile commits records and reports the progress. Commits once more at the end.
     pub fn supervise(&self, report: &(dyn Fn(&RunStatus) + Sync), work: impl FnOnce() -> Result<()>) -> Result<()> {
         let mut reaped = Instant::now();
-        let commit = || self.note_error(self.commit().and_then(|()| self.folder.write_status(&self.read_status())));
+        let commit = || {
+            let committed = self.commit().and_then(|()| self.write_tails(false));
+            self.note_error(committed.and_then(|()| self.folder.write_status(&self.read_status())));
+        };
         let observe = move || {
             report(&self.read_status());
             if reaped.elapsed() > REAP_INTERVAL {
@@ -99,12 +118,20 @@ impl<'p> Pool<'p> {
             let _stops = [repeat(scope, COMMIT_INTERVAL, commit), repeat(scope, REPORT_INTERVAL, observe)];
             self.note_error(work());
         });
-        self.note_error(self.commit());
+        self.note_error(self.commit().and_then(|()| self.write_tails(true)));
         self.error.lock().take().map_or(Ok(()), Err)
     }
 
     pub fn read_status(&self) -> RunStatus {
-        self.tracker.lock().update(self.active.load(Ordering::Relaxed)).clone()
+        let active = self.active.load(Ordering::Relaxed);
+        let running = self.logs.iter().filter(|_| active > 0).filter_map(|log| log.describe()).collect();
+        let mut tracker = self.tracker.lock();
+        tracker.set_running(running);
+        tracker.update(active).clone()
+    }
+
+    fn write_tails(&self, is_last: bool) -> Result<()> {
+        self.tails.lock().iter_mut().try_for_each(|tail| tail.write(self.folder, is_last))
     }
 
     fn note_error(&self, result: Result<()>) {
@@ -124,8 +151,29 @@ impl<'p> Pool<'p> {
         }
     }
 
-    pub fn add_record(&self, record: Record) {
-        self.pending.lock().push(record);
+    /// Queues records for the journal. Those of one call are committed together.
+    pub fn add_records(&self, records: impl IntoIterator<Item = Record>) {
+        self.pending.lock().extend(records);
+    }
+
+    /// Counts the record of a piece, and passes its output on to `--stream`.
+    pub fn count_record(&self, listed: &ListedPiece, record: &Record) {
+        self.tracker.lock().add_piece(listed, record);
+        self.stream.lock().add(listed.index, record);
+    }
+
+    /// Takes the records of a piece or a batch that has run, and stops the run if their failure asks for that.
+    pub fn end_pieces(&self, pieces: &[ListedPiece], records: Vec<Record>) {
+        pieces.iter().zip(&records).for_each(|(listed, record)| self.count_record(listed, record));
+        let description = &self.run.description;
+        if !records.iter().all(Record::is_success) {
+            if description.fails_fast {
+                self.run.stop(Stop::FailedPiece);
+            } else if description.work.shares_processes() && self.tracker.lock().has_only_failures() {
+                self.run.stop(Stop::OnlyFailures);
+            }
+        }
+        self.add_records(records);
     }
 
     /// Makes the outputs of the pending records durable, then the records. So the journal never names a lost output.
@@ -167,71 +215,31 @@ impl<'p> Pool<'p> {
         sync_folder(&self.folder.join("bundles")).map(|()| bundles)
     }
 
-    /// Runs the pieces that are not reused.
-    pub fn run_pieces(&self, commands: &PieceCommands, earlier: &JournalIndex) -> Result<()> {
-        let plan = Plan::open(self.folder)?;
-        let workers = self.run.workers.min(self.tracker.lock().status.count_unfinished());
-        let missing = plan.read_pieces().filter(|planned| !planned.as_ref().is_ok_and(|planned| planned.is_reused));
-        let missing = Mutex::new(missing);
-        let next = || missing.lock().next();
+    /// Runs the pieces of a feed on this many threads.
+    pub fn run_pieces(
+        &self,
+        feed: &mut dyn Feed,
+        workers: u32,
+        kind: &PieceKind,
+        earlier: &JournalIndex,
+    ) -> Result<()> {
+        let feed = &Mutex::new(feed);
         let bundles = self.create_bundles(0..u64::from(workers))?;
         self.active.store(workers, Ordering::Relaxed);
         self.read_status();
         thread::scope(|scope| {
-            for bundle in bundles {
-                scope.spawn(|| {
-                    self.note_error(self.work(commands, earlier, &next, bundle));
+            for (number, (bundle, log)) in bundles.into_iter().zip(&self.logs).enumerate() {
+                let scratch = self.folder.join("tmp");
+                let mut worker = PieceWorker::new(number as u32, &scratch, self.context.run, kind, Arc::clone(log));
+                self.run.gpus.get(number).into_iter().for_each(|gpus| worker.set_variable(GPU_VARIABLE, gpus));
+                scope.spawn(move || {
+                    self.note_error(WorkerThread { pool: self, earlier, worker, bundle, held: None }.work(feed));
                     self.active.fetch_sub(1, Ordering::Relaxed);
                 });
             }
         });
         Ok(())
     }
-
-    fn work(
-        &self,
-        commands: &PieceCommands,
-        earlier: &JournalIndex,
-        next: &(dyn Fn() -> Option<Result<PlannedPiece>> + Sync),
-        mut bundle: BundleWriter,
-    ) -> Result<()> {
-        while let Some(PlannedPiece { listed, .. }) = next().transpose()? {
-            let last = earlier.find_all(listed.id).during("read the journal")?.into_iter().next().unwrap_or_default();
-            let Some(record) = self.run_piece(commands, &listed, &last.seen, &mut bundle)? else { break };
-            self.tracker.lock().add_piece(&listed, &record);
-            if self.run.description.fails_fast && !record.is_success() {
-                self.run.stop(Stop::FailedPiece);
-            }
-            self.add_record(record);
-        }
-        Ok(())
-    }
-
-    /// Runs a piece, and looks at its paths before and after. `earlier` has those of its last record.
-    fn run_piece(
-        &self,
-        commands: &PieceCommands,
-        listed: &ListedPiece,
-        earlier: &[SeenPath],
-        bundle: &mut BundleWriter,
-    ) -> Result<Option<Record>> {
-        let out = self.folder.join(&format!("tmp/{}", bundle.end().bundle));
-        let is_log = |seen: &SeenPath| self.writers.lock().is_log(seen);
-        let began = read_clock();
-        let before = self.follower.read_paths(listed, earlier, &is_log);
-        let ran = self.run.executor.run_piece(commands, self.run.description.attempts, listed, &out, bundle)?;
-        let Some(record) = ran else { return Ok(None) };
-        let after = self.follower.read_paths(listed, &before, &is_log);
-        let record =
-            Record { id: listed.id, start: self.start, edition: self.edition, began, ended: read_clock(), ..record };
-        let seen = self.writers.lock().explain_changes(&record, &before, after, earlier);
-        Ok(Some(Record { seen, ..record }))
-    }
-}
-
-/// Returns the microseconds since 1970.
-fn read_clock() -> u64 {
-    jiff::Timestamp::now().as_microsecond().unsigned_abs()
 }
 
 /// Calls a function at an interval, until the returned value is dropped.

@@ -26,8 +26,8 @@ fn open_index(path: &Path) -> Result<JournalIndex> {
 impl RunFolder {
     /// Opens the journal for a start, and empties the folder for its pieces.
     pub(super) fn open_journal(&self) -> Result<JournalIndex> {
-        remove_folder(&self.join("tmp"));
-        ["tmp", "bundles"].into_iter().try_for_each(|name| create_private_folder(&self.join(name)))?;
+        ["tmp", "live"].into_iter().for_each(|name| remove_folder(&self.join(name)));
+        ["tmp", "live", "bundles"].into_iter().try_for_each(|name| create_private_folder(&self.join(name)))?;
         open_index(&self.join("journal"))
     }
 
@@ -58,23 +58,44 @@ impl RunFolder {
         let entries = fs::read_dir(self.join("bundles")).into_iter().flatten().flatten();
         entries.filter_map(|entry| entry.metadata().ok()).map(|about| about.len()).sum()
     }
+}
 
-    /// Replaces the plan.
-    pub(super) fn write_plan(&self, head: &PlanHead, pieces: impl Iterator<Item = Result<PlannedPiece>>) -> Result<()> {
-        let path = self.join("plan");
-        let new = self.join("plan.new");
-        let mut file = File::create(&new).on_path("write", &new)?;
+/// Writes a new plan.
+pub(super) struct PlanWriter {
+    folder: RunFolder,
+    file: File,
+    buffer: Vec<u8>,
+}
+
+impl PlanWriter {
+    pub fn create(folder: &RunFolder, head: &PlanHead) -> Result<Self> {
+        let path = folder.join("plan.new");
         let mut buffer = vec![];
         append_frame(&mut buffer, head);
-        for planned in pieces {
-            append_frame(&mut buffer, &planned?);
-            if buffer.len() > BUFFER_BYTES {
-                file.write_all(&buffer).on_path("write", &path)?;
-                buffer.clear();
-            }
-        }
-        let written = file.write_all(&buffer).and_then(|()| file.sync_data());
-        written.and_then(|()| fs::rename(&new, &path)).on_path("write", &path)?;
-        self.sync_entries()
+        Ok(Self { folder: folder.clone(), file: File::create(&path).on_path("write", &path)?, buffer })
+    }
+
+    pub fn append(&mut self, planned: &PlannedPiece) -> Result<()> {
+        append_frame(&mut self.buffer, planned);
+        if self.buffer.len() > BUFFER_BYTES { self.flush() } else { Ok(()) }
+    }
+
+    pub fn flush(&mut self) -> Result<()> {
+        self.file.write_all(&self.buffer).on_path("write", &self.folder.join("plan"))?;
+        self.buffer.clear();
+        Ok(())
+    }
+
+    pub fn sync(&mut self) -> Result<()> {
+        self.flush()?;
+        self.file.sync_data().on_path("write", &self.folder.join("plan"))
+    }
+
+    /// Replaces the last plan. A growing one can be continued afterwards.
+    pub fn publish(&mut self) -> Result<()> {
+        self.sync()?;
+        let path = self.folder.join("plan");
+        fs::rename(self.folder.join("plan.new"), &path).on_path("write", &path)?;
+        self.folder.sync_entries()
     }
 }

@@ -1,19 +1,33 @@
 //! One start of a run on this computer, from its checks to its last status.
 
-use std::{io::BufReader, num::NonZero, path::Path, sync::atomic::Ordering, time::Duration};
+use std::{
+    collections::VecDeque,
+    io::{BufReader, Write},
+    num::NonZero,
+    path::Path,
+    sync::{atomic::Ordering, mpsc},
+    time::Duration,
+};
 
 use parking_lot::Mutex;
 
 use super::{
     LocalData, RunFolder,
+    data::Plan,
+    feed::{GrowingFeed, PlanFeed},
     pool::{BUNDLES_PER_START, Pool},
+    prepare::PlanWriter,
+    stream::{OutputStream, print_outputs},
 };
 use crate::{
-    BundleWriter, Error, Executor, Folders, IoContext as _, Job, MAX_PIECES, Phase, PieceCommands, PieceId, PieceList,
-    RawText, Record, Result, RunDescription, RunStatus, Source, Template,
+    Batcher, BundleWriter, Bundles, Error, Executor, Folders, IoContext as _, Job, JournalIndex, MAX_PIECES, Pacer,
+    Phase, Piece, PieceCommands, PieceId, PieceKind, PieceList, RawText, Record, Result, RunDescription, RunStatus,
+    Source, Template, WorkContext,
+    attempts::LocalPacer,
     follow::{Follower, InputFiles},
     frames::FileCursor,
-    plan::{Writers, find_joined},
+    list::PieceCounter,
+    plan::{Planner, Writers, find_joined},
     remove_folder,
     results::{RunData as _, run_join},
     share_threads,
@@ -32,7 +46,24 @@ pub enum Stop {
     TimeLimit(Duration),
     /// A piece has failed, with `--fail-fast`.
     FailedPiece,
+    /// Many pieces have failed, and none has succeeded.
+    OnlyFailures,
+    /// Nobody reads the output of `--stream` any more.
+    ClosedOutput,
 }
+
+/// The pieces of a start.
+pub struct LocalPieces {
+    /// Those that are known before it begins.
+    pub list: PieceList,
+    /// Gets lines while the run is in progress, if the list is empty. The grid is still to be added to them.
+    pub more: Option<mpsc::Receiver<Result<Piece>>>,
+    /// The file of `--chunks`, or the outputs of the run of `--from`.
+    pub inputs: Option<Box<dyn Bundles + Send>>,
+}
+
+/// Gets the status several times per second.
+type StatusReporter<'r> = &'r (dyn Fn(&RunStatus) + Sync);
 
 /// A run on this computer. Its pieces are children of this process, and run in its working folder.
 pub struct LocalRun {
@@ -42,6 +73,8 @@ pub struct LocalRun {
     pub(super) own_outputs: OwnOutputs,
     /// Number of pieces that run at the same time.
     pub(super) workers: u32,
+    /// The GPUs of each worker; empty without `--gpu`.
+    pub(super) gpus: Vec<String>,
     pub(super) executor: Executor,
     stopped: Mutex<Option<Stop>>,
 }
@@ -60,7 +93,13 @@ impl LocalRun {
         let mut variables = share_threads(threads, |name| description.variables.contains_key(name));
         variables.extend(description.variables.iter().map(|(name, value)| (name.into(), Some(value.into()))));
         let executor = Executor::new(variables).for_workers(workers);
-        Self { description, inputs, own_outputs, workers, executor, stopped: Mutex::default() }
+        Self { description, inputs, own_outputs, workers, gpus: vec![], executor, stopped: Mutex::default() }
+    }
+
+    /// Gives each worker its value of `CUDA_VISIBLE_DEVICES`.
+    #[must_use]
+    pub fn with_gpus(self, gpus: Vec<String>) -> Self {
+        Self { gpus, ..self }
     }
 
     /// Ends the run soon. Any thread may call this.
@@ -115,15 +154,33 @@ impl LocalRun {
         Ok(commands)
     }
 
-    /// Runs the pieces that have no result yet, then `--join`. `report` gets the status several times per second.
+    /// Runs the pieces that have no result yet, then `--join`. `stream` gets the outputs as they end.
     ///
     /// # Errors
     /// If the run cannot start or continue. A new run in which no piece has ended then leaves no folder.
-    pub fn run(&self, folder: &RunFolder, list: PieceList, report: &(dyn Fn(&RunStatus) + Sync)) -> Result<RunStatus> {
-        let commands = self.check_commands(&list)?;
+    pub fn run(
+        &self,
+        folder: &RunFolder,
+        pieces: LocalPieces,
+        report: StatusReporter<'_>,
+        stream: Option<&mut (dyn Write + Send)>,
+    ) -> Result<RunStatus> {
+        let commands = self.check_commands(&pieces.list)?;
         let lock = folder.lock(&self.description.name)?;
         let is_new = !folder.exists();
-        let result = self.run_locked(folder, list, &commands, report);
+        let result = std::thread::scope(|scope| {
+            let (sender, ended) = mpsc::channel();
+            let printer = stream.map(|output| {
+                scope
+                    .spawn(move || print_outputs(folder, &ended, output).inspect_err(|_| self.stop(Stop::ClosedOutput)))
+            });
+            let stream = OutputStream(printer.as_ref().map(|_| sender));
+            let result = self.run_locked(folder, pieces, &commands, stream, report);
+            match printer.map(|printer| printer.join().expect("printing does not panic")) {
+                Some(Err(error)) if !error.is_broken_pipe() => Err(error),
+                _ => result,
+            }
+        });
         if self.executor.is_stopped() {
             self.executor.kill_orphans();
         }
@@ -138,20 +195,40 @@ impl LocalRun {
     fn run_locked(
         &self,
         folder: &RunFolder,
-        mut list: PieceList,
+        mut pieces: LocalPieces,
         commands: &Commands,
-        report: &(dyn Fn(&RunStatus) + Sync),
+        stream: OutputStream,
+        report: StatusReporter<'_>,
     ) -> Result<RunStatus> {
-        let mut follower = Follower::new(&self.description, &commands.pieces, list.kind.clone(), &self.own_outputs);
+        let kind = pieces.list.kind.clone();
+        let mut follower = Follower::new(&self.description, &commands.pieces, kind.clone(), &self.own_outputs);
         let index = folder.open_journal()?;
-        let mut planned = self.plan(folder, &mut list, &commands.pieces, &index, &mut follower)?;
+        let (mut planned, growing) = self.plan(folder, &mut pieces, &commands.pieces, &index, &mut follower, stream)?;
+        let LocalPieces { list, more, inputs } = pieces;
         drop(list);
         planned.tracker.status.phase = Phase::Running;
         folder.write_status(planned.tracker.update(0))?;
         report(&planned.tracker.status);
-        let pool = Pool::new(self, folder, &follower, planned);
-        let ran = pool.supervise(report, || pool.run_pieces(&commands.pieces, &index));
+        let pacer = self.description.rate.as_ref().map(LocalPacer::new);
+        let context = WorkContext {
+            executor: &self.executor,
+            run: &self.description,
+            commands: &commands.pieces,
+            inputs: inputs.as_deref().map(|inputs| inputs as &dyn Bundles),
+            pacer: pacer.as_ref().map(|pacer| pacer as &dyn Pacer),
+        };
+        let pool = Pool::new(self, context, folder, &follower, planned);
+        let ran = pool.supervise(report, || match more.zip(growing) {
+            Some((lines, growing)) => self.run_growing(&pool, lines, growing, &kind, &index),
+            None => {
+                let workers = self.workers.min(pool.tracker.lock().status.count_unfinished());
+                let plan = Plan::open(folder)?;
+                let batcher = Batcher::new(&self.description, &commands.pieces);
+                pool.run_pieces(&mut PlanFeed::new(&plan, batcher), workers, &kind, &index)
+            }
+        });
         drop(index);
+        pool.stream.lock().0 = None;
         let ran = ran.and_then(|()| self.finish(&pool, commands.join.as_ref(), report));
         if let Err(error) = &ran {
             let status = &mut pool.tracker.lock().status;
@@ -164,8 +241,29 @@ impl LocalRun {
         ran.and(folder.write_status(&status)).map(|()| status)
     }
 
+    /// Runs the pieces of a list that is still being read.
+    fn run_growing(
+        &self,
+        pool: &Pool<'_>,
+        lines: mpsc::Receiver<Result<Piece>>,
+        (planner, plan): (Planner, PlanWriter),
+        kind: &PieceKind,
+        earlier: &JournalIndex,
+    ) -> Result<()> {
+        let batcher = Batcher::new(&self.description, pool.context.commands);
+        let counter = PieceCounter::default();
+        let mut feed =
+            GrowingFeed { lines: Some(lines), planner, plan, earlier, batcher, counter, ready: VecDeque::new() };
+        pool.run_pieces(&mut feed, self.workers, kind, earlier)?;
+        if feed.lines.is_some() && self.stopped().is_some() {
+            self.end_early(pool);
+        }
+        pool.add_notes(feed.planner.finish(pool.context.commands.uses_index()).1);
+        Ok(())
+    }
+
     /// Decides the outcome of the pieces, joins their outputs, and drops the results that are replaced.
-    fn finish(&self, pool: &Pool<'_>, join: Option<&Template>, report: &(dyn Fn(&RunStatus) + Sync)) -> Result<()> {
+    fn finish(&self, pool: &Pool<'_>, join: Option<&Template>, report: StatusReporter<'_>) -> Result<()> {
         if pool.tracker.lock().status.count_unfinished() > 0 {
             self.end_early(pool);
         }
@@ -215,6 +313,8 @@ impl LocalRun {
         let mut tracker = pool.tracker.lock();
         match self.stopped() {
             Some(Stop::FailedPiece) => tracker.fail_fast(),
+            Some(Stop::OnlyFailures) => tracker.give_up(),
+            Some(Stop::ClosedOutput) => tracker.status.end(Phase::Interrupted, "the output of --stream was closed"),
             Some(Stop::TimeLimit(limit)) => tracker.time_out(limit),
             Some(Stop::Signal(_)) | None => tracker.status.end(Phase::Interrupted, "the run was interrupted"),
         }
@@ -250,7 +350,7 @@ impl LocalRun {
         }) {
             Some(record) => {
                 pool.tracker.lock().add_join(&record);
-                pool.add_record(record);
+                pool.add_records([record]);
             }
             None => self.end_early(pool),
         }

@@ -11,9 +11,12 @@ use super::{
     memory::Memory,
     moves::list_landmarks,
     pool::PlannedStart,
+    prepare::PlanWriter,
+    run::LocalPieces,
+    stream::OutputStream,
 };
 use crate::{
-    Error, IoContext as _, Journal, JournalIndex, ListedPiece, PieceCommands, PieceList, RawText, Result, Start,
+    IoContext as _, Journal, JournalIndex, ListedPiece, PieceCommands, PieceList, RawText, Record, Result, Start,
     Tracker,
     follow::Follower,
     plan::{Decision, Planner},
@@ -49,7 +52,8 @@ impl LocalRun {
         let basis = follower.read_basis(&self.inputs, &memory.history, &mut memory.shared)?;
         let with_results = journal.map(JournalIndex::list_editions).unwrap_or_default();
         let planner =
-            Planner::new(std::mem::take(&mut memory.history), &with_results, &basis, self.description.reuse, start);
+            Planner::new(std::mem::take(&mut memory.history), &with_results, &basis, self.description.reuse, start)
+                .with_ok_exits(self.description.attempts.ok_exits);
         Ok(Opening { description, memory, planner, start })
     }
 
@@ -59,32 +63,31 @@ impl LocalRun {
         &self,
         folder: &RunFolder,
         list: &mut PieceList,
-        visit: &mut dyn FnMut(&ListedPiece, bool) -> Result<()>,
+        visit: &mut dyn FnMut(ListedPiece, bool) -> Result<()>,
     ) -> Result<Vec<String>> {
         let commands = self.description.check_commands(&list.kind)?;
         let mut follower = Follower::new(&self.description, &commands, list.kind.clone(), &self.own_outputs);
         let journal =
             File::open(folder.join("journal")).ok().map(JournalIndex::read).transpose().during(READ_JOURNAL)?;
         let mut planner = self.open_plan(folder, journal.as_ref(), &mut follower)?.planner;
-        for listed in list.read_pieces(commands.uses_index())? {
-            let listed = listed?;
-            let earlier =
-                journal.as_ref().map_or(Ok(vec![]), |journal| journal.find_all(listed.id)).during(READ_JOURNAL)?;
-            visit(&listed, planner.decide(&listed, earlier, &follower) != Decision::Run)?;
-        }
+        let pieces = list.read_pieces(commands.uses_index())?.map(|listed| add_records(listed?, journal.as_ref()));
+        planner.decide_all(pieces, &follower, |listed, decision| visit(listed, decision != Decision::Run))?;
         let (_, notes) = planner.finish(commands.uses_index());
         Ok([notes, follower.list_notes()].concat())
     }
 
-    /// Stores a new start and its plan, and counts the reused pieces.
+    /// Stores a new start and its plan, and counts the reused pieces. Also returns what continues a growing plan.
     pub(super) fn plan(
         &self,
         folder: &RunFolder,
-        list: &mut PieceList,
+        pieces: &mut LocalPieces,
         commands: &PieceCommands,
         index: &JournalIndex,
         follower: &mut Follower<'_>,
-    ) -> Result<PlannedStart> {
+        stream: OutputStream,
+    ) -> Result<(PlannedStart, Option<(Planner, PlanWriter)>)> {
+        let is_growing = pieces.more.is_some();
+        let list = &mut pieces.list;
         let Opening { description, mut memory, mut planner, start } = self.open_plan(folder, Some(index), follower)?;
         // In this order, so that a program of format 1 never takes the run for its own, and no record lacks its edition.
         folder.write_description(&self.describe_start(folder, description, start)?)?;
@@ -94,25 +97,33 @@ impl LocalRun {
         let mut journal = Journal::resume(index).on_path("write", &folder.join("journal"))?;
         let mut tracker = Tracker::new(&self.description.name, self.description.show_command(), start);
         tracker.set_total(list.count());
-        let head = PlanHead { start, total: list.count(), edition: planner.edition() };
-        let decide = |listed: Result<ListedPiece>| {
-            if self.executor.is_stopped() {
-                return listed.map(|listed| PlannedPiece { listed, is_reused: false });
-            }
-            let listed = listed?;
-            let decision = planner.decide(&listed, index.find_all(listed.id).during(READ_JOURNAL)?, &*follower);
-            if let Decision::Refresh(record) = &decision {
-                journal.append([record]).on_path("write", &folder.join("journal"))?;
-            }
-            if let Decision::Reuse(record) | Decision::Refresh(record) = &decision {
-                tracker.add_piece(&listed, record);
-            }
-            Ok::<_, Error>(PlannedPiece { listed, is_reused: decision != Decision::Run })
+        let edition = planner.edition();
+        let head = PlanHead { start, total: list.count(), edition, kind: Some(list.kind.clone()), is_growing };
+        let mut plan = PlanWriter::create(folder, &head)?;
+        // After a stop, no file is read any more.
+        let find_records =
+            |listed: Result<ListedPiece>| add_records(listed?, Some(index).filter(|_| !self.executor.is_stopped()));
+        planner.decide_all(
+            list.read_pieces(commands.uses_index())?.map(find_records),
+            &*follower,
+            |listed, decision| {
+                if let Decision::Refresh(record) = &decision {
+                    journal.append([record]).on_path("write", &folder.join("journal"))?;
+                }
+                if let Some(record) = decision.record() {
+                    tracker.add_piece(&listed, record);
+                    stream.add(listed.index, record);
+                }
+                plan.append(&PlannedPiece { listed, is_reused: decision != Decision::Run })
+            },
+        )?;
+        plan.publish()?;
+        let ((writers, notes), growing) = match is_growing {
+            true => ((planner.open_writers(), vec![]), Some((planner, plan))),
+            false => (planner.finish(commands.uses_index()), None),
         };
-        folder.write_plan(&head, list.read_pieces(commands.uses_index())?.map(decide))?;
-        let (writers, notes) = planner.finish(commands.uses_index());
         tracker.status.notes = [notes, follower.list_notes()].concat();
-        Ok(PlannedStart { edition: head.edition, memory, writers, tracker, journal })
+        Ok((PlannedStart { edition, memory, writers, tracker, journal, stream }, growing))
     }
 
     fn describe_start(&self, folder: &RunFolder, earlier: Description, start: Start) -> Result<Description> {
@@ -133,5 +144,12 @@ impl LocalRun {
             start,
             ..rest
         })
+    }
+}
+
+fn add_records(listed: ListedPiece, journal: Option<&JournalIndex>) -> Result<(ListedPiece, Vec<Record>)> {
+    match journal {
+        Some(journal) => journal.add_records(listed),
+        None => Ok((listed, vec![])),
     }
 }

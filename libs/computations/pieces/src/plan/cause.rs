@@ -24,6 +24,12 @@ pub enum CauseKind {
     OutputGone,
     /// An output is no longer as the piece left it.
     OutputChanged,
+    /// The chunk or the earlier result that the piece reads differs.
+    InputChanged,
+    /// Another piece of its batch runs or is gone, or a new one is among them.
+    BatchChanged,
+    /// Its exit code no longer counts as a success.
+    ExitCode,
     /// The piece has failed.
     Failed,
     /// The piece has no record.
@@ -63,6 +69,9 @@ impl Cause {
             CauseKind::Appeared => format!("{subject} {is} new"),
             CauseKind::Gone | CauseKind::OutputGone => format!("{subject} {is} gone"),
             CauseKind::ChangedMeanwhile => format!("{subject} changed during the last attempt"),
+            CauseKind::InputChanged => "the input has changed".to_owned(),
+            CauseKind::BatchChanged => "a neighbor in the same batch is new, has changed or is gone".to_owned(),
+            CauseKind::ExitCode => "--ok-exit does not name the last exit code".to_owned(),
             CauseKind::Failed => "the last attempt failed".to_owned(),
             CauseKind::New => "no earlier start has finished them".to_owned(),
         }

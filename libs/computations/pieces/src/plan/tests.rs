@@ -37,7 +37,7 @@ impl Run {
         for piece in 0..2 {
             let listed = ListedPiece { id: PieceId([piece + 1; 16]), ..ListedPiece::default() };
             let earlier = self.records.iter().filter(|record| record.id == listed.id).cloned().collect();
-            let record = match planner.decide(&listed, earlier, self) {
+            let record = match planner.add_piece(listed.clone(), earlier, self).remove(0).1 {
                 Decision::Reuse(record) | Decision::Refresh(record) => record,
                 Decision::Run => {
                     let ending = if piece < successes { Ending::Success } else { Ending::Exit(1) };

@@ -85,7 +85,7 @@ impl Stored for Record {
 impl Stored for ListedPiece {
     fn take_format1(bytes: &[u8]) -> io::Result<(Self, &[u8])> {
         let (OldPiece { index, id, values }, rest) = take_positional(bytes)?;
-        Ok((Self { index, id: PieceId(id), piece: Piece(values) }, rest))
+        Ok((Self { index, id: PieceId(id), piece: Piece(values), input: None }, rest))
     }
 }
 

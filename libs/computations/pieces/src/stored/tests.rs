@@ -1,7 +1,10 @@
 use std::time::Duration;
 
 use super::{decode_object, encode_object};
-use crate::{Change, Ending, Extent, Fingerprint, OutputFile, OutputFolder, PieceId, Record, SeenPath, Step, Usage};
+use crate::{
+    BatchPlace, Change, Chunk, Ending, Extent, Fingerprint, OutputFile, OutputFolder, PieceId, PieceInput, Record,
+    SeenPath, Step, Usage,
+};
 
 /// A record as the version `2d3e3171` wrote it.
 const FORMAT_1: &str = "84754dffd7f0e5c46d81152329c1294f00e783dc9bab340001c202a411f49f0281b89ee0ddd9a203000a000000";
@@ -44,6 +47,7 @@ fn create_record() -> Record {
         folders: vec![OutputFolder { path: "d".into(), mode: 0o755 }],
         stderr_bytes: 17,
         last_lines: vec!["x".to_owned()],
+        ..Record::default()
     }
 }
 
@@ -83,4 +87,16 @@ fn steps_keep_the_numbers_that_stand_for_them() {
     for (step, number) in [(Step::Piece(7), 7), (Step::Split, u32::MAX - 1), (Step::Join, u32::MAX)] {
         assert_eq!((u32::from(step), Step::from(number)), (number, step));
     }
+}
+
+#[test]
+fn the_names_for_batches_and_inputs_are_pinned() {
+    let chunk = serde_json::json!({"Chunk": {"offset": 1, "bytes": 2, "heading_bytes": 3, "hash": 4}});
+    let chunk: PieceInput = decode_object(&encode_object(&chunk)).expect("an input");
+    assert_eq!(chunk, PieceInput::Chunk(Chunk { offset: 1, bytes: 2, heading_bytes: 3, hash: 4 }));
+    let batch = serde_json::json!({"key": 4, "size": 5, "position": 6});
+    let fields = serde_json::json!({"exit_code": 1, "heading_bytes": 2, "input_version": 3, "batch": batch});
+    let batch = Some(BatchPlace { key: 4, size: 5, position: 6 });
+    let expected = Record { exit_code: 1, heading_bytes: 2, input_version: 3, batch, ..Record::default() };
+    assert_eq!(decode_object::<Record>(&encode_object(&fields)).expect("a record"), expected);
 }

@@ -19,8 +19,13 @@ use crate::{RawText, seen::Usage};
 const MAX_ATOMS: usize = 4_096;
 /// Maximum depth of texts for a shell within each other.
 const MAX_NESTING: u32 = 4;
+/// Variable with the number of the worker, from 0.
+pub const WORKER_VARIABLE: &str = "MAREA_WORKER";
+/// Variable with the GPUs that a process may use.
+pub const GPU_VARIABLE: &str = "CUDA_VISIBLE_DEVICES";
 /// Variables that say where and when a command runs, not what it computes.
-const INCIDENTAL_VARIABLES: [&str; 9] = ["HOME", "PWD", "OLDPWD", "PATH", "TMPDIR", "HOSTNAME", "PPID", "SHLVL", "_"];
+const INCIDENTAL_VARIABLES: [&str; 11] =
+    ["HOME", "PWD", "OLDPWD", "PATH", "TMPDIR", "HOSTNAME", "PPID", "SHLVL", "_", WORKER_VARIABLE, GPU_VARIABLE];
 
 /// Stands for the working folder of the run at the beginning of a path. No path contains this byte.
 const RUN_FOLDER: u8 = 0;

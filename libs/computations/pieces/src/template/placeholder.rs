@@ -30,6 +30,8 @@ pub(super) enum Placeholder {
     Column(usize),
     Out,
     Results,
+    /// `{}` with `--from`: the folder with the files of the earlier piece.
+    Inputs,
 }
 
 /// Part of a value that a placeholder of GNU parallel selects.
@@ -68,15 +70,22 @@ fn select_folder(path: &[u8]) -> &[u8] {
 impl Placeholder {
     /// Returns true unless it is a folder.
     pub fn is_of_piece(self) -> bool {
-        !matches!(self, Self::Out | Self::Results)
+        !matches!(self, Self::Out | Self::Results | Self::Inputs)
+    }
+
+    /// Returns true if each piece of a batch has its own text for it.
+    pub fn varies(self) -> bool {
+        self.is_of_piece() || self == Self::Inputs
+    }
+
+    /// Returns the position of the value of a piece that it is made from.
+    pub fn source_position(self) -> usize {
+        if let Self::Column(at) = self { at } else { 0 }
     }
 
     /// Returns the value of a piece that it is made from.
     pub fn select_source(self, piece: &Piece) -> &RawText {
-        match self {
-            Self::Column(at) => piece.0.get(at).unwrap_or(Piece::NONE.value()),
-            _ => piece.value(),
-        }
+        piece.0.get(self.source_position()).unwrap_or(Piece::NONE.value())
     }
 
     /// Returns its text for a piece. That of a folder is empty.
@@ -84,7 +93,7 @@ impl Placeholder {
         let source = self.select_source(piece);
         let or_whole = |part: Option<&OsStr>| part.map_or(&source.0[..], OsStr::as_encoded_bytes).to_vec();
         match self {
-            Self::Out | Self::Results => vec![],
+            Self::Out | Self::Results | Self::Inputs => vec![],
             Self::Index => index.to_string().into_bytes(),
             Self::Value | Self::Column(_) => source.0.clone(),
             Self::Name => or_whole(source.as_path().file_name()),
@@ -126,6 +135,16 @@ impl Slot {
         })
     }
 
+    /// Returns the text for a shell that ends one argument here, and begins the next.
+    pub fn separator(self) -> &'static str {
+        match self.quoting {
+            Quoting::None | Quoting::Arithmetic => " ",
+            Quoting::Single => "' '",
+            Quoting::Escaped => "' $'",
+            Quoting::Double => "\" \"",
+        }
+    }
+
     /// Returns the value as a person would type it here.
     pub fn insert_value(self, value: &RawText) -> String {
         let quoted = value.quote();
@@ -142,7 +161,7 @@ impl Slot {
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Vocabulary<'k> {
     Pieces(&'k PieceKind),
-    /// A piece that is a whole command.
+    /// A piece that is a whole command, or a command that starts once for many pieces.
     Listed,
     Join,
     Split,
@@ -156,14 +175,25 @@ pub(super) enum Braces<'t> {
 }
 
 impl Vocabulary<'_> {
-    fn columns(&self) -> &[String] {
-        if let Self::Pieces(PieceKind::Rows(columns)) = self { columns } else { &[] }
-    }
-
-    /// Returns the values that a command without a placeholder for the piece gets.
-    pub fn list_appended(&self) -> impl Iterator<Item = Slot> + use<> {
-        let count = if let Self::Pieces(_) = self { self.columns().len().max(1) } else { 0 };
-        (0..count).map(|at| Slot::new(Placeholder::Column(at), true, Quoting::None))
+    /// Returns the placeholders that are appended to a command that has these.
+    pub fn list_appended(&self, slots: &[Slot]) -> Vec<Placeholder> {
+        let Self::Pieces(kind) = self else { return vec![] };
+        let mut used = slots.iter().map(|slot| slot.placeholder).filter(|placeholder| placeholder.varies());
+        match (kind.without_grid(), used.clone().next()) {
+            (PieceKind::Chunks, _) => vec![],
+            (PieceKind::Earlier { has_only_files, .. }, _) => {
+                let is_missing = *has_only_files && !used.any(|placeholder| placeholder == Placeholder::Inputs);
+                is_missing.then_some(Placeholder::Inputs).into_iter().collect()
+            }
+            (_, None) => {
+                (0..kind.list_columns().len() + usize::from(kind.has_value())).map(Placeholder::Column).collect()
+            }
+            // The values of a grid do not replace that of the other source.
+            _ if kind.has_value() && used.all(|placeholder| placeholder.source_position() > 0) => {
+                vec![Placeholder::Value]
+            }
+            _ => vec![],
+        }
     }
 
     /// Returns the meaning and the length of the braces at a position; `None` if the byte there is text.
@@ -194,25 +224,31 @@ impl Vocabulary<'_> {
             Self::Split => Ok(None),
             Self::Join if name == "results" => Ok(Some(Placeholder::Results)),
             Self::Join | Self::Listed => Ok(known.filter(|known| *known == Placeholder::Out)),
-            Self::Pieces(PieceKind::Rows(columns)) => find_column(columns, name, known),
-            Self::Pieces(_) => Ok(known),
+            Self::Pieces(kind) => match (kind.without_grid(), known) {
+                (PieceKind::Earlier { .. }, Some(Placeholder::Value)) => Ok(Some(Placeholder::Inputs)),
+                (PieceKind::Chunks, Some(known)) if !matches!(known, Placeholder::Index | Placeholder::Out) => {
+                    Ok(find_column(kind, name, None).ok().flatten())
+                }
+                _ if kind.list_columns().is_empty() => Ok(known),
+                _ => find_column(kind, name, known),
+            },
         }
     }
 }
 
 /// Finds a placeholder of a table. A column comes before `known`, the placeholder of that name that all pieces have.
-fn find_column(columns: &[String], name: &str, known: Option<Placeholder>) -> Result<Option<Placeholder>> {
+fn find_column(kind: &PieceKind, name: &str, known: Option<Placeholder>) -> Result<Option<Placeholder>> {
+    let columns = kind.list_columns();
     let wanted = normalize_name(name);
     let is_padded = name.trim() != name;
     if let Some(at) = columns.iter().position(|column| !is_padded && normalize_name(column) == wanted) {
-        return Ok(Some(Placeholder::Column(at)));
+        return Ok(Some(Placeholder::Column(at + usize::from(kind.has_value()))));
     }
-    let list =
-        || columns.iter().map(|column| format!("{{{}}}", RawText::from(&**column))).collect::<Vec<_>>().join(", ");
+    let list = || columns.iter().map(|column| format!("{{{}}}", RawText::from(*column))).collect::<Vec<_>>().join(", ");
     let shown = RawText::from(name);
     match known {
         Some(Placeholder::Value | Placeholder::Name | Placeholder::Stem | Placeholder::Parallel(_))
-            if columns.len() > 1 =>
+            if columns.len() > 1 && !kind.has_value() =>
         {
             let message = format!("{{{shown}}} does not say which column of the table it means");
             return Err(Error::invalid(message, format!("use {}; for the text itself, write {{{{{shown}}}}}", list())));
@@ -220,7 +256,7 @@ fn find_column(columns: &[String], name: &str, known: Option<Placeholder>) -> Re
         Some(_) => return Ok(known),
         None => {}
     }
-    let nearest = find_nearest(name, columns.iter().map(String::as_str));
+    let nearest = find_nearest(name, columns.iter().copied());
     let is_plain = |c: char| c.is_alphanumeric() || "_-".contains(c);
     let is_word = name.starts_with(|c: char| c.is_alphabetic() || c == '_') && name.chars().all(is_plain);
     let is_word = is_word || (nearest.is_some() && name.chars().all(|c| is_plain(c) || c == '.'));

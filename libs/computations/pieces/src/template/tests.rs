@@ -1,7 +1,7 @@
 use std::{path::Path, process::Command};
 
 use super::{CommandLine, Folders, Invocation, Template};
-use crate::{Piece, PieceKind, RawText};
+use crate::{ListedPiece, Piece, PieceKind, RawText};
 
 fn words(words: &[&str]) -> CommandLine {
     CommandLine::Words(words.iter().copied().map(RawText::from).collect())
@@ -9,6 +9,10 @@ fn words(words: &[&str]) -> CommandLine {
 
 fn shell(text: &str) -> CommandLine {
     CommandLine::Shell(text.into())
+}
+
+fn list(value: &str) -> [ListedPiece; 1] {
+    [ListedPiece { piece: Piece(vec![value.into()]), ..ListedPiece::default() }]
 }
 
 fn table() -> PieceKind {
@@ -19,7 +23,10 @@ fn table() -> PieceKind {
 fn fill(command: &CommandLine, kind: &PieceKind, values: &[&str]) -> Result<Invocation, String> {
     let template = Template::for_pieces(command, kind).map_err(|error| error.describe())?;
     let piece = Piece(values.iter().copied().map(RawText::from).collect());
-    template.fill(7, &piece, Folders { out: Path::new("/out"), results: Path::new("/results") })
+    template.fill(
+        &[ListedPiece { index: 7, piece, ..ListedPiece::default() }],
+        Folders { out: Path::new("/out"), results: Path::new("/results") },
+    )
 }
 
 /// Returns the arguments that a program gets, separated by `|`.
@@ -119,7 +126,7 @@ fn commands_that_would_run_a_value_or_are_incomplete_are_refused() {
 fn a_join_has_only_folders_as_placeholders_and_gets_no_value() {
     let template = Template::for_join(&words(&["merge", "{results}", "{out}/all", "{name}"])).expect("accepted");
     let folders = Folders { out: Path::new("/out"), results: Path::new("/results") };
-    let filled = template.fill(0, &Piece::default(), folders).expect("filled");
+    let filled = template.fill(&[ListedPiece::default()], folders).expect("filled");
     assert_eq!(filled.words, ["merge", "/results", "/out/all", "{name}"]);
 }
 
@@ -132,7 +139,7 @@ fn a_command_is_shown_as_a_person_would_type_it() {
     ];
     for (command, value, expected) in cases {
         let template = Template::for_pieces(&command, &PieceKind::Files).expect("accepted");
-        assert_eq!(template.show(0, &Piece(vec![value.into()])), expected);
+        assert_eq!(template.show(&list(value)), expected);
     }
 }
 
@@ -288,7 +295,7 @@ fn no_text_makes_the_reader_hang_or_panic() {
         let text: String = (0..9).map(|_| draw()).collect();
         if let Ok(template) = Template::for_pieces(&shell(&text), &PieceKind::Lines) {
             template.list_names(&|_| None);
-            assert!(!template.show(0, &Piece(vec!["v".into()])).is_empty(), "{text}");
+            assert!(!template.show(&list("v")).is_empty(), "{text}");
         }
     }
 }

@@ -2,7 +2,9 @@
 
 use serde_json::{Map, Value};
 
-use super::{csv_line, json_number, random::Random};
+use document::csv::csv_line;
+
+use super::{json_number, random::Random};
 use crate::{
     decimal,
     definition::{Definition, FieldType},

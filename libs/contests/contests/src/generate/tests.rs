@@ -39,7 +39,7 @@ fn popular_values_are_far_more_popular() {
 
 #[test]
 fn csv_is_quoted_only_where_needed() {
-    assert_eq!(csv_line(["a", "b,c", "d\"e", " f"]), "a,\"b,c\",\"d\"\"e\",\" f\"");
+    assert_eq!(document::csv::csv_line(["a", "b,c", "d\"e", " f"]), "a,\"b,c\",\"d\"\"e\",\" f\"");
     let bands = samples::bands();
     let line = Generator::new(&bands, 1, 0).next().expect("endless");
     assert_eq!(line.to_csv(&csv_columns(&bands)), "Malacates Trébol Shop,Sí,2009,5".as_bytes());

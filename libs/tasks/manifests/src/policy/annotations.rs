@@ -35,6 +35,8 @@ pub const DEPENDS_ON: &str = "marea.dev/depends-on";
 pub const COMPUTATION: &str = "marea.dev/computation";
 /// Id of an upload that the task's pods may read. It is kept as long as the task.
 pub const UPLOAD: &str = "marea.dev/upload";
+/// Id of another task of the tenant, whose outputs of pieces the task's pods may read.
+pub const FROM: &str = "marea.dev/from";
 
 /// Label of a ConfigMap with scaling rules for workloads of its namespace. Its value does not matter.
 pub const SCALING_RULES: &str = "marea.dev/scaling-rules";
@@ -47,7 +49,7 @@ pub const TENANT: &str = "marea.dev/tenant";
 /// these labels.
 pub const NEEDS_LABEL_PREFIX: &str = "marea.dev/needs-";
 
-const KNOWN_KEYS: [&str; 12] = [
+const KNOWN_KEYS: [&str; 13] = [
     AUTOSCALE,
     MIN_REPLICAS,
     MAX_REPLICAS,
@@ -60,6 +62,7 @@ const KNOWN_KEYS: [&str; 12] = [
     DEPENDS_ON,
     COMPUTATION,
     UPLOAD,
+    FROM,
 ];
 const SCALING_KEYS: [&str; 5] = [AUTOSCALE, MIN_REPLICAS, MAX_REPLICAS, CPU_PERCENT, ROLE];
 
@@ -131,6 +134,7 @@ fn check_annotation(kind: &AllowedKind, key: &str, field: &Field<'_>, report: &m
         DEPENDS_ON => parse_dependencies(text).is_none().then_some("Kind/name of other objects, separated by commas"),
         COMPUTATION => (!matches!(text, "programs" | "command")).then_some("programs or command"),
         UPLOAD => (text.len() != 64 || !text.bytes().all(|b| b.is_ascii_hexdigit())).then_some("the id of an upload"),
+        FROM => text.parse::<domain::TaskId>().is_err().then_some("the id of a task"),
         _ => (text != "keep").then_some("keep"),
     };
     if let Some(expected) = expected {

@@ -7,7 +7,7 @@ use crate::{Limits, TaskServers};
 #[tokio::test]
 async fn simulated_servers_provide_all_variables_and_answer_nothing() {
     let (services, task) = (TaskServers::simulated(), TaskId::new());
-    let limits = Limits { max_queues: 100, max_queue_bytes: 1 << 30, uploads_of: None };
+    let limits = Limits { max_queues: 100, max_queue_bytes: 1 << 30, uploads_of: None, outputs_of: None };
     let provided =
         services.provide(task, &BTreeSet::from(TaskServer::ALL), 1, &limits, &BTreeMap::new()).await.unwrap();
     assert_eq!(provided.variables["STORAGE_URL"], format!("s3://simulated/tasks/marea-{task}"));

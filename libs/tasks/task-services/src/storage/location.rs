@@ -41,9 +41,9 @@ impl Location {
         }
     }
 
-    /// Returns an IAM policy that allows everything in the task's folder, and reading the files in the folder
-    /// `uploads` by their names.
-    pub fn encode_policy(&self, name: &str, uploads: Option<&str>) -> String {
+    /// Returns an IAM policy that allows everything in the task's folder, and reading the files in the folders
+    /// `readable` by their names.
+    pub fn encode_policy<'f>(&self, name: &str, readable: impl Iterator<Item = &'f str>) -> String {
         let (bucket, folder) = (format!("arn:aws:s3:::{}", self.bucket), self.folder(name));
         let actions = [
             "s3:GetObject",
@@ -66,9 +66,10 @@ impl Location {
                 { "Effect": "Allow", "Action": "s3:GetBucketLocation", "Resource": bucket },
             ],
         });
-        if let Some((uploads, statements)) = uploads.zip(policy["Statement"].as_array_mut()) {
-            let files = format!("{bucket}/{}*", self.folder(uploads));
-            statements.push(json!({ "Effect": "Allow", "Action": "s3:GetObject", "Resource": files }));
+        if let Some(statements) = policy["Statement"].as_array_mut() {
+            let files = readable.map(|folder| format!("{bucket}/{}*", self.folder(folder)));
+            statements
+                .extend(files.map(|files| json!({ "Effect": "Allow", "Action": "s3:GetObject", "Resource": files })));
         }
         policy.to_string()
     }

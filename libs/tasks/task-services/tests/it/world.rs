@@ -9,7 +9,7 @@ use testkit::{RabbitMq, RedisCluster, S3};
 /// Bucket of all tasks.
 pub const BUCKET: &str = "tasks";
 /// Limits that a test reaches soon.
-pub const LIMITS: Limits = Limits { max_queues: 2, max_queue_bytes: 1_000, uploads_of: None };
+pub const LIMITS: Limits = Limits { max_queues: 2, max_queue_bytes: 1_000, uploads_of: None, outputs_of: None };
 
 /// A task with the variables of its pods.
 pub struct Task {

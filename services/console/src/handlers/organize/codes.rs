@@ -7,7 +7,7 @@ use axum::{
     http::{HeaderMap, Uri},
     response::{IntoResponse as _, Response},
 };
-use contests::generate::csv_line;
+use document::csv::csv_line;
 use domain::Problem;
 use serde::Deserialize;
 

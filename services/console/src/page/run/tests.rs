@@ -15,7 +15,7 @@ fn create_file(path: &str, bytes: u64) -> ResultFile {
 /// Asserts that the page of a run has some texts, and lacks others.
 #[track_caller]
 fn assert_page(status: RunStatus, present: &[&str], absent: &[&str]) {
-    let page = run_live(&RunView { status, output: None, base: "/runs/key".to_owned() }).into_string();
+    let page = run_live(&RunView { status, output: None, table: None, base: "/runs/key".to_owned() }).into_string();
     for text in present {
         assert!(page.contains(text), "`{text}` is missing in {page}");
     }

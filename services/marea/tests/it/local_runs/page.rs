@@ -6,7 +6,7 @@ use super::{TIMEOUT, User};
 use crate::program::{Up, ok};
 
 /// Returns the status and the body of a GET request.
-async fn fetch(up: &Up, path: &str, header: Option<(&str, &str)>) -> (u16, String) {
+pub(super) async fn fetch(up: &Up, path: &str, header: Option<(&str, &str)>) -> (u16, String) {
     let mut request = testkit::http().get(format!("{}{path}", up.server));
     if let Some((name, value)) = header {
         request = request.header(name, value);
@@ -16,7 +16,7 @@ async fn fetch(up: &Up, path: &str, header: Option<(&str, &str)>) -> (u16, Strin
 }
 
 /// Returns the path of the first run on the overview.
-async fn find_run(up: &Up) -> Result<String, String> {
+pub(super) async fn find_run(up: &Up) -> Result<String, String> {
     let (_, overview) = fetch(up, "/", None).await;
     let key = overview.split_once("href=\"/runs/").and_then(|(_, rest)| rest.split_once('"'));
     key.map(|(key, _)| format!("/runs/{key}")).ok_or_else(|| format!("no run in {overview}"))
@@ -55,7 +55,7 @@ async fn a_run_is_hidden_from_proxies_and_from_other_sites() {
         ("host", "other.example", 403),
         ("origin", "http://other.example", 403),
     ];
-    for end in ["", "/changes", "/output", "/files", "/files?path=file", "/log?piece=1"] {
+    for end in ["", "/changes", "/output", "/files", "/files?path=file", "/log?piece=1", "/table", "/pieces"] {
         let path = format!("{run}{end}");
         let (status, body) = fetch(&up, &path, None).await;
         assert!(status == 200 && body.contains("private1"), "{path}: {status} {body}");

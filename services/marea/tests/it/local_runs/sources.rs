@@ -72,7 +72,7 @@ fn a_dry_run_prints_the_commands_and_runs_nothing() {
 
 #[test]
 fn options_and_operators_without_effect_are_named_in_a_warning() {
-    let ran = User::new().run("run idle --range 1..1 --cpu 2 --detach -- echo {} | wc");
-    assert_reports(&ran, 0, &["warning: --cpu, --detach have no effect on this computer", "`|` is passed", "--shell"]);
+    let ran = User::new().run("run idle --range 1..1 --user 2 --detach -- echo {} | wc");
+    assert_reports(&ran, 0, &["warning: --user, --detach have no effect on this computer", "`|` is passed", "--shell"]);
     assert_eq!(ran.out, "1 | wc\n");
 }

@@ -7,7 +7,7 @@ use computation::{CommandRun, FileRole, FileUpload, RunSpec, list_seen_paths};
 use object_store::memory::InMemory;
 use parking_lot::Mutex;
 use piece_store::{Heartbeat, Report, RunStore, StoreFolder, UploadStore};
-use pieces::{Ending, Extent, Record, RunStatus, Step, results::write_output};
+use pieces::{BatchPlace, Ending, Extent, Record, RunStatus, Step, hash_value, results::write_output};
 use serde_json::{Value, json};
 use tokio::{task::JoinHandle, time::sleep};
 
@@ -62,7 +62,8 @@ impl Simulation {
         let upload = UploadStore::new(bucket.join("uploads")).announce(&FileUpload::default(), u64::MAX).await;
         let run = json!({"name": "run", "image": "image", "command": ["echo"], "upload": upload.expect("stored").id});
         let run = serde_json::from_value(run).expect("a computation");
-        let mut simulation = Self::open(&bucket, RunSpec { run, start: 0, max_bytes: u64::MAX }, behavior);
+        let mut simulation =
+            Self::open(&bucket, RunSpec { run, start: 0, max_bytes: u64::MAX, earlier_task: None }, behavior);
         simulation.revise(fields);
         simulation
     }
@@ -75,6 +76,7 @@ impl Simulation {
             amqp_certificates: tls::Certificates::default(),
             store: RunStore::new(&bucket.join("task")),
             uploads: UploadStore::new(bucket.join("uploads")),
+            earlier: None,
         };
         Self { task, broker: SimulatedBroker::default(), behavior, runs: Arc::default() }
     }
@@ -132,7 +134,7 @@ impl Simulation {
                 continue;
             };
             let mut delivery = Delivery(self.broker.clone(), Some(message.clone()));
-            let record = match deaths.refuse(message.step, is_redelivered).await.expect("read") {
+            let record = match deaths.refuse(message.step, is_redelivered, false).await.expect("read") {
                 Some(failure) => failure,
                 None => {
                     deaths.mark(message.step).expect("marked");
@@ -141,9 +143,27 @@ impl Simulation {
                     record
                 }
             };
-            let file = upload.select(FileRole::Each).find(|file| file.path == *message.piece.value());
-            let record = Record { id: message.id, start: message.start, seen: list_seen_paths(file), ..record };
-            let report = Report { start: message.start, records: vec![(message.step, record)], fatal: None };
+            let size = message.pieces.len() as u32;
+            let key = hash_value(&message.list_steps().collect::<Vec<_>>());
+            let identify = |(position, step): (u32, Step)| {
+                let listed = message.pieces.get(position as usize).cloned().unwrap_or_default();
+                let file = upload.select(FileRole::Each).find(|file| file.path == *listed.piece.value());
+                let batch = (size > 1).then_some(BatchPlace { key, size, position });
+                let stdout = Extent { bytes: if position == 0 { record.stdout.bytes } else { 0 }, ..record.stdout };
+                (
+                    step,
+                    Record {
+                        id: listed.id,
+                        start: message.start,
+                        seen: list_seen_paths(file),
+                        batch,
+                        stdout,
+                        ..record.clone()
+                    },
+                )
+            };
+            let records = (0..).zip(message.list_steps()).map(identify).collect();
+            let report = Report { start: message.start, records, fatal: None };
             self.task.store.write_report(&report).await.expect("stored");
             delivery.1 = None;
         }
@@ -157,13 +177,13 @@ impl Simulation {
             Behavior::KillsContainer => return None,
         };
         while !time_left.is_zero() {
-            self.send_heartbeat(vec![message.step]).await;
+            self.send_heartbeat(message.list_steps().collect()).await;
             sleep(time_left.min(HEARTBEAT_INTERVAL)).await;
             time_left = time_left.saturating_sub(HEARTBEAT_INTERVAL);
         }
         let output = match message.step {
             Step::Split => "x\ny\n".to_owned(),
-            Step::Piece(_) => format!("{}\n", message.piece.label()),
+            Step::Piece(_) => message.pieces.iter().map(|listed| listed.piece.label() + "\n").collect(),
             Step::Join => "joined\n".to_owned(),
         };
         let stdout = Extent { bundle: RunStore::choose_bundle_number(), offset: 0, bytes: output.len() as u64 };
@@ -172,7 +192,7 @@ impl Simulation {
     }
 
     async fn send_heartbeat(&self, held: Vec<Step>) {
-        let heartbeat = Heartbeat { start: self.task.spec.start, held };
+        let heartbeat = Heartbeat { start: self.task.spec.start, held, ..Heartbeat::default() };
         self.task.store.write_heartbeat(&self.task.pod, &heartbeat).await.expect("stored");
     }
 }

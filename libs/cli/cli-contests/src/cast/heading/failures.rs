@@ -2,7 +2,8 @@
 
 use cli_base::{failure::Failure, shell::quote_text, ui::escape_controls};
 use client::Contest;
-use contests::generate::{csv_columns, csv_line};
+use contests::generate::csv_columns;
+use document::csv::csv_line;
 use document::csv::normalize_name;
 
 use super::ExpectedColumns;

@@ -1,0 +1,111 @@
+//! One thread of a start: takes pieces, runs them, and looks at their paths before and after.
+
+use parking_lot::Mutex;
+
+use super::{
+    feed::{Feed, Next},
+    pool::Pool,
+};
+use crate::{BundleWriter, IoContext as _, JournalIndex, ListedPiece, Outcome, PieceWorker, Record, Result, SeenPath};
+
+/// Time for which a worker waits for the feed before it takes its owner to be waiting for a line.
+const FEED_PATIENCE: std::time::Duration = std::time::Duration::from_millis(5);
+
+pub(super) struct WorkerThread<'t> {
+    pub pool: &'t Pool<'t>,
+    pub earlier: &'t JournalIndex,
+    pub worker: PieceWorker,
+    pub bundle: BundleWriter,
+    /// The last piece, until it is known that its process has printed nothing more.
+    pub held: Option<(ListedPiece, Record)>,
+}
+
+/// The paths of a piece.
+struct PiecePaths {
+    /// As its last record has them.
+    earlier: Vec<SeenPath>,
+    /// Before its first attempt.
+    before: Vec<SeenPath>,
+}
+
+impl WorkerThread<'_> {
+    /// Works until the feed has ended or the run is stopped.
+    pub fn work(mut self, feed: &Mutex<&mut dyn Feed>) -> Result<()> {
+        let worked = self.take_pieces(feed);
+        let closed = self.worker.close(self.pool.context);
+        self.release(closed.as_ref().ok().cloned().flatten());
+        worked.and(closed.map(drop))
+    }
+
+    fn take_pieces(&mut self, feed: &Mutex<&mut dyn Feed>) -> Result<()> {
+        while !self.pool.context.executor.is_stopped() {
+            let may_wait = self.held.is_none();
+            let feed = if may_wait { Some(feed.lock()) } else { feed.try_lock_for(FEED_PATIENCE) };
+            let pieces = match feed.map_or(Ok(Next::Later), |mut feed| feed.next(self.pool, may_wait))? {
+                Next::Pieces(pieces) => pieces,
+                Next::Later if may_wait => continue,
+                Next::Later => vec![],
+                Next::End => break,
+            };
+            let fault = self.worker.check_last_answer(self.pool.context, pieces.first())?;
+            self.release(fault);
+            if !pieces.is_empty() {
+                let paths = pieces.iter().map(|listed| self.read_paths(listed)).collect::<Result<Vec<_>>>()?;
+                self.run_batch(&pieces, &paths)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Counts the held record; as a failure if its process has printed more.
+    fn release(&mut self, fault: Option<String>) {
+        match self.held.take() {
+            Some((listed, mut record)) => {
+                fault.into_iter().for_each(|reason| record.revoke(reason));
+                self.pool.end_pieces(&[listed], vec![record]);
+            }
+            None => self.pool.add_notes(fault.map(|reason| format!("after its last piece, {reason}"))),
+        }
+    }
+
+    fn is_log(&self, seen: &SeenPath) -> bool {
+        self.pool.writers.lock().is_log(seen)
+    }
+
+    fn read_paths(&self, listed: &ListedPiece) -> Result<PiecePaths> {
+        let last = self.earlier.find_all(listed.id).during("read the journal")?.into_iter().next();
+        let earlier = last.map(|record| record.seen).unwrap_or_default();
+        Ok(PiecePaths { before: self.pool.follower.read_paths(listed, &earlier, &|seen| self.is_log(seen)), earlier })
+    }
+
+    fn run_batch(&mut self, pieces: &[ListedPiece], paths: &[PiecePaths]) -> Result<()> {
+        let began = read_clock();
+        let records = match self.worker.run(self.pool.context, pieces, &mut self.bundle)? {
+            Outcome::Ended(records) => records,
+            Outcome::Stopped => return Ok(()),
+            Outcome::Halved(half) => {
+                self.run_batch(&pieces[..half], &paths[..half])?;
+                return self.run_batch(&pieces[half..], &paths[half..]);
+            }
+        };
+        let pool = self.pool;
+        let ended = read_clock();
+        let complete = |(record, (listed, paths)): (Record, (&ListedPiece, &PiecePaths))| {
+            let after = pool.follower.read_paths(listed, &paths.before, &|seen| self.is_log(seen));
+            let record = Record { start: pool.start, edition: pool.edition, began, ended, ..record };
+            let seen = pool.writers.lock().explain_changes(&record, &paths.before, after, &paths.earlier);
+            Record { seen, ..record }
+        };
+        let mut records: Vec<Record> = records.into_iter().zip(pieces.iter().zip(paths)).map(complete).collect();
+        match matches!(pool.context.run.work, crate::Work::Persistent(_)) && records[0].is_success() {
+            true => self.held = Some((pieces[0].clone(), records.remove(0))),
+            false => pool.end_pieces(pieces, records),
+        }
+        Ok(())
+    }
+}
+
+/// Returns the microseconds since 1970.
+fn read_clock() -> u64 {
+    jiff::Timestamp::now().as_microsecond().unsigned_abs()
+}

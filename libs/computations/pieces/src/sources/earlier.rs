@@ -1,0 +1,45 @@
+//! `--from`: one piece per piece of an earlier run.
+
+use crate::{
+    Error, Phase, PieceInput, PieceKind, PieceList, Record, Result, RunStatus,
+    results::{PieceState, RunData},
+};
+
+/// Fails unless the run `name` is complete. Its pieces may have written the same names, because each keeps its folder.
+pub fn check_earlier_run(name: &str, status: &RunStatus) -> Result<()> {
+    let (fault, hint) = match status.phase {
+        Phase::Done => return Ok(()),
+        Phase::Failed if !status.conflicts.is_empty() && status.done == status.total => return Ok(()),
+        Phase::Failed | Phase::Interrupted => ("is incomplete", "repeat its command until it succeeds"),
+        Phase::Starting | Phase::Running | Phase::Joining => ("is incomplete, and in progress", "wait for its end"),
+    };
+    let state =
+        status.error.clone().filter(|_| status.done == status.total).unwrap_or_else(|| status.describe_counts());
+    Err(Error::invalid(format!("--from: the run `{name}` {fault}: {state}"), hint))
+}
+
+/// Lists the results of the pieces of the complete run `name`. A batch is one piece, with the values of its first.
+pub fn list_earlier(name: &str, data: &dyn RunData, limit: u32) -> Result<PieceList> {
+    let values = data.kind().ok_or_else(|| {
+        let hint = "repeat its command once, which reuses its results";
+        Error::invalid(format!("--from: an earlier version of Marea stored the run `{name}`"), hint)
+    })?;
+    let mut list =
+        PieceList::new(PieceKind::Earlier { values: Box::new(values.clone()), has_only_files: false }, limit)?;
+    let mut has_files = false;
+    let mut has_output = false;
+    for state in data.read_pieces() {
+        let PieceState { listed, record } = state?;
+        let Some(record) = record.filter(Record::is_success) else {
+            let message = format!("--from: the run `{name}` is incomplete: {} has no result", listed.piece.label());
+            return Err(Error::invalid(message, "repeat its command until it succeeds"));
+        };
+        has_files |= !record.files.is_empty() || !record.folders.is_empty();
+        has_output |= record.stdout.bytes > 0;
+        if !record.follows_in_batch() {
+            list.push_with_input(&listed.piece, Some(&PieceInput::from_record(record)))?;
+        }
+    }
+    list.kind = PieceKind::Earlier { values: Box::new(values.clone()), has_only_files: has_files && !has_output };
+    Ok(list)
+}

@@ -1,0 +1,316 @@
+//! Runs pieces one after the other, with their retries: on a thread of `marea run`, or in a pod.
+
+use std::{
+    ffi::OsString,
+    fs::{self, File},
+    io::{BufRead as _, BufReader, Read as _, Write},
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+use back_off::Backoff;
+
+use crate::{
+    Attempts, BatchPlace, BundleWriter, Bundles, Executor, Extent, Folders, IoContext as _, Job, ListedPiece, LiveLog,
+    Pacer, PieceCommands, PieceInput, PieceKind, Record, Result, RunDescription, Template, WORKER_VARIABLE, Work,
+    execute::{Finished, InputWriter, RequestWriter, Resident, ResidentJob, store_outputs},
+    frames::FileCursor,
+    hash_value, remove_folder,
+    sources::MAX_HEADING_BYTES,
+};
+
+/// Pauses before the retries of a piece.
+const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(60));
+
+/// What all workers of a start share.
+#[derive(Clone, Copy)]
+pub struct WorkContext<'c> {
+    /// Starts the processes.
+    pub executor: &'c Executor,
+    /// The run.
+    pub run: &'c RunDescription,
+    /// Its checked command.
+    pub commands: &'c PieceCommands,
+    /// The file of `--chunks`, or the outputs of the run of `--from`.
+    pub inputs: Option<&'c dyn Bundles>,
+    /// Keeps `--rate`.
+    pub pacer: Option<&'c dyn Pacer>,
+}
+
+/// What has become of a piece or a batch.
+#[derive(Debug)]
+pub enum Outcome {
+    /// The record of each piece, without its start and edition. The outputs are in the bundle.
+    Ended(Vec<Record>),
+    /// The batch has failed. Run its halves, the first of which has this many pieces.
+    Halved(usize),
+    /// The executor was stopped.
+    Stopped,
+}
+
+/// One of the workers of a run.
+pub struct PieceWorker {
+    out: PathBuf,
+    /// Has the folders of earlier pieces, for `--from`.
+    inputs: PathBuf,
+    variables: Vec<(String, OsString)>,
+    live: Arc<LiveLog>,
+    requests: RequestWriter,
+    resident: Option<Resident>,
+}
+
+impl PieceWorker {
+    /// Creates the worker with this number. `scratch` is a folder that only workers use.
+    pub fn new(number: u32, scratch: &Path, run: &RunDescription, kind: &PieceKind, live: Arc<LiveLog>) -> Self {
+        Self {
+            out: scratch.join(format!("out-{number}")),
+            inputs: scratch.join(format!("in-{number}")),
+            variables: vec![(WORKER_VARIABLE.to_owned(), number.to_string().into())],
+            live,
+            requests: RequestWriter::new(&run.work, kind),
+            resident: None,
+        }
+    }
+
+    /// Sets an environment variable of its commands.
+    pub fn set_variable(&mut self, name: &str, value: &str) {
+        self.variables.push((name.to_owned(), value.into()));
+    }
+
+    /// Checks that a persistent command has printed nothing after its last answer. Call it before each piece, and
+    /// without one before the last record is stored. Returns why that record must be [revoked](Record::revoke).
+    pub fn check_last_answer(
+        &mut self,
+        context: WorkContext<'_>,
+        next: Option<&ListedPiece>,
+    ) -> Result<Option<String>> {
+        let Some(resident) = self.resident.as_mut().filter(|_| matches!(context.run.work, Work::Persistent(_))) else {
+            return Ok(None);
+        };
+        // With a rate, the rest of the line could follow much later.
+        let first_byte = next.filter(|_| context.pacer.is_none()).and_then(|next| self.requests.find_first_byte(next));
+        resident.check_silence(describe_job(context, &self.live), first_byte)
+    }
+
+    /// Ends the process of `--persistent` or `--call`. Returns the same as [`PieceWorker::check_last_answer`].
+    pub fn close(&mut self, context: WorkContext<'_>) -> Result<Option<String>> {
+        self.resident.take().map_or(Ok(None), |mut resident| resident.close(describe_job(context, &self.live)))
+    }
+
+    /// Runs a piece or a batch.
+    ///
+    /// # Errors
+    /// If the outputs cannot be stored, or no piece can run.
+    pub fn run(
+        &mut self,
+        context: WorkContext<'_>,
+        pieces: &[ListedPiece],
+        bundle: &mut BundleWriter,
+    ) -> Result<Outcome> {
+        let begin = bundle.end();
+        // The halves of a batch are its retries.
+        let retries = if pieces.len() == 1 { context.run.attempts.retries.into() } else { 0 };
+        let mut cpu_micros = 0;
+        let mut attempts = 0;
+        let record = loop {
+            context.pacer.into_iter().for_each(|pacer| pacer.await_turn(context.executor));
+            attempts += 1;
+            let Some(record) = self.run_attempt(context, pieces, attempts, bundle)? else {
+                return Ok(Outcome::Stopped);
+            };
+            cpu_micros += record.cpu_micros;
+            if record.is_success() || attempts > retries {
+                break Record { attempts, cpu_micros, ..record };
+            }
+            bundle.truncate(begin.offset)?;
+            context.executor.sleep(RETRY_BACKOFF.pause_after(attempts - 1));
+        };
+        self.live.end();
+        if !record.is_success() && pieces.len() > 1 {
+            return bundle.truncate(begin.offset).map(|()| Outcome::Halved(pieces.len().div_ceil(2)));
+        }
+        let heading_bytes =
+            if record.is_success() { measure_heading(context, &pieces[0], record.stdout, bundle)? } else { 0 };
+        Ok(Outcome::Ended(share_record(Record { heading_bytes, ..record }, pieces)))
+    }
+
+    fn run_attempt(
+        &mut self,
+        context: WorkContext<'_>,
+        pieces: &[ListedPiece],
+        attempt: u32,
+        bundle: &mut BundleWriter,
+    ) -> Result<Option<Record>> {
+        if context.executor.is_stopped() {
+            return Ok(None);
+        }
+        self.live.begin(pieces, attempt);
+        let template = context.commands.select(&pieces[0].piece).and_then(|template| match context.commands {
+            PieceCommands::Listed => context.executor.check_shell(&template).map(|()| template),
+            PieceCommands::Same(_) => Ok(template),
+        });
+        let ran = match template {
+            Ok(template) if context.run.work.is_resident() => self.ask_resident(context, &template, &pieces[0], bundle),
+            Ok(template) => self.run_command(context, &template, pieces, bundle),
+            Err(error) => {
+                store_outputs(Finished::without_process(error.describe()), bundle.end(), None, bundle).map(Some)
+            }
+        };
+        if matches!(pieces[0].input, Some(PieceInput::Earlier(_))) {
+            remove_folder(&self.inputs);
+        }
+        ran
+    }
+
+    fn folders(&self) -> Folders<'_> {
+        Folders { out: &self.out, results: &self.inputs }
+    }
+
+    fn run_command(
+        &self,
+        context: WorkContext<'_>,
+        template: &Template,
+        pieces: &[ListedPiece],
+        bundle: &mut BundleWriter,
+    ) -> Result<Option<Record>> {
+        let inputs = || pieces.iter().filter_map(|listed| Some((listed, listed.input.as_ref()?, context.inputs?)));
+        for (listed, input, data) in inputs().filter(|_| template.uses_inputs()) {
+            input.save_files(data, &self.folders().locate_inputs(listed))?;
+        }
+        let write_input = |pipe: &mut dyn Write| inputs().try_for_each(|(_, input, data)| input.write(data, pipe));
+        let time_limit = context.run.attempts.time_limit.map(|limit| limit.saturating_mul(pieces.len() as u32));
+        let job = Job {
+            template,
+            pieces,
+            folders: self.folders(),
+            attempts: Attempts { time_limit, ..context.run.attempts },
+            input: context.inputs.map(|_| &write_input as InputWriter<'_>),
+            variables: &self.variables,
+            live: Some(&self.live),
+        };
+        context.executor.run(job, bundle)
+    }
+
+    fn ask_resident(
+        &mut self,
+        context: WorkContext<'_>,
+        template: &Template,
+        listed: &ListedPiece,
+        bundle: &mut BundleWriter,
+    ) -> Result<Option<Record>> {
+        let begin = bundle.end();
+        let line = match self.write_request(context, listed)? {
+            Ok(line) => self.start_resident(context, template, listed, &line)?.map(|()| line),
+            Err(reason) => Err(reason),
+        };
+        let (resident, line) = match (&mut self.resident, line) {
+            (Some(resident), Ok(line)) => (resident, line),
+            (_, line) => {
+                let failure = Finished::without_process(line.err().unwrap_or_default());
+                return store_outputs(failure, begin, None, bundle).map(Some);
+            }
+        };
+        let job = describe_job(context, &self.live);
+        let asked = resident.ask(job, &line).or_else(|error| resident.kill(job).and(Err(error)));
+        let Some((finished, output)) = asked? else { return Ok(None) };
+        bundle.append(&output)?;
+        let out = Some(&*self.out).filter(|_| template.uses_out() || resident.takes_out);
+        let record = store_outputs(finished, begin, out, bundle)?;
+        // The folder itself stays, because the process may have opened it.
+        let entries = out.into_iter().flat_map(fs::read_dir).flatten().flatten();
+        entries.for_each(|entry| remove_folder(&entry.path()));
+        out.map_or(Ok(()), |out| fs::create_dir_all(out).on_path("create", out))?;
+        Ok(Some(record))
+    }
+
+    /// Returns the line for a piece, after saving its input. The inner error is the failure of the piece.
+    fn write_request(&self, context: WorkContext<'_>, listed: &ListedPiece) -> Result<Result<Vec<u8>, String>> {
+        let Some((input, data)) = listed.input.as_ref().zip(context.inputs) else {
+            return Ok(self.requests.write(listed, None));
+        };
+        let folder = self.folders().locate_inputs(listed);
+        let path = self.inputs.join("input");
+        input.save_files(data, &folder)?;
+        input.write(data, &mut File::create(&path).on_path("write", &path)?)?;
+        Ok(self.requests.write(listed, Some((&folder, &path))))
+    }
+
+    /// Starts the process unless it runs and can take this line. The inner error is the failure of the piece.
+    fn start_resident(
+        &mut self,
+        context: WorkContext<'_>,
+        template: &Template,
+        listed: &ListedPiece,
+        line: &[u8],
+    ) -> Result<Result<(), String>> {
+        if let Some(mut unfit) = self.resident.take_if(|resident| !resident.accepts(line.first())) {
+            unfit.kill(describe_job(context, &self.live))?;
+        }
+        if self.resident.is_some() {
+            return Ok(Ok(()));
+        }
+        remove_folder(&self.out);
+        fs::create_dir(&self.out).on_path("create", &self.out)?;
+        let mut invocation = match template.fill(std::slice::from_ref(listed), self.folders()) {
+            Ok(invocation) => invocation,
+            Err(reason) => return Ok(Err(reason)),
+        };
+        invocation.variables.extend_from_slice(&self.variables);
+        if let Work::Call(function) = &context.run.work {
+            self.requests.insert_caller(&mut invocation, function, context.run, &self.out);
+        }
+        let started = Resident::start(context.executor, template, invocation, self.requests.protocol)?;
+        Ok(started.map(|resident| self.resident = Some(resident)))
+    }
+}
+
+fn describe_job<'j>(context: WorkContext<'j>, live: &'j LiveLog) -> ResidentJob<'j> {
+    ResidentJob { executor: context.executor, live, time_limit: context.run.attempts.time_limit }
+}
+
+/// Returns the length of the first line of an output if that is a heading, or 0.
+fn measure_heading(
+    context: WorkContext<'_>,
+    listed: &ListedPiece,
+    stdout: Extent,
+    bundle: &BundleWriter,
+) -> Result<u64> {
+    let expected = match listed.input.as_ref().zip(context.inputs) {
+        Some((input, data)) if !context.run.has_output_heading && stdout.bytes > 0 => input.read_heading(data)?,
+        _ => vec![],
+    };
+    if expected.is_empty() && !context.run.has_output_heading {
+        return Ok(0);
+    }
+    let output = FileCursor { file: bundle.file(), offset: stdout.offset };
+    let mut output = BufReader::new(output.take(stdout.bytes.min(2 * MAX_HEADING_BYTES as u64)));
+    let mut heading = vec![];
+    // A quoted cell of a heading may have line breaks.
+    for _ in 0..expected.split_inclusive(|byte| *byte == b'\n').count().max(1) {
+        output.read_until(b'\n', &mut heading).during("read the output of a piece")?;
+    }
+    // Programs drop or add a byte-order mark, and change the ends of lines.
+    let normalize = |text: &[u8]| -> Vec<u8> {
+        let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
+        text.iter().copied().filter(|byte| *byte != b'\r').collect()
+    };
+    let is_heading = heading.ends_with(b"\n") && (expected.is_empty() || normalize(&heading) == normalize(&expected));
+    Ok(if is_heading { heading.len() as u64 } else { 0 })
+}
+
+/// Returns the record of each piece of a command. The first has the outputs.
+fn share_record(record: Record, pieces: &[ListedPiece]) -> Vec<Record> {
+    let size = pieces.len() as u32;
+    let key = (size > 1).then(|| hash_value(&pieces.iter().map(|listed| listed.id).collect::<Vec<_>>()));
+    let stdout = Extent { bytes: 0, ..record.stdout };
+    let follower = Record { attempts: record.attempts, exit_code: record.exit_code, stdout, ..Record::default() };
+    let records = [record].into_iter().chain(std::iter::repeat(follower));
+    let complete = |(position, (listed, record)): (u32, (&ListedPiece, Record))| Record {
+        id: listed.id,
+        input_version: listed.input.as_ref().map_or(0, PieceInput::version),
+        batch: key.map(|key| BatchPlace { key, size, position }),
+        ..record
+    };
+    (0..).zip(pieces.iter().zip(records)).map(complete).collect()
+}

@@ -1,0 +1,112 @@
+//! `--rate` over all workers: the coordinator publishes turns at that rate, and a worker takes one for each attempt.
+
+use std::{convert::Infallible, time::Duration};
+
+use anyhow::{Context as _, Result};
+use futures::StreamExt as _;
+use lapin::{
+    BasicProperties,
+    options::{BasicAckOptions, BasicPublishOptions, QueueDeclareOptions},
+    types::{AMQPValue, FieldTable},
+};
+use pieces::{Executor, Pacer};
+use tokio::{
+    runtime::Handle,
+    sync::Mutex,
+    time::{MissedTickBehavior, sleep},
+};
+
+use crate::{
+    queue::{Broker as _, Queue, limit_time},
+    task::Task,
+};
+
+/// Queue of the turns. It keeps one, so that idle workers do not save up a burst.
+const TURN_QUEUE: &str = "turns";
+/// Pause before the next attempt to connect.
+const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// Longest time until a waiting worker notices SIGTERM.
+const STOP_INTERVAL: Duration = Duration::from_millis(100);
+
+async fn connect(task: &Task) -> Result<Queue> {
+    let queue = task.open().await?;
+    let mut arguments = FieldTable::default();
+    arguments.insert("x-queue-type".into(), AMQPValue::LongString("classic".into()));
+    arguments.insert("x-max-length".into(), AMQPValue::LongInt(1));
+    let options = QueueDeclareOptions { durable: true, ..QueueDeclareOptions::default() };
+    limit_time(queue.channel.queue_declare(TURN_QUEUE.into(), options, arguments)).await?;
+    Ok(queue)
+}
+
+/// Publishes turns until it is dropped, if the run has a rate.
+pub async fn issue_turns(task: &Task) -> Infallible {
+    let Some(rate) = task.spec.run.describe(None).rate else { return std::future::pending().await };
+    let mut ticks = tokio::time::interval(rate.interval);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut publish = async || -> Result<Infallible> {
+        let queue = connect(task).await?;
+        loop {
+            ticks.tick().await;
+            let (options, properties) = (BasicPublishOptions::default(), BasicProperties::default());
+            limit_time(async {
+                queue.channel.basic_publish("".into(), TURN_QUEUE.into(), options, &[], properties).await?.await
+            })
+            .await?;
+        }
+    };
+    loop {
+        let Err(error) = publish().await;
+        eprintln!("RabbitMQ is not available, trying again: {error:#}");
+        sleep(RETRY_PAUSE).await;
+    }
+}
+
+/// Takes the turns of one worker.
+pub struct QueuePacer {
+    task: Task,
+    runtime: Handle,
+    queue: Mutex<Option<Queue>>,
+}
+
+impl QueuePacer {
+    pub fn new(task: &Task) -> Self {
+        Self { task: task.clone(), runtime: Handle::current(), queue: Mutex::default() }
+    }
+
+    /// Subscribes only while it waits, because a busy worker must not hold a turn.
+    async fn take_turn(&self) -> Result<()> {
+        let mut place = self.queue.lock().await;
+        let queue = match place.take() {
+            Some(queue) => queue,
+            None => connect(&self.task).await?,
+        };
+        let mut consumer = queue.subscribe(TURN_QUEUE, 1).await?;
+        let turn = consumer.next().await.context("the consumer was cancelled")??;
+        queue.unsubscribe(consumer).await?;
+        limit_time(turn.ack(BasicAckOptions::default())).await?;
+        *place = Some(queue);
+        Ok(())
+    }
+}
+
+impl Pacer for QueuePacer {
+    fn await_turn(&self, executor: &Executor) {
+        let take = async {
+            while let Err(error) = self.take_turn().await {
+                eprintln!("RabbitMQ is not available, trying again: {error:#}");
+                sleep(RETRY_PAUSE).await;
+            }
+        };
+        let await_stop = async {
+            while !executor.is_stopped() {
+                sleep(STOP_INTERVAL).await;
+            }
+        };
+        self.runtime.block_on(async {
+            tokio::select! {
+                () = Box::pin(take) => {}
+                () = await_stop => {}
+            }
+        });
+    }
+}

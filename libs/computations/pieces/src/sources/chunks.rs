@@ -2,9 +2,12 @@
 //!
 //! The cuts depend only on the text before them, so appending to it changes only the last chunk.
 
+#[cfg(test)]
+mod tests;
+
 use std::io::Read;
 
-use memchr::memchr2_iter;
+use memchr::{memchr_iter, memchr2_iter, memrchr};
 use xxhash_rust::xxh3::Xxh3Default;
 
 use crate::{
@@ -24,6 +27,8 @@ const MAX_RECORD_BYTES: usize = 64 << 20;
 pub(crate) const MAX_HEADING_BYTES: usize = 1 << 20;
 /// Bytes that are read at once. They stay in the processor's cache until they are hashed.
 const BLOCK_BYTES: usize = 256 << 10;
+/// Number of line ends at which a jump is tried. After that, each quote is looked at.
+const MAX_SKIP_ATTEMPTS: usize = 16;
 /// Beginnings of files that have no lines to cut at, and what they are.
 const OTHER_FORMATS: [(&[u8], &str); 7] = [
     (b"\x1f\x8b", "compressed with gzip"),
@@ -151,7 +156,42 @@ impl<'c> Cutter<'c> {
     /// Finds the ends of records in the new bytes.
     fn scan(&mut self) -> Result<()> {
         let buffer = std::mem::take(&mut self.buffer);
+        while self.scanned.offset < self.buffer_offset + buffer.len() as u64 {
+            self.skip_records(&buffer);
+            self.scan_to_cut(&buffer)?;
+        }
+        self.buffer = buffer;
+        Ok(())
+    }
+
+    /// Jumps to one of the last ends of a record that fit into the chunk, if that is one whatever precedes it. A quote
+    /// that neither begins a cell nor follows a quote leaves the text unquoted, as the end of a cell or as a character.
+    fn skip_records(&mut self, buffer: &[u8]) {
         let from = (self.scanned.offset - self.buffer_offset) as usize;
+        let limit = (self.chunk_start.offset + self.rules.bytes).saturating_sub(self.buffer_offset);
+        let mut end =
+            if self.rules.group_lines == 1 && self.heading.is_some() { buffer.len().min(limit as usize) } else { 0 };
+        for _ in 0..MAX_SKIP_ATTEMPTS {
+            let Some(line_end) = buffer.get(from..end).and_then(|bytes| memrchr(b'\n', bytes)) else { return };
+            let skipped = &buffer[from..=from + line_end];
+            match self.follows_quotes.then(|| memrchr(b'"', skipped)).flatten().map(|at| from + at) {
+                None if self.is_quoted => return,
+                Some(at) if begins_cell(&buffer[..at]) || buffer[at - 1] == b'"' => end = at,
+                _ => {
+                    self.is_quoted = false;
+                    self.scanned.offset += skipped.len() as u64;
+                    self.scanned.lines += memchr_iter(b'\n', skipped).count() as u64;
+                    self.record_end = self.scanned;
+                    return;
+                }
+            }
+        }
+    }
+
+    /// Looks at each quote and line end, up to the next cut or the end of the buffer.
+    fn scan_to_cut(&mut self, buffer: &[u8]) -> Result<()> {
+        let from = (self.scanned.offset - self.buffer_offset) as usize;
+        let chunk_start = self.chunk_start.offset;
         let quote = if self.follows_quotes { b'"' } else { b'\n' };
         for at in memchr2_iter(b'\n', quote, &buffer[from..]).map(|at| from + at) {
             let after = self.buffer_offset + at as u64 + 1;
@@ -161,7 +201,11 @@ impl<'c> Cutter<'c> {
                     || self.heading.is_none()
                     || self.scanned.lines - self.record_end.lines == u64::from(self.rules.group_lines);
                 if is_end && !self.is_quoted {
-                    self.end_record(TextPosition { offset: after, lines: self.scanned.lines }, &buffer)?;
+                    self.end_record(TextPosition { offset: after, lines: self.scanned.lines }, buffer)?;
+                    if self.chunk_start.offset != chunk_start {
+                        self.scanned.offset = after;
+                        return Ok(());
+                    }
                 }
             } else if self.is_quoted {
                 self.is_quoted = false;
@@ -171,7 +215,6 @@ impl<'c> Cutter<'c> {
             }
         }
         self.scanned.offset = self.buffer_offset + buffer.len() as u64;
-        self.buffer = buffer;
         Ok(())
     }
 

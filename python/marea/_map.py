@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import hashlib
 import inspect
 import json
 import os
 import re
 import sys
 from collections.abc import Callable, Iterable, Mapping
+from itertools import chain
 from pathlib import Path
 from typing import Any
 
@@ -43,11 +45,15 @@ def map(
     items = list(items)
     if not items:
         return []
-    paths = [find_file(item) for item in items]
-    table = b"item,path\n" + b"".join(encode_row(index, item, paths[index]) for index, item in enumerate(items))
-    options.update(call=target, rows="-", set=[*format_option("set", options.get("set") or []), "MAREA_CALL_JSON=1"])
+    paths = [list_files(item) for item in items]
+    rows_of_items = (encode_row(index, item, describe_files(paths[index])) for index, item in enumerate(items))
+    table = b"item,path\n" + b"".join(rows_of_items)
+    variables = [*format_option("set", options.get("set") or []), "MAREA_CALL_JSON=1"]
+    if getattr(function, "__module__", "") == "__main__" and sys.argv[1:]:
+        variables.append(f"MAREA_CALL_ARGUMENTS={json.dumps(sys.argv[1:])}")
+    options.update(call=target, rows="-", set=variables)
     if options.get("image"):
-        options["input"] = [*list_values(options.get("input") or []), *dict.fromkeys(filter(None, paths))]
+        options["input"] = [*list_values(options.get("input") or []), *dict.fromkeys(chain(*paths))]
     rows = Run(name or derive_name(target), options).execute([], table, read_result)
     if len(rows) != len(items):
         raise Error(f"expected {len(items)} results, but got {len(rows)}; give concurrent runs different names")
@@ -78,10 +84,20 @@ def derive_name(target: str) -> str:
     return re.sub(r"^[^A-Za-z]+", "", name)[:MAX_NAME_CHARACTERS].rstrip("_.-") or "map"
 
 
-def find_file(item: object) -> str:
-    """Returns the item as text if it names a file, so that Marea notices changes of that file. Otherwise ""."""
-    path = os.fsdecode(item) if isinstance(item, (str, os.PathLike)) else ""
-    return path if path and os.path.isfile(path) else ""
+def list_files(item: object) -> list[str]:
+    """Returns the files that an item names, also within its lists and dictionaries."""
+    if isinstance(item, (str, os.PathLike)):
+        return [os.fsdecode(item)] if os.path.isfile(item) else []
+    parts = item.values() if isinstance(item, Mapping) else item if isinstance(item, (list, tuple)) else ()
+    return [path for part in parts for path in list_files(part)]
+
+
+def describe_files(paths: list[str]) -> str:
+    """Returns a cell that makes the piece run again when one of its files changes. Marea follows a single path."""
+    if len(paths) <= 1:
+        return "".join(paths)
+    states = [(state.st_size, state.st_mtime_ns) for state in [os.stat(path) for path in paths]]
+    return hashlib.sha256(repr(states).encode()).hexdigest()[:16]
 
 
 def encode_row(index: int, item: object, path: str) -> bytes:

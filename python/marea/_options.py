@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Iterable, Mapping
 
 # These options end without a result or replace the status on standard output.
 UNSUPPORTED_OPTIONS = ("detach", "dry_run", "export", "output", "stream", "work")
-NUMBER_RANGE = re.compile(r"\s*[-+]?[\d.]*\d\.\.[-+]?\d")
 
 
 def build_flags(options: Mapping[str, object]) -> list[str]:
@@ -64,4 +62,4 @@ def format_grid_values(values: object) -> str:
 
 def escape_grid_value(text: str) -> str:
     text = text.replace("\\", "\\\\").replace(",", "\\,")
-    return text.replace("..", "\\..", 1) if NUMBER_RANGE.match(text) else text
+    return text.replace("..", "\\..", 1)

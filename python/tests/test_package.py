@@ -123,6 +123,25 @@ class MapTest(FolderTest):
     def test_no_items_give_no_results(self) -> None:
         self.assertEqual(marea.map("absent.py:absent", []), [])
 
+    def test_files_within_an_item_are_followed(self) -> None:
+        write_file("read.py", "def read(item): return [open(path).read() for path in item['paths']]")
+        items = [{"paths": ["a.txt"]}, {"paths": ["b.txt", "a.txt"]}]
+        write_file("b.txt", "b")
+        for text in ("old", "newer"):
+            write_file("a.txt", text)
+            self.assertEqual(marea.map("read.py:read", items), [[text], ["b", text]])
+
+    def test_a_script_that_maps_its_own_function_keeps_its_arguments(self) -> None:
+        source = """
+            import sys, marea
+            FACTOR = int(sys.argv[1])
+            def scale(number): return number * FACTOR
+            if __name__ == "__main__":
+                print(marea.map(scale, [1, 2]))
+        """
+        write_file("scale.py", source)
+        self.assertEqual([run_python("scale.py", factor).stdout for factor in "23"], ["[2, 4]\n", "[3, 6]\n"])
+
     def test_only_a_changed_file_runs_again(self) -> None:
         source = """
             import os, pathlib

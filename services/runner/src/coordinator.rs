@@ -51,6 +51,8 @@ struct Coordinator<'t, B: Broker> {
     dispatcher: Dispatcher<'t, B>,
     /// Reports that were read, and that are still in the inbox.
     read_reports: HashSet<String>,
+    /// True if no later start may reuse a result of this one.
+    is_discredited: bool,
     saved: Instant,
     logged: Instant,
 }
@@ -66,6 +68,7 @@ impl<'t, B: Broker> Coordinator<'t, B> {
             tracker,
             dispatcher: Dispatcher::new(task, broker),
             read_reports: HashSet::new(),
+            is_discredited: false,
             saved: now,
             logged: now,
         }
@@ -155,6 +158,9 @@ impl<'t, B: Broker> Coordinator<'t, B> {
         if let Some(record) = state.joined.as_ref().filter(|_| !self.has_ended()) {
             self.tracker.add_join(record);
         }
+        if self.is_discredited {
+            state.history.discredit(state.start);
+        }
         if self.tracker.status.phase == Phase::Done {
             state.history.complete(state.edition, state.start);
         }
@@ -187,6 +193,7 @@ impl<'t, B: Broker> Coordinator<'t, B> {
             if report.start == self.task.spec.start {
                 self.dispatcher.note_progress();
                 records.extend(report.records);
+                self.is_discredited |= report.discredits;
                 report.fatal.into_iter().for_each(|reason| self.tracker.status.end(Phase::Failed, reason));
             }
         }

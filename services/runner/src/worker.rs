@@ -151,16 +151,19 @@ impl Worker<'_> {
 
     /// Stores the results while no piece runs.
     async fn store_results(&mut self) -> Result<()> {
-        if self.task.spec.run.persistent && !self.outbox.is_empty() {
-            self.call_workspace(Workspace::check_last_answer).await??;
+        let checked = match self.task.spec.run.persistent && !self.outbox.is_empty() {
+            true => self.call_workspace(Workspace::check_last_answer).await?,
+            false => Ok(()),
+        };
+        match checked.and_then(|()| self.revoke_last_result()) {
+            Ok(()) => self.outbox.flush().await,
+            Err(error) => self.give_up(error).await,
         }
-        self.revoke_last_result();
-        self.outbox.flush().await
     }
 
     /// Fails the last piece if its process has printed more than its answer.
-    fn revoke_last_result(&mut self) {
-        self.workspace.take_fault().into_iter().for_each(|reason| self.outbox.revoke_last(reason));
+    fn revoke_last_result(&mut self) -> Result<()> {
+        Ok(self.workspace.take_fault().map_or(Ok(()), |reason| self.outbox.revoke_last(reason))?)
     }
 
     /// Returns the next message; `None` at SIGTERM, and if results wait while there is none.
@@ -267,6 +270,7 @@ impl Worker<'_> {
         let workspace = Arc::clone(&self.workspace);
         let mut running = tokio::task::spawn_blocking(move || workspace.run(step, &pieces));
         let (mut is_long, mut staying_busy) = (false, Box::pin(stay_busy(self.task, queue)));
+        let mut revoked = Ok(());
         let ran = loop {
             tokio::select! {
                 ran = &mut running => break ran?,
@@ -276,14 +280,14 @@ impl Worker<'_> {
                     if let Some(old) = subscription.take_if(|old| old.prefetch > 1) {
                         let _ = queue.unsubscribe(old.consumer).await;
                     }
-                    self.revoke_last_result();
+                    revoked = self.revoke_last_result();
                     self.outbox.flush().await?;
                 }
                 never = &mut staying_busy => match never {},
                 Ok(()) = self.stopped.changed() => self.workspace.executor.stop(),
             }
         };
-        self.revoke_last_result();
+        let ran = revoked.and(self.revoke_last_result()).and(ran);
         // After SIGTERM, the mark ends with the pod. If the container starts again, the piece has sent the signal.
         if !self.is_stopped() {
             self.deaths.clear()?;
@@ -298,11 +302,13 @@ impl Worker<'_> {
     async fn give_up(&mut self, error: anyhow::Error) -> Result<()> {
         let Some(reason) = workspace::explain_fatal(&error) else { return Err(error) };
         eprintln!("error: {reason}");
-        self.outbox.flush().await?;
-        self.task
-            .store
-            .write_report(&Report { start: self.task.spec.start, records: vec![], fatal: Some(reason) })
-            .await?;
+        let discredits = matches!(error.downcast_ref(), Some(pieces::Error::ShiftedAnswers(_)));
+        // Such results could complete the run before this report arrives.
+        if !discredits {
+            self.outbox.flush().await?;
+        }
+        let report = Report { start: self.task.spec.start, records: vec![], fatal: Some(reason), discredits };
+        self.task.store.write_report(&report).await?;
         self.stopped.wait_for(|is_stopped| *is_stopped).await?;
         Ok(())
     }

@@ -145,7 +145,7 @@ impl From<pieces::Error> for Failure {
         match error {
             _ if error.is_broken_pipe() => io::Error::from(io::ErrorKind::BrokenPipe).into(),
             pieces::Error::Invalid { message, hint } => Self::usage(message).hint(hint),
-            pieces::Error::Io { .. } => Self::failed(&error).hint(error.hint()),
+            pieces::Error::Io { .. } | pieces::Error::ShiftedAnswers(_) => Self::failed(&error).hint(error.hint()),
         }
     }
 }

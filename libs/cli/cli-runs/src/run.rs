@@ -66,6 +66,15 @@ fn check_commands(
     unused
         .into_iter()
         .for_each(|name| warn(format!("the command does not use {{{name}}}, so all its values of --grid do the same")));
+    if let Some(file) = options
+        .pieces
+        .chunks
+        .as_ref()
+        .filter(|file| *file != "-" && template.has_word(file.as_os_str().as_encoded_bytes()))
+    {
+        let file = RawText::from(&**file);
+        warn(format!("the command names {file}, so each piece may read all of it; its chunk comes on standard input"));
+    }
     if kind.list_columns().contains(&"out") {
         warn("{out} is the column of that name; for a folder of files, rename the column".to_owned());
     } else if options.pieces.saving.save.is_some()

@@ -99,6 +99,9 @@ pub struct Report {
     pub records: Vec<(Step, Record)>,
     /// Why no piece can run.
     pub fatal: Option<String>,
+    /// True if that error keeps the results of this start from being reused.
+    #[serde(default)]
+    pub discredits: bool,
 }
 
 impl Stored for Report {
@@ -111,7 +114,7 @@ impl Stored for Report {
             records.push((step, record));
             rest = after_record;
         }
-        take_positional(rest).map(|(fatal, rest)| (Self { start, records, fatal }, rest))
+        take_positional(rest).map(|(fatal, rest)| (Self { start, records, fatal, discredits: false }, rest))
     }
 }
 

@@ -142,3 +142,18 @@ impl BundleWriter {
         Ok(Ok(()))
     }
 }
+
+/// Leaves out all headings but the first.
+#[derive(Default)]
+pub(crate) struct OutputJoiner {
+    pub has_heading: bool,
+}
+
+impl OutputJoiner {
+    /// Returns the part of the next output that belongs to the result.
+    pub fn select(&mut self, stdout: Extent, heading_bytes: u64) -> Extent {
+        let skipped = if self.has_heading { heading_bytes.min(stdout.bytes) } else { 0 };
+        self.has_heading |= heading_bytes > 0;
+        Extent { offset: stdout.offset + skipped, bytes: stdout.bytes - skipped, ..stdout }
+    }
+}

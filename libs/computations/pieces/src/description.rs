@@ -217,7 +217,10 @@ impl RunDescription {
             Work::Listed => return Ok(PieceCommands::Listed),
             Work::Command(command) => Template::for_pieces(command, kind)?,
             Work::Batch(command, _) => Template::for_batches(command, kind)?,
-            Work::Persistent(command) => Template::for_persistent(command)?,
+            Work::Persistent(command) => {
+                refuse_own_fields(kind)?;
+                Template::for_persistent(command)?
+            }
             Work::Call(function) => {
                 let file =
                     if function.file.starts_with('-') { format!("./{}", function.file) } else { function.file.clone() };
@@ -280,6 +283,10 @@ impl RunDescription {
             Work::Persistent(command) => signature.add(Signature::COMMAND, &("persistent", command)),
             Work::Call(function) => signature.add(Signature::COMMAND, &("call", function.to_string())),
         }
+        // Whether the folder is appended depends on the earlier run.
+        if commands.shared().is_some_and(Template::uses_inputs) {
+            signature.add("the folder of --from in the command", &());
+        }
         if self.has_output_heading {
             signature.add("--output-heading", &());
         }
@@ -300,4 +307,17 @@ impl RunDescription {
         }
         signature
     }
+}
+
+/// Fails if a column has the name of a field that Marea adds to the line of a persistent command.
+fn refuse_own_fields(kind: &PieceKind) -> Result<()> {
+    let is_taken = |name: &&str| {
+        (kind.has_value() && *name == "value") || (kind.has_input() && ["folder", "input"].contains(name))
+    };
+    kind.list_columns().into_iter().find(is_taken).map_or(Ok(()), |name| {
+        Err(Error::invalid(
+            format!("with --persistent, Marea's own field `{name}` would hide the column of that name"),
+            "rename the column",
+        ))
+    })
 }

@@ -16,6 +16,10 @@ pub enum Error {
         /// What to do; may be empty.
         hint: String,
     },
+    /// A persistent command has printed a line whose piece is unknown or stored already. No result of this start may be
+    /// reused.
+    #[error("the command of --persistent is out of step: {0}, so its answers may belong to other pieces")]
+    ShiftedAnswers(String),
     /// A file or a server could not be used.
     #[error("cannot {action}: {}", describe_cause(.cause))]
     Io {
@@ -32,12 +36,20 @@ impl Error {
         Self::Invalid { message: message.to_string(), hint: hint.to_string() }
     }
 
+    /// Creates the error for a reason to [revoke](crate::Record::revoke) a record that is stored already.
+    pub fn after_record(reason: &str) -> Self {
+        Self::ShiftedAnswers(reason.split("; with --persistent").next().unwrap_or(reason).to_owned())
+    }
+
     /// Returns what the user can do; may be empty.
     pub fn hint(&self) -> &str {
         match self {
             Self::Invalid { hint, .. } => hint,
             Self::Io { cause, .. } if is_disk_full(cause) => {
                 "free some space, and run the same command again; finished pieces are kept"
+            }
+            Self::ShiftedAnswers(_) => {
+                "print exactly one line per piece, and messages to standard error; no result of this start will be reused"
             }
             Self::Io { .. } => "",
         }

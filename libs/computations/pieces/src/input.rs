@@ -10,7 +10,7 @@ use xxhash_rust::xxh3::Xxh3Default;
 
 use crate::{
     Error, Extent, IoContext as _, Record, Result, Saver,
-    bundle::{Bundles, open_whole},
+    bundle::{Bundles, OutputJoiner, open_whole},
     hash_value,
     stored::Stored,
 };
@@ -71,12 +71,13 @@ impl PieceInput {
         Ok(heading)
     }
 
-    /// Writes the input. Fails if the file of a chunk has changed since it was cut.
-    pub(crate) fn write(&self, data: &dyn Bundles, output: &mut dyn Write) -> Result<()> {
+    /// Writes the input; of several in a batch, `joiner` keeps one heading. Fails if the file of a chunk has changed since it was cut.
+    pub(crate) fn write(&self, data: &dyn Bundles, joiner: &mut OutputJoiner, output: &mut dyn Write) -> Result<()> {
         let chunk = match self {
             Self::Chunk(chunk) => chunk,
             Self::Earlier(record) => {
-                let copied = open_whole(data, record.stdout).and_then(|reader| copy(reader, output, &mut |_| {}));
+                let copied = open_whole(data, joiner.select(record.stdout, record.heading_bytes))
+                    .and_then(|reader| copy(reader, output, &mut |_| {}));
                 return copied.during(READ_INPUT);
             }
         };

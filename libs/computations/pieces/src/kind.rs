@@ -24,6 +24,8 @@ pub enum PieceKind {
         /// True if they have written to `{out}`, and printed nothing.
         has_only_files: bool,
     },
+    /// The values of an earlier run with batches: each names the first piece of its batch, for people.
+    Batches,
 }
 
 impl PieceKind {
@@ -38,7 +40,7 @@ impl PieceKind {
             Self::Rows(columns) => (vec![], &columns[..]),
             Self::Grid(base, columns) => (base.list_columns(), &columns[..]),
             Self::Earlier { values, .. } => (values.list_columns(), &[][..]),
-            Self::Files | Self::Lines | Self::Numbers | Self::Chunks => return vec![],
+            Self::Files | Self::Lines | Self::Numbers | Self::Chunks | Self::Batches => return vec![],
         };
         columns.extend(own.iter().map(String::as_str));
         columns
@@ -49,7 +51,15 @@ impl PieceKind {
         match self {
             Self::Rows(_) => false,
             Self::Grid(base, _) | Self::Earlier { values: base, .. } => base.has_value(),
-            Self::Files | Self::Lines | Self::Numbers | Self::Chunks => true,
+            Self::Files | Self::Lines | Self::Numbers | Self::Chunks | Self::Batches => true,
+        }
+    }
+
+    /// Returns true if each piece stands for a batch of an earlier run, and so has no single value.
+    pub(crate) fn follows_batches(&self) -> bool {
+        match self {
+            Self::Grid(base, _) | Self::Earlier { values: base, .. } => base.follows_batches(),
+            other => *other == Self::Batches,
         }
     }
 
@@ -67,7 +77,7 @@ impl PieceKind {
     pub(crate) fn may_be_path(&self, position: usize) -> bool {
         match self {
             Self::Files | Self::Lines | Self::Rows(_) => true,
-            Self::Numbers | Self::Chunks | Self::Earlier { .. } => false,
+            Self::Numbers | Self::Chunks | Self::Earlier { .. } | Self::Batches => false,
             Self::Grid(base, _) => {
                 base.may_be_path(position) || position >= base.list_columns().len() + usize::from(base.has_value())
             }

@@ -159,7 +159,14 @@ impl Planner {
         earlier: Vec<Record>,
         observer: &dyn Observer,
     ) -> Vec<(ListedPiece, Decision)> {
-        let decision = self.decide(&listed, earlier, observer);
+        let newest = earlier.iter().find(|record| record.edition == self.edition && record.is_success());
+        let decision = match newest.is_some_and(|record| self.history.is_discredited(record.start)) {
+            true => {
+                self.causes.add(Cause::without_path(CauseKind::Failed));
+                Decision::Run
+            }
+            false => self.decide(&listed, earlier, observer),
+        };
         let locate = |decision: &Decision| decision.record().and_then(|record| Some((record.start, record.batch?)));
         let Some((start, place)) = locate(&decision) else {
             let mut decisions = self.end_list();
@@ -218,7 +225,11 @@ impl Planner {
 
     fn decide(&mut self, listed: &ListedPiece, earlier: Vec<Record>, observer: &dyn Observer) -> Decision {
         earlier.first().iter().for_each(|record| self.writers.remember(record));
-        let donated = earlier.iter().find(|record| Some(record.edition) == self.donor && record.is_success()).cloned();
+        let donated = earlier
+            .iter()
+            .find(|record| Some(record.edition) == self.donor && record.is_success())
+            .filter(|record| !self.history.is_discredited(record.start))
+            .cloned();
         let mut own = earlier.into_iter().filter(|record| record.edition == self.edition).peekable();
         let without_result = Cause::without_path(if own.peek().is_some() { CauseKind::Failed } else { CauseKind::New });
         let has_failed = own.peek().is_some_and(|newest| !newest.is_success());

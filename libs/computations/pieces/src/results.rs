@@ -17,7 +17,8 @@ pub use self::{
 use crate::{
     BundleWriter, Bundles, Conflict, Ending, Error, Executor, Extent, FileMerger, Folders, IoContext as _, Job,
     ListedPiece, OutputFolder, Permissions, PieceKind, PieceTail, RawText, Record, Result, RunStatus, Saver, Template,
-    bundle::WholeReader, open_whole, remove_folder,
+    bundle::{OutputJoiner, WholeReader},
+    open_whole, remove_folder,
 };
 
 /// Size of the buffer for an output.
@@ -110,21 +111,6 @@ pub fn write_output_range(
         }
     }
     output.flush().during(COPY)
-}
-
-/// Leaves out all headings but the first.
-#[derive(Default)]
-pub(crate) struct OutputJoiner {
-    has_heading: bool,
-}
-
-impl OutputJoiner {
-    /// Returns the part of the next output that belongs to the result.
-    pub fn select(&mut self, stdout: Extent, heading_bytes: u64) -> Extent {
-        let skipped = if self.has_heading { heading_bytes.min(stdout.bytes) } else { 0 };
-        self.has_heading |= heading_bytes > 0;
-        Extent { offset: stdout.offset + skipped, bytes: stdout.bytes - skipped, ..stdout }
-    }
 }
 
 /// Visits the files of the result.

@@ -115,23 +115,22 @@ impl Template {
     /// Reads a command for several pieces, in which each word with a placeholder is repeated for all of them.
     pub fn for_batches(command: &CommandLine, kind: &PieceKind) -> Result<Self> {
         let template = Self::for_pieces(command, kind)?;
-        let varying = (0..template.parsed.slots.len()).filter(|at| template.parsed.slots[*at].placeholder.varies());
-        let mut words = list_commands(&template.parsed.statements).flat_map(|command| &command.words);
-        let is_argument = |at: usize| words.clone().any(|word| word.atoms == [Atom::Slot(at)]);
-        if template.is_shell && !varying.clone().all(is_argument) {
+        let mut varying = (0..template.parsed.slots.len()).filter(|at| template.parsed.slots[*at].placeholder.varies());
+        let is_argument = |at: usize| template.list_words().any(|word| word.atoms == [Atom::Slot(at)]);
+        if template.is_shell && !varying.all(is_argument) {
             return Err(Error::invalid(
                 "with --batch, a placeholder stands for several arguments, so in --shell it must be a word of its own",
                 "to handle them one by one, write: for f in {}; do …; done",
             ));
         }
-        let has_value = |word: &&Word| word.slots.clone().any(|at| template.parsed.slots[at].placeholder.varies());
-        if !kind.has_value() && kind.list_columns().len() > 1 && words.by_ref().filter(has_value).count() > 1 {
+        let varies = |word: &&Word| word.slots.clone().any(|at| template.parsed.slots[at].placeholder.varies());
+        if list_commands(&template.parsed.statements).any(|command| command.words.iter().filter(varies).count() > 1) {
             return Err(Error::invalid(
-                "with --batch, each argument with a placeholder is repeated by itself, which would separate the cells of a row",
-                "name one column, join several in one argument such as {a}:{b}, or use --persistent or --call",
+                "with --batch, a program can have only one argument with a placeholder of the piece, because `a {} {name}` \
+                 would become `a FILE FILE NAME NAME`",
+                "loop over the pieces, as in --shell 'for f in {}; do …; done', or use --persistent or --call",
             ));
         }
-        drop(words);
         Ok(template)
     }
 
@@ -148,9 +147,13 @@ impl Template {
         Ok(template)
     }
 
-    fn has_word(&self, text: &str) -> bool {
-        let mut words = list_commands(&self.parsed.statements).flat_map(|command| &command.words);
-        words.any(|word| word.source == text.as_bytes())
+    fn list_words(&self) -> impl Iterator<Item = &Word> {
+        list_commands(&self.parsed.statements).flat_map(|command| &command.words)
+    }
+
+    /// Returns true if the user has written exactly this word.
+    pub fn has_word(&self, text: impl AsRef<[u8]>) -> bool {
+        self.list_words().any(|word| word.source == text.as_ref())
     }
 
     /// Reads a piece that is a whole command. Its only placeholder is `{out}`.

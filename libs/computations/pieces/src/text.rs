@@ -93,10 +93,21 @@ pub(crate) fn find_last_lines(text: &[u8], count: usize) -> Vec<String> {
     let lines = text.rsplit(|byte| *byte == b'\n');
     let lines = lines.filter_map(|line| line.rsplit(|byte| *byte == b'\r').find(|part| !part.trim_ascii().is_empty()));
     let show = |line: &[u8]| {
-        let line = RawText(line.iter().map(|byte| if *byte == b'\t' { b' ' } else { *byte }).collect());
+        let line = RawText(remove_colors(line).iter().map(|byte| if *byte == b'\t' { b' ' } else { *byte }).collect());
         line.to_string().chars().take(MAX_LINE_CHARACTERS).collect()
     };
     let mut lines: Vec<String> = lines.take(count).map(show).collect();
     lines.reverse();
     lines
+}
+
+/// Removes the sequences with which programs choose colors and move the cursor.
+fn remove_colors(mut line: &[u8]) -> Vec<u8> {
+    let mut text = vec![];
+    while let Some(at) = memchr::memmem::find(line, b"\x1b[") {
+        text.extend_from_slice(&line[..at]);
+        let sequence = &line[at + 2..];
+        line = sequence.iter().position(|byte| (0x40..=0x7e).contains(byte)).map_or(&[], |end| &sequence[end + 1..]);
+    }
+    [&text, line].concat()
 }

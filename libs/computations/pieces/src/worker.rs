@@ -14,6 +14,7 @@ use back_off::Backoff;
 use crate::{
     Attempts, BatchPlace, BundleWriter, Bundles, Executor, Extent, Folders, IoContext as _, Job, ListedPiece, LiveLog,
     Pacer, PieceCommands, PieceInput, PieceKind, Record, Result, RunDescription, Template, WORKER_VARIABLE, Work,
+    bundle::OutputJoiner,
     execute::{Finished, InputWriter, RequestWriter, Resident, ResidentJob, store_outputs},
     frames::FileCursor,
     hash_value, remove_folder,
@@ -58,6 +59,7 @@ pub struct PieceWorker {
     live: Arc<LiveLog>,
     requests: RequestWriter,
     resident: Option<Resident>,
+    remark: Option<String>,
 }
 
 impl PieceWorker {
@@ -70,6 +72,7 @@ impl PieceWorker {
             live,
             requests: RequestWriter::new(&run.work, kind),
             resident: None,
+            remark: None,
         }
     }
 
@@ -90,12 +93,22 @@ impl PieceWorker {
         };
         // With a rate, the rest of the line could follow much later.
         let first_byte = next.filter(|_| context.pacer.is_none()).and_then(|next| self.requests.find_first_byte(next));
-        resident.check_silence(describe_job(context, &self.live), first_byte)
+        let fault = resident.check_silence(describe_job(context, &self.live), first_byte);
+        self.remark = self.remark.take().or(resident.remark.take());
+        fault
     }
 
     /// Ends the process of `--persistent` or `--call`. Returns the same as [`PieceWorker::check_last_answer`].
     pub fn close(&mut self, context: WorkContext<'_>) -> Result<Option<String>> {
-        self.resident.take().map_or(Ok(None), |mut resident| resident.close(describe_job(context, &self.live)))
+        let Some(mut resident) = self.resident.take() else { return Ok(None) };
+        let fault = resident.close(describe_job(context, &self.live));
+        self.remark = self.remark.take().or(resident.remark);
+        fault
+    }
+
+    /// Returns a remark if such a process has failed after an answer, when no piece was running.
+    pub fn take_remark(&mut self) -> Option<String> {
+        self.remark.take()
     }
 
     /// Runs a piece or a batch.
@@ -131,7 +144,7 @@ impl PieceWorker {
             return bundle.truncate(begin.offset).map(|()| Outcome::Halved(pieces.len().div_ceil(2)));
         }
         let heading_bytes =
-            if record.is_success() { measure_heading(context, &pieces[0], record.stdout, bundle)? } else { 0 };
+            if record.is_success() { measure_heading(context, pieces, record.stdout, bundle)? } else { 0 };
         Ok(Outcome::Ended(share_record(Record { heading_bytes, ..record }, pieces)))
     }
 
@@ -178,7 +191,10 @@ impl PieceWorker {
         for (listed, input, data) in inputs().filter(|_| template.uses_inputs()) {
             input.save_files(data, &self.folders().locate_inputs(listed))?;
         }
-        let write_input = |pipe: &mut dyn Write| inputs().try_for_each(|(_, input, data)| input.write(data, pipe));
+        let write_input = |pipe: &mut dyn Write| {
+            let mut joiner = OutputJoiner::default();
+            inputs().try_for_each(|(_, input, data)| input.write(data, &mut joiner, pipe))
+        };
         let time_limit = context.run.attempts.time_limit.map(|limit| limit.saturating_mul(pieces.len() as u32));
         let job = Job {
             template,
@@ -232,7 +248,7 @@ impl PieceWorker {
         let folder = self.folders().locate_inputs(listed);
         let path = self.inputs.join("input");
         input.save_files(data, &folder)?;
-        input.write(data, &mut File::create(&path).on_path("write", &path)?)?;
+        input.write(data, &mut OutputJoiner::default(), &mut File::create(&path).on_path("write", &path)?)?;
         Ok(self.requests.write(listed, Some((&folder, &path))))
     }
 
@@ -272,14 +288,18 @@ fn describe_job<'j>(context: WorkContext<'j>, live: &'j LiveLog) -> ResidentJob<
 /// Returns the length of the first line of an output if that is a heading, or 0.
 fn measure_heading(
     context: WorkContext<'_>,
-    listed: &ListedPiece,
+    pieces: &[ListedPiece],
     stdout: Extent,
     bundle: &BundleWriter,
 ) -> Result<u64> {
-    let expected = match listed.input.as_ref().zip(context.inputs) {
-        Some((input, data)) if !context.run.has_output_heading && stdout.bytes > 0 => input.read_heading(data)?,
-        _ => vec![],
-    };
+    let mut expected = vec![];
+    let inputs = pieces.iter().filter_map(|listed| listed.input.as_ref().zip(context.inputs));
+    for (input, data) in inputs.filter(|_| !context.run.has_output_heading && stdout.bytes > 0) {
+        expected = input.read_heading(data)?;
+        if !expected.is_empty() {
+            break;
+        }
+    }
     if expected.is_empty() && !context.run.has_output_heading {
         return Ok(0);
     }

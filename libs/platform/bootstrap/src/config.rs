@@ -53,8 +53,9 @@ macro_rules! settings {
 pub struct ConfigError(pub String);
 
 /// Variables beginning with `MAREA_` that are ignored, unless a service has a setting of that name: `SERVER`, `TOKEN`
-/// and `DATA` of the command line, `CACHE` of the tests, and `CONFIG`, the path of the file.
-const OTHER_VARIABLES: [&str; 5] = ["SERVER", "TOKEN", "CACHE", "CONFIG", "DATA"];
+/// and `DATA` of the command line, `PROGRAM` of the package for Python, `CACHE` of the tests, and `CONFIG`, the path of
+/// the file.
+const OTHER_VARIABLES: [&str; 6] = ["SERVER", "TOKEN", "PROGRAM", "CACHE", "CONFIG", "DATA"];
 /// Marks a variable that a version without its setting ignores.
 const OPTIONAL_PREFIX: &str = "OPTIONAL_";
 

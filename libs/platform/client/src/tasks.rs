@@ -218,7 +218,14 @@ impl Client {
 
     /// Returns a task's status, by id, name or id suffix.
     pub async fn get_status(&self, task: &str) -> Result<TaskStatus, Error> {
-        self.get_json(self.build_url(&["status", &domain::RunName::translate(task)], &[])?).await
+        let name = domain::RunName::translate(task);
+        match self.get_json(self.build_url(&["status", &name], &[])?).await {
+            // An id in capitals looks like the name of a run.
+            Err(error) if error.status() == Some(404) && name != task => {
+                self.get_json(self.build_url(&["status", task], &[])?).await
+            }
+            answer => answer,
+        }
     }
 
     /// Returns a task's status once its version differs from `after`, or after `wait`.
@@ -259,7 +266,9 @@ impl Client {
         let query = present_parameters(
             [("object", object), ("container", container), ("tail", tail.as_deref()), ("follow", follow)].into_iter(),
         );
-        let url = self.build_url(&["status", &domain::RunName::translate(task), "logs"], &query)?;
+        let is_run_name = domain::RunName::translate(task) != task;
+        let task = if is_run_name { self.get_status(task).await?.id.to_string() } else { task.to_owned() };
+        let url = self.build_url(&["status", &task, "logs"], &query)?;
         let client = if wanted.follow { self.without_timeout()? } else { self.clone() };
         let sent = client.send(&Method::GET, &url, |r| r.header("accept", "text/plain"));
         let response = tokio::time::timeout(RESPONSE_TIMEOUT, sent).await.map_err(|_| self.no_answer())??;

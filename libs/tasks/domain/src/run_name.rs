@@ -30,13 +30,9 @@ impl RunName {
         })
     }
 
-    /// Returns the name of the task for the name of a run. Any other text stays, such as an id in capitals.
+    /// Returns the name of the task if the text is the name of a run. Any other text stays.
     pub fn translate(text: &str) -> Cow<'_, str> {
-        let may_be_id = text.chars().all(|c| c.is_ascii_hexdigit() || c == '-') && text.contains(char::is_numeric);
-        match text.parse::<Self>() {
-            Ok(name) if !(may_be_id && text.len() >= HASH_DIGITS) => name.to_task_name().to_string().into(),
-            _ => text.into(),
-        }
+        text.parse::<Self>().map_or(text.into(), |name| name.to_task_name().to_string().into())
     }
 }
 
@@ -77,6 +73,6 @@ mod tests {
         tasks.dedup();
         assert_eq!(tasks.len(), 4);
         assert_eq!(RunName::translate(&format!("a_{}", "b".repeat(50))).len(), 52);
-        assert_eq!(RunName::translate("AB12CD34"), "AB12CD34");
+        assert_eq!(RunName::translate("12ab34cd"), "12ab34cd");
     }
 }

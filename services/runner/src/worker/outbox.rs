@@ -75,10 +75,12 @@ impl<'t> Outbox<'t> {
         self.ackers.push(acker);
     }
 
-    /// Turns the last result into a failure, unless it is stored already.
-    pub fn revoke_last(&mut self, reason: String) {
-        eprintln!("the last piece has failed: {reason}");
-        self.records.last_mut().into_iter().for_each(|(_, record)| record.revoke(reason.clone()));
+    /// Turns the last result into a failure. Fails if it is stored already.
+    pub fn revoke_last(&mut self, reason: String) -> pieces::Result<()> {
+        let (step, record) = self.records.last_mut().ok_or_else(|| pieces::Error::after_record(&reason))?;
+        eprintln!("{step} has failed: {reason}");
+        record.revoke(reason);
+        Ok(())
     }
 
     /// Takes over the results of the last command from the workspace. The first record has the outputs of a batch.
@@ -139,7 +141,8 @@ impl<'t> Outbox<'t> {
             self.task.store.write_bundle(number, Bytes::from(std::mem::take(&mut self.bundle))).await?;
         }
         self.name_bytes = 0;
-        let report = Report { start: self.task.spec.start, records: std::mem::take(&mut self.records), fatal: None };
+        let report =
+            Report { start: self.task.spec.start, records: std::mem::take(&mut self.records), ..Report::default() };
         self.task.store.write_report(&report).await?;
         let stored: HashSet<Step> = report.records.iter().map(|(step, _)| *step).collect();
         self.held.send_modify(|held| held.retain(|step| !stored.contains(step)));

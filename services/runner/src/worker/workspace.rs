@@ -133,6 +133,7 @@ impl Workspace {
     pub fn close(&self) -> Result<()> {
         if let Some((commands, worker)) = &mut lock(&self.state).prepared {
             worker.close(self.describe_work(commands))?;
+            worker.take_remark().iter().for_each(|remark| eprintln!("{remark}"));
         }
         Ok(())
     }
@@ -295,6 +296,7 @@ fn list_variables(task: &Task, working_folder: PathBuf) -> Vec<(OsString, Option
 pub fn explain_fatal(error: &anyhow::Error) -> Option<String> {
     match (error.downcast_ref(), error.downcast_ref()) {
         (Some(error @ pieces::Error::Invalid { .. }), _) => Some(format!("in the image, {}", error.describe())),
+        (Some(error @ pieces::Error::ShiftedAnswers(_)), _) => Some(error.describe()),
         (_, Some(error @ UploadError::Missing)) => Some(error.to_string()),
         _ => None,
     }

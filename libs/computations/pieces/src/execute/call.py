@@ -135,7 +135,8 @@ def load_module(file: str, imports: StandardImports) -> types.ModuleType:
     module.__loader__ = SourceFileLoader(name, path)
     module.__spec__ = type(sys.__spec__)(name, module.__loader__, origin=path)
     sys.modules.setdefault(name, module)
-    sys.argv = [file]
+    # `marea.map` passes on the arguments of a script that maps its own function.
+    sys.argv = [file, *json.loads(os.environ.pop("MAREA_CALL_ARGUMENTS", "[]"))]
     sys.path.insert(0, imports.folder)
     try:
         exec(compile(source, path, "exec", dont_inherit=True), vars(module))
@@ -348,6 +349,7 @@ class Binding:
         self.named = {p.name: p for p in self.parameters if p.kind not in (p.VAR_POSITIONAL, p.VAR_KEYWORD)}
         self.keywords: dict[str, Getter] = {}
         self.positional: list[Getter] = []
+        self.unused_columns: list[str] = []
         self.takes_out = False
 
     def list_parameter_types(self, parameter: Parameter) -> list[Any]:
@@ -364,6 +366,8 @@ class Binding:
             elif column in required:
                 hint = f"its parameters are: {', '.join(self.named)}" if self.named else "add it to the function"
                 raise SetupError(f"`{self.name}` has no parameter `{column}`", hint)
+            else:
+                self.unused_columns.append(column)
 
     def bind_out(self, folder: str) -> None:
         if "out" not in self.named or "out" in self.keywords:
@@ -394,6 +398,9 @@ class Binding:
                 if columns:
                     hint += f"; the columns are: {', '.join(columns)}"
                 raise SetupError(f"nothing fills the parameter `{name}` of `{self.name}`", hint)
+            if name in self.named and name not in self.keywords and self.unused_columns:
+                unused = ", ".join(self.unused_columns)
+                print(f"note: `{name}` keeps its default, and no parameter takes: {unused}", file=sys.stderr)
             if parameter.kind is parameter.POSITIONAL_ONLY:
                 self.positional.append(self.keywords.pop(name, build_constant(parameter.default)))
 

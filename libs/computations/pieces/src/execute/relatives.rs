@@ -4,7 +4,7 @@
 use std::{
     collections::HashSet,
     fs, io,
-    path::PathBuf,
+    path::{Path, PathBuf},
     process::{Child, Command},
 };
 
@@ -176,15 +176,51 @@ pub(super) fn measure_cpu(root: Pid) -> u64 {
     ticks * 1_000_000 / rustix::param::clock_ticks_per_second().max(1)
 }
 
-/// Returns true if some thread of a process or its descendants waits for input, and all others wait for threads or
-/// children. A process that sleeps, computes or waits for a server is not idle.
-pub(super) fn is_waiting_for_input(root: Pid) -> bool {
-    let threads = list_tree(root).into_iter().flat_map(list_threads);
-    let places: Vec<String> =
-        threads.map(|thread| fs::read_to_string(thread.join("wchan")).unwrap_or_default()).collect();
-    let is_reading = |place: &String| place.ends_with("pipe_read") || place == "pipe_wait";
-    let is_passive = |place: &String| ["futex", "do_wait", "sigsuspend"].iter().any(|name| place.contains(name));
-    places.iter().any(is_reading) && places.iter().all(|place| is_reading(place) || is_passive(place))
+/// What the threads of a process and its descendants do.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Activity {
+    /// Some thread computes.
+    Running,
+    /// Some thread reads from a pipe, and nothing happens before that has data. With `is_alone`, all others wait for it
+    /// to end.
+    Reading { is_alone: bool },
+    /// Some thread sleeps or waits for a server, or the system does not say.
+    Other,
+}
+
+pub(super) fn read_activity(root: Pid) -> Activity {
+    let read = |path: PathBuf| fs::read_to_string(path).unwrap_or_default();
+    let mut readers = 0;
+    let mut has_other_threads = false;
+    for thread in list_tree(root).into_iter().flat_map(list_threads) {
+        // The fourth argument of futex(2) and epoll_wait(2) is the time limit.
+        let read_limit = || read(thread.join("syscall")).split(' ').nth(4).map(str::to_owned);
+        match read(thread.join("wchan")).as_str() {
+            "0" => return Activity::Running,
+            place if place.ends_with("pipe_read") || place == "pipe_wait" => readers += 1,
+            place if place == "do_wait" || place.contains("sigsuspend") => {}
+            place if place.contains("futex") && read_limit().is_none_or(|limit| limit == "0x0") => {
+                has_other_threads = true
+            }
+            // An event loop without timers and connections, as that of Node.js.
+            "ep_poll" | "do_epoll_wait"
+                if read_limit().is_some_and(|limit| limit.ends_with("ffffffff")) && has_only_pipes(&thread) =>
+            {
+                readers += 1;
+                has_other_threads = true;
+            }
+            _ => return Activity::Other,
+        }
+    }
+    if readers == 0 { Activity::Other } else { Activity::Reading { is_alone: readers == 1 && !has_other_threads } }
+}
+
+/// Returns true if a thread has no socket, timer or watch of files that could wake it.
+fn has_only_pipes(thread: &Path) -> bool {
+    let is_other =
+        |target: PathBuf| ["socket:", "timerfd", "inotify"].iter().any(|kind| target.to_string_lossy().contains(kind));
+    fs::read_dir(thread.join("fd"))
+        .is_ok_and(|files| !files.flatten().filter_map(|file| fs::read_link(file.path()).ok()).any(is_other))
 }
 
 struct ProcessEntry {

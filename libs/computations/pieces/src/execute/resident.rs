@@ -1,10 +1,7 @@
 //! A process that handles many pieces, one after the other: it reads a line, and answers with a line.
-//!
-//! A second line for one piece would become the answer to the next, and shift all later ones. So the process first gets
-//! only the first byte of its next line. When it has read that, it is done with the last piece, and whatever it has
-//! printed until then belongs to that one.
 
 mod pipes;
+mod silence;
 
 use std::{
     ffi::OsString,
@@ -16,7 +13,7 @@ use self::pipes::{Goal, Pipes, Waited};
 use super::{
     Executor, Finished, Protocol,
     process::Watched,
-    relatives::{measure_cpu, measure_memory},
+    relatives::{Activity, measure_cpu, measure_memory},
     request::unescape,
 };
 use crate::{
@@ -26,8 +23,6 @@ use crate::{
 
 /// A process may take this many times the time limit of a piece until it reads its first, for example to load a model.
 const START_FACTOR: u32 = 10;
-/// Time for which a second line is awaited if no further piece follows yet.
-const SECOND_LINE_TIME: Duration = Duration::from_millis(20);
 /// Time that a process has to end after its last piece.
 const END_TIME: Duration = Duration::from_secs(10);
 /// An answer within this time after the end of the input was waiting in a buffer.
@@ -37,8 +32,9 @@ const MEASURE_INTERVAL: Duration = Duration::from_millis(100);
 /// Longest answer.
 const MAX_ANSWER_BYTES: usize = 64 << 20;
 
-const FLUSH_HINT: &str = "it must print one line per piece and flush it at once, as with `sed -u`, `grep \
-    --line-buffered`, `jq --unbuffered`, `mawk -W interactive` or fflush(); for many other programs, put `stdbuf -oL` in front";
+const FLUSH_HINT: &str = "it must print one line per piece and flush it at once: use `sed -u`, `grep --line-buffered`, \
+    `jq --unbuffered`, `awk -W interactive` for mawk, fflush() in gawk, or `$| = 1` in Perl; for programs in C, put \
+    `stdbuf -oL` in front";
 
 /// What a resident process needs from its worker.
 #[derive(Clone, Copy)]
@@ -60,6 +56,10 @@ pub(crate) struct Resident {
     sent: Option<u8>,
     /// Number of pieces that it has answered.
     answers: u64,
+    /// What it did when it had read its first byte.
+    idle_activity: Activity,
+    /// Remark about its end after an answer.
+    pub remark: Option<String>,
     /// True if the function of `--call` has a parameter for `{out}`.
     pub takes_out: bool,
     measured: Option<Instant>,
@@ -88,6 +88,8 @@ impl Resident {
             pipes: Some(Pipes::new(child, protocol)?),
             sent: None,
             answers: 0,
+            idle_activity: Activity::Other,
+            remark: None,
             takes_out: false,
             measured: None,
             memory_kib: 0,
@@ -111,6 +113,7 @@ impl Resident {
         {
             return self.fail(job, failure, Instant::now());
         }
+        self.refuse_waiting_line(job)?;
         let began = Instant::now();
         let rest = &line[usize::from(self.sent.take().is_some())..];
         let mut waited = self.wait(job, rest, Goal::Line, job.time_limit)?;
@@ -122,7 +125,7 @@ impl Resident {
             return self.fail(job, Failure::Waiting(waited, job.time_limit), began);
         };
         if !rest.is_empty() {
-            return self.fail(job, Failure::Other(describe_second_line(&rest)), began);
+            return self.fail(job, Failure::Other(self.blame_second_line(&rest, self.answers)?), began);
         }
         self.answers += 1;
         let (ending, output) = match (self.protocol, answer.split_first()) {
@@ -144,7 +147,6 @@ impl Resident {
     fn await_start(&mut self, job: ResidentJob<'_>, line: &[u8]) -> Result<Option<Failure>> {
         let limit = job.time_limit.map(|limit| limit.saturating_mul(START_FACTOR));
         let waited = match (self.protocol, line) {
-            (Protocol::Lines, _) if self.sent.is_some() => Waited::Reached,
             (Protocol::Call, _) => self.wait(job, &[], Goal::Line, limit)?,
             (Protocol::Lines, [first, _, ..]) => {
                 self.sent = Some(*first);
@@ -156,6 +158,7 @@ impl Resident {
             return Ok(Some(Failure::Waiting(waited, limit)));
         };
         if !pipes.has_line() {
+            self.idle_activity = silence::await_idle_activity(job, pipes.pid);
             return Ok(None);
         }
         let (line, _) = pipes.take_line();
@@ -164,7 +167,7 @@ impl Resident {
             (Protocol::Call, Some((_, text))) => return Err(explain_refusal(&unescape(text), &pipes.stderr.take())),
             _ => {
                 let reason = format!(
-                    "it printed `{}` before it read a piece; with --persistent, print only answers to standard output, \
+                    "it printed a line before it read a piece, {}; with --persistent, print only answers to standard output, \
                      and messages to standard error",
                     show_line(&line)
                 );
@@ -248,42 +251,6 @@ impl Resident {
         }))
     }
 
-    /// Checks that the process has printed nothing after its last answer. `first_byte` begins the next line, if that is
-    /// known. Returns why the last piece has failed after all.
-    pub fn check_silence(&mut self, job: ResidentJob<'_>, first_byte: Option<u8>) -> Result<Option<String>> {
-        let is_unchecked = self.protocol == Protocol::Lines && self.answers > 0 && self.sent.is_none();
-        let Some(pipes) = self.pipes.as_ref().filter(|_| is_unchecked) else {
-            return Ok(None);
-        };
-        let waited = match first_byte.filter(|_| pipes.input.is_some()) {
-            Some(byte) => {
-                self.sent = Some(byte);
-                self.wait(job, &[byte], Goal::Consumed, job.time_limit)?
-            }
-            None if pipes.input.is_none() => Waited::Ended,
-            None => match self.wait(job, &[], Goal::Line, Some(SECOND_LINE_TIME))? {
-                Waited::TimedOut => Waited::Reached,
-                waited => waited,
-            },
-        };
-        // `cat` has echoed the first byte by now, so only a whole line counts.
-        match (waited, self.pipes.as_ref().is_some_and(Pipes::has_line)) {
-            (Waited::Reached, false) => Ok(None),
-            (Waited::Ended, _) => self.close(job),
-            (_, has_line) => {
-                let rest = self.end(job, Duration::ZERO)?.filter(|_| has_line);
-                Ok(rest.map(|(_, output)| describe_second_line(&output)))
-            }
-        }
-    }
-
-    /// Ends the process after its last piece. Returns why that piece has failed after all.
-    pub fn close(&mut self, job: ResidentJob<'_>) -> Result<Option<String>> {
-        let output = self.end(job, END_TIME)?.map(|(_, output)| output);
-        let is_extra = |output: &Vec<u8>| !output.trim_ascii().is_empty() && *output != Vec::from_iter(self.sent);
-        Ok(output.filter(is_extra).map(|output| describe_second_line(&output)))
-    }
-
     /// Kills the process.
     pub fn kill(&mut self, job: ResidentJob<'_>) -> Result<()> {
         self.end(job, Duration::ZERO).map(drop)
@@ -312,15 +279,7 @@ enum Failure {
 
 fn show_line(text: &[u8]) -> String {
     let first = text.split(|byte| *byte == b'\n').find(|line| !line.trim_ascii().is_empty());
-    find_last_lines(first.unwrap_or_default(), 1).pop().unwrap_or_default()
-}
-
-fn describe_second_line(text: &[u8]) -> String {
-    format!(
-        "it printed a second line, `{}`; with --persistent, print exactly one line per piece, and messages to standard \
-         error",
-        show_line(text)
-    )
+    find_last_lines(first.unwrap_or_default(), 1).pop().map_or("an empty one".to_owned(), |line| format!("`{line}`"))
 }
 
 /// Returns the error for a function that cannot be called. The reply has a message, a tab and a hint.

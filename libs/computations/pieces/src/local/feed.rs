@@ -3,7 +3,7 @@
 use std::{
     collections::VecDeque,
     sync::mpsc::{Receiver, RecvTimeoutError},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use super::{
@@ -19,6 +19,9 @@ use crate::{
 
 /// Longest time until a worker that waits for a line notices a stop.
 const WAIT_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Pause of the input after which a batch starts although it is not full.
+const MAX_BATCH_WAIT: Duration = Duration::from_secs(1);
 
 /// What a worker does next.
 pub(super) enum Next {
@@ -68,6 +71,8 @@ pub(super) struct GrowingFeed<'g> {
     pub batcher: Batcher,
     pub counter: PieceCounter,
     pub ready: VecDeque<Vec<ListedPiece>>,
+    /// Time of the last line, while pieces may wait for the rest of their batch.
+    pub last_line: Option<Instant>,
 }
 
 impl GrowingFeed<'_> {
@@ -87,6 +92,7 @@ impl GrowingFeed<'_> {
     }
 
     fn add_piece(&mut self, pool: &Pool<'_>, piece: Piece) -> Result<()> {
+        self.last_line = Some(Instant::now());
         for piece in pool.context.run.grid.combine(piece) {
             let listed = self.counter.add(piece, pool.context.commands.uses_index())?;
             let earlier = self.earlier.find_all(listed.id).during("read the journal")?;
@@ -96,11 +102,17 @@ impl GrowingFeed<'_> {
         Ok(())
     }
 
-    fn end_list(&mut self, pool: &Pool<'_>) -> Result<()> {
-        self.lines = None;
+    fn end_batch(&mut self, pool: &Pool<'_>) -> Result<()> {
+        self.last_line = None;
         let decisions = self.planner.end_list();
         self.add_decisions(pool, decisions)?;
         self.ready.extend(self.batcher.finish());
+        Ok(())
+    }
+
+    fn end_list(&mut self, pool: &Pool<'_>) -> Result<()> {
+        self.lines = None;
+        self.end_batch(pool)?;
         match pool.tracker.lock().status.total {
             0 => Err(Error::invalid("the standard input has no pieces, so there is nothing to run", "")),
             _ => self.plan.sync(),
@@ -114,6 +126,9 @@ impl Feed for GrowingFeed<'_> {
             let Some(lines) = &self.lines else { break };
             match lines.recv_timeout(if may_wait { WAIT_INTERVAL } else { Duration::ZERO }) {
                 Ok(piece) => self.add_piece(pool, piece?)?,
+                Err(RecvTimeoutError::Timeout) if self.last_line.is_some_and(|at| at.elapsed() > MAX_BATCH_WAIT) => {
+                    self.end_batch(pool)?
+                }
                 Err(RecvTimeoutError::Timeout) => return Ok(Next::Later),
                 Err(RecvTimeoutError::Disconnected) => self.end_list(pool)?,
             }

@@ -136,6 +136,12 @@ impl<'p> Pool<'p> {
 
     fn note_error(&self, result: Result<()>) {
         if let Err(error) = result {
+            if matches!(error, Error::ShiftedAnswers(_)) {
+                let mut memory = self.memory.lock();
+                memory.history.discredit(self.start);
+                // The run fails anyway, and the first error is the one to report.
+                let _ = self.folder.write_memory(&memory);
+            }
             self.error.lock().get_or_insert(error);
             self.run.executor.stop();
         }

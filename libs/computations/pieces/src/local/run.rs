@@ -252,8 +252,16 @@ impl LocalRun {
     ) -> Result<()> {
         let batcher = Batcher::new(&self.description, pool.context.commands);
         let counter = PieceCounter::default();
-        let mut feed =
-            GrowingFeed { lines: Some(lines), planner, plan, earlier, batcher, counter, ready: VecDeque::new() };
+        let mut feed = GrowingFeed {
+            lines: Some(lines),
+            planner,
+            plan,
+            earlier,
+            batcher,
+            counter,
+            ready: VecDeque::new(),
+            last_line: None,
+        };
         pool.run_pieces(&mut feed, self.workers, kind, earlier)?;
         if feed.lines.is_some() && self.stopped().is_some() {
             self.end_early(pool);

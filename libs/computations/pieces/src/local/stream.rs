@@ -7,10 +7,7 @@ use std::{
 };
 
 use super::{RunFolder, data::LocalBundles};
-use crate::{
-    Extent, IoContext as _, Record, Result,
-    results::{OutputJoiner, copy_extent},
-};
+use crate::{Extent, IoContext as _, Record, Result, bundle::OutputJoiner, results::copy_extent};
 
 /// The output of a piece that has ended; empty after a failure.
 pub(super) struct EndedOutput {

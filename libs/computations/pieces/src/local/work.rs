@@ -6,7 +6,9 @@ use super::{
     feed::{Feed, Next},
     pool::Pool,
 };
-use crate::{BundleWriter, IoContext as _, JournalIndex, ListedPiece, Outcome, PieceWorker, Record, Result, SeenPath};
+use crate::{
+    BundleWriter, Error, IoContext as _, JournalIndex, ListedPiece, Outcome, PieceWorker, Record, Result, SeenPath,
+};
 
 /// Time for which a worker waits for the feed before it takes its owner to be waiting for a line.
 const FEED_PATIENCE: std::time::Duration = std::time::Duration::from_millis(5);
@@ -33,8 +35,10 @@ impl WorkerThread<'_> {
     pub fn work(mut self, feed: &Mutex<&mut dyn Feed>) -> Result<()> {
         let worked = self.take_pieces(feed);
         let closed = self.worker.close(self.pool.context);
-        self.release(closed.as_ref().ok().cloned().flatten());
-        worked.and(closed.map(drop))
+        let released = self.release(closed.as_ref().ok().cloned().flatten());
+        self.pool.add_notes(self.worker.take_remark());
+        // First, because that error keeps the results from being reused.
+        closed.and(released).and(worked)
     }
 
     fn take_pieces(&mut self, feed: &Mutex<&mut dyn Feed>) -> Result<()> {
@@ -48,7 +52,7 @@ impl WorkerThread<'_> {
                 Next::End => break,
             };
             let fault = self.worker.check_last_answer(self.pool.context, pieces.first())?;
-            self.release(fault);
+            self.release(fault)?;
             if !pieces.is_empty() {
                 let paths = pieces.iter().map(|listed| self.read_paths(listed)).collect::<Result<Vec<_>>>()?;
                 self.run_batch(&pieces, &paths)?;
@@ -58,14 +62,13 @@ impl WorkerThread<'_> {
     }
 
     /// Counts the held record; as a failure if its process has printed more.
-    fn release(&mut self, fault: Option<String>) {
-        match self.held.take() {
-            Some((listed, mut record)) => {
-                fault.into_iter().for_each(|reason| record.revoke(reason));
-                self.pool.end_pieces(&[listed], vec![record]);
-            }
-            None => self.pool.add_notes(fault.map(|reason| format!("after its last piece, {reason}"))),
-        }
+    fn release(&mut self, fault: Option<String>) -> Result<()> {
+        let Some((listed, mut record)) = self.held.take() else {
+            return fault.map_or(Ok(()), |fault| Err(Error::after_record(&fault)));
+        };
+        fault.into_iter().for_each(|reason| record.revoke(reason));
+        self.pool.end_pieces(&[listed], vec![record]);
+        Ok(())
     }
 
     fn is_log(&self, seen: &SeenPath) -> bool {

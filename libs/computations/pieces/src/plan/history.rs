@@ -45,6 +45,8 @@ pub struct History {
     last_id: EditionId,
     /// Hashes of the words of the command that name outputs.
     written_words: BTreeSet<u32>,
+    /// Starts whose results may belong to other pieces.
+    discredited: BTreeSet<Start>,
 }
 
 impl History {
@@ -63,6 +65,15 @@ impl History {
     /// Returns true if the records of an edition are still needed.
     pub fn keeps(&self, id: EditionId) -> bool {
         self.editions.iter().any(|edition| edition.id == id)
+    }
+
+    /// Lets no later start reuse a result of this one.
+    pub fn discredit(&mut self, start: Start) {
+        self.discredited.insert(start);
+    }
+
+    pub(super) fn is_discredited(&self, start: Start) -> bool {
+        self.discredited.contains(&start)
     }
 
     /// Returns true if a word of the command names outputs.

@@ -91,8 +91,8 @@ struct Cutter<'c> {
     is_quoted: bool,
     /// Position after the last quote that closed a cell. Another quote there is a doubled one.
     closed: u64,
-    /// Number of records that exceed the size, and the first line of the first.
-    oversized: Option<(u32, u64)>,
+    /// Number of records that exceed the size, and the first and last line of the first.
+    oversized: Option<(u32, u64, u64)>,
 }
 
 /// Lists one piece per chunk of a text. `name` is that of its file.
@@ -226,7 +226,7 @@ impl<'c> Cutter<'c> {
         if end.offset - self.chunk_start.offset > self.rules.bytes {
             self.end_chunk(buffer)?;
             if end.offset - self.chunk_start.offset > self.rules.bytes {
-                self.oversized.get_or_insert((0, self.record_end.lines + 1)).0 += 1;
+                self.oversized.get_or_insert((0, self.record_end.lines + 1, end.lines)).0 += 1;
             }
         }
         self.record_end = end;
@@ -305,8 +305,12 @@ impl<'c> Cutter<'c> {
             self.end_record(end, &buffer)?;
         }
         self.end_chunk(&buffer)?;
-        self.list.notes.extend(self.oversized.map(|(count, line)| {
-            let what = if self.rules.group_lines == 1 { "line" } else { "group of lines" };
+        self.list.notes.extend(self.oversized.map(|(count, line, last)| {
+            let what = match self.rules.group_lines {
+                1 if last > line => format!("row, whose quotes reach to line {last},"),
+                1 => "line".to_owned(),
+                _ => "group of lines".to_owned(),
+            };
             format!(
                 "{}:{line}: this {what} is larger than the --chunk-size of {}, so it is a chunk of its own ({} in all)",
                 self.name,
@@ -319,7 +323,8 @@ impl<'c> Cutter<'c> {
 
     /// Checks the text after the last complete record, which has this many lines.
     fn check_last_record(&self, rest: &[u8], lines: u64) -> Result<()> {
-        if self.scanned.lines == 0 && rest.trim_ascii_end().contains(&b'\r') {
+        let has_bare_return = rest.trim_ascii_end().windows(2).any(|pair| pair[0] == b'\r' && pair[1] != b'\n');
+        if self.record_end.offset == 0 && has_bare_return {
             let message = format!("the lines of {} end with \\r, as on old Macs", self.name);
             return Err(Error::invalid(message, "convert it: tr '\\r' '\\n' < FILE | marea run … --chunks -"));
         }

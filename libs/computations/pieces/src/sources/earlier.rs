@@ -1,7 +1,7 @@
 //! `--from`: one piece per piece of an earlier run.
 
 use crate::{
-    Error, Phase, PieceInput, PieceKind, PieceList, Record, Result, RunStatus,
+    Error, Phase, Piece, PieceInput, PieceKind, PieceList, Record, Result, RunStatus,
     results::{PieceState, RunData},
 };
 
@@ -18,12 +18,15 @@ pub fn check_earlier_run(name: &str, status: &RunStatus) -> Result<()> {
     Err(Error::invalid(format!("--from: the run `{name}` {fault}: {state}"), hint))
 }
 
-/// Lists the results of the pieces of the complete run `name`. A batch is one piece, with the values of its first.
+/// Lists the results of the pieces of the complete run `name`. A batch is one piece.
 pub fn list_earlier(name: &str, data: &dyn RunData, limit: u32) -> Result<PieceList> {
     let values = data.kind().ok_or_else(|| {
         let hint = "repeat its command once, which reuses its results";
         Error::invalid(format!("--from: an earlier version of Marea stored the run `{name}`"), hint)
     })?;
+    let is_batch =
+        |state: Result<PieceState>| state.is_ok_and(|state| state.record.is_some_and(|record| record.batch.is_some()));
+    let values = if data.read_pieces().any(is_batch) { &PieceKind::Batches } else { values };
     let mut list =
         PieceList::new(PieceKind::Earlier { values: Box::new(values.clone()), has_only_files: false }, limit)?;
     let mut has_files = false;
@@ -37,7 +40,12 @@ pub fn list_earlier(name: &str, data: &dyn RunData, limit: u32) -> Result<PieceL
         has_files |= !record.files.is_empty() || !record.folders.is_empty();
         has_output |= record.stdout.bytes > 0;
         if !record.follows_in_batch() {
-            list.push_with_input(&listed.piece, Some(&PieceInput::from_record(record)))?;
+            let more = record.batch.map(|batch| format!(" and {} more", batch.size - 1)).unwrap_or_default();
+            let piece = match values {
+                PieceKind::Batches => Piece(vec![format!("{}{more}", listed.piece.label()).as_str().into()]),
+                _ => listed.piece,
+            };
+            list.push_with_input(&piece, Some(&PieceInput::from_record(record)))?;
         }
     }
     list.kind = PieceKind::Earlier { values: Box::new(values.clone()), has_only_files: has_files && !has_output };

@@ -48,6 +48,12 @@ impl GridItem {
     fn parse(text: String) -> Result<Self, String> {
         let numbers: Option<Vec<_>> = text.split("..").map(split_number).collect();
         let Some(numbers) = numbers.filter(|numbers| matches!(numbers.len(), 2 | 3)) else {
+            let is_number = |part: &str| part.trim_start_matches('.').parse::<f64>().is_ok_and(f64::is_finite);
+            if text.contains("..") && text.split("..").all(is_number) {
+                return Err(format!(
+                    "`{text}` is no range; expected plain numbers such as 1..4 or 0..1..0.25, or a list"
+                ));
+            }
             return Ok(Self::Value(text));
         };
         let decimals = numbers.iter().map(|(_, fraction)| fraction.len()).max().unwrap_or_default();

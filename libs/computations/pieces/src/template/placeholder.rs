@@ -226,6 +226,15 @@ impl Vocabulary<'_> {
             Self::Join | Self::Listed => Ok(known.filter(|known| *known == Placeholder::Out)),
             Self::Pieces(kind) => match (kind.without_grid(), known) {
                 (PieceKind::Earlier { .. }, Some(Placeholder::Value)) => Ok(Some(Placeholder::Inputs)),
+                (_, Some(Placeholder::Name | Placeholder::Stem | Placeholder::Parallel(_)))
+                    if kind.follows_batches() =>
+                {
+                    let message = format!("{{{name}}} has no single value, because the earlier run has batches");
+                    Err(Error::invalid(
+                        message,
+                        "the folder {} has the files of a whole batch; for names of your own, use {index}",
+                    ))
+                }
                 (PieceKind::Chunks, Some(known)) if !matches!(known, Placeholder::Index | Placeholder::Out) => {
                     Ok(find_column(kind, name, None).ok().flatten())
                 }

@@ -124,7 +124,7 @@ pub(crate) enum Statement {
 }
 
 /// Returns the commands among the statements.
-pub(crate) fn list_commands(statements: &[Statement]) -> impl Iterator<Item = &SimpleCommand> + Clone {
+pub(crate) fn list_commands(statements: &[Statement]) -> impl Iterator<Item = &SimpleCommand> {
     statements.iter().filter_map(|statement| match statement {
         Statement::Command(command) => Some(command),
         Statement::Enter | Statement::Leave => None,

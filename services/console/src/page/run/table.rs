@@ -11,8 +11,10 @@ use crate::page::frame::{Frame, NavigationItem};
 
 /// Number of rows on the page of the run itself.
 const PREVIEW_ROWS: usize = 12;
+/// Longer numbers are rounded, and longer texts may be cut off. The whole cell is then a tooltip.
+const MAX_NUMBER_CHARACTERS: usize = 10;
 /// Marea's own columns, which follow those of the pieces and their outputs here.
-const LAST_COLUMNS: [&str; 5] = ["state", "error", "exit_code", "seconds", "memory_bytes"];
+const LAST_COLUMNS: [&str; 5] = ["state", "exit_code", "seconds", "memory_bytes", "error"];
 
 /// Renders the page with the table. `base` is as in a [`RunView`](super::RunView), and `back` the page of the run.
 pub fn piece_table(
@@ -94,7 +96,15 @@ fn render_cell(column: &str, text: &str, base: &str) -> Markup {
             ("memory_bytes", Ok(bytes)) => (format_bytes(bytes as u64)),
             ("seconds", Ok(seconds)) => (format!("{seconds:.3}")),
             ("state", _) => span.bad[text == "failed"] { (text) },
+            (_, Ok(number)) if text.len() > MAX_NUMBER_CHARACTERS && text.contains('.') => span title=(text) { (round_number(number)) },
+            _ if text.len() > MAX_NUMBER_CHARACTERS => span.long title=(text) { (text) },
             _ => (text),
         }
     }
+}
+
+/// Returns a number with six significant digits.
+fn round_number(number: f64) -> String {
+    let rounded = format!("{number:.5e}");
+    if (1e-4..1e9).contains(&number.abs()) { rounded.parse::<f64>().unwrap_or(number).to_string() } else { rounded }
 }

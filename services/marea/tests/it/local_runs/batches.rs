@@ -18,6 +18,11 @@ fn each_word_with_a_placeholder_is_repeated_and_values_stay_whole() {
     }
     assert_reports(&user.run_shell("run text --lines list --batch 3", "cat {}.txt"), 2, &["a word of its own"]);
     assert_reports(&user.run_shell("run text --lines list --batch 3", "cat < {}"), 2, &["a word of its own"]);
+    assert_reports(
+        &user.run("run copy --lines list --batch 3 -- cp {} {out}/{name}"),
+        2,
+        &["only one argument with a placeholder"],
+    );
     assert_eq!(user.list("."), ["list"]);
 }
 
@@ -78,5 +83,7 @@ fn the_output_belongs_to_the_batch_in_tables_logs_and_later_steps() {
     assert_eq!(cells, [r#"["1","2"] "1 2""#, r#""3" "3""#]);
     assert!(ok(user.run("logs some --local --piece 2")).contains("1 2\n"));
     assert_eq!(ok(user.run("run next --from some -- wc -w")), "2\n1\n");
+    assert_eq!(user.read_table("next")[0]["value"], "1 and 1 more");
+    assert_reports(&user.run("run next --from some -- echo {name}"), 2, &["{name} has no single value"]);
     assert_eq!(ok(user.run("run some --range 1..3 --batch 3 -- echo")), "1 2 3\n");
 }

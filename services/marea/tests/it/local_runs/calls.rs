@@ -58,6 +58,8 @@ fn columns_are_keyword_arguments_of_the_annotated_types() {
     let ran = user
         .run(&format!("run fits --rows rows.csv --grid rate=0.5 --grid is_fast=no,yes --call work.py:fit {options}"));
     assert_eq!(ok(ran), "{\"loss\": 1.5, \"fast\": false}\n{\"loss\": 1.5, \"fast\": true}\n");
+    let unused = user.run(&format!("run fits --rows rows.csv --grid rate=1 --call work.py:fit {options}"));
+    assert_reports(&unused, 0, &["`is_fast` keeps its default, and no parameter takes: note"]);
     let misspelled =
         user.run(&format!("run fits --rows rows.csv --grid rate=1 --grid fast=no --call work.py:fit {options}"));
     assert_reports(&misspelled, 2, &["fast"]);

@@ -59,6 +59,7 @@ fn each_chunk_is_a_whole_table_and_the_result_has_one_heading() {
     assert_eq!(ok(user.run("run count --chunks even.txt --heading --chunk-size 40 -- wc -l")), "11\n11\n11\n");
     ok(user.run("run copy --chunks even.txt --heading --chunk-size 40 -- cat"));
     assert_eq!(ok(user.run("run next --from copy -- uniq")), "h\nrow\nrow\nrow\n");
+    assert_eq!(ok(user.run("run next --from copy --batch 2 -- uniq")), "h\nrow\nrow\n");
 }
 
 #[test]

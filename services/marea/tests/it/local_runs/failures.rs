@@ -74,3 +74,9 @@ fn a_failed_join_is_reported_and_a_corrected_one_reuses_the_pieces() {
     assert_reports(&ran, 0, &["2 reused"]);
     assert_eq!(ran.out, "2\n1\n");
 }
+
+#[test]
+fn the_last_lines_of_a_piece_have_no_color_codes() {
+    let ran = User::new().run_shell("run red --range 1..1", r"printf '\033[1;31merror\033[0m in {}\n' >&2; false");
+    assert_reports(&ran, 1, &["exit code 1\n    error in 1\n"]);
+}

@@ -49,6 +49,8 @@ fn a_wrong_grid_is_refused_before_anything_runs() {
         ("--grid a=1..100000 --grid b=1..1000", "100,000 × 1,000 pieces, more than 10,000,000"),
         ("--range 1..1000 --grid b=1..100000", "1,000 × 100,000 pieces"),
         ("--grid a=0.1..0.5", "needs a step"),
+        ("--grid a=1e-4..1e-2", "is no range"),
+        ("--grid a=1...3", "is no range"),
         ("--grid a=3..1", "the lower number first"),
         ("--grid a=1,,2", "a value of a is empty"),
         ("--grid a", "expected NAME=VALUES"),

@@ -103,7 +103,7 @@ async fn stream_prints_finished_outputs_in_order_and_once() {
 
 #[test]
 fn stream_answers_each_line_before_the_next_arrives() {
-    for command in ["-- echo", "--persistent -- cat"] {
+    for command in ["-- echo", "--persistent -- cat", "--batch 9 -- echo"] {
         let user = User::new();
         for lines in [&["a\n", "b\n", "a\n"][..], &["b\n", "c\n"]] {
             let mut run =

@@ -55,9 +55,45 @@ fn a_second_line_fails_its_piece_and_is_never_taken_for_the_next_answer() {
 }
 
 #[test]
+fn a_late_second_line_is_also_found_while_the_next_piece_waits_for_its_turn() {
+    let user = User::new();
+    let text = "while read x; do echo out$x; if [ $x = 1 ]; then sleep 0.1; echo more; fi; done";
+    let ran = user.run_shell("run paced --range 1..3 --persistent --workers 1 --rate 3/s", text);
+    assert_reports(&ran, 1, &["failed: 1: it printed a second line"]);
+    assert_eq!(user.run("result paced --local").out, "out2\nout3\n");
+}
+
+#[test]
+fn after_a_second_line_of_a_command_that_reads_ahead_no_answer_is_reused() {
+    let user = User::new();
+    let text = "cat | while read x; do sleep 0.1; echo out$x; if [ $x = 2 ] && ls | grep -q 'b[r]oken'; then sleep 0.1; echo more; fi; done";
+    user.write("broken", "");
+    assert_reports(&user.run_shell("run ahead --range 1..5 --persistent --workers 1", text), 1, &["is out of step"]);
+    std::fs::remove_file(user.locate("broken")).expect("removed");
+    let ran = user.run_shell("run ahead --range 1..5 --persistent --workers 1", text);
+    assert_reports(&ran, 0, &["0 reused"]);
+    assert_eq!(ran.out, "out1\nout2\nout3\nout4\nout5\n");
+}
+
+#[test]
+fn a_failure_after_the_last_answer_is_reported() {
+    let ran = User::new().run_shell("run late --range 1..1 --persistent", "cat; echo no commit >&2; exit 3");
+    assert_reports(&ran, 0, &["ended badly (exit code 3): no commit"]);
+}
+
+#[test]
+fn a_column_cannot_hide_the_value() {
+    assert_reports(
+        &User::new().run("run same --range 1..1 --grid value=2 --persistent -- cat"),
+        2,
+        &["own field `value`"],
+    );
+}
+
+#[test]
 fn a_line_before_the_first_piece_is_no_answer() {
     let ran = User::new().run_shell("run banner --range 1..1 --persistent", "echo loading; cat");
-    assert_reports(&ran, 1, &["it printed `loading` before it read a piece"]);
+    assert_reports(&ran, 1, &["it printed a line before it read a piece, `loading`"]);
 }
 
 #[test]
@@ -79,6 +115,10 @@ fn a_slow_command_behind_a_pipe_is_not_taken_for_one_that_buffers() {
     let user = User::new();
     assert_eq!(ok(user.run_shell("run slow --range 1..2 --persistent --workers 1", text)), "out1\nout2\n");
     assert_eq!(user.read("starts"), "start\n");
+
+    let script = "import sys, threading\ndef answer(line):\n    threading.Event().wait(2)\n    print(line, end='')\n\
+                  for line in sys.stdin:\n    threading.Thread(target=answer, args=[line]).start()\n";
+    assert_eq!(ok(user.run_with("run waits --range 1..1 --persistent -- python3 -c", &[script])), "1\n");
 }
 
 #[test]

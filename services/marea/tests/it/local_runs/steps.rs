@@ -45,6 +45,19 @@ fn columns_carry_over_to_commands_functions_and_tables() {
 }
 
 #[test]
+fn results_with_and_without_the_appended_folder_are_never_mixed() {
+    let user = User::new();
+    let run_both = |text: &str| {
+        user.write("in/b", text);
+        ok(user.run_shell("run first --each in", "cat {}; touch {out}/{name}"));
+        user.run("run second --from first -- echo")
+    };
+    user.write("in/a", "");
+    assert_ne!(ok(run_both("")), "\n\n");
+    assert_eq!(ok(run_both("text")), "\n\n");
+}
+
+#[test]
 fn a_missing_or_incomplete_earlier_run_is_named() {
     let user = User::new();
     assert_reports(&user.run("run second --from first -- cat"), 2, &["there is no run `first`"]);

@@ -163,7 +163,7 @@ impl Simulation {
                 )
             };
             let records = (0..).zip(message.list_steps()).map(identify).collect();
-            let report = Report { start: message.start, records, fatal: None };
+            let report = Report { start: message.start, records, ..Report::default() };
             self.task.store.write_report(&report).await.expect("stored");
             delivery.1 = None;
         }

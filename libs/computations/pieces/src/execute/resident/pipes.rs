@@ -19,7 +19,7 @@ use crate::{
     execute::{
         CHECK_INTERVAL, Protocol,
         process::{ErrorLog, READ_BYTES, WATCH},
-        relatives::{is_waiting_for_input, measure_cpu, measure_memory},
+        relatives::{Activity, measure_cpu, measure_memory, read_activity},
     },
     live::Stream,
 };
@@ -225,7 +225,7 @@ impl Pipes {
         self.peak_memory_kib = self.peak_memory_kib.max(measure_memory(self.pid));
         if self.may_be_idle {
             let has_worked = std::mem::replace(&mut watch.cpu_micros, measure_cpu(self.pid)) != watch.cpu_micros;
-            watch.idle = if !is_waiting_for_input(self.pid) {
+            watch.idle = if !matches!(read_activity(self.pid), Activity::Reading { .. }) {
                 0
             } else if has_worked {
                 1

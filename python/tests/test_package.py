@@ -99,7 +99,9 @@ class RunTest(FolderTest):
         self.assertEqual(caught.exception.exit_code, 2)
 
     def test_ctrl_c_stops_the_pieces(self) -> None:
-        script = "import marea; marea.run('echo $$ > {}.new; mv {}.new pid; exec sleep 60', name='slow', range='1..1')"
+        # A shell starts its background jobs, which may include these tests, with the signal ignored.
+        script = "import marea, signal; signal.signal(signal.SIGINT, signal.default_int_handler); "
+        script += "marea.run('echo $$ > {}.new; mv {}.new pid; exec sleep 60', name='slow', range='1..1')"
         with subprocess.Popen([sys.executable, "-c", script], stderr=subprocess.PIPE, text=True) as process:
             deadline = time.monotonic() + TIMEOUT_SECONDS
             while not Path("pid").exists() and process.poll() is None and time.monotonic() < deadline:

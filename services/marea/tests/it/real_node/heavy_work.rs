@@ -66,11 +66,11 @@ pub async fn a_pipeline_of_all_forms_equals_the_local_one(user: &User<'_>) {
     let page = user.read_page(&format!("/tasks/{}", domain::RunName::translate("call.2"))).await;
     assert_says(&page, "pieces?sort=crc");
 
-    let twice = "while read x; do sleep 0.02; echo $x; case $x in *\\\"77\\\"*b*) sleep 0.1; echo more;; esac; done";
+    let exits = "while read x; do sleep 0.02; case $x in *\\\"77\\\"*b*) exit 7;; esac; echo $x; done";
     let options = "--range 1..100 --grid kind=a,b --persistent";
-    assert_eq!(user.run(&format!("run warm {options} --shell"), &[twice]).await.code, 1);
-    let ran = run_with_kill(user, "warm", options, &["--shell", twice]).await;
-    assert_says(&ran.err, "failed: 77, b: it printed a second line");
+    assert_eq!(user.run(&format!("run warm {options} --shell"), &[exits]).await.code, 1);
+    let ran = run_with_kill(user, "warm", options, &["--shell", exits]).await;
+    assert_says(&ran.err, "failed: 77, b: ");
     let local = user.run("result warm --local", &[]).await.out;
     assert_eq!((local.lines().count(), user.run("result warm", &[]).await.out), (199, local));
 

@@ -35,5 +35,11 @@ fn main() -> io::Result<()> {
     STAND_INS.iter().try_for_each(|(name, script)| fs::write(folder.join(name), script))?;
     println!("cargo::rustc-link-arg-bins=-L{}", folder.display());
     println!("cargo::rustc-link-arg-bins=-static-pie");
+    println!("cargo::rerun-if-changed=name_lookup.c");
+    // As an object, because the linker would drop a library that nothing refers to.
+    for object in cc::Build::new().file("name_lookup.c").cargo_metadata(false).compile_intermediates() {
+        println!("cargo::rustc-link-arg-bins={}", object.display());
+    }
+    println!("cargo::rustc-link-arg-bins=-l:libc.a");
     Ok(())
 }

@@ -36,7 +36,7 @@ use patterns::LearnedPatterns;
 pub use rule_state::{LatestRound, RuleState};
 
 /// Time between two reads of the rule file and the ConfigMaps.
-const RELOAD_INTERVAL: Duration = Duration::from_secs(5);
+const RELOAD_INTERVAL: Duration = Duration::from_secs(2);
 /// Time between two searches for other autoscalers.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(15);
 /// Longest time for which a request to pause a rule waits until the pause is stored.

@@ -39,7 +39,11 @@ bootstrap::settings! {
         /// IAM API (AWS or compatible) that creates a user per task, limited to the task's folder. If empty, all tasks
         /// get the login of `task_storage_options`.
         task_storage_iam: String = String::new(),
-        /// Random text from which the passwords of tasks are derived. If it changes, each task needs `marea rotate`.
+        /// Index of Python packages for computations, which may contain a login: `https://user:password@host/simple`.
+        /// If empty, the default of uv.
+        task_python_index: Secret = Secret::default(),
+        /// Random text from which the passwords of tasks and the keys of their secrets are derived. If it changes, each
+        /// task needs `marea rotate`.
         task_secret: Secret = Secret::default(),
     }
 }

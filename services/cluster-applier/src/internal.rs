@@ -5,6 +5,7 @@ mod error_responses;
 mod kinds;
 mod plan;
 mod results;
+mod run_control;
 mod runs;
 mod uploads;
 
@@ -55,13 +56,16 @@ pub fn routes(context: &Context, clusters: &Clusters, servers: &TaskServers) -> 
         .route("/internal/uploads/{tenant}", post(uploads::announce_upload))
         .route("/internal/uploads/{tenant}/{id}", get(uploads::read_upload_state))
         .route("/internal/uploads/{tenant}/{id}/{part}", put(uploads::store_part))
-        .route("/internal/runs/{id}/{part}", get(runs::read_run));
+        .route("/internal/runs/{id}/{part}", get(runs::read_run))
+        .route("/internal/stops/{id}/{start}", put(run_control::request_stop))
+        .route("/internal/secrets/{tenant}/{id}", put(run_control::store_secrets));
     OpenApiRouter::new()
         .routes(routes!(plan::plan_revision))
         .routes(routes!(diagnostics::explain_health))
         .routes(routes!(diagnostics::read_logs))
         .routes(routes!(results::read_result))
         .routes(routes!(kinds::look_up_kinds))
+        .route("/internal/limits/{tenant}", get(run_control::read_limits))
         .layer(from_fn_with_state(api.clone(), limit_request))
         .merge(storage)
         .layer(from_fn_with_state(api.clone(), check_token))

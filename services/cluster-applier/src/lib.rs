@@ -42,6 +42,7 @@ mod log_excerpts;
 mod notes;
 mod publish;
 mod revision_applier;
+mod run_pods;
 mod running_step;
 mod step_handler;
 mod task_servers;

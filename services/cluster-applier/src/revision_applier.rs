@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bootstrap::Context;
 use cluster::{ApplyResult, Session, StepError};
+use computation::{INDEX_VARIABLE, RUN_FAILED, SECRET_PREFIX, SecretValues, find_run_spec};
 use domain::{Problem, Rendered, Revision, TaskId, TaskKey, TaskServer};
 use manifests::annotations::{FROM, UPLOAD};
 use task_services::{Limits, ServerAccess, TaskServers};
@@ -46,7 +47,9 @@ impl RevisionApplier<'_> {
         let kept = earlier.iter().flat_map(|earlier| &earlier.needs).copied();
         let kept = kept.filter(|need| self.context.platform.offers(*need));
         let needs: BTreeSet<TaskServer> = rendered.needs.iter().copied().chain(kept).collect();
-        let ServerAccess { variables, warnings } = self.provide(&needs, rendered, generation, &known).await?;
+        let of_run = self.list_run_variables(rendered).await?;
+        let ServerAccess { mut variables, warnings } = self.provide(&needs, rendered, generation, &known).await?;
+        variables.extend(of_run);
         let mut applied = self.session.clone().with_credentials(variables, generation).apply(rendered).await?;
         applied.warnings.extend(warnings);
         Ok(applied)
@@ -69,6 +72,30 @@ impl RevisionApplier<'_> {
     /// Credentials in the Secret are used only if they have this generation.
     async fn read_credentials_generation(&self) -> Result<Revision, StepError> {
         self.history.credentials_generation(self.revision).await.map_err(records_unavailable)
+    }
+
+    /// Returns the variables with the secrets of a computation, and with the index for its packages.
+    async fn list_run_variables(&self, rendered: &Rendered) -> Result<BTreeMap<String, String>, StepError> {
+        let mut variables = BTreeMap::new();
+        let Some(spec) = rendered.objects.iter().find_map(|object| find_run_spec(&object.manifest)) else {
+            return Ok(variables);
+        };
+        if let Some(index) = self.servers.python_index().filter(|_| spec.has_packages) {
+            variables.insert(INDEX_VARIABLE.to_owned(), index.to_owned());
+        }
+        if spec.run.secret.is_empty() {
+            return Ok(variables);
+        }
+        let stored = self.context.records.read_secrets(self.key).await.map_err(records_unavailable)?;
+        let json = stored.and_then(|stored| self.servers.unseal(self.key, &stored.sealed));
+        let SecretValues(mut values) = json.and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default();
+        for name in &spec.run.secret {
+            let message = || format!("the task has no value for the secret {name}; run it again with --secret {name}");
+            let value =
+                values.remove(name).ok_or_else(|| StepError::Failed(vec![Problem::error(RUN_FAILED, message())]))?;
+            variables.insert(format!("{SECRET_PREFIX}{name}"), value);
+        }
+        Ok(variables)
     }
 
     /// Returns the task whose outputs a revision wants to read. Anybody can write its id into a manifest, so this checks

@@ -5,6 +5,7 @@ mod apply;
 mod delete;
 mod end;
 mod revert;
+mod supervise;
 
 use bootstrap::Context;
 use cluster::{ApplyResult, Observation, Session, StepError, Verdict};

@@ -22,10 +22,14 @@ use domain::{
 };
 use tasks::{History, RecordReader};
 
-pub use self::{body::SentComputation, command_runs::list_attached};
 use self::{
     body::{AnyComputation, ComputationForm, read_computation},
+    command_runs::Place,
     parameters::{RerunQuery, RunQuery},
+};
+pub use self::{
+    body::{SentComputation, SentRun},
+    command_runs::list_attached,
 };
 use crate::{
     EntrypointService,
@@ -38,6 +42,7 @@ use crate::{
     plan::Plan,
     read::take_files,
     submit::NewTask,
+    target::resolve_target,
 };
 
 /// Run a computation
@@ -77,16 +82,19 @@ pub async fn run_computation(
     let sent = read_computation(request).await?;
     let (name, computation_hash, tenant) =
         (sent.name().clone(), Some(hash_sent_computation(&sent)), &origin.caller.tenant);
+    let mut secrets = None;
     let files = match sent {
-        SentComputation::Command(run, files) => {
-            Box::pin(service.write_command_run((run, files), tenant, None, query.dry_run)).await?
+        SentComputation::Command(sent) => {
+            secrets = sent.secrets.clone();
+            let place = Place { tenant, target: &options.target, last: None, is_dry_run: query.dry_run };
+            Box::pin(service.write_command_run(sent, place)).await?
         }
         SentComputation::Programs(computation) => {
             let computation = service.choose_servers(computation, &[]);
             accept_files(write_manifests(&computation), &computation, tenant)?
         }
     };
-    let task = NewTask { name: Some(name.clone()), files, options, idempotency_key, computation_hash };
+    let task = NewTask { name: Some(name.clone()), files, options, idempotency_key, computation_hash, secrets };
     let response = match query.dry_run {
         true => service.plan_task(&origin.caller, task).await,
         false => service.store_task(&origin, task).await.map(respond_accepted),
@@ -133,16 +141,23 @@ pub async fn rerun_computation(
     request: Request,
 ) -> Result<Response, HttpError> {
     caller.require_scope(Scope::Write)?;
-    let options = query.revision_options(&service.targets)?;
+    let mut options = query.revision_options(&service.targets)?;
     let key = service.task_finder(&caller.tenant.name).find_to_change(&id).await?;
     let headers = request.headers().clone();
     let origin = Origin::new(caller, &headers);
     let sent = read_computation(request).await?;
     let (computation_hash, tenant) = (Some(hash_sent_computation(&sent)), &origin.caller.tenant);
     let last = service.read_last_run(&key, &sent).await?;
+    let mut secrets = None;
     let sources = match sent {
-        SentComputation::Command(run, files) => {
-            Box::pin(service.write_command_run((run, files), tenant, Some((key.id, &last)), query.dry_run)).await?
+        SentComputation::Command(sent) => {
+            secrets = sent.secrets.clone().or_else(|| sent.run.secret.is_empty().then(Default::default));
+            // The number of Deployments changes with the sizes of workers.
+            options.confirm_prune = true;
+            let (history, command) = service.read_history(&key).await?;
+            let target = resolve_target(&history, &command, options.clone()).await?.target;
+            let place = Place { tenant, target: &target, last: Some((&key, &last)), is_dry_run: query.dry_run };
+            Box::pin(service.write_command_run(sent, place)).await?
         }
         SentComputation::Programs(computation) => {
             let computation = service.choose_servers(computation, &last);
@@ -154,7 +169,7 @@ pub async fn rerun_computation(
         }
     };
     let action = Action::Apply { sources };
-    let next = NextCommand { computation_hash, ..NextCommand::new(action, options, &headers)? };
+    let next = NextCommand { computation_hash, secrets, ..NextCommand::new(action, options, &headers)? };
     if query.dry_run {
         return service.plan_command(&origin.caller, &key, next).await;
     }

@@ -8,7 +8,7 @@ use sha2::{Digest, Sha256};
 
 use crate::{
     EntrypointService,
-    computations::{SentComputation, list_attached},
+    computations::{SentComputation, SentRun, list_attached},
     request_files::hash_files,
 };
 
@@ -37,7 +37,8 @@ pub fn hash_request(operation: &str, options: &Options, files: &[SourceFile]) ->
 pub fn hash_sent_computation(sent: &SentComputation) -> String {
     match sent {
         SentComputation::Programs(computation) => hash_computation(computation),
-        SentComputation::Command(run, files) => {
+        // Without the secrets, because a stored hash would allow guessing them.
+        SentComputation::Command(SentRun { run, files, .. }) => {
             let json = serde_json::to_vec(&(run, list_attached(files).0)).expect("a computation has only text as keys");
             to_hex(&Sha256::digest(json))
         }

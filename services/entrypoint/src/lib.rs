@@ -21,7 +21,9 @@ mod read;
 mod replace;
 mod request_files;
 mod result;
+mod run_progress;
 mod runs;
+mod secrets;
 mod submit;
 mod sweep;
 mod target;
@@ -49,6 +51,8 @@ bootstrap::settings! {
         targets: BTreeMap<String, String> = BTreeMap::new(),
         /// Image with the runner, which the cluster for tasks pulls for computations.
         runner_image: String = DEFAULT_RUNNER_IMAGE.into(),
+        /// Whether the workers of computations prefer spot nodes, unless a computation says otherwise.
+        spot_workers: bool = false,
         /// Seconds between sweeps of abandoned records; 0 disables them.
         sweep_seconds: u64 = 3600,
     }
@@ -63,6 +67,7 @@ struct ServiceParts {
     applier: ApplierClient,
     targets: Vec<String>,
     runner_image: String,
+    spot_workers: bool,
     known_tasks: quota::KnownTasks,
 }
 
@@ -75,6 +80,7 @@ impl EntrypointService {
             applier,
             targets,
             runner_image: config.runner_image.clone(),
+            spot_workers: config.spot_workers,
             known_tasks: quota::KnownTasks::default(),
         }))
     }
@@ -101,7 +107,8 @@ pub fn routes(context: &Context, config: &Config) -> OpenApiRouter {
         .routes(routes!(computations::rerun_computation))
         .routes(routes!(uploads::announce_upload))
         .routes(routes!(uploads::store_part))
-        .routes(routes!(runs::read_progress))
+        .routes(routes!(run_progress::read_progress))
+        .routes(routes!(run_progress::stop_run))
         .routes(routes!(runs::read_output))
         .routes(routes!(runs::read_files))
         .routes(routes!(runs::read_log))

@@ -7,6 +7,7 @@ use axum::{
     response::Response,
 };
 use bootstrap::{Caller, HttpError};
+use computation::SecretValues;
 use domain::{Action, Command, Options, Problem, Revision, State, TaskKey, api::Accepted};
 use tasks::{FindError, History};
 
@@ -39,13 +40,22 @@ pub struct NextCommand {
     /// Hash of the computation, if the request contains one. A repeated request has the same hash, but its files may
     /// differ, because Marea generates them and they also depend on the last run.
     pub computation_hash: Option<String>,
+    /// Values that replace the secrets of the computation.
+    pub secrets: Option<SecretValues>,
 }
 
 impl NextCommand {
     /// Reads the conditions from the request's headers.
     pub fn new(action: Action, options: Options, headers: &HeaderMap) -> Result<Self, HttpError> {
         let idempotency_key = read_idempotency_key(headers)?.map(str::to_owned);
-        Ok(Self { action, options, if_match: read_if_match(headers)?, idempotency_key, computation_hash: None })
+        Ok(Self {
+            action,
+            options,
+            if_match: read_if_match(headers)?,
+            idempotency_key,
+            computation_hash: None,
+            secrets: None,
+        })
     }
 
     fn hash_change(&self, key: &TaskKey) -> String {
@@ -88,6 +98,9 @@ impl EntrypointService {
             let (action, options) = (next.action.clone(), resolve_target(&history, &last, next.options.clone()).await?);
             let command = origin.new_command(key.id, last.name, last.revision + 1, action, options);
             let command = Command { idempotency: next.idempotency_key.as_deref().map(hash_key), ..command };
+            if let Some(values) = &next.secrets {
+                self.replace_secrets(key, values).await?;
+            }
             if self.context.records.create_command(&command).await? {
                 return self.publish_and_wait(&command).await;
             }

@@ -1,10 +1,9 @@
-//! `GET /swj/{id}/…`: progress, output, files, table and log of a computation that consists of one command.
+//! `GET /swj/{id}/…`: output, files, table and log of a computation that consists of one command.
 
 use axum::{
-    Json,
     body::Bytes,
     extract::State,
-    http::{Method, StatusCode, header},
+    http::{Method, header},
     response::Response,
 };
 use bootstrap::{
@@ -14,10 +13,9 @@ use bootstrap::{
         error_responses::{Denied, Invalid},
     },
 };
-use computation::{RunSpec, read_run_spec};
-use domain::{TaskKey, TaskStatus, TenantName, access::Scope};
+use domain::{TaskKey, access::Scope};
 use pieces::{
-    Phase, PieceTail, RunStatus,
+    PieceTail,
     results::{SortedTable, TableFormat},
 };
 use serde::Deserialize;
@@ -26,7 +24,6 @@ use utoipa::IntoParams;
 use crate::{
     EntrypointService,
     error_responses::{AmbiguousId, Busy, NoRun},
-    read::take_files,
     result::CONTENT_POLICY,
 };
 
@@ -89,42 +86,6 @@ pub struct TailQuery {
     piece: String,
 }
 
-/// Get the progress of a computation
-///
-/// Returns the numbers of done and failed pieces, the time left, the running pieces, the first failures and the first files.
-#[utoipa::path(
-    get, path = "/swj/{id}/progress", tag = "tasks", operation_id = "progress",
-    params(("id" = String, Path, description = "Id or name of the task, or the end of its id.")),
-    responses(
-        (status = 200, description = "Progress of the latest revision.", body = RunStatus),
-        Invalid, Denied, NoRun, AmbiguousId, Busy,
-    ),
-)]
-pub async fn read_progress(
-    State(service): State<EntrypointService>,
-    caller: Caller,
-    Path(id): Path<String>,
-    Query(NoParameters {}): Query<NoParameters>,
-) -> Result<Json<RunStatus>, HttpError> {
-    let (key, spec) = service.find_run(&caller, &id).await?;
-    Ok(Json(service.read_run_status(&key, spec).await?))
-}
-
-/// Returns why a task has failed, for a computation that could not say so itself.
-fn explain_failure(task: &TaskStatus) -> Option<String> {
-    if !matches!(task.state, domain::State::Failed | domain::State::Rejected) {
-        return None;
-    }
-    let problem = task.revisions.first()?.problems.iter().find(|problem| problem.is_error());
-    Some(match problem {
-        Some(problem) if problem.message.starts_with("DeadlineExceeded") => {
-            "the run has reached its time limit".to_owned()
-        }
-        Some(problem) => format!("{}: {}", problem.object, problem.message),
-        None => format!("the task is {}", task.state.as_str()),
-    })
-}
-
 /// Get the output of a computation
 ///
 /// Streams the standard output of `join`, or else that of the successful pieces in their order.
@@ -143,7 +104,7 @@ pub async fn read_output(
     Query(OutputQuery { from, to }): Query<OutputQuery>,
 ) -> Result<Response, HttpError> {
     let query = [("from", from.map(|from| from.to_string())), ("to", to.map(|to| to.to_string()))];
-    service.read_run(&service.find_run(&caller, &id).await?.0, "output", &query).await
+    service.read_run(&service.find_run(&caller, &id).await?, "output", &query).await
 }
 
 /// Get the files of a computation
@@ -163,7 +124,7 @@ pub async fn read_files(
     Path(id): Path<String>,
     Query(FilesQuery { path }): Query<FilesQuery>,
 ) -> Result<Response, HttpError> {
-    service.read_run(&service.find_run(&caller, &id).await?.0, "files", &[("path", path)]).await
+    service.read_run(&service.find_run(&caller, &id).await?, "files", &[("path", path)]).await
 }
 
 /// Get the log of a computation
@@ -183,7 +144,7 @@ pub async fn read_log(
     Path(id): Path<String>,
     Query(LogQuery { piece }): Query<LogQuery>,
 ) -> Result<Response, HttpError> {
-    service.read_run(&service.find_run(&caller, &id).await?.0, "log", &[("piece", piece)]).await
+    service.read_run(&service.find_run(&caller, &id).await?, "log", &[("piece", piece)]).await
 }
 
 /// Get the table of a computation
@@ -205,7 +166,7 @@ pub async fn read_table(
     Query(TableQuery { format }): Query<TableQuery>,
 ) -> Result<Response, HttpError> {
     let query = [("format", (format == Some(TableFormat::Jsonl)).then(|| "jsonl".to_owned()))];
-    service.read_run(&service.find_run(&caller, &id).await?.0, "table", &query).await
+    service.read_run(&service.find_run(&caller, &id).await?, "table", &query).await
 }
 
 /// Get the first pieces of a computation
@@ -226,7 +187,7 @@ pub async fn read_pieces(
     Query(PiecesQuery { sort, descending }): Query<PiecesQuery>,
 ) -> Result<Response, HttpError> {
     let query = [("sort", sort), ("descending", descending.map(|descending| descending.to_string()))];
-    service.read_run(&service.find_run(&caller, &id).await?.0, "pieces", &query).await
+    service.read_run(&service.find_run(&caller, &id).await?, "pieces", &query).await
 }
 
 /// Get the latest output of a piece
@@ -247,7 +208,7 @@ pub async fn read_tail(
     Query(TailQuery { piece }): Query<TailQuery>,
 ) -> Result<Response, HttpError> {
     let query = [("piece", Some(piece))];
-    service.read_run(&service.find_run(&caller, &id).await?.0, "tail", &query).await
+    service.read_run(&service.find_run(&caller, &id).await?, "tail", &query).await
 }
 
 /// Get the records of a computation
@@ -268,49 +229,17 @@ pub async fn read_records(
     Path(id): Path<String>,
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<Response, HttpError> {
-    service.read_run(&service.find_run(&caller, &id).await?.0, "records", &[]).await
+    service.read_run(&service.find_run(&caller, &id).await?, "records", &[]).await
 }
 
 impl EntrypointService {
     /// Finds a task of the caller whose latest revision runs a command.
-    async fn find_run(&self, caller: &Caller, id: &str) -> Result<(TaskKey, RunSpec), HttpError> {
+    async fn find_run(&self, caller: &Caller, id: &str) -> Result<TaskKey, HttpError> {
         caller.require_scope(Scope::Read)?;
-        self.find_run_of(&caller.tenant.name, id).await
+        Ok(self.find_run_of(&caller.tenant.name, id).await?.key)
     }
 
-    pub(crate) async fn find_run_of(&self, tenant: &TenantName, id: &str) -> Result<(TaskKey, RunSpec), HttpError> {
-        let key = self.task_finder(tenant).find(id).await?;
-        let (history, last) = self.read_history(&key).await?;
-        let spec = read_run_spec(&take_files(history.follow_reverts(last).await?.0)?);
-        let detail = "the task is deleted, or runs no command over pieces";
-        Ok((key, spec.ok_or_else(|| HttpError::new(StatusCode::NOT_FOUND, "no-pieces", detail))?))
-    }
-
-    /// Returns the progress of the latest start.
-    pub(crate) async fn read_run_status(
-        &self,
-        key: &TaskKey,
-        RunSpec { run, start, .. }: RunSpec,
-    ) -> Result<RunStatus, HttpError> {
-        // Read first: a coordinator stores its last status before the task ends.
-        let task = self.context.states.read_status(key).await?;
-        let stored: Option<RunStatus> = bootstrap::read_answer(self.read_run(key, "progress", &[]).await?).await?;
-        let new = || RunStatus {
-            name: run.name.to_string(),
-            command: run.describe(None).show_command(),
-            start,
-            ..RunStatus::default()
-        };
-        let mut status = stored.filter(|status| status.start >= start).unwrap_or_else(new);
-        // For a moment after a new revision, the state is still that of the last one.
-        let is_current = |task: &&TaskStatus| task.updated >= status.started();
-        if let Some(reason) = task.as_deref().filter(is_current).and_then(explain_failure) {
-            status.end(Phase::Failed, reason);
-        }
-        Ok(status)
-    }
-
-    async fn read_run(
+    pub(crate) async fn read_run(
         &self,
         key: &TaskKey,
         part: &str,

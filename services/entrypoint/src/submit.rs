@@ -5,6 +5,7 @@ use axum::{
     response::Response,
 };
 use bootstrap::{Caller, HttpError, http::Query};
+use computation::SecretValues;
 use domain::{Action, Command, Options, Revision, SourceFile, TaskId, TaskKey, TaskName, access::Scope, api::Accepted};
 
 use crate::{
@@ -56,7 +57,7 @@ pub async fn submit_task(
     let idempotency_key = read_idempotency_key(request.headers())?.map(str::to_owned);
     let origin = Origin::new(caller, request.headers());
     let files = read_files(request).await?;
-    let task = NewTask { name: query.name, files, options, idempotency_key, computation_hash: None };
+    let task = NewTask { name: query.name, files, options, idempotency_key, computation_hash: None, secrets: None };
     if query.dry_run {
         return service.plan_task(&origin.caller, task).await;
     }
@@ -76,6 +77,8 @@ pub struct NewTask {
     /// Hash of the computation, if the request contains one. A repeated request has the same hash, but `files` may
     /// differ, because Marea generates them and they also depend on the servers for tasks.
     pub computation_hash: Option<String>,
+    /// Values of the computation's secrets.
+    pub secrets: Option<SecretValues>,
 }
 
 impl NewTask {
@@ -111,6 +114,9 @@ impl EntrypointService {
         let name = self.claim_task_name(&tenant.name, task.name, id).await?;
         let action = Action::Apply { sources: task.files };
         let command = origin.new_command(id, name, FIRST_REVISION, action, task.options);
+        if let Some(values) = &task.secrets {
+            self.replace_secrets(&command.key(), values).await?;
+        }
         if self.context.records.create_command(&command).await? {
             if tenant.max_tasks > 0 {
                 self.known_tasks.add_stored(&command.key());

@@ -13,7 +13,9 @@ use cli_platform::options::{
     ApplyOptions, CheckOptions, DeadLetterCommand, DiffOptions, GetOptions, RevertOptions, RotateOptions,
     ScalingCommand, TenantCommand, TokenCommand, VersionsOptions,
 };
-use cli_runs::options::{ComputationOptions, DeleteOptions, ListOptions, LogsOptions, ResultOptions, StatusOptions};
+use cli_runs::options::{
+    ComputationOptions, DeleteOptions, ListOptions, LogsOptions, ResultOptions, StatusOptions, StopOptions,
+};
 #[cfg(feature = "full")]
 use cli_up::options::{FractalOptions, UpOptions};
 
@@ -49,6 +51,8 @@ pub enum Command {
     Run(Box<ComputationOptions>),
     /// Print or save the result of a computation.
     Result(ResultOptions),
+    /// Stop a run and keep its finished pieces; the same `marea run` continues it.
+    Stop(StopOptions),
     /// Give a task new credentials for the servers that Marea provides, and restart the pods that use them.
     ///
     /// A Job that runs keeps the old credentials and may fail.

@@ -5,7 +5,7 @@ use cli_base::{CommandResult, connect::create_client, options::GlobalOptions, ui
 use cli_contests::{cast, contest, vote};
 #[cfg(feature = "full")]
 use cli_platform::{apply, check, dead_letter, diff, doctor, get, revert, rotate, scaling, tenant, token, versions};
-use cli_runs::{delete, list, logs, result, run, runs, status};
+use cli_runs::{delete, list, logs, result, run, runs, status, stop};
 #[cfg(feature = "full")]
 use contests::ContestKind;
 
@@ -19,6 +19,7 @@ pub async fn run(command: Command, global: &GlobalOptions, ui: &mut Ui) -> Comma
         Command::Apply(options) => apply::run(&create_client(global)?, options, ui).await,
         Command::Run(options) => run::run(*options, global, ui).await,
         Command::Result(options) => result::run(&options, global, ui).await,
+        Command::Stop(options) => stop::run(&options, global, ui).await,
         #[cfg(feature = "full")]
         Command::Rotate(options) => rotate::run(&create_client(global)?, &options, ui).await,
         Command::Status(options) => status::run(&options, global, ui).await,

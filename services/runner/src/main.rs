@@ -17,24 +17,34 @@ mod worker;
 use std::process::ExitCode;
 
 use anyhow::{Result, bail};
+use piece_store::{STORAGE_FULL_MARK, is_storage_full};
 
-use crate::task::Task;
+use crate::task::{TERMINATION_LOG, Task};
 
 fn main() -> ExitCode {
     run().unwrap_or_else(|error| {
         eprintln!("error: {error:#}");
+        if error.chain().filter_map(|cause| cause.downcast_ref()).any(is_storage_full) {
+            // Nothing can be stored, so this is the only way to report it.
+            let _ = std::fs::write(TERMINATION_LOG, STORAGE_FULL_MARK);
+        }
         ExitCode::FAILURE
     })
 }
 
+/// Runs a role to its end. Does not wait for blocking work that it has given up.
+fn run_role(role: impl AsyncFnOnce(Task) -> Result<ExitCode>) -> Result<ExitCode> {
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
+    let ended = runtime.block_on(async { Box::pin(role(Task::from_environment()?)).await });
+    runtime.shutdown_background();
+    ended
+}
+
 fn run() -> Result<ExitCode> {
-    let runtime = || tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build();
     match std::env::args().nth(1).as_deref() {
-        Some("install") => install::install().map(|()| ExitCode::SUCCESS),
-        Some("work") => runtime()?.block_on(async { Box::pin(worker::run(Task::from_environment()?)).await }),
-        Some("coordinate") => {
-            runtime()?.block_on(async { Box::pin(coordinator::run(Task::from_environment()?)).await })
-        }
+        Some("install") => install::install(std::env::args().nth(2).is_some()).map(|()| ExitCode::SUCCESS),
+        Some("work") => install::use_own_certificates().and_then(|()| run_role(worker::run)),
+        Some("coordinate") => run_role(coordinator::run),
         Some("--version") => {
             println!("runner {}", env!("CARGO_PKG_VERSION"));
             Ok(ExitCode::SUCCESS)

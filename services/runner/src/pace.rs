@@ -6,8 +6,7 @@ use anyhow::{Context as _, Result};
 use futures::StreamExt as _;
 use lapin::{
     BasicProperties,
-    options::{BasicAckOptions, BasicPublishOptions, QueueDeclareOptions},
-    types::{AMQPValue, FieldTable},
+    options::{BasicAckOptions, BasicPublishOptions},
 };
 use pieces::{Executor, Pacer};
 use tokio::{
@@ -30,11 +29,7 @@ const STOP_INTERVAL: Duration = Duration::from_millis(100);
 
 async fn connect(task: &Task) -> Result<Queue> {
     let queue = task.open().await?;
-    let mut arguments = FieldTable::default();
-    arguments.insert("x-queue-type".into(), AMQPValue::LongString("classic".into()));
-    arguments.insert("x-max-length".into(), AMQPValue::LongInt(1));
-    let options = QueueDeclareOptions { durable: true, ..QueueDeclareOptions::default() };
-    limit_time(queue.channel.queue_declare(TURN_QUEUE.into(), options, arguments)).await?;
+    queue.declare(TURN_QUEUE, "classic", Some(("x-max-length", 1))).await?;
     Ok(queue)
 }
 

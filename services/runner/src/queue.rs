@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
-use computation::QUEUE;
+use computation::{IDLE_QUEUE, name_demand_queue, name_work_queue};
 use futures::StreamExt as _;
 use lapin::{
     BasicProperties, Channel, Connection, Consumer,
     options::{
         BasicCancelOptions, BasicConsumeOptions, BasicGetOptions, BasicNackOptions, BasicPublishOptions,
-        BasicQosOptions, ConfirmSelectOptions, QueueDeclareOptions, QueuePurgeOptions,
+        BasicQosOptions, ConfirmSelectOptions, QueueBindOptions, QueueDeclareOptions, QueuePurgeOptions,
     },
     types::{AMQPValue, FieldTable},
 };
@@ -20,8 +20,8 @@ use pieces::{
 
 use crate::task::Task;
 
-/// Queue for [`Queue::hold_placeholder`].
-const PLACEHOLDER_QUEUE: &str = "busy";
+/// Exchange for the bindings of idle workers. Nothing is published to it.
+const IDLE_EXCHANGE: &str = "amq.direct";
 /// Deliveries after which RabbitMQ drops a message. Its default is 20, and version 3 has no value for "never".
 const DELIVERY_LIMIT: i32 = i32::MAX;
 /// Time limit of a request to the broker. A paused broker keeps its connections open.
@@ -70,7 +70,7 @@ impl Message {
         let pieces = match (step, rest) {
             (Step::Piece(index), []) => vec![ListedPiece { index, id, piece, input: None }],
             (Step::Piece(_), rest) => Some(decode_object::<Vec<_>>(rest).ok()?).filter(|pieces| !pieces.is_empty())?,
-            (Step::Split | Step::Join, _) => vec![],
+            (Step::Packages | Step::Split | Step::Join, _) => vec![],
         };
         Some(Self { start, step, pieces })
     }
@@ -89,15 +89,19 @@ pub trait StepQueue {
     /// Returns false after the loss of the connection.
     fn is_open(&self) -> bool;
 
-    /// Returns the number of messages that no worker holds. A queue whose leader is slow reports 0.
-    async fn count_waiting(&self) -> Result<u32>;
+    /// Returns the number of messages for workers of a size that none of them holds. A queue whose leader is slow
+    /// reports 0.
+    async fn count_waiting(&self, size: u8) -> Result<u32>;
 
-    /// Removes the messages that no worker holds.
-    async fn purge(&self) -> Result<()>;
+    /// Removes these messages.
+    async fn purge(&self, size: u8) -> Result<()>;
 
     /// Publishes messages, and waits until the broker has handled them. A full queue refuses some; the coordinator
     /// sends those again when the queue is empty.
-    async fn publish(&self, messages: &[Message]) -> Result<()>;
+    async fn publish(&self, size: u8, messages: &[Message]) -> Result<()>;
+
+    /// Asks the autoscaler for a number of workers of a size.
+    async fn set_demand(&self, size: u8, workers: u32) -> Result<()>;
 }
 
 /// A connection to the queue. After an error, open a new one.
@@ -114,13 +118,12 @@ pub async fn limit_time<T>(request: impl Future<Output = lapin::Result<T>>) -> R
 impl Broker for Task {
     type Queue = Queue;
 
-    /// Connects, and declares the queue. The connection has the name of the pod, so the autoscaler spares busy workers.
+    /// Connects under the name of the pod.
     async fn open(&self) -> Result<Queue> {
         let opening = amqp::open_connection(&self.amqp_url, &self.pod, self.amqp_certificates.clone());
         let connection = opening.await.map_err(|why| anyhow!(why))?;
         let queue = Queue { channel: limit_time(connection.create_channel()).await?, _connection: connection };
         limit_time(queue.channel.confirm_select(ConfirmSelectOptions::default())).await?;
-        queue.count_waiting().await?;
         Ok(queue)
     }
 }
@@ -130,50 +133,69 @@ impl StepQueue for Queue {
         self.channel.status().connected()
     }
 
-    async fn count_waiting(&self) -> Result<u32> {
+    async fn count_waiting(&self, size: u8) -> Result<u32> {
+        self.declare(&name_work_queue(size), "quorum", Some(("x-delivery-limit", DELIVERY_LIMIT))).await
+    }
+
+    async fn purge(&self, size: u8) -> Result<()> {
+        self.count_waiting(size).await?;
+        limit_time(self.channel.queue_purge(name_work_queue(size).into(), QueuePurgeOptions::default())).await.map(drop)
+    }
+
+    async fn publish(&self, size: u8, messages: &[Message]) -> Result<()> {
+        if size > 0 {
+            self.count_waiting(size).await?;
+        }
+        self.publish_bodies(&name_work_queue(size), messages.iter().map(Message::encode)).await
+    }
+
+    async fn set_demand(&self, size: u8, workers: u32) -> Result<()> {
+        let name = name_demand_queue(size);
+        let before = self.declare(&name, "classic", None).await?;
+        for _ in workers..before {
+            limit_time(self.channel.basic_get(name.as_str().into(), BasicGetOptions { no_ack: true })).await?;
+        }
+        self.publish_bodies(&name, (before..workers).map(|_| vec![])).await
+    }
+}
+
+impl Queue {
+    /// Creates a queue of a type unless it exists, and returns its length.
+    pub async fn declare(&self, name: &str, kind: &str, setting: Option<(&str, i32)>) -> Result<u32> {
         let mut arguments = FieldTable::default();
-        arguments.insert("x-queue-type".into(), AMQPValue::LongString("quorum".into()));
-        arguments.insert("x-delivery-limit".into(), AMQPValue::LongInt(DELIVERY_LIMIT));
+        arguments.insert("x-queue-type".into(), AMQPValue::LongString(kind.into()));
+        if let Some((key, value)) = setting {
+            arguments.insert(key.into(), AMQPValue::LongInt(value));
+        }
         let options = QueueDeclareOptions { durable: true, ..QueueDeclareOptions::default() };
-        Ok(limit_time(self.channel.queue_declare(QUEUE.into(), options, arguments)).await?.message_count())
+        Ok(limit_time(self.channel.queue_declare(name.into(), options, arguments)).await?.message_count())
     }
 
-    async fn purge(&self) -> Result<()> {
-        limit_time(self.channel.queue_purge(QUEUE.into(), QueuePurgeOptions::default())).await.map(drop)
-    }
-
-    async fn publish(&self, messages: &[Message]) -> Result<()> {
+    async fn publish_bodies(&self, queue: &str, bodies: impl Iterator<Item = Vec<u8>>) -> Result<()> {
         let publish_all = async {
             let mut confirms = vec![];
-            for message in messages {
-                let body = message.encode();
+            for body in bodies {
                 let properties = BasicProperties::default().with_delivery_mode(PERSISTENT);
                 let options = BasicPublishOptions::default();
-                confirms.push(self.channel.basic_publish("".into(), QUEUE.into(), options, &body, properties).await?);
+                confirms.push(self.channel.basic_publish("".into(), queue.into(), options, &body, properties).await?);
             }
             futures::future::try_join_all(confirms).await.map(drop)
         };
         limit_time(publish_all).await
     }
-}
 
-impl Queue {
-    /// Takes a message without content, which stays unacknowledged until this connection ends. The autoscaler spares
-    /// only workers that hold a message, and that of a running piece ends with its connection.
-    pub async fn hold_placeholder(&self) -> Result<()> {
-        limit_time(async {
-            let options = QueueDeclareOptions { durable: true, ..QueueDeclareOptions::default() };
-            self.channel.queue_declare(PLACEHOLDER_QUEUE.into(), options, FieldTable::default()).await?;
-            while self.channel.basic_get(PLACEHOLDER_QUEUE.into(), BasicGetOptions::default()).await?.is_none() {
-                let (options, properties) = (BasicPublishOptions::default(), BasicProperties::default());
-                self.channel
-                    .basic_publish("".into(), PLACEHOLDER_QUEUE.into(), options, &[], properties)
-                    .await?
-                    .await?;
+    /// Shows the autoscaler whether it may end a pod. A binding is visible at once, and needs no connection: a worker
+    /// that is cut off in the middle of a piece stays busy.
+    pub async fn set_idle(&self, pod: &str, is_idle: bool) -> Result<()> {
+        self.declare(IDLE_QUEUE, "classic", None).await?;
+        let (queue, exchange, arguments) = (IDLE_QUEUE.into(), IDLE_EXCHANGE.into(), FieldTable::default());
+        match is_idle {
+            true => {
+                limit_time(self.channel.queue_bind(queue, exchange, pod.into(), QueueBindOptions::default(), arguments))
+                    .await
             }
-            Ok(())
-        })
-        .await
+            false => limit_time(self.channel.queue_unbind(queue, exchange, pod.into(), arguments)).await,
+        }
     }
 
     /// Starts a consumer that holds at most `prefetch` messages.

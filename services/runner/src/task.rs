@@ -3,10 +3,11 @@
 use std::{env, time::Duration};
 
 use anyhow::{Context as _, Result};
-use computation::{FileUpload, RunSpec, SPEC_VARIABLE};
+use buckets::{Bucket, ENDPOINT_VARIABLES, REGION_VARIABLES};
+use computation::{FileUpload, RunSpec, SECRET_PREFIX, SIZE_VARIABLE, SPEC_VARIABLE};
 use object_store::{ClientOptions, aws::AmazonS3Builder};
 use piece_store::{RunStore, StoreFolder, UploadError, UploadStore};
-use pieces::RunDescription;
+use pieces::{RunDescription, hash_value, sources::BucketAddress};
 use tls::Certificates;
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -14,12 +15,17 @@ use tokio::signal::unix::{SignalKind, signal};
 /// know a new pod yet. A signature is valid for five minutes at least.
 const STORAGE_RETRY_TIME: Duration = Duration::from_secs(240);
 
+/// File whose content Kubernetes shows in the status of an ended container.
+pub const TERMINATION_LOG: &str = "/dev/termination-log";
+
 /// A computation with its servers.
 #[derive(Clone)]
 pub struct Task {
     pub spec: RunSpec,
     /// Name of this pod.
     pub pod: String,
+    /// Size of this worker, from 0.
+    pub size: u8,
     pub amqp_url: String,
     pub amqp_certificates: Certificates,
     pub store: RunStore,
@@ -44,20 +50,43 @@ impl Task {
         let bucket = StoreFolder::open_s3(builder, ClientOptions::new(), "", STORAGE_RETRY_TIME)?;
         let folder = |name| read_variable(name).map(|prefix| bucket.join(prefix.trim_end_matches('/')));
         let (store, uploads) =
-            (RunStore::new(&folder("STORAGE_PREFIX")?), UploadStore::new(folder("STORAGE_UPLOADS")?));
-        let earlier = spec.earlier_task.map(|_| folder("STORAGE_FROM")).transpose()?.map(RunStore::open);
+            (RunStore::new(&folder("STORAGE_PREFIX")?), UploadStore::new(folder("STORAGE_UPLOADS")?.without_listing()));
+        let earlier = spec.earlier_task.map(|_| folder("STORAGE_FROM")).transpose()?;
+        let earlier = earlier.map(|folder| RunStore::open(folder.without_listing()));
         let amqp_certificates = Certificates {
             authorities: env::var("RABBITMQ_TLS_CA").ok(),
             certificate: env::var("RABBITMQ_TLS_CERT").ok(),
             key: env::var("RABBITMQ_TLS_KEY").ok(),
         };
         let (pod, amqp_url) = (read_variable("HOSTNAME")?, read_variable("AMQP_URL")?);
-        Ok(Self { spec, pod, amqp_url, amqp_certificates, store, uploads, earlier })
+        let size = env::var(SIZE_VARIABLE).ok().and_then(|size| size.parse().ok()).unwrap_or_default();
+        Ok(Self { spec, pod, size, amqp_url, amqp_certificates, store, uploads, earlier })
     }
 
     /// Returns what the computation does.
     pub fn describe(&self, upload: &FileUpload) -> RunDescription {
         self.spec.run.describe(upload.find_source())
+    }
+
+    /// Returns a variable that the user has given to the commands. Never one of the runner's own.
+    pub fn read_user_variable(&self, name: &str) -> Option<String> {
+        match self.spec.run.secret.contains(name) {
+            true => env::var(format!("{SECRET_PREFIX}{name}")).ok(),
+            false => self.spec.run.set.get(name).cloned(),
+        }
+    }
+
+    /// Opens a bucket of the user, with the user's key.
+    pub fn open_bucket(&self, address: &BucketAddress) -> pieces::Result<Bucket> {
+        let run = &self.spec.run;
+        let defaults = [(ENDPOINT_VARIABLES[1], &run.s3_endpoint), (REGION_VARIABLES[1], &run.s3_region)];
+        let read_default = |name: &str| defaults.iter().find(|(known, _)| *known == name)?.1.clone();
+        Bucket::open(address, |name| self.read_user_variable(name).or_else(|| read_default(name)))
+    }
+
+    /// Returns the number under which the versions of the packages are stored, if the computation has any.
+    pub fn identify_packages(&self, upload: &FileUpload) -> Option<u64> {
+        upload.find_requirements().map(|file| hash_value(&(&file.parts, &self.spec.run.image)))
     }
 
     /// Reads the list of the computation's files.

@@ -1,12 +1,13 @@
 //! Takes pieces from the queue and runs one after the other. A message is acknowledged after its result is stored.
 
-mod deaths;
+mod environment;
+mod marks;
+mod memory;
 mod outbox;
 mod signs;
 mod workspace;
 
 use std::{
-    convert::Infallible,
     process::ExitCode,
     sync::Arc,
     time::{Duration, Instant},
@@ -19,15 +20,15 @@ use lapin::{
     message::Delivery,
     options::{BasicAckOptions, BasicNackOptions},
 };
-use piece_store::Report;
-use pieces::{ListedPiece, Outcome, PieceId, Record, Step};
+use piece_store::{Death, DeathCause, Report};
+use pieces::{Ending, ListedPiece, Outcome, PieceId, Record, Step};
 use tokio::{sync::watch, time::sleep};
 
-pub use self::{deaths::Deaths, signs::HEARTBEAT_INTERVAL};
+pub use self::{marks::Marks, signs::HEARTBEAT_INTERVAL};
 use self::{outbox::Outbox, signs::SignSender, workspace::Workspace};
 use crate::{
     queue::{Broker as _, Message, Queue, StepQueue as _, limit_time},
-    task::{Task, listen_for_termination},
+    task::{TERMINATION_LOG, Task, listen_for_termination},
 };
 
 /// Work that a worker holds at a time, and whose outputs share a bundle. Longer pieces are taken one by one.
@@ -39,6 +40,8 @@ const MAX_PREFETCH: u16 = 512;
 const LONG_PIECE_TIME: Duration = Duration::from_secs(2);
 /// Time for which results wait for the next message before they are stored.
 const IDLE_TIME: Duration = Duration::from_millis(20);
+/// Time without a message after which the autoscaler may end this worker.
+const RELEASE_TIME: Duration = Duration::from_millis(500);
 /// Pause before the next attempt to connect, and after a message for newer workers.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
 
@@ -53,14 +56,18 @@ pub async fn run(task: Task) -> Result<ExitCode> {
         stop.send_replace(true)
     });
     let mut signal = stopped.clone();
-    let prepared = tokio::select! {
-        prepared = async { anyhow::Ok((Deaths::open(&task, computation::RUNNER_FOLDER.as_ref()).await?, Workspace::create(&task).await?)) } => prepared?,
+    let prepare = async {
+        let marks = Marks::open(&task, computation::RUNNER_FOLDER.as_ref(), TERMINATION_LOG.as_ref()).await?;
+        anyhow::Ok((marks, Arc::new(Workspace::create(&task).await?)))
+    };
+    let (marks, workspace) = tokio::select! {
+        prepared = prepare => prepared?,
         _ = signal.changed() => return Ok(ExitCode::SUCCESS),
     };
     let (outbox, held) = Outbox::new(&task);
-    let (deaths, workspace) = (prepared.0, Arc::new(prepared.1));
+    tokio::spawn(enforce_memory(Arc::clone(&workspace)));
     let mut signs = SignSender::new(&task, held, &workspace);
-    let mut worker = Worker { task: &task, workspace, deaths, outbox, stopped, message_time: None };
+    let mut worker = Worker { task: &task, workspace, marks, outbox, stopped, message_time: None, is_idle: false };
     tokio::select! {
         worked = Box::pin(worker.work()) => worked?,
         never = Box::pin(signs.send_regularly()) => match never {},
@@ -70,18 +77,9 @@ pub async fn run(task: Task) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Holds a placeholder from the time when the connection of the running piece is lost.
-async fn stay_busy(task: &Task, queue: &Queue) -> Infallible {
-    let mut other: Option<Queue> = None;
-    loop {
-        sleep(RETRY_PAUSE).await;
-        if !other.as_ref().unwrap_or(queue).is_open() {
-            let connect = async {
-                let queue = task.open().await?;
-                queue.hold_placeholder().await.map(|()| queue)
-            };
-            other = connect.await.ok();
-        }
+async fn enforce_memory(workspace: Arc<Workspace>) {
+    while let Some(pause) = workspace.memory.enforce(&workspace.executor) {
+        sleep(pause).await;
     }
 }
 
@@ -94,12 +92,14 @@ fn choose_prefetch(message_time: Option<Duration>) -> u16 {
 struct Worker<'t> {
     task: &'t Task,
     workspace: Arc<Workspace>,
-    deaths: Deaths<'t>,
+    marks: Marks,
     outbox: Outbox<'t>,
     /// Becomes true at SIGTERM.
     stopped: watch::Receiver<bool>,
     /// Recent time per message.
     message_time: Option<Duration>,
+    /// True if the autoscaler may end this worker.
+    is_idle: bool,
 }
 
 /// Consumer of a queue, with its limit.
@@ -115,7 +115,7 @@ impl Worker<'_> {
 
     async fn work(&mut self) -> Result<()> {
         while !self.is_stopped() {
-            let error = match self.task.open().await {
+            let error = match self.connect().await {
                 Ok(queue) => self.consume(&queue).await?.err(),
                 Err(error) => Some(error),
             };
@@ -175,14 +175,33 @@ impl Worker<'_> {
         }
         let subscription = match subscription {
             Some(subscription) => subscription,
-            None => subscription
-                .insert(Subscription { consumer: queue.subscribe(computation::QUEUE, prefetch).await?, prefetch }),
+            None => {
+                let consumer = queue.subscribe(&computation::name_work_queue(self.task.size), prefetch).await?;
+                subscription.insert(Subscription { consumer, prefetch })
+            }
         };
-        tokio::select! {
-            delivery = subscription.consumer.next() => Ok(Some(delivery.context("the consumer was cancelled")??)),
-            () = sleep(IDLE_TIME), if !self.outbox.is_empty() => Ok(None),
-            _ = self.stopped.changed() => Ok(None),
+        let delivery = tokio::select! {
+            delivery = subscription.consumer.next() => delivery.context("the consumer was cancelled")??,
+            () = sleep(IDLE_TIME), if !self.outbox.is_empty() => return Ok(None),
+            () = sleep(RELEASE_TIME), if !self.is_idle => return self.set_idle(queue, true).await.map(|()| None),
+            _ = self.stopped.changed() => return Ok(None),
+        };
+        if self.is_idle {
+            self.set_idle(queue, false).await?;
         }
+        Ok(Some(delivery))
+    }
+
+    async fn set_idle(&mut self, queue: &Queue, is_idle: bool) -> Result<()> {
+        self.is_idle = is_idle;
+        queue.set_idle(&self.task.pod, is_idle).await
+    }
+
+    /// Connects, and creates the queue. The last container of this pod may have been idle.
+    async fn connect(&mut self) -> Result<Queue> {
+        let queue = self.task.open().await?;
+        queue.count_waiting(self.task.size).await?;
+        self.set_idle(&queue, false).await.map(|()| queue)
     }
 
     async fn handle(
@@ -205,8 +224,14 @@ impl Worker<'_> {
                 return Ok(());
             }
         };
+        // It may have killed its last worker, which is not known yet.
+        if delivery.redelivered {
+            self.outbox.give_back(message.list_steps().collect());
+            self.outbox.acknowledge_later(delivery.acker);
+            return Ok(());
+        }
         self.outbox.hold(message.list_steps());
-        if self.run_message(message, delivery.redelivered, queue, subscription).await? {
+        if self.run_message(message, queue, subscription).await? {
             let time = began.elapsed();
             self.message_time = Some(self.message_time.map_or(time, |before| (before * 3 + time) / 4));
             self.outbox.acknowledge_later(delivery.acker);
@@ -218,36 +243,33 @@ impl Worker<'_> {
     async fn run_message(
         &mut self,
         Message { start, step, pieces }: Message,
-        is_redelivered: bool,
         queue: &Queue,
         subscription: &mut Option<Subscription>,
     ) -> Result<bool> {
-        let split = |pieces: Vec<ListedPiece>| pieces.into_iter().rev().map(|listed| vec![listed]);
         // The next ones are at the end.
         let mut pending: Vec<Vec<ListedPiece>> = if self.task.spec.run.batch.is_some() || pieces.is_empty() {
             vec![pieces]
         } else {
-            split(pieces).collect()
+            pieces.into_iter().rev().map(|listed| vec![listed]).collect()
         };
-        let mut deadly_batch = None;
+        let worker_memory = self.task.spec.find_memory(self.task.size).filter(|_| self.task.size > 0);
         while let Some(mut pieces) = pending.pop() {
             let step = pieces.first().map_or(step, |listed| Step::Piece(listed.index));
-            let outcome = match self.deaths.refuse(step, is_redelivered, deadly_batch == Some(step)).await? {
-                Some(_) if pieces.len() > 1 => {
-                    deadly_batch = Some(step);
-                    pending.extend(split(pieces));
-                    continue;
-                }
-                Some(failure) => Outcome::Ended(vec![failure]),
-                None => self.run_step(step, pieces.clone(), queue, subscription).await?,
-            };
-            match outcome {
+            match self.run_step(step, pieces.clone(), queue, subscription).await? {
                 Outcome::Stopped => return Ok(false),
                 Outcome::Halved(half) => pending.extend([pieces.split_off(half), pieces]),
+                Outcome::Ended(records) if self.needs_larger_worker(&records) => {
+                    let mark = self.marks.describe(step, pieces.len());
+                    self.task.store.write_death(Death { mark, cause: DeathCause::Memory }).await?;
+                    self.outbox.give_back(vec![step]);
+                }
                 Outcome::Ended(records) => {
-                    let identify = |(at, record): (usize, Record)| match pieces.get(at) {
-                        Some(listed) => (Step::Piece(listed.index), Record { id: listed.id, start, ..record }),
-                        None => (step, Record { id: PieceId::JOIN, start, ..record }),
+                    let identify = |(at, record): (usize, Record)| {
+                        let record = Record { start, worker_memory: worker_memory.map(str::to_owned), ..record };
+                        match pieces.get(at) {
+                            Some(listed) => (Step::Piece(listed.index), Record { id: listed.id, ..record }),
+                            None => (step, Record { id: PieceId::JOIN, ..record }),
+                        }
                     };
                     self.outbox.add(records.into_iter().enumerate().map(identify).collect(), &self.workspace).await?;
                 }
@@ -259,6 +281,14 @@ impl Worker<'_> {
         Ok(true)
     }
 
+    /// Returns true if a step has exceeded this worker's memory, and a larger one has a higher limit.
+    fn needs_larger_worker(&self, records: &[Record]) -> bool {
+        let Task { spec, size, .. } = self.task;
+        matches!(records, [Record { ending: Ending::OutOfMemory(_), .. }])
+            && spec.run.memory.is_some()
+            && size + 1 < spec.count_sizes()
+    }
+
     async fn run_step(
         &mut self,
         step: Step,
@@ -266,10 +296,10 @@ impl Worker<'_> {
         queue: &Queue,
         subscription: &mut Option<Subscription>,
     ) -> Result<Outcome> {
-        self.deaths.mark(step)?;
+        self.marks.set(step, pieces.len())?;
         let workspace = Arc::clone(&self.workspace);
         let mut running = tokio::task::spawn_blocking(move || workspace.run(step, &pieces));
-        let (mut is_long, mut staying_busy) = (false, Box::pin(stay_busy(self.task, queue)));
+        let mut is_long = false;
         let mut revoked = Ok(());
         let ran = loop {
             tokio::select! {
@@ -283,14 +313,13 @@ impl Worker<'_> {
                     revoked = self.revoke_last_result();
                     self.outbox.flush().await?;
                 }
-                never = &mut staying_busy => match never {},
                 Ok(()) = self.stopped.changed() => self.workspace.executor.stop(),
             }
         };
         let ran = revoked.and(self.revoke_last_result()).and(ran);
-        // After SIGTERM, the mark ends with the pod. If the container starts again, the piece has sent the signal.
+        // After SIGTERM, the mark counts if the pod was evicted, or if the piece has sent the signal.
         if !self.is_stopped() {
-            self.deaths.clear()?;
+            self.marks.clear()?;
         }
         match ran {
             Ok(outcome) => Ok(outcome),
@@ -307,7 +336,7 @@ impl Worker<'_> {
         if !discredits {
             self.outbox.flush().await?;
         }
-        let report = Report { start: self.task.spec.start, records: vec![], fatal: Some(reason), discredits };
+        let report = Report { start: self.task.spec.start, fatal: Some(reason), discredits, ..Report::default() };
         self.task.store.write_report(&report).await?;
         self.stopped.wait_for(|is_stopped| *is_stopped).await?;
         Ok(())

@@ -1,7 +1,8 @@
-//! The commands of the light `marea`: they run computations, and follow, fetch and delete runs and tasks.
+//! The commands of the light `marea`: they run computations, and follow, stop, fetch and delete runs and tasks.
 //!
 //! They talk to a server only through `client`. Runs on this computer are the work of the crate `pieces`.
 
+mod bucket;
 pub mod delete;
 pub mod find;
 mod kept_claims;
@@ -14,5 +15,6 @@ pub mod result;
 pub mod run;
 pub mod runs;
 pub mod status;
+pub mod stop;
 pub mod undo;
 pub mod wait;

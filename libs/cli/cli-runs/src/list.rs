@@ -12,6 +12,7 @@ use cli_base::{
     ui::{Tone, Ui},
 };
 use client::{Client, TaskFilter};
+use computation::{RUN_FAILED, RUN_STOPPED};
 use domain::{State, TaskStatus};
 use jiff::Timestamp;
 use serde_json::json;
@@ -21,6 +22,9 @@ use crate::{
     options::ListOptions,
     progress,
 };
+
+/// Maximum number of characters in a note.
+const MAX_NOTE_LENGTH: usize = 100;
 
 /// Runs the command `list`.
 pub async fn run(client: &Client, options: &ListOptions, ui: &mut Ui) -> CommandResult {
@@ -118,7 +122,7 @@ fn task_table(tasks: &[TaskStatus], wide: bool) -> Table {
     if wide {
         columns.extend(["ID", "LIVE", "CREATED"]);
     }
-    let has_notes = tasks.iter().any(|task| task.describe_automatic_revert().is_some());
+    let has_notes = tasks.iter().any(|task| describe_note(task).is_some());
     columns.extend(has_notes.then_some("NOTE"));
     let mut table = Table::new(&columns);
     let now = Timestamp::now();
@@ -136,10 +140,21 @@ fn task_table(tasks: &[TaskStatus], wide: bool) -> Table {
             let live = task.live_revision.map_or("-".to_owned(), |n| n.to_string());
             row.extend([task.id.to_string().into(), live.into(), task.created.to_string().into()]);
         }
-        row.extend(has_notes.then(|| task.describe_automatic_revert().unwrap_or_default().into()));
+        row.extend(has_notes.then(|| describe_note(task).unwrap_or_default().into()));
         table.row(row);
     }
     table
+}
+
+/// Returns why a run has ended early, or that a task was reverted.
+fn describe_note(task: &TaskStatus) -> Option<String> {
+    let of_run = || {
+        let mut problems = task.revisions.first()?.problems.iter();
+        let message = &problems.find(|problem| [RUN_FAILED, RUN_STOPPED].contains(&problem.code.as_str()))?.message;
+        let end = message.char_indices().nth(MAX_NOTE_LENGTH).map(|(end, _)| end);
+        Some(end.map_or_else(|| message.clone(), |end| format!("{}…", &message[..end])))
+    };
+    task.describe_automatic_revert().or_else(of_run)
 }
 
 /// Returns the health of a task in one word, or `-` if it has no objects.

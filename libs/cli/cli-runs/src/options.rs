@@ -3,7 +3,7 @@
 mod computation;
 mod tasks;
 
-pub use computation::{COMMON_RUN_OPTIONS, ComputationOptions, PieceOptions, ResultOptions, SaveOptions};
+pub use computation::{COMMON_RUN_OPTIONS, ComputationOptions, PieceOptions, ResultOptions, SaveOptions, StopOptions};
 pub use tasks::{
     DEFAULT_TIMEOUT, DeleteOptions, FailureReaction, ListOptions, LogsOptions, RevisionOptions, StatusOptions,
     WaitOptions,

@@ -18,7 +18,7 @@ use cli_base::{
 use client::{Client, ComputationResult, Error, RunOutput};
 use domain::{State, TaskStatus};
 use futures::TryStreamExt as _;
-use pieces::{RunStatus, format::format_count};
+use pieces::{EarlierResult, RunStatus, format::format_count};
 
 use crate::{
     options::ResultOptions,
@@ -57,9 +57,15 @@ pub async fn run(options: &ResultOptions, global: &GlobalOptions, ui: &mut Ui) -
 
 /// Prints the output of a run of pieces, or saves it and its files.
 async fn deliver_run(run: &Run, status: &RunStatus, options: &ResultOptions, ui: &mut Ui) -> CommandResult {
+    let earlier;
+    let mut status = status;
     if status.total == 0 {
-        let reason = status.error.as_deref().unwrap_or("it has not listed its pieces yet");
-        return Err(Failure::failed(format!("the run {} has no result: {}", status.name, escape_controls(reason))));
+        let reason = escape_controls(status.error.as_deref().unwrap_or("it has not listed its pieces yet"));
+        let missing = || Failure::failed(format!("the run {} has no result: {reason}", status.name));
+        let EarlierResult { total, done, file_count, folder_count } = status.earlier.ok_or_else(missing)?;
+        let error = Some(format!("they are from an earlier start, because the latest has none: {reason}"));
+        earlier = RunStatus { total, done, file_count, folder_count, error, ..status.clone() };
+        status = &earlier;
     }
     let what = options.table.map_or(RunOutput::Text, RunOutput::Table);
     match (&options.output, &options.saving.save) {
@@ -73,7 +79,7 @@ async fn deliver_run(run: &Run, status: &RunStatus, options: &ResultOptions, ui:
         _ => run.print(what, ui).await.or_else(Failure::ignore_closed_output)?,
     }
     match &options.saving.save {
-        Some(folder) => run.save(status, folder, options.saving.overwrite).await?,
+        Some(folder) => run.save(status, folder, options.saving.overwrite, &[]).await?,
         None if status.file_count > 0 => {
             report!("the result has {}; write them with --save DIR", format_count(status.file_count, "file"))
         }

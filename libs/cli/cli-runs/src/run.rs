@@ -7,16 +7,24 @@ mod local;
 mod machine;
 mod plain_text;
 mod programs;
+mod requirements;
+mod secrets;
 mod signals;
 mod source;
 mod upload;
 
 use std::path::PathBuf;
 
+use buckets::Bucket;
 use cli_base::{CommandResult, connect::create_client, failure::Failure, options::GlobalOptions, report, ui::Ui};
-use pieces::{PieceCommands, PieceKind, RawText, RunDescription, Work, follow::InputFiles};
+use pieces::{
+    PieceCommands, PieceKind, PieceList, RawText, RunDescription, Work, follow::InputFiles, sources::BucketAddress,
+};
 
-use crate::options::ComputationOptions;
+use crate::{
+    bucket::{open_bucket, parse_address},
+    options::ComputationOptions,
+};
 
 /// Hint for a command line that lacks the command.
 const EXAMPLE: &str = "for example: {marea} run sizes --each photos -- wc -c {}";
@@ -24,6 +32,7 @@ const EXAMPLE: &str = "for example: {marea} run sizes --each photos -- wc -c {}"
 /// Runs the command `run`.
 pub async fn run(mut options: ComputationOptions, global: &GlobalOptions, ui: &mut Ui) -> CommandResult {
     warn_about_options([("--stable-for", options.revision_options.stable_for.take().is_some())], "on a computation");
+    secrets::warn_about_open_secrets(&options);
     if options.work.is_some() || options.work_image.is_some() {
         return match &options.export {
             Some(folder) => programs::export(&options, folder, ui),
@@ -34,6 +43,7 @@ pub async fn run(mut options: ComputationOptions, global: &GlobalOptions, ui: &m
         return Err(Failure::usage("--export needs --work; the manifests of a command depend on its uploaded files")
             .hint("print them after the start with `{marea} get NAME`, or print the commands with --dry-run"));
     }
+    let secrets = secrets::read_secrets(&options)?;
     let run = description::describe_run(&options)?;
     if let Some(path) = options.pieces.saving.save.as_ref().filter(|path| path.exists() && !path.is_dir()) {
         return Err(Failure::usage(format!("--save: `{}` is not a folder", RawText::from(&**path))));
@@ -41,7 +51,7 @@ pub async fn run(mut options: ComputationOptions, global: &GlobalOptions, ui: &m
     let has_text = options.pieces.lines.is_some() || options.pieces.rows.is_some();
     warn_about_options([("--encoding", options.pieces.encoding.is_some() && !has_text)], "without --lines or --rows");
     match &options.image {
-        Some(image) => Box::pin(cluster::run(image, &run, &options, global, ui)).await,
+        Some(image) => Box::pin(cluster::run(image, &run, &secrets, &options, global, ui)).await,
         None => local::run(run, &options, global, ui).await,
     }
 }
@@ -85,6 +95,18 @@ fn check_commands(
         warn("--save has no files to write, because the command does not use {out}; it prints its result".to_owned());
     }
     Ok(commands)
+}
+
+/// Returns the place in a bucket that `--save` names.
+fn find_save_address(options: &ComputationOptions) -> Result<Option<BucketAddress>, Failure> {
+    options.pieces.saving.save.as_deref().map_or(Ok(None), |path| parse_address("--save", path))
+}
+
+/// Lists the objects of `--each` from this computer.
+async fn list_objects(address: &BucketAddress, options: &ComputationOptions) -> Result<(PieceList, Bucket), Failure> {
+    let (bucket, save) = (open_bucket(address, &options.set)?, find_save_address(options)?);
+    let list = move || bucket.list_pieces(save.as_ref()).map(|list| (list, bucket));
+    Ok(tokio::task::spawn_blocking(list).await.map_err(Failure::failed)??)
 }
 
 fn warn(text: String) {

@@ -4,13 +4,11 @@ mod follow;
 mod local;
 mod progress;
 mod report;
+mod save;
 mod tail;
 mod terminal;
 
-use std::{
-    io::{self, IsTerminal as _, Write},
-    path::Path,
-};
+use std::io::{self, IsTerminal as _, Write};
 
 use cli_base::{
     CommandResult,
@@ -18,17 +16,14 @@ use cli_base::{
     failure::{Exit, Failure},
     options::{GlobalOptions, OutputFormat},
     report,
-    shell::quote_path,
     ui::Ui,
 };
 use client::{Client, RunOutput};
 use domain::{RunName, State, TaskStatus};
-use futures::TryStreamExt as _;
-use pieces::{Phase, RunStatus, Saver, format::format_count, local::RunFolder, results};
-use tokio_util::io::{StreamReader, SyncIoBridge};
+use pieces::{Phase, RunStatus, format::format_count, local::RunFolder, results, sources::BucketAddress};
 
 pub use self::{
-    follow::follow_task,
+    follow::{FollowedTask, follow_task},
     local::{delete_local_runs, find_local_run, list_local_runs, open_local_runs, print_run, show_local_run},
     report::describe_run,
 };
@@ -36,7 +31,11 @@ pub(crate) use self::{
     progress::{RunProgress, StatusLine},
     terminal::TerminalText,
 };
-use crate::{find, options::PieceOptions, result::copy_result};
+use crate::{
+    find,
+    options::{ComputationOptions, PieceOptions},
+    result::copy_result,
+};
 
 /// Number of lines of the result that `run` shows on a terminal.
 const PREVIEW_LINES: usize = 20;
@@ -112,51 +111,20 @@ impl Run {
         self.write(what, &mut text).await?;
         Ok(text.finish().map(drop)?)
     }
-
-    /// Writes the files of the result into a folder.
-    pub async fn save(&self, status: &RunStatus, folder: &Path, overwrites: bool) -> CommandResult {
-        if !status.has_files() && status.phase.has_ended() {
-            report!("warning: the result has no files, so nothing was saved; commands write them to {{out}}");
-            return Ok(());
-        }
-        let mut saver = match open_local_runs() {
-            Ok(runs) => runs.open_saver(&status.name, folder, overwrites)?,
-            Err(_) => Saver::open(folder, overwrites)?,
-        };
-        let report = match self {
-            Self::Local(run) => results::save_files(&run.open_data()?, &mut saver).map(|()| saver.finish())?,
-            Self::Remote(client, id) => {
-                let parts = client.get_run_output(id, RunOutput::Archive).await?.into_stream();
-                let archive =
-                    SyncIoBridge::new(StreamReader::new(parts.map_ok(bytes::Bytes::from).map_err(io::Error::other)));
-                let saving = move || results::save_archive(archive, &mut saver).map(|()| saver.finish());
-                tokio::task::spawn_blocking(saving).await.map_err(Failure::failed)??
-            }
-        };
-        report!("saved {} in {}", format_count(report.saved, "file"), folder.display());
-        if report.outdated > 0 {
-            report!("it also holds {} of earlier results", format_count(report.outdated, "file"));
-        }
-        if report.refused == 0 {
-            return Ok(());
-        }
-        let reasons: String = report.refusals.iter().map(|reason| format!("\n  {reason}")).collect();
-        let again =
-            format!("{{marea}} result {}{} --save {} --overwrite", status.name, self.option(), quote_path(folder));
-        Err(Failure::failed(format!("{} not saved:{reasons}", format_count(report.refused, "file")))
-            .hint(format_args!("choose another folder, or replace existing files: {again}")))
-    }
 }
 
 /// Reports the end of a run, saves its files and prints its result.
-pub async fn finish_run(run: &Run, status: &RunStatus, options: &PieceOptions, ui: &mut Ui) -> CommandResult {
+pub async fn finish_run(run: &Run, status: &RunStatus, options: &ComputationOptions, ui: &mut Ui) -> CommandResult {
+    let ComputationOptions { pieces: options, set, .. } = options;
     let saving = &options.saving;
     describe_run(status).iter().for_each(|line| report!("{line}"));
     if status.error_output.is_some() && status.failures.is_empty() {
         report!("see all of it: {} logs {}{}", ui.program, status.name, run.option());
     }
     let saved = match saving.save.as_ref().filter(|_| status.phase != Phase::Interrupted) {
-        Some(folder) if status.has_files() => run.save(status, folder, saving.overwrite).await,
+        // The coordinator has written to the bucket.
+        Some(place) if matches!(run, Run::Remote(..)) && BucketAddress::is_meant(place) => Ok(()),
+        Some(place) if status.has_files() => run.save(status, place, saving.overwrite, set).await,
         _ => Ok(()),
     };
     print_outcome(run, status, options, ui).await.or_else(Failure::ignore_closed_output)?;
@@ -208,7 +176,7 @@ fn explain_end(run: &Run, status: &RunStatus) -> Option<Failure> {
     let again = "the same command runs only what is missing";
     Some(match (status.phase, status.failures.first()) {
         (Phase::Interrupted, _) => Failure::new(Exit::Interrupted, error).hint(again),
-        (_, Some(failed)) if failed.label == "--split" => Failure::failed(error),
+        (_, Some(failed)) if ["--split", "--requirements"].contains(&failed.label.as_str()) => Failure::failed(error),
         (_, Some(failed)) => {
             let is_plain =
                 |label: &str| label.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"./_".contains(&byte));

@@ -25,7 +25,7 @@ use crate::{
     options::{ListOptions, StatusOptions},
     problems,
     progress::{MANY_OBJECTS, Progress, describe_added},
-    runs::{self, Found},
+    runs::{self, FollowedTask, Found},
     wait,
 };
 
@@ -61,7 +61,9 @@ async fn show_task(client: &Client, mut status: TaskStatus, options: &StatusOpti
     // The task is shown even if its progress cannot be read.
     let mut run = if is_for_people { client.find_progress(&status).await.ok().flatten() } else { None };
     if options.watch && run.is_some() {
-        run = Some(runs::follow_task(client, status.id, &status.name, status.desired_revision, None, None).await?);
+        let task =
+            FollowedTask { id: status.id, name: &status.name, revision: status.desired_revision, ends_with_run: false };
+        run = Some(runs::follow_task(client, task, None, None).await?);
         status = client.get_status(&status.id.to_string()).await?;
     } else if options.watch {
         return watch_task(client, status, ui).await;
@@ -133,6 +135,10 @@ fn print_task(status: &TaskStatus, run: Option<&RunStatus>, ui: &mut Ui) -> Comm
     let wide = ui.format == OutputFormat::Wide;
     print_head(status, ui)?;
     run.map_or(Ok(()), |run| runs::print_run(run, ui))?;
+    // Marea has written the manifests of a run, which says itself what it waits for and why it has failed.
+    if run.is_some() && !wide {
+        return Ok(());
+    }
     let many = status.objects.len() > MANY_OBJECTS && !wide;
     if many {
         print_grouped_objects(status, ui)?;

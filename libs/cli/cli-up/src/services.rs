@@ -82,6 +82,7 @@ impl ServiceConfigs {
                 listen: None,
                 applier_url: own.clone(),
                 runner_image: settings.own.runner_image.clone(),
+                spot_workers: settings.own.spot_workers,
                 ..entrypoint::Config::default()
             },
             status: status_worker::Config { applier_url: own.clone(), ..settings.status.clone() },

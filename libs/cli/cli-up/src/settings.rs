@@ -25,6 +25,8 @@ bootstrap::settings! {
         kube_context: String = String::new(),
         /// Image with the runner, which a real cluster pulls for computations.
         runner_image: String = entrypoint::DEFAULT_RUNNER_IMAGE.into(),
+        /// Whether the workers of computations prefer spot nodes, unless a computation says otherwise.
+        spot_workers: bool = false,
     }
 }
 
@@ -202,7 +204,7 @@ fn read(options: &UpOptions, variables: impl Iterator<Item = (String, String)>) 
 }
 
 /// Returns every setting that a service in this process uses. entrypoint and yaml-manager are missing: `up` sets their
-/// `listen` itself, has `runner_image` of its own, and refuses their other settings (`UNUSED_SETTINGS`).
+/// `listen` itself, has the settings for computations itself, and refuses their other settings (`UNUSED_SETTINGS`).
 fn declare_settings() -> Layers {
     let mut layers = Layers::default();
     layers.declare_some::<status_worker::Config>(is_used);

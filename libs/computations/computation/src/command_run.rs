@@ -2,22 +2,32 @@
 
 mod description;
 mod manifests;
+mod placement;
 mod problems;
+mod resources;
 mod reuse;
+mod secrets;
 #[cfg(test)]
 mod tests;
+mod waiting;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
-use domain::{SourceFile, TaskId, TaskName};
+use domain::{SourceFile, TaskId, TaskName, access::DefaultRequests, api::PodLimits};
 use pieces::Start;
 use schema::quantity::Quantity;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+pub(crate) use self::manifests::name_workers;
 pub use self::{
-    manifests::{FAILED_EXIT_CODE, RUNNER_FOLDER, SPEC_VARIABLE, read_run_spec},
+    manifests::{
+        PROGRAM_FOLDER, RUNNER_FOLDER, SIZE_VARIABLE, SPEC_VARIABLE, find_run_spec, is_repetition, read_pod_spec,
+        read_run_spec,
+    },
+    resources::list_memories,
     reuse::{UploadedFiles, list_seen_paths},
+    secrets::{INDEX_VARIABLE, SECRET_PREFIX, SecretValues, looks_secret},
 };
 use crate::{Workers, workers::WorkersForm};
 
@@ -28,9 +38,14 @@ pub const DEFAULT_MAX_WORKERS: u32 = 10;
 /// Maximum number of retries of a piece.
 pub const MAX_RETRIES: u16 = 100;
 
+/// Code of the problem with which a revision ends if its run has failed.
+pub const RUN_FAILED: &str = "run_failed";
+/// The same if somebody has stopped the run.
+pub const RUN_STOPPED: &str = "stopped";
+
 /// A computation that runs one command for each piece.
 ///
-/// The pieces come from `range`, `split`, `from` or `grid`, or from files of the upload with the role `each`, `lines`,
+/// The pieces come from `range`, `split`, `from`, `each` or `grid`, or from files of the upload with the role `each`, `lines`,
 /// `rows` or `chunks`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -77,6 +92,23 @@ pub struct CommandRun {
     /// Name of a complete computation of this tenant. One piece per piece of that one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub from: Option<String>,
+    /// Folder or pattern in a bucket. One piece per object.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(example = "s3://photos/2026")]
+    pub each: Option<String>,
+    /// Folder in a bucket that gets the files of the result.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(example = "s3://photos/small")]
+    pub save: Option<String>,
+    /// True if `save` may replace objects that this computation did not write.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub overwrite: bool,
+    /// Address of the store with these buckets, unless a variable names it; by default AWS.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub s3_endpoint: Option<String>,
+    /// The same for its region; by default `us-east-1`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub s3_region: Option<String>,
     /// Size of a chunk in bytes; by default 4 MiB.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chunk_size: Option<u64>,
@@ -102,11 +134,32 @@ pub struct CommandRun {
     /// Environment variables of the commands.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub set: BTreeMap<String, String>,
+    /// Names of further variables, whose values are in the part `secrets`. Without that, the task keeps its values.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub secret: BTreeSet<String>,
+    /// Name of a Secret in the tenant's namespace with the login for the image.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pull_secret: Option<String>,
+    /// Volumes of the tenant for the workers, each as `CLAIM:PATH` or `CLAIM:PATH:ro`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    #[schema(example = json!(["datasets:/data:ro"]))]
+    pub mount: Vec<String>,
+    /// Labels that the nodes of the workers must have.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub node: BTreeMap<String, String>,
+    /// True if the workers prefer spot nodes, and false if they never use them. By default, the installation decides.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub spot: Option<bool>,
+    /// Disk space for each worker, as a Kubernetes quantity. A piece that uses more fails.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(example = "20Gi")]
+    pub disk: Option<String>,
     /// CPU for each worker, as a Kubernetes quantity.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(example = "500m")]
     pub cpu: Option<String>,
-    /// Memory for each worker, as a Kubernetes quantity. A piece that uses more fails.
+    /// Memory for each worker, as a Kubernetes quantity. A piece that uses more fails. With a range such as `1Gi..8Gi`, it
+    /// runs again with twice as much.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(example = "2Gi")]
     pub memory: Option<String>,
@@ -158,6 +211,25 @@ pub struct RunSpec {
     /// Task of the computation that `from` names.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub earlier_task: Option<TaskId>,
+    /// Memory of each further size of workers, for pieces that need more than the first has.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub larger_memories: Vec<String>,
+    /// True if the upload has requirements, so that the workers need uv.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_packages: bool,
+}
+
+/// What the manifests of a computation depend on besides its spec.
+#[derive(Debug, Clone, Default)]
+pub struct Installation {
+    /// Image with the runner.
+    pub runner_image: String,
+    /// True if workers prefer spot nodes unless their computation says otherwise.
+    pub prefers_spot: bool,
+    /// Limits of the tenant's namespace.
+    pub limits: PodLimits,
+    /// Requests of the tenant's containers that name none.
+    pub default_requests: DefaultRequests,
 }
 
 impl CommandRun {
@@ -175,6 +247,11 @@ impl CommandRun {
             null: false,
             grid: vec![],
             from: None,
+            each: None,
+            save: None,
+            overwrite: false,
+            s3_endpoint: None,
+            s3_region: None,
             chunk_size: None,
             chunk_group: None,
             heading: false,
@@ -187,6 +264,12 @@ impl CommandRun {
             upload: None,
             workers: None,
             set: BTreeMap::new(),
+            secret: BTreeSet::new(),
+            pull_secret: None,
+            mount: vec![],
+            node: BTreeMap::new(),
+            spot: None,
+            disk: None,
             cpu: None,
             memory: None,
             gpu: 0,
@@ -200,6 +283,12 @@ impl CommandRun {
         }
     }
 
+    /// Returns true if a start has the result of the last one whenever their fields and files are equal.
+    pub fn is_repeatable(&self) -> bool {
+        let has_other_input = self.split.is_some() || self.from.is_some() || self.each.is_some();
+        !(has_other_input || self.again || self.save.is_some() || !self.mount.is_empty())
+    }
+
     /// Returns the number of cores that a worker asks for, rounded up.
     pub fn count_cores(&self) -> usize {
         self.cpu.as_deref().and_then(Quantity::parse).map_or(1, |cpu| cpu.to_f64().ceil() as usize)
@@ -207,8 +296,21 @@ impl CommandRun {
 }
 
 impl RunSpec {
-    /// Returns the manifests of a computation without problems. `runner_image` contains the runner.
-    pub fn write_manifests(&self, runner_image: &str) -> Vec<SourceFile> {
-        manifests::write_manifests(self, runner_image)
+    /// Returns the manifests of a computation without problems.
+    pub fn write_manifests(&self, installation: &Installation) -> Vec<SourceFile> {
+        manifests::write_manifests(self, installation)
+    }
+
+    /// Returns the number of sizes of workers.
+    pub fn count_sizes(&self) -> u8 {
+        self.larger_memories.len() as u8 + 1
+    }
+
+    /// Returns the memory that the workers of a size ask for, if they name it.
+    pub fn find_memory(&self, size: u8) -> Option<&str> {
+        match size.checked_sub(1) {
+            Some(larger) => self.larger_memories.get(usize::from(larger)).map(String::as_str),
+            None => self.run.memory.as_deref()?.split("..").next(),
+        }
     }
 }

@@ -8,6 +8,7 @@ use std::{
 use pieces::{
     RawText,
     format::{format_bytes, format_number},
+    packages::MAX_REQUIREMENTS_BYTES,
 };
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -40,6 +41,8 @@ pub enum FileRole {
     Source,
     /// Needed only by `split` or `join`.
     Tool,
+    /// Python packages for all commands, as in `requirements.txt`.
+    Requirements,
 }
 
 impl FileRole {
@@ -84,6 +87,9 @@ pub struct UploadState {
     pub missing: Vec<String>,
     /// Role of the files that give the pieces, if there are any.
     pub source: Option<FileRole>,
+    /// True if a file has the role `requirements`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_requirements: bool,
     /// Space that the tenant has left when the upload is complete.
     pub free_bytes: u64,
 }
@@ -128,6 +134,11 @@ impl FileUpload {
         self.files.iter().map(|file| file.role).find(|role| role.gives_pieces())
     }
 
+    /// Returns the file with the Python packages.
+    pub fn find_requirements(&self) -> Option<&UploadFile> {
+        self.select(FileRole::Requirements).next()
+    }
+
     /// Returns the size of each part, by its name.
     pub fn list_parts(&self) -> BTreeMap<&str, u64> {
         let mut parts = BTreeMap::new();
@@ -158,6 +169,11 @@ impl FileUpload {
             }
         }
         let count = |role| self.select(role).count();
+        if count(FileRole::Requirements) > 1
+            || self.find_requirements().is_some_and(|file| file.bytes > MAX_REQUIREMENTS_BYTES as u64)
+        {
+            return Some("expected one file as `requirements`, of at most 1 MiB".to_owned());
+        }
         let sources =
             count(FileRole::Each).min(1) + count(FileRole::Lines) + count(FileRole::Rows) + count(FileRole::Chunks);
         (sources > 1).then(|| {

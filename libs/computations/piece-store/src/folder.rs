@@ -9,6 +9,8 @@ use object_store::{
     BackoffConfig, ClientOptions, ObjectStore, ObjectStoreExt as _, RetryConfig, aws::AmazonS3Builder, path::Path,
 };
 
+use crate::full_storage::{FullStorageConnector, convert_write_error};
+
 /// Maximum size of an object that is read whole. Programs of a task can write to its folder.
 const MAX_OBJECT_BYTES: u64 = 24 << 20;
 /// Time limit of a request. None carries more than a few parts of a file.
@@ -28,12 +30,14 @@ pub struct StoreFolder {
     pub(crate) store: Arc<dyn ObjectStore>,
     /// Beginning of all keys: empty, or ends with a slash.
     prefix: String,
+    /// False if the login may only read objects by their names.
+    may_list: bool,
 }
 
 impl StoreFolder {
     /// Opens a folder of a store. `prefix` is empty or ends with a slash.
     pub fn new(store: Arc<dyn ObjectStore>, prefix: &str) -> Self {
-        Self { store, prefix: prefix.to_owned() }
+        Self { store, prefix: prefix.to_owned(), may_list: true }
     }
 
     /// Opens a folder in S3. A request that fails for a temporary reason is repeated for `retry_time`.
@@ -45,6 +49,8 @@ impl StoreFolder {
     ) -> io::Result<Self> {
         let backoff = BackoffConfig { max_backoff: Duration::from_secs(2), ..BackoffConfig::default() };
         let builder = builder.with_retry(RetryConfig { backoff, max_retries: usize::MAX, retry_timeout: retry_time });
+        // Google's storage may refuse a bulk delete.
+        let builder = builder.with_disable_bulk_delete(true).with_http_connector(FullStorageConnector);
         let client = client.with_allow_http(true).with_timeout(REQUEST_TIMEOUT);
         Ok(Self::new(Arc::new(builder.with_client_options(client).build()?), prefix))
     }
@@ -52,7 +58,13 @@ impl StoreFolder {
     /// Returns a folder below this one.
     #[must_use]
     pub fn join(&self, name: &str) -> Self {
-        Self { store: Arc::clone(&self.store), prefix: format!("{}{name}/", self.prefix) }
+        Self { prefix: format!("{}{name}/", self.prefix), ..self.clone() }
+    }
+
+    /// Marks a folder that the login may read, but not list. AWS denies a missing object there.
+    #[must_use]
+    pub fn without_listing(self) -> Self {
+        Self { may_list: false, ..self }
     }
 
     pub(crate) fn locate(&self, name: &str) -> Path {
@@ -64,8 +76,22 @@ impl StoreFolder {
             Ok(object) if object.meta.size > MAX_OBJECT_BYTES => Err(io::Error::other(format!("{name} is too large"))),
             Ok(object) => Ok(Some(object.bytes().await?)),
             Err(object_store::Error::NotFound { .. }) => Ok(None),
+            Err(error @ object_store::Error::PermissionDenied { .. }) if self.is_missing(name, &error).await => {
+                Ok(None)
+            }
             Err(error) => Err(error.into()),
         }
+    }
+
+    /// Returns true if access to an object was denied because it does not exist. AWS and Ceph answer like that unless
+    /// the login may list the whole bucket. A wrong login must not make a run look new.
+    async fn is_missing(&self, name: &str, error: &object_store::Error) -> bool {
+        if !self.may_list {
+            return error.to_string().contains("<Code>AccessDenied</Code>");
+        }
+        let folder = self.locate(name.rsplit_once('/').map_or("", |(folder, _)| folder));
+        let listed = self.store.list_with_delimiter(Some(&folder)).await;
+        listed.is_ok_and(|listed| listed.objects.iter().all(|object| object.location != self.locate(name)))
     }
 
     pub(crate) async fn get_range(&self, name: &str, range: Range<u64>) -> io::Result<Bytes> {
@@ -73,7 +99,7 @@ impl StoreFolder {
     }
 
     pub(crate) async fn put(&self, name: &str, content: impl Into<Bytes>) -> io::Result<()> {
-        self.store.put(&self.locate(name), content.into().into()).await?;
+        self.store.put(&self.locate(name), content.into().into()).await.map_err(convert_write_error)?;
         Ok(())
     }
 

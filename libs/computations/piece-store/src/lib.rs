@@ -10,7 +10,10 @@
 //!     bundles/<number>          outputs
 //!     workers/<pod>             sign of life, with the pieces that the worker holds
 //!     live/<start>-<piece>-<n>  latest outputs of a piece, or of a batch of n, that runs or was interrupted
-//!     deaths/<start>-<piece>-<id>
+//!     deaths/<mark>.<cause>     a worker was killed or evicted while it ran a step
+//!     leases/<id>               renewed by a coordinator
+//!     stops/<start>             asks for the end of a start
+//!     packages/<hash>           versions of the Python packages for one list of requirements
 //! marea-uploads/<tenant>/
 //!     lists/<id>                files of an upload
 //!     parts/<SHA-256>
@@ -19,15 +22,20 @@
 //!     sweeps/<id>               exists while parts are deleted
 //! ```
 
+mod control;
+mod deaths;
 mod earlier;
 mod folder;
+mod full_storage;
 mod reader;
 mod run;
 mod tails;
 mod uploaded_file;
 mod uploads;
 
+pub use deaths::{Death, DeathCause, Mark, STORAGE_FULL_MARK};
 pub use folder::StoreFolder;
+pub use full_storage::{STORAGE_FULL, is_storage_full};
 pub use reader::RemoteData;
 pub use run::{
     CHUNK_PIECES, Heartbeat, MAX_CHUNK_NAME_BYTES, MAX_CHUNK_VALUE_BYTES, Report, RunState, RunStore, count_name_bytes,

@@ -14,7 +14,7 @@ use pieces::{
 use serde::{Deserialize, Serialize, de::DeserializeOwned};
 use uuid::Uuid;
 
-use crate::StoreFolder;
+use crate::{StoreFolder, full_storage::convert_write_error};
 
 /// Number of pieces in one object. It is written again when one of them ends.
 pub const CHUNK_PIECES: u32 = 1_000;
@@ -102,6 +102,9 @@ pub struct Report {
     /// True if that error keeps the results of this start from being reused.
     #[serde(default)]
     pub discredits: bool,
+    /// Steps of each message that the worker gives back: another worker has held it, or a piece needs more memory.
+    #[serde(default)]
+    pub returned: Vec<Vec<Step>>,
 }
 
 impl Stored for Report {
@@ -114,7 +117,7 @@ impl Stored for Report {
             records.push((step, record));
             rest = after_record;
         }
-        take_positional(rest).map(|(fatal, rest)| (Self { start, records, fatal, discredits: false }, rest))
+        take_positional(rest).map(|(fatal, rest)| (Self { start, records, fatal, ..Self::default() }, rest))
     }
 }
 
@@ -210,7 +213,9 @@ impl RunStore {
         let own = format!("{start}/");
         self.0.retain("pieces", |name| name.starts_with(&own)).await?;
         self.0.retain("inbox", |_| false).await?;
-        self.0.retain("deaths", |_| false).await?;
+        let current = format!("{start}-");
+        self.0.retain("deaths", |name| name.starts_with(&current)).await?;
+        self.0.retain("stops", |name| name.parse().is_ok_and(|other: Start| other >= start)).await?;
         self.0.retain("live", |_| false).await?;
         self.0.retain("bundles", |name| name.parse().is_ok_and(|number| bundles.contains(&number))).await
     }
@@ -258,13 +263,22 @@ impl RunStore {
         if bytes <= part_bytes {
             return self.write_bundle(number, read(0)?).await;
         }
-        let mut upload: Box<dyn MultipartUpload> =
-            self.0.store.put_multipart(&self.0.locate(&format!("bundles/{number}"))).await?;
+        let mut upload: Box<dyn MultipartUpload> = self
+            .0
+            .store
+            .put_multipart(&self.0.locate(&format!("bundles/{number}")))
+            .await
+            .map_err(convert_write_error)?;
         for offset in (0..bytes).step_by(part_bytes as usize) {
-            upload.put_part(read(offset)?.into()).await?;
+            if let Err(error) = upload.put_part(read(offset)?.into()).await {
+                // The parts would keep a full storage full. The first error is the one to report.
+                let _ = upload.abort().await;
+                return Err(convert_write_error(error));
+            }
         }
-        upload.complete().await?;
-        Ok(())
+        let Err(error) = upload.complete().await else { return Ok(()) };
+        let _ = upload.abort().await;
+        Err(convert_write_error(error))
     }
 
     /// Stores the sign of life of a worker.
@@ -291,22 +305,6 @@ impl RunStore {
         let read = async |pod: &String| self.get_value::<Heartbeat>(&format!("workers/{pod}")).await;
         let signs: Vec<_> = stream::iter(pods).map(read).buffer_unordered(MAX_REQUESTS).try_collect().await?;
         Ok(signs.into_iter().flatten().filter(|sign| sign.start == start).collect())
-    }
-
-    /// Records that a container died while it ran a piece.
-    pub async fn write_death(&self, start: Start, step: Step) -> io::Result<()> {
-        let position = u32::from(step);
-        self.0.put(&format!("deaths/{start}-{position}-{}", Uuid::now_v7()), bytes::Bytes::new()).await
-    }
-
-    /// Returns the step of each death during a start.
-    pub async fn list_deaths(&self, start: Start) -> io::Result<Vec<Step>> {
-        let (deaths, prefix) = (self.0.list("deaths").await?, format!("{start}-"));
-        Ok(deaths
-            .iter()
-            .filter_map(|death| death.name.strip_prefix(&prefix)?.split('-').next()?.parse::<u32>().ok())
-            .map(Step::from)
-            .collect())
     }
 }
 

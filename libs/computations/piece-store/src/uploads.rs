@@ -128,7 +128,13 @@ impl UploadStore {
                 format_bytes(limit)
             ))
         })?;
-        Ok(UploadState { id: id.to_owned(), missing, source: upload.find_source(), free_bytes })
+        Ok(UploadState {
+            id: id.to_owned(),
+            missing,
+            source: upload.find_source(),
+            has_requirements: upload.find_requirements().is_some(),
+            free_bytes,
+        })
     }
 
     async fn read_list_if_present(&self, id: &str) -> Result<FileUpload, UploadError> {
@@ -170,8 +176,11 @@ impl UploadStore {
                 && claims.iter().any(|claim| claim.name == list.name && list.modified <= claim.modified)
         };
         self.delete_lists(&others, is_released).await?;
-        // Last, so that a repetition still finds them.
-        Ok(self.0.retain(&format!("uses/{task}"), |_| false).await?)
+        // After that, so that a repetition still finds them.
+        self.0.retain(&format!("uses/{task}"), |_| false).await?;
+        // A task that is deleted at the same time may have kept a list for this one.
+        let is_shared = own.iter().any(|used| others.iter().any(|other| other.upload == used.upload));
+        if is_shared { self.delete_lists(&self.list_uses().await?, is_released).await } else { Ok(()) }
     }
 
     /// Deletes the uploads that no task has used since a day before `now`.

@@ -10,7 +10,7 @@ use std::{
 use walkdir::WalkDir;
 
 use crate::{
-    Extent, IoContext as _, OutputFile, OutputFolder, RawText, Record, Result, format::format_number,
+    Extent, IoContext as _, Masker, OutputFile, OutputFolder, RawText, Record, Result, format::format_number,
     frames::FileCursor,
 };
 
@@ -78,7 +78,8 @@ impl BundleWriter {
         Extent { bundle: self.number, offset: self.length, bytes: 0 }
     }
 
-    pub(crate) fn append(&mut self, bytes: &[u8]) -> Result<()> {
+    /// Appends bytes.
+    pub fn append(&mut self, bytes: &[u8]) -> Result<()> {
         self.file.write_all(bytes).on_path("write", &self.path)?;
         self.length += bytes.len() as u64;
         Ok(())
@@ -94,13 +95,15 @@ impl BundleWriter {
         Ok(())
     }
 
-    /// Of everything from `offset` on, keeps only the last `bytes`.
-    pub(crate) fn keep_end(&mut self, offset: u64, bytes: u64) -> Result<()> {
-        let mut end = vec![0; bytes.min(self.length - offset) as usize];
+    /// Of everything from `offset` on, keeps only the last `bytes`, without secrets.
+    pub(crate) fn keep_end(&mut self, offset: u64, bytes: u64, masker: &Masker) -> Result<()> {
+        // More, because a secret may begin before these bytes.
+        let mut end = vec![0; (2 * bytes).min(self.length - offset) as usize];
         let from = self.length - end.len() as u64;
         self.file.read_exact_at(&mut end, from).on_path("read", &self.path)?;
+        masker.mask(&mut end);
         self.truncate(offset)?;
-        self.append(&end)
+        self.append(&end[end.len().saturating_sub(bytes as usize)..])
     }
 
     /// Appends the files in a folder, sorted by name, and lists them in the record. The inner error says why the folder

@@ -1,12 +1,16 @@
 //! What a run does, the same on this computer and on a cluster. Where and with which means it runs is not part of it.
 
-use std::{borrow::Cow, collections::BTreeMap, time::Duration};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+    time::Duration,
+};
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
     Attempts, CommandLine, Error, Piece, PieceKind, Rate, RawText, Result, Signature, Template,
-    sources::{ChunkRules, Grid, NumberRange, Separator},
+    sources::{BucketAddress, ChunkRules, Grid, NumberRange, Separator},
 };
 
 /// Maximum number of pieces in a batch.
@@ -31,6 +35,8 @@ pub struct RunDescription {
     pub join: Option<RawText>,
     /// Further environment variables.
     pub variables: BTreeMap<String, String>,
+    /// Names of the variables whose values are secret. They do not count for reuse.
+    pub secrets: BTreeSet<String>,
     /// How often and how long a piece may run.
     pub attempts: Attempts,
     /// Limit of the starts of all workers.
@@ -48,6 +54,8 @@ pub struct RunDescription {
 pub enum Source {
     /// One piece per file.
     Files,
+    /// One piece per object in a bucket.
+    Objects(BucketAddress),
     /// One piece per item of a list.
     Lines(Separator),
     /// One piece per row of a table.
@@ -135,10 +143,12 @@ pub enum Reuse {
     DespiteChanges,
 }
 
-/// One of the commands that a start runs. Stored as a number: the position of a piece, or one of the two largest.
+/// One of the commands that a start runs. Stored as a number: the position of a piece, or one of the three largest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "u32", into = "u32")]
 pub enum Step {
+    /// The first installation of the Python packages, which chooses their versions.
+    Packages,
     /// The command of `--split`.
     Split,
     /// The piece at this position.
@@ -152,6 +162,7 @@ impl From<u32> for Step {
         match u32::MAX - number {
             0 => Self::Join,
             1 => Self::Split,
+            2 => Self::Packages,
             _ => Self::Piece(number),
         }
     }
@@ -162,6 +173,7 @@ impl From<Step> for u32 {
         match step {
             Step::Join => u32::MAX,
             Step::Split => u32::MAX - 1,
+            Step::Packages => u32::MAX - 2,
             Step::Piece(index) => index,
         }
     }
@@ -170,6 +182,7 @@ impl From<Step> for u32 {
 impl std::fmt::Display for Step {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
+            Self::Packages => formatter.write_str("--requirements"),
             Self::Split => formatter.write_str("--split"),
             Self::Piece(index) => write!(formatter, "piece #{index}"),
             Self::Join => formatter.write_str("--join"),
@@ -261,6 +274,12 @@ impl RunDescription {
         self.join.as_ref().map(|text| Template::for_join(&CommandLine::from_text(text.clone()))).transpose()
     }
 
+    /// Returns the variables as the search for files sees them. It must not depend on a secret, or store one.
+    pub fn list_followed_variables(&self) -> BTreeMap<String, String> {
+        let secrets = self.secrets.iter().map(|name| (name.clone(), format!("${name}")));
+        self.variables.clone().into_iter().chain(secrets).collect()
+    }
+
     /// Returns the command of the pieces, for people.
     pub fn show_command(&self) -> String {
         match &self.work {
@@ -287,6 +306,9 @@ impl RunDescription {
         if commands.shared().is_some_and(Template::uses_inputs) {
             signature.add("the folder of --from in the command", &());
         }
+        if let Source::Objects(address) = &self.source {
+            signature.add("the bucket", &address.bucket);
+        }
         if self.has_output_heading {
             signature.add("--output-heading", &());
         }
@@ -312,7 +334,7 @@ impl RunDescription {
 /// Fails if a column has the name of a field that Marea adds to the line of a persistent command.
 fn refuse_own_fields(kind: &PieceKind) -> Result<()> {
     let is_taken = |name: &&str| {
-        (kind.has_value() && *name == "value") || (kind.has_input() && ["folder", "input"].contains(name))
+        (kind.has_value() && *name == "value") || (kind.has_standard_input() && ["folder", "input"].contains(name))
     };
     kind.list_columns().into_iter().find(is_taken).map_or(Ok(()), |name| {
         Err(Error::invalid(

@@ -27,8 +27,8 @@ pub(crate) use self::{
 };
 use self::{process::Watched, relatives::Relatives};
 use crate::{
-    Attempts, BundleWriter, Ending, Extent, Folders, Invocation, IoContext as _, ListedPiece, LiveLog, Record, Result,
-    Template, text::find_last_lines,
+    Attempts, BundleWriter, Ending, Extent, Folders, Invocation, IoContext as _, ListedPiece, LiveLog, Masker, Record,
+    Result, Template, text::find_last_lines,
 };
 
 /// Kept end of the standard output of a failed piece, where some programs print their errors.
@@ -94,6 +94,7 @@ pub struct Executor {
     pauses: Mutex<Pauses>,
     /// Limit of open files that the commands get back, if that of this process was raised.
     open_files: Option<u64>,
+    pub(crate) masker: Masker,
 }
 
 /// Time for which the commands were paused.
@@ -114,7 +115,26 @@ impl Executor {
             is_stopped: AtomicBool::new(false),
             pauses: Mutex::default(),
             open_files: None,
+            masker: Masker::default(),
         }
+    }
+
+    /// Masks the values of these variables in logs and messages.
+    #[must_use]
+    pub fn hiding<'n>(self, secrets: impl IntoIterator<Item = &'n String>) -> Self {
+        let values = secrets.into_iter().filter_map(|name| self.read_variable(name)).map(OsString::into_encoded_bytes);
+        Self { masker: Masker::new(values), ..self }
+    }
+
+    /// Returns the value that the commands get for a variable.
+    pub fn read_variable(&self, name: &str) -> Option<OsString> {
+        let own = self.variables.iter().rfind(|(own, _)| own == name).map(|(_, value)| value.clone());
+        own.unwrap_or_else(|| std::env::var_os(name))
+    }
+
+    /// Kills the running commands with all their processes, as the kernel does for lack of memory.
+    pub fn kill_commands(&self) {
+        self.relatives.kill_running();
     }
 
     /// Raises this process's limit of open files if it is too low for that many commands at a time.
@@ -205,7 +225,7 @@ impl Executor {
             }
             Err(reason) => Some(Finished::without_process(reason)),
         };
-        finished.map(|finished| store_outputs(finished, begin, out, bundle)).transpose()
+        finished.map(|finished| self.store_outputs(finished, begin, out, bundle)).transpose()
     }
 
     fn run_process(
@@ -264,30 +284,34 @@ impl Executor {
         command.envs(invocation.variables.iter().map(|(name, value)| (name, value)));
         command
     }
-}
 
-/// Completes the outputs of an attempt, whose standard output is in the bundle from `begin` on.
-pub(crate) fn store_outputs(
-    Finished { mut record, stderr }: Finished,
-    begin: Extent,
-    out: Option<&Path>,
-    bundle: &mut BundleWriter,
-) -> Result<Record> {
-    let stdout_bytes = bundle.end().offset - begin.offset;
-    record.stdout = Extent { bytes: stdout_bytes, ..begin };
-    if let Some(out) = out.filter(|_| record.is_success())
-        && let Err(reason) = bundle.append_folder(out, &mut record)?
-    {
-        record.ending = Ending::Other(reason);
+    /// Completes the outputs of an attempt, whose standard output is in the bundle from `begin` on.
+    pub(crate) fn store_outputs(
+        &self,
+        Finished { mut record, stderr }: Finished,
+        begin: Extent,
+        out: Option<&Path>,
+        bundle: &mut BundleWriter,
+    ) -> Result<Record> {
+        let stdout_bytes = bundle.end().offset - begin.offset;
+        record.stdout = Extent { bytes: stdout_bytes, ..begin };
+        if let Some(out) = out.filter(|_| record.is_success())
+            && let Err(reason) = bundle.append_folder(out, &mut record)?
+        {
+            record.ending = Ending::Other(reason);
+        }
+        if !record.is_success() {
+            bundle.truncate(begin.offset + stdout_bytes)?;
+            bundle.keep_end(begin.offset, FAILED_STDOUT_BYTES, &self.masker)?;
+            record.stdout.bytes = stdout_bytes.min(FAILED_STDOUT_BYTES);
+        }
+        if let Ending::Other(reason) = &mut record.ending {
+            *reason = self.masker.mask_text(std::mem::take(reason));
+        }
+        record.last_lines = find_last_lines(&stderr, if record.is_success() { 1 } else { LAST_LINES });
+        bundle.append(&stderr)?;
+        Ok(Record { stderr_bytes: stderr.len() as u64, attempts: 1, ..record })
     }
-    if !record.is_success() {
-        bundle.truncate(begin.offset + stdout_bytes)?;
-        bundle.keep_end(begin.offset, FAILED_STDOUT_BYTES)?;
-        record.stdout.bytes = stdout_bytes.min(FAILED_STDOUT_BYTES);
-    }
-    record.last_lines = find_last_lines(&stderr, if record.is_success() { 1 } else { LAST_LINES });
-    bundle.append(&stderr)?;
-    Ok(Record { stderr_bytes: stderr.len() as u64, attempts: 1, ..record })
 }
 
 /// Creates the folders that the values name below `{out}`.

@@ -54,7 +54,7 @@ pub(crate) struct Follower<'f> {
     /// What the command of all pieces names.
     names: Names,
     reader: PathReader<'f>,
-    finder: CodeFinder<'f>,
+    finder: CodeFinder,
     /// The code in the signature, with its state at the start.
     code: Vec<(CodeFile, Option<Fingerprint>)>,
     /// Versions of the shared folders at the start.
@@ -69,7 +69,7 @@ impl<'f> Follower<'f> {
         kind: PieceKind,
         own: &'f OwnOutputs,
     ) -> Self {
-        let finder = CodeFinder::new(&description.variables, true);
+        let finder = CodeFinder::new(description.list_followed_variables(), true);
         let mut follower = Self {
             description,
             commands,
@@ -99,7 +99,8 @@ impl<'f> Follower<'f> {
         let mut signature = self.description.sign(self.commands, &self.kind);
         let format1 =
             history.find_format1().map(|stored| format1::sign(signature.clone(), inputs, stored)).transpose()?;
-        let variables = self.names.variables.iter().filter(|(name, _)| !self.description.variables.contains_key(*name));
+        let given = self.description.list_followed_variables();
+        let variables = self.names.variables.iter().filter(|(name, _)| !given.contains_key(*name));
         variables.for_each(|(name, value)| signature.add(&format!("the variable {name}"), value));
         let known = std::mem::take(&mut shared.states);
         let mut add = |name: String, read: &dyn Fn(Option<Fingerprint>) -> Option<Fingerprint>| {

@@ -1,4 +1,4 @@
-//! What a piece reads besides its values: a chunk of a file, or the result of a piece of an earlier run.
+//! What a piece reads besides its values: a chunk of a file, an object, or the result of a piece of an earlier run.
 
 use std::{
     io::{self, BufRead as _, BufReader, Read, Write},
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::Xxh3Default;
 
 use crate::{
-    Error, Extent, IoContext as _, Record, Result, Saver,
+    Error, Extent, FileSink as _, IoContext as _, ObjectVersion, Record, Result, Saver,
     bundle::{Bundles, OutputJoiner, open_whole},
     hash_value,
     stored::Stored,
@@ -33,13 +33,16 @@ pub struct Chunk {
     pub hash: u64,
 }
 
-/// Standard input of a piece. Its bytes are in [`Bundles`]: those of the earlier run, or the file as the only one.
+/// Input of a piece. The bytes of a standard input are in [`Bundles`]: those of the earlier run, or the file as the only
+/// one.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum PieceInput {
     /// A part of the file of `--chunks`.
     Chunk(Chunk),
     /// The result of a piece of the run of `--from`.
     Earlier(Box<Record>),
+    /// An object of `--each`, whose key is the value of the piece.
+    Object(ObjectVersion),
 }
 
 impl Stored for PieceInput {}
@@ -57,6 +60,7 @@ impl PieceInput {
             Self::Chunk(chunk) => chunk.hash,
             // A piece counts once per start.
             Self::Earlier(record) => hash_value(&(record.id, record.start)),
+            Self::Object(version) => hash_value(version),
         }
     }
 
@@ -65,6 +69,7 @@ impl PieceInput {
         let place = match self {
             Self::Chunk(chunk) => Extent { bytes: chunk.heading_bytes, ..Extent::default() },
             Self::Earlier(record) => Extent { bytes: record.heading_bytes, ..record.stdout },
+            Self::Object(_) => Extent::default(),
         };
         let mut heading = vec![];
         open_whole(data, place).and_then(|mut reader| reader.read_to_end(&mut heading)).during(READ_INPUT)?;
@@ -75,6 +80,7 @@ impl PieceInput {
     pub(crate) fn write(&self, data: &dyn Bundles, joiner: &mut OutputJoiner, output: &mut dyn Write) -> Result<()> {
         let chunk = match self {
             Self::Chunk(chunk) => chunk,
+            Self::Object(_) => return Ok(()),
             Self::Earlier(record) => {
                 let copied = open_whole(data, joiner.select(record.stdout, record.heading_bytes))
                     .and_then(|reader| copy(reader, output, &mut |_| {}));

@@ -26,6 +26,8 @@ pub enum PieceKind {
     },
     /// The values of an earlier run with batches: each names the first piece of its batch, for people.
     Batches,
+    /// Keys of objects in a bucket. A command gets the path of a copy.
+    Objects,
 }
 
 impl PieceKind {
@@ -40,7 +42,7 @@ impl PieceKind {
             Self::Rows(columns) => (vec![], &columns[..]),
             Self::Grid(base, columns) => (base.list_columns(), &columns[..]),
             Self::Earlier { values, .. } => (values.list_columns(), &[][..]),
-            Self::Files | Self::Lines | Self::Numbers | Self::Chunks | Self::Batches => return vec![],
+            Self::Files | Self::Lines | Self::Numbers | Self::Chunks | Self::Batches | Self::Objects => return vec![],
         };
         columns.extend(own.iter().map(String::as_str));
         columns
@@ -51,7 +53,7 @@ impl PieceKind {
         match self {
             Self::Rows(_) => false,
             Self::Grid(base, _) | Self::Earlier { values: base, .. } => base.has_value(),
-            Self::Files | Self::Lines | Self::Numbers | Self::Chunks | Self::Batches => true,
+            Self::Files | Self::Lines | Self::Numbers | Self::Chunks | Self::Batches | Self::Objects => true,
         }
     }
 
@@ -65,6 +67,11 @@ impl PieceKind {
 
     /// Returns true if each piece has a [`PieceInput`](crate::PieceInput).
     pub fn has_input(&self) -> bool {
+        matches!(self.without_grid(), Self::Chunks | Self::Earlier { .. } | Self::Objects)
+    }
+
+    /// Returns true if each piece has a standard input.
+    pub(crate) fn has_standard_input(&self) -> bool {
         matches!(self.without_grid(), Self::Chunks | Self::Earlier { .. })
     }
 
@@ -77,7 +84,7 @@ impl PieceKind {
     pub(crate) fn may_be_path(&self, position: usize) -> bool {
         match self {
             Self::Files | Self::Lines | Self::Rows(_) => true,
-            Self::Numbers | Self::Chunks | Self::Earlier { .. } | Self::Batches => false,
+            Self::Numbers | Self::Chunks | Self::Earlier { .. } | Self::Batches | Self::Objects => false,
             Self::Grid(base, _) => {
                 base.may_be_path(position) || position >= base.list_columns().len() + usize::from(base.has_value())
             }

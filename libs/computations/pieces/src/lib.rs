@@ -23,11 +23,14 @@ mod list;
 mod live;
 pub mod local;
 mod merge;
+mod object_copy;
+pub mod packages;
 mod pattern;
 pub mod plan;
 mod record;
 pub mod results;
 mod save;
+mod secrets;
 mod seen;
 mod signature;
 pub mod sources;
@@ -50,15 +53,19 @@ pub use kind::PieceKind;
 pub use list::{ListedPiece, MAX_PIECES, Piece, PieceId, PieceList};
 pub use live::{LiveLog, PieceTail, RunningPiece, StreamTail};
 pub use merge::{Conflict, FileMerger};
+pub use object_copy::{ObjectSource, ObjectVersion};
 pub use record::{BatchPlace, Ending, Extent, OutputFile, OutputFolder, Record, Start};
-pub use save::{Permissions, SaveReport, Saver};
+pub use save::{FileSink, Permissions, SaveReport, Saver};
+pub use secrets::{MIN_MASKED_BYTES, Masker};
 pub use seen::{Change, Fingerprint, SeenPath, Usage};
 pub use signature::{Signature, hash_value};
-pub use status::{ErrorOutput, FailedPiece, Phase, ResultFile, RunStatus, WorkerSample};
+pub use status::{
+    EarlierResult, ErrorOutput, FailedPiece, LargePieces, Phase, ResultFile, RunStatus, STOPPED, WorkerSample,
+};
 pub use template::{
     CommandLine, Folders, Invocation, Template,
     names::{GPU_VARIABLE, WORKER_VARIABLE},
 };
 pub use text::RawText;
 pub use tracker::{MAX_REPORTED_RUNNING, Tracker};
-pub use worker::{Outcome, PieceWorker, WorkContext};
+pub use worker::{MemoryLimit, Outcome, PieceWorker, WorkContext};

@@ -82,7 +82,7 @@ pub struct ListedPiece {
     pub id: PieceId,
     /// Values.
     pub piece: Piece,
-    /// Standard input, if the kind of the pieces has one.
+    /// Input, if the kind of the pieces has one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub input: Option<PieceInput>,
 }

@@ -5,7 +5,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{ListedPiece, Piece, RawText, stored::Stored, text::find_last_lines};
+use crate::{ListedPiece, Masker, Piece, RawText, stored::Stored, text::find_last_lines};
 
 /// Kept end of each output of a running piece.
 pub(crate) const TAIL_BYTES: usize = 64 << 10;
@@ -36,15 +36,24 @@ pub struct StreamTail {
 impl StreamTail {
     fn append(&mut self, bytes: &[u8]) {
         self.text.0.extend_from_slice(bytes);
-        if self.text.0.len() > 2 * TAIL_BYTES {
-            self.shorten();
+        // More than is shown, because a secret may begin before that.
+        if self.text.0.len() > 3 * TAIL_BYTES {
+            self.shorten(2 * TAIL_BYTES);
         }
     }
 
-    fn shorten(&mut self) {
-        let excess = self.text.0.len().saturating_sub(TAIL_BYTES);
+    fn shorten(&mut self, bytes: usize) {
+        let excess = self.text.0.len().saturating_sub(bytes);
         self.text.0.drain(..excess);
         self.offset += excess as u64;
+    }
+
+    /// Returns the end that others may see.
+    fn publish(&self, masker: &Masker) -> Self {
+        let mut shown = self.clone();
+        masker.mask_beginning(&mut shown.text.0);
+        shown.shorten(TAIL_BYTES);
+        shown
     }
 }
 
@@ -91,6 +100,7 @@ struct LiveState {
     last_stream: Stream,
     /// Grows with every change.
     version: u64,
+    masker: Masker,
 }
 
 /// The piece that one worker runs. Other threads read it. A piece that is interrupted stays.
@@ -99,8 +109,9 @@ pub struct LiveLog(Mutex<LiveState>);
 
 impl LiveLog {
     /// Begins an attempt of a batch.
-    pub(crate) fn begin(&self, pieces: &[ListedPiece], attempt: u32) {
+    pub(crate) fn begin(&self, pieces: &[ListedPiece], attempt: u32, masker: &Masker) {
         let state = &mut *self.0.lock();
+        state.masker.clone_from(masker);
         state.tail = PieceTail { index: pieces[0].index, pieces: pieces.len() as u32, attempt, ..PieceTail::default() };
         state.piece.clone_from(&pieces[0].piece);
         state.began = Timestamp::now();
@@ -123,7 +134,7 @@ impl LiveLog {
         let state = self.0.lock();
         let PieceTail { index, pieces, stdout, stderr, .. } = &state.tail;
         let more = pieces.checked_sub(1)?;
-        let text = &if state.last_stream == Stream::Stdout { stdout } else { stderr }.text.0;
+        let text = &if state.last_stream == Stream::Stdout { stdout } else { stderr }.publish(&state.masker).text.0;
         Some(RunningPiece {
             index: *index,
             label: if more == 0 { state.piece.label() } else { format!("{} and {more} more", state.piece.label()) },
@@ -138,8 +149,14 @@ impl LiveLog {
         if state.tail.pieces == 0 || std::mem::replace(version, state.version) == state.version {
             return None;
         }
-        state.tail.stdout.shorten();
-        state.tail.stderr.shorten();
-        Some(state.tail.clone())
+        let PieceTail { index, pieces, attempt, stderr, stdout, .. } = &state.tail;
+        Some(PieceTail {
+            index: *index,
+            pieces: *pieces,
+            attempt: *attempt,
+            stderr: stderr.publish(&state.masker),
+            stdout: stdout.publish(&state.masker),
+            ending: None,
+        })
     }
 }

@@ -10,6 +10,8 @@
 //!     journal       the records of all starts
 //!     bundles/      the outputs
 //!     live/         the latest outputs of the pieces that run or were interrupted
+//!     packages/     the environment for Python, and the versions that were chosen for each list of requirements
+//!     stop          asks the run to end
 //!     tmp/          the `{out}` folders of running pieces
 //! saved/<hash>      the files that a run has written into one folder
 //! ```
@@ -19,6 +21,7 @@ mod feed;
 mod folder;
 mod memory;
 mod moves;
+mod packages;
 mod pool;
 mod prepare;
 mod run;
@@ -36,6 +39,7 @@ use std::{
 
 pub use data::LocalData;
 pub use folder::RunFolder;
+pub use packages::LocalPackages;
 pub use run::{LocalPieces, LocalRun, MAX_WORKERS, Stop};
 
 use crate::{IoContext as _, RawText, Result, Saver, hash_value};

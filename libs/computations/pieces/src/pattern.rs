@@ -48,6 +48,28 @@ pub(crate) fn visit_matches(
     Ok(())
 }
 
+/// Returns true if the key of an object, or a folder of it, matches a pattern without braces.
+pub(crate) fn matches_key(pattern: &[u8], key: &str) -> bool {
+    fn matches(parts: &[&[u8]], names: &[&str]) -> bool {
+        let is_shown = |name: &str| !name.starts_with('.');
+        match (parts, names) {
+            ([], _) => names.iter().all(|name| is_shown(name)),
+            (_, []) => false,
+            ([b"**", rest @ ..], [name, below @ ..]) => {
+                matches(rest, names) || (is_shown(name) && matches(parts, below))
+            }
+            ([part, rest @ ..], [name, below @ ..]) => {
+                (is_shown(name) || part.starts_with(b"."))
+                    && matches_name(&decode(part), &decode(name.as_bytes()))
+                    && matches(rest, below)
+            }
+        }
+    }
+    let mut parts: Vec<&[u8]> = pattern.split(|byte| *byte == b'/').filter(|part| !part.is_empty()).collect();
+    parts.dedup_by(|later, first| later == first && *first == b"**");
+    matches(&parts, &key.split('/').collect::<Vec<_>>())
+}
+
 struct Search<'s> {
     wants_folders: bool,
     has_wildcard: bool,

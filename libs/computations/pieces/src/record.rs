@@ -23,6 +23,8 @@ pub enum Ending {
     TimedOut(Duration),
     /// Failed for a reason that Marea found.
     Other(String),
+    /// Killed because it needed more memory than its worker has, with a message that says so.
+    OutOfMemory(String),
 }
 
 impl fmt::Display for Ending {
@@ -37,7 +39,7 @@ impl fmt::Display for Ending {
             Self::TimedOut(limit) => {
                 write!(formatter, "stopped at its time limit of {}", format_seconds(limit.as_secs_f64()))
             }
-            Self::Other(reason) => formatter.write_str(reason),
+            Self::Other(reason) | Self::OutOfMemory(reason) => formatter.write_str(reason),
         }
     }
 }
@@ -163,6 +165,9 @@ pub struct Record {
     /// Its place in a batch of several pieces, which has succeeded.
     #[serde(skip_serializing_if = "is_default")]
     pub batch: Option<BatchPlace>,
+    /// Memory of its worker, if the first size was too small for it.
+    #[serde(skip_serializing_if = "is_default")]
+    pub worker_memory: Option<String>,
 }
 
 impl Record {

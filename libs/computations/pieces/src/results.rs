@@ -15,8 +15,9 @@ pub use self::{
     table::{SortedTable, TableFormat, TableOrder, read_sorted_table, write_table},
 };
 use crate::{
-    BundleWriter, Bundles, Conflict, Ending, Error, Executor, Extent, FileMerger, Folders, IoContext as _, Job,
-    ListedPiece, OutputFolder, Permissions, PieceKind, PieceTail, RawText, Record, Result, RunStatus, Saver, Template,
+    BundleWriter, Bundles, Conflict, Ending, Error, Executor, Extent, FileMerger, FileSink, Folders, IoContext as _,
+    Job, ListedPiece, OutputFolder, Permissions, PieceKind, PieceTail, RawText, Record, Result, RunStatus, Saver,
+    Template,
     bundle::{OutputJoiner, WholeReader},
     open_whole, remove_folder,
 };
@@ -141,8 +142,8 @@ pub fn find_file(data: &dyn RunData, status: &RunStatus, path: &str) -> Result<E
     found.ok_or_else(|| Error::invalid(format!("the result has no file `{}`", RawText::from(path)), ""))
 }
 
-/// Writes the files of the result into a folder.
-pub fn save_files(data: &dyn RunData, saver: &mut Saver) -> Result<()> {
+/// Writes the files of the result into a folder or a bucket.
+pub fn save_files(data: &dyn RunData, saver: &mut impl FileSink) -> Result<()> {
     visit_files(data, &mut |file| {
         saver.save(&file.path, file.permissions, Some(file.place), || open_whole(data, file.place))
     })?;
@@ -212,8 +213,8 @@ pub fn write_archive(data: &dyn RunData, output: &mut dyn Write) -> Result<()> {
     archive.into_inner().and_then(|mut output| output.flush()).during(COPY)
 }
 
-/// Writes the files of an archive from [`write_archive`] into a folder.
-pub fn save_archive(mut archive: impl Read, saver: &mut Saver) -> Result<()> {
+/// Writes the files of an archive from [`write_archive`] into a folder or a bucket.
+pub fn save_archive(mut archive: impl Read, saver: &mut impl FileSink) -> Result<()> {
     for entry in tar::Archive::new(&mut archive).entries().during(COPY)? {
         let entry = entry.during(COPY)?;
         let (path, bytes) = (RawText(entry.path_bytes().into_owned()), entry.size());

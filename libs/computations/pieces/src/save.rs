@@ -56,6 +56,30 @@ pub struct SaveReport {
     pub outdated: u64,
 }
 
+impl SaveReport {
+    /// Counts a file that was not written.
+    pub fn refuse(&mut self, reason: String) {
+        self.refused += 1;
+        self.refusals.extend((self.refusals.len() < MAX_REPORTED_REFUSALS).then_some(reason));
+    }
+}
+
+/// Takes the files of a result: a folder, or a bucket.
+pub trait FileSink {
+    /// Writes one file, which appears complete or not at all. If it was written from the same `source` before, its
+    /// content is not even opened.
+    fn save<R: Read>(
+        &mut self,
+        path: &RawText,
+        permissions: Permissions,
+        source: Option<Extent>,
+        open: impl FnOnce() -> io::Result<R>,
+    ) -> Result<()>;
+
+    /// Creates a folder if necessary, and sets its permissions. Call it after saving the files in it.
+    fn save_folder(&mut self, path: &RawText, mode: u32) -> Result<()>;
+}
+
 /// Writes files into a folder.
 pub struct Saver {
     path: PathBuf,
@@ -126,10 +150,10 @@ impl Saver {
     fn has_written(&self, file: u64) -> bool {
         self.written.binary_search_by_key(&file, |(file, _)| *file).is_ok()
     }
+}
 
-    /// Writes one file, which appears complete or not at all. If it was written from the same `source` before, its
-    /// content is not even opened.
-    pub fn save<R: Read>(
+impl FileSink for Saver {
+    fn save<R: Read>(
         &mut self,
         path: &RawText,
         permissions: Permissions,
@@ -159,8 +183,7 @@ impl Saver {
         Ok(())
     }
 
-    /// Creates a folder if necessary, and sets its permissions. Call it after saving the files in it.
-    pub fn save_folder(&mut self, path: &RawText, mode: u32) -> Result<()> {
+    fn save_folder(&mut self, path: &RawText, mode: u32) -> Result<()> {
         let inside = RawText::from(&*path.as_path().join("file"));
         let saved = self.open_parent(&inside).and_then(|parent| match parent {
             // A later result must still be able to replace the files.
@@ -169,14 +192,13 @@ impl Saver {
         });
         self.note_refusal(path, saved).map(drop)
     }
+}
 
+impl Saver {
     /// Returns true if there is no refusal.
     fn note_refusal(&mut self, path: &RawText, saved: io::Result<Result<(), String>>) -> Result<bool> {
         let Err(reason) = saved.on_path("write", &self.path.join(path.as_path()))? else { return Ok(true) };
-        self.report.refused += 1;
-        if self.report.refusals.len() < MAX_REPORTED_REFUSALS {
-            self.report.refusals.push(format!("{}/{path} {reason}", RawText::from(self.path.components().as_path())));
-        }
+        self.report.refuse(format!("{}/{path} {reason}", RawText::from(self.path.components().as_path())));
         Ok(false)
     }
 

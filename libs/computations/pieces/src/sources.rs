@@ -1,9 +1,10 @@
-//! Lists the pieces of a run: files, lines, rows, numbers, combinations, chunks or earlier results.
+//! Lists the pieces of a run: files, objects, lines, rows, numbers, combinations, chunks or earlier results.
 
 mod chunks;
 mod earlier;
 mod files;
 mod grid;
+mod objects;
 mod own_outputs;
 mod rows;
 #[cfg(test)]
@@ -17,6 +18,7 @@ use document::csv::remove_byte_order_mark;
 pub use earlier::{check_earlier_run, list_earlier};
 pub use files::{FileSearch, FoundFiles};
 pub use grid::{Grid, GridAxis};
+pub use objects::{BucketAddress, MAX_OBJECTS, ObjectLister};
 pub use own_outputs::OwnOutputs;
 pub use rows::list_rows;
 

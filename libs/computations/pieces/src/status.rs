@@ -9,6 +9,9 @@ use crate::{
     format::{format_bytes, format_count, format_number, format_seconds},
 };
 
+/// Why a run has ended that somebody has stopped.
+pub const STOPPED: &str = "the run was stopped";
+
 /// Stage of a run.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
@@ -118,6 +121,38 @@ pub struct WorkerSample {
     pub workers: u32,
 }
 
+/// Pieces that have succeeded on a larger worker than the others.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct LargePieces {
+    /// Memory of that worker, as a Kubernetes quantity.
+    pub memory: String,
+    /// Number of these pieces.
+    pub pieces: u32,
+    /// Value of one of them.
+    pub label: String,
+}
+
+impl LargePieces {
+    /// Returns for example `3 pieces, such as a.tif, needed a worker with 4Gi`.
+    pub fn describe(&self) -> String {
+        let example = if self.pieces > 1 { "such as " } else { "" };
+        format!("{}, {example}{}, needed a worker with {}", format_count(self.pieces, "piece"), self.label, self.memory)
+    }
+}
+
+/// What is still stored of the last start that listed its pieces.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct EarlierResult {
+    /// Number of its pieces.
+    pub total: u32,
+    /// Pieces that have succeeded.
+    pub done: u32,
+    /// Number of its files.
+    pub file_count: u64,
+    /// Number of its folders that are empty or have permissions of their own.
+    pub folder_count: u64,
+}
+
 /// Progress and outcome of the latest start of a run.
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
 #[serde(default)]
@@ -181,6 +216,15 @@ pub struct RunStatus {
     pub files: Vec<ResultFile>,
     /// Size of everything that the pieces and `--join` wrote, with the earlier results that are kept.
     pub stored_bytes: u64,
+    /// What the run, or a part of it, waits for on a cluster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub waiting: Option<String>,
+    /// Pieces that needed more memory than the first workers have.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub large_pieces: Vec<LargePieces>,
+    /// The result that can be read as long as this start has not listed its pieces.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub earlier: Option<EarlierResult>,
 }
 
 impl RunStatus {
@@ -199,11 +243,45 @@ impl RunStatus {
         self.file_count > 0 || self.folder_count > 0
     }
 
+    /// Returns what a later start finds of this one, or of one before it.
+    pub fn to_earlier(&self) -> Option<EarlierResult> {
+        let Self { total, done, file_count, folder_count, earlier, .. } = *self;
+        (total > 0).then_some(EarlierResult { total, done, file_count, folder_count }).or(earlier)
+    }
+
+    /// Returns the status of a start that has reused everything of this complete one.
+    #[must_use]
+    pub fn into_repeated(self) -> Self {
+        let unused = Self::default();
+        Self {
+            reused: self.done,
+            seconds: unused.seconds,
+            cpu_seconds: unused.cpu_seconds,
+            rate: unused.rate,
+            workers: unused.workers,
+            notes: unused.notes,
+            ..self
+        }
+    }
+
+    /// Returns why the run has failed, with its first failed piece, in one line.
+    pub fn summarize_failure(&self) -> String {
+        let error = self.error.iter().flat_map(|error| error.lines()).next().unwrap_or_default();
+        let Some(failed) = self.failures.first() else { return error.to_owned() };
+        let line = failed.last_lines.last().filter(|line| !failed.reason.contains(line.trim()));
+        let line = line.map(|line| format!(": {}", line.trim())).unwrap_or_default();
+        match error.contains(&failed.reason) {
+            true => format!("{error}{line}"),
+            false => format!("{error}; {}: {}{line}", failed.label, failed.reason),
+        }
+    }
+
     /// Ends a run that has not ended by itself.
     pub fn end(&mut self, phase: Phase, error: impl Into<String>) {
         if !self.phase.has_ended() {
             (self.phase, self.error, self.seconds_left) = (phase, Some(error.into()), None);
             self.running.clear();
+            self.waiting = None;
         }
     }
 

@@ -8,7 +8,8 @@ use std::{
 use jiff::Timestamp;
 
 use crate::{
-    FailedPiece, ListedPiece, Phase, Record, Result, ResultFile, RunStatus, RunningPiece, Start, Step, WorkerSample,
+    FailedPiece, LargePieces, ListedPiece, Phase, Record, Result, ResultFile, RunStatus, RunningPiece, Start, Step,
+    WorkerSample,
     format::{format_count, format_number},
     hash_value,
     results::{RunData, visit_files},
@@ -62,6 +63,7 @@ impl Tracker {
     /// Sets the number of pieces, which may grow.
     pub fn set_total(&mut self, total: u32) {
         self.status.total = total;
+        self.status.earlier = None;
         let factor = total.div_ceil(self.pieces_per_cell).div_ceil(MAX_CELLS).max(1);
         if factor > 1 {
             let add = |sum: (u32, u32), cell: &(u32, u32)| (sum.0 + cell.0, sum.1 + cell.1);
@@ -102,6 +104,7 @@ impl Tracker {
         self.status.reused += u32::from(record.start != self.status.start);
         self.cells[cell].0 += 1;
         self.add_outputs(listed.index, record);
+        self.add_size(|| listed.piece.label(), record);
         let numbers = [listed.index.into(), listed.id.to_number(), record.start];
         self.results ^= xxhash_rust::xxh3::xxh3_64(numbers.map(u64::to_le_bytes).as_flattened());
         self.add_error_output(Step::Piece(listed.index), || listed.piece.label(), record);
@@ -125,6 +128,14 @@ impl Tracker {
             output.index = index.unwrap_or_default();
             output.label = label();
             output.line.clone_from(line);
+        }
+    }
+
+    fn add_size(&mut self, label: impl FnOnce() -> String, record: &Record) {
+        let Some(memory) = &record.worker_memory else { return };
+        match self.status.large_pieces.iter_mut().find(|large| large.memory == *memory) {
+            Some(large) => large.pieces += 1,
+            None => self.status.large_pieces.push(LargePieces { memory: memory.clone(), pieces: 1, label: label() }),
         }
     }
 
@@ -161,7 +172,13 @@ impl Tracker {
     /// Ends the run because the command of `--split` or `--join` has failed.
     pub fn fail_command(&mut self, step: Step, record: &Record) {
         self.add_failure(0, step.to_string(), record);
-        self.status.end(Phase::Failed, format!("the command of {step} has failed: {}", record.ending));
+        self.status.end(
+            Phase::Failed,
+            match step {
+                Step::Packages => format!("the packages cannot be installed: {}", record.ending),
+                _ => format!("the command of {step} has failed: {}", record.ending),
+            },
+        );
     }
 
     /// Ends the run with the record of `--join`.
@@ -179,6 +196,7 @@ impl Tracker {
         status.files.clear();
         self.add_error_output(Step::Join, || Step::Join.to_string(), record);
         self.add_outputs(0, record);
+        self.add_size(|| Step::Join.to_string(), record);
     }
 
     /// Ends the run at the first failure, for `--fail-fast`.
@@ -202,6 +220,11 @@ impl Tracker {
             Phase::Failed,
             format!("{MAX_EARLY_FAILURES} pieces failed before any succeeded, so the run was stopped"),
         );
+    }
+
+    /// Ends the run for `marea stop`.
+    pub fn stop(&mut self) {
+        self.status.end(Phase::Interrupted, crate::STOPPED);
     }
 
     /// Ends the run at its time limit.

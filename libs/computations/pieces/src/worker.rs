@@ -1,6 +1,7 @@
 //! Runs pieces one after the other, with their retries: on a thread of `marea run`, or in a pod.
 
 use std::{
+    borrow::Cow,
     ffi::OsString,
     fs::{self, File},
     io::{BufRead as _, BufReader, Read as _, Write},
@@ -12,12 +13,15 @@ use std::{
 use back_off::Backoff;
 
 use crate::{
-    Attempts, BatchPlace, BundleWriter, Bundles, Executor, Extent, Folders, IoContext as _, Job, ListedPiece, LiveLog,
-    Pacer, PieceCommands, PieceInput, PieceKind, Record, Result, RunDescription, Template, WORKER_VARIABLE, Work,
+    Attempts, BatchPlace, BundleWriter, Bundles, Ending, Executor, Extent, Folders, IoContext as _, Job, ListedPiece,
+    LiveLog, ObjectSource, Pacer, PieceCommands, PieceInput, PieceKind, Record, Result, RunDescription, Source,
+    Template, WORKER_VARIABLE, Work,
     bundle::OutputJoiner,
-    execute::{Finished, InputWriter, RequestWriter, Resident, ResidentJob, store_outputs},
+    execute::{Finished, InputWriter, RequestWriter, Resident, ResidentJob},
     frames::FileCursor,
-    hash_value, remove_folder,
+    hash_value,
+    object_copy::{ObjectCopy, locate_copy},
+    remove_folder,
     sources::MAX_HEADING_BYTES,
 };
 
@@ -37,6 +41,16 @@ pub struct WorkContext<'c> {
     pub inputs: Option<&'c dyn Bundles>,
     /// Keeps `--rate`.
     pub pacer: Option<&'c dyn Pacer>,
+    /// The bucket of `--each`.
+    pub objects: Option<&'c dyn ObjectSource>,
+    /// The limit of a worker in a pod.
+    pub memory_limit: Option<&'c dyn MemoryLimit>,
+}
+
+/// Knows whether processes were killed for lack of memory.
+pub trait MemoryLimit: Sync {
+    /// Returns the reason for the failure of a piece if that has happened since the last call.
+    fn take_excess(&self) -> Option<String>;
 }
 
 /// What has become of a piece or a batch.
@@ -91,19 +105,31 @@ impl PieceWorker {
         let Some(resident) = self.resident.as_mut().filter(|_| matches!(context.run.work, Work::Persistent(_))) else {
             return Ok(None);
         };
-        // With a rate, the rest of the line could follow much later.
-        let first_byte = next.filter(|_| context.pacer.is_none()).and_then(|next| self.requests.find_first_byte(next));
+        // With a rate or a download, the rest of the line could follow much later.
+        let next = next.filter(|_| context.pacer.is_none() && context.objects.is_none());
+        let first_byte = next.and_then(|next| self.requests.find_first_byte(next));
         let fault = resident.check_silence(describe_job(context, &self.live), first_byte);
-        self.remark = self.remark.take().or(resident.remark.take());
-        fault
+        let remark = resident.remark.take();
+        self.mask_findings(context, fault, remark)
+    }
+
+    /// Keeps the remark about a resident process, and returns its fault. Both may quote what it has printed.
+    fn mask_findings(
+        &mut self,
+        context: WorkContext<'_>,
+        fault: Result<Option<String>>,
+        remark: Option<String>,
+    ) -> Result<Option<String>> {
+        let masker = &context.executor.masker;
+        self.remark = self.remark.take().or(remark.map(|remark| masker.mask_text(remark)));
+        fault.map(|fault| fault.map(|fault| masker.mask_text(fault))).map_err(|error| masker.mask_error(error))
     }
 
     /// Ends the process of `--persistent` or `--call`. Returns the same as [`PieceWorker::check_last_answer`].
     pub fn close(&mut self, context: WorkContext<'_>) -> Result<Option<String>> {
         let Some(mut resident) = self.resident.take() else { return Ok(None) };
         let fault = resident.close(describe_job(context, &self.live));
-        self.remark = self.remark.take().or(resident.remark);
-        fault
+        self.mask_findings(context, fault, resident.remark)
     }
 
     /// Returns a remark if such a process has failed after an answer, when no piece was running.
@@ -129,10 +155,17 @@ impl PieceWorker {
         let record = loop {
             context.pacer.into_iter().for_each(|pacer| pacer.await_turn(context.executor));
             attempts += 1;
-            let Some(record) = self.run_attempt(context, pieces, attempts, bundle)? else {
+            let ran = self.run_attempt(context, pieces, attempts, bundle);
+            let Some(mut record) = ran.map_err(|error| context.executor.masker.mask_error(error))? else {
                 return Ok(Outcome::Stopped);
             };
             cpu_micros += record.cpu_micros;
+            // A shell may report success although a program in its pipe was killed. A resident process has answered.
+            let limit = context.memory_limit.filter(|_| !(record.is_success() && context.run.work.is_resident()));
+            if let Some(reason) = limit.and_then(MemoryLimit::take_excess) {
+                record.revoke(String::new());
+                break Record { ending: Ending::OutOfMemory(reason), attempts, cpu_micros, ..record };
+            }
             if record.is_success() || attempts > retries {
                 break Record { attempts, cpu_micros, ..record };
             }
@@ -158,7 +191,16 @@ impl PieceWorker {
         if context.executor.is_stopped() {
             return Ok(None);
         }
-        self.live.begin(pieces, attempt);
+        let executor = context.executor;
+        self.live.begin(pieces, attempt, &executor.masker);
+        let (_copies, pieces) = match fetch_objects(context, pieces) {
+            Ok(fetched) => fetched,
+            Err(_) if executor.is_stopped() => return Ok(None),
+            Err(reason) => {
+                return executor.store_outputs(Finished::without_process(reason), bundle.end(), None, bundle).map(Some);
+            }
+        };
+        let pieces = &*pieces;
         let template = context.commands.select(&pieces[0].piece).and_then(|template| match context.commands {
             PieceCommands::Listed => context.executor.check_shell(&template).map(|()| template),
             PieceCommands::Same(_) => Ok(template),
@@ -166,9 +208,9 @@ impl PieceWorker {
         let ran = match template {
             Ok(template) if context.run.work.is_resident() => self.ask_resident(context, &template, &pieces[0], bundle),
             Ok(template) => self.run_command(context, &template, pieces, bundle),
-            Err(error) => {
-                store_outputs(Finished::without_process(error.describe()), bundle.end(), None, bundle).map(Some)
-            }
+            Err(error) => executor
+                .store_outputs(Finished::without_process(error.describe()), bundle.end(), None, bundle)
+                .map(Some),
         };
         if matches!(pieces[0].input, Some(PieceInput::Earlier(_))) {
             remove_folder(&self.inputs);
@@ -224,7 +266,7 @@ impl PieceWorker {
             (Some(resident), Ok(line)) => (resident, line),
             (_, line) => {
                 let failure = Finished::without_process(line.err().unwrap_or_default());
-                return store_outputs(failure, begin, None, bundle).map(Some);
+                return context.executor.store_outputs(failure, begin, None, bundle).map(Some);
             }
         };
         let job = describe_job(context, &self.live);
@@ -232,7 +274,7 @@ impl PieceWorker {
         let Some((finished, output)) = asked? else { return Ok(None) };
         bundle.append(&output)?;
         let out = Some(&*self.out).filter(|_| template.uses_out() || resident.takes_out);
-        let record = store_outputs(finished, begin, out, bundle)?;
+        let record = context.executor.store_outputs(finished, begin, out, bundle)?;
         // The folder itself stays, because the process may have opened it.
         let entries = out.into_iter().flat_map(fs::read_dir).flatten().flatten();
         entries.for_each(|entry| remove_folder(&entry.path()));
@@ -279,6 +321,29 @@ impl PieceWorker {
         let started = Resident::start(context.executor, template, invocation, self.requests.protocol)?;
         Ok(started.map(|resident| self.resident = Some(resident)))
     }
+}
+
+/// Fetches the objects of pieces, and returns the pieces with the paths of the copies as values. The error is their
+/// failure.
+fn fetch_objects<'p>(
+    context: WorkContext<'_>,
+    pieces: &'p [ListedPiece],
+) -> Result<(Vec<ObjectCopy>, Cow<'p, [ListedPiece]>), String> {
+    let (Some(source), Source::Objects(address)) = (context.objects, &context.run.source) else {
+        return Ok((vec![], pieces.into()));
+    };
+    let mut pieces = pieces.to_vec();
+    let mut copies = vec![];
+    for listed in &mut pieces {
+        let Some(PieceInput::Object(version)) = &listed.input else { continue };
+        let key = listed.piece.value();
+        let download = |file: &File| source.download(&String::from_utf8_lossy(&key.0), version, file, context.executor);
+        let copy = ObjectCopy::open(locate_copy(&address.bucket, key), version, download)
+            .map_err(|error| format!("its object cannot be fetched: {error}"))?;
+        listed.piece.0[0] = copy.path.as_path().into();
+        copies.push(copy);
+    }
+    Ok((copies, pieces.into()))
 }
 
 fn describe_job<'j>(context: WorkContext<'j>, live: &'j LiveLog) -> ResidentJob<'j> {

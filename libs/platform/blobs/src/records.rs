@@ -15,7 +15,7 @@
 //! A note is data that a consumer stores while it processes a command.
 //!
 //! Most records are created once and never changed: the first writer wins, and a second writer gets an error or the
-//! first record. Only notes, logs, tenants, tokens, expired idempotency keys, `current`, `_compared` and
+//! first record. Only notes, logs, secrets, tenants, tokens, expired idempotency keys, `current`, `_compared` and
 //! `_scaling/rules` are replaced.
 
 mod access;
@@ -27,6 +27,7 @@ mod log_excerpts;
 mod namespaces;
 mod organized;
 mod scaling;
+mod secrets;
 mod sweep;
 mod tasks;
 mod version_histories;
@@ -38,6 +39,7 @@ pub use claims::{IdempotencyClaim, NameClaim};
 pub use namespaces::{CLAIM_TAKEOVER_AGE, NamespaceClaim};
 pub use organized::{OrganizedContest, OrganizedContests};
 pub use scaling::RecordingBlock;
+pub use secrets::SealedSecrets;
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::error::Category;
 pub use sweep::{IDEMPOTENCY_KEY_LIFETIME, SweepReport};

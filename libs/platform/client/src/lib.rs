@@ -36,7 +36,7 @@ pub use error::{Error, Refusal};
 pub use lines::Lines;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::Url;
-pub use runs::{AttachedFile, RunOutput};
+pub use runs::{AttachedFile, RunOutput, SentRun};
 pub use tasks::{LogSelection, RevisionOptions, TaskFilter, Upload};
 pub use types::*;
 #[cfg(feature = "platform")]

@@ -1,7 +1,7 @@
 //! Requests about computations that consist of one command: uploads, the start, progress and outputs.
 
 use bytes::Bytes;
-use computation::{CommandRun, FileRole, FileUpload, UploadState};
+use computation::{CommandRun, FileRole, FileUpload, SecretValues, UploadState};
 use domain::{ObjectStatus, State, TaskStatus};
 use pieces::{
     PieceTail, RunStatus,
@@ -43,7 +43,18 @@ pub enum RunOutput<'a> {
     Table(TableFormat),
 }
 
-fn attach_run(request: RequestBuilder, run: &CommandRun, files: &[AttachedFile]) -> RequestBuilder {
+/// A computation with what travels next to it.
+#[derive(Debug, Clone, Copy)]
+pub struct SentRun<'a> {
+    /// The computation.
+    pub run: &'a CommandRun,
+    /// Its files, unless it names an upload.
+    pub files: &'a [AttachedFile],
+    /// Values of its secrets. Without any, a task keeps its own.
+    pub secrets: &'a SecretValues,
+}
+
+fn attach_run(request: RequestBuilder, SentRun { run, files, secrets }: SentRun<'_>) -> RequestBuilder {
     let text = serde_json::to_string(run).expect("a computation has only string keys");
     let form = files.iter().fold(
         Multipart::new().percent_encode_noop().part("computation", Part::text(text)),
@@ -53,12 +64,14 @@ fn attach_run(request: RequestBuilder, run: &CommandRun, files: &[AttachedFile])
                 FileRole::Lines => "lines",
                 FileRole::Rows => "rows",
                 FileRole::Chunks => "chunks",
+                FileRole::Requirements => "requirements",
                 FileRole::Input | FileRole::Source | FileRole::Tool => "inputs",
             };
             form.part(field, Part::bytes(file.content.to_vec()).file_name(file.path.clone()))
         },
     );
-    request.multipart(form)
+    let values = serde_json::to_string(secrets).expect("the names are texts");
+    request.multipart(if secrets.0.is_empty() { form } else { form.text("secrets", values) })
 }
 
 impl Client {
@@ -78,7 +91,7 @@ impl Client {
     pub async fn start_command_run(
         &self,
         task: Option<&str>,
-        (run, files): (&CommandRun, &[AttachedFile]),
+        sent: SentRun<'_>,
         options: &RevisionOptions,
         key: Option<&str>,
     ) -> Result<Accepted, Error> {
@@ -87,7 +100,12 @@ impl Client {
             None => (Method::POST, self.build_url(&["swj"], &present_parameters(options.shared_query().into_iter()))?),
         };
         let key = key.map_or_else(new_idempotency_key, str::to_owned);
-        self.request_json(method, url, |r| attach_run(r, run, files).header("idempotency-key", &key)).await
+        self.request_json(method, url, |r| attach_run(r, sent).header("idempotency-key", &key)).await
+    }
+
+    /// Asks for the end of a computation, and returns its progress before that.
+    pub async fn stop_run(&self, task: &str) -> Result<RunStatus, Error> {
+        self.request_json(Method::POST, self.build_url(&["swj", task, "stop"], &[])?, |r| r).await
     }
 
     /// Returns the progress of a computation; `None` if the task runs no command over pieces, or the server is too old

@@ -9,7 +9,7 @@ use crate::{
     Session, StepError,
     api::{Accept, Call, WriteMode, object_path},
     desired::{DesiredObject, ObjectPair, desired_objects},
-    health::{self, Assessment, OUT_OF_MEMORY, Phase, TEMPLATE_LABEL, UNSCHEDULABLE},
+    health::{self, Assessment, MISSING, OUT_OF_MEMORY, Phase, TEMPLATE_LABEL, UNSCHEDULABLE},
     view,
 };
 
@@ -18,24 +18,38 @@ pub(crate) fn is_worker(desired: &DesiredObject) -> bool {
     desired.kind.id == Kind::Deployment && !view::annotation(&desired.manifest, COMPUTATION).is_empty()
 }
 
+/// Returns true for the workers of a computation that Marea's runner executes.
+fn is_runner(desired: &DesiredObject) -> bool {
+    is_worker(desired) && view::annotation(&desired.manifest, COMPUTATION) == "command"
+}
+
+fn is_rule(desired: &DesiredObject) -> bool {
+    !desired.manifest["metadata"]["labels"][SCALING_RULES].is_null()
+}
+
 /// Removes the deadline of a computation's objects whose pods wait for room. When all Jobs are complete, workers that
-/// still wait are not needed any more, and count as healthy.
+/// still wait are not needed any more, and count as healthy. So do runners and their rule, which are then deleted.
 pub(crate) fn allow_waiting(pairs: &[ObjectPair], assessments: &mut [Assessment]) {
     if !pairs.iter().any(|(desired, _)| is_worker(desired)) {
         return;
     }
     let mut jobs = pairs.iter().zip(&*assessments).filter(|((desired, _), _)| desired.is_job());
     let is_complete = jobs.all(|(_, assessment)| assessment.phase == Phase::Current);
-    for ((desired, live), assessment) in
-        pairs.iter().zip(assessments).filter(|(_, found)| found.phase == Phase::InProgress)
-    {
-        let lacks_room = assessment.reason == UNSCHEDULABLE || assessment.message.contains("exceeded quota");
-        // The runner gives up on a piece that kills its container, and one worker is enough to finish.
-        let has_worker = live.as_ref().is_some_and(|live| view::int(live, "/status/readyReplicas") > 0);
-        let recovers = (assessment.reason == OUT_OF_MEMORY || has_worker)
-            && view::annotation(&desired.manifest, COMPUTATION) == "command";
-        if lacks_room || recovers {
-            assessment.phase = if is_complete { Phase::Current } else { Phase::Unbounded };
+    let has_runners = pairs.iter().any(|(desired, _)| is_runner(desired));
+    let is_ready = |live: &Value| view::int(live, "/status/readyReplicas") > 0;
+    let has_worker = pairs.iter().any(|(desired, live)| is_runner(desired) && live.as_ref().is_some_and(is_ready));
+    for ((desired, _), assessment) in pairs.iter().zip(assessments) {
+        if is_complete && has_runners && (is_runner(desired) || is_rule(desired)) {
+            *assessment = Assessment::new(Phase::Current, "", String::new());
+        } else if assessment.phase == Phase::InProgress {
+            let lacks_room = assessment.reason == UNSCHEDULABLE || assessment.message.contains("exceeded quota");
+            // The runner gives up on a piece that kills its container, and one worker is enough to finish.
+            let recovers = is_runner(desired)
+                && assessment.reason != MISSING
+                && (assessment.reason == OUT_OF_MEMORY || has_worker);
+            if lacks_room || recovers {
+                assessment.phase = if is_complete { Phase::Current } else { Phase::Unbounded };
+            }
         }
     }
 }
@@ -60,11 +74,47 @@ impl Session {
         for job in jobs.iter().filter(|job| view::job_result(job).is_none()) {
             self.stop_job(job, &pods).await?;
         }
-        let is_rule = |desired: &&DesiredObject| !desired.manifest["metadata"]["labels"][SCALING_RULES].is_null();
-        for desired in all.iter().filter(is_rule).chain([worker]) {
+        self.delete_workers(&all, &pods, jobs.last()).await
+    }
+
+    /// Deletes the runners of a complete computation, and their rule.
+    ///
+    /// # Errors
+    /// If the API server does not answer, or refuses a change.
+    pub async fn dismiss_runners(&self, rendered: &Rendered) -> Result<(), StepError> {
+        let all = desired_objects(rendered);
+        if all.iter().any(is_runner) { self.delete_workers(&all, &[], None).await } else { Ok(()) }
+    }
+
+    /// Returns the task's pods in a namespace, except those that are being deleted.
+    ///
+    /// # Errors
+    /// [`StepError::Later`] if the API server does not answer.
+    pub async fn list_remaining_pods(&self, namespace: &str) -> Result<Vec<Value>, StepError> {
+        let pods = self.list_pods([namespace.to_owned()].into()).await?;
+        Ok(pods.into_iter().filter(|pod| !view::is_terminating(pod)).collect())
+    }
+
+    /// Deletes one of these pods, so that its Deployment starts a new one.
+    ///
+    /// # Errors
+    /// If the API server does not answer, or refuses the deletion.
+    pub async fn replace_pod(&self, pod: &Value) -> Result<(), StepError> {
+        self.delete_live(Kind::Pod.definition(), pod).await
+    }
+
+    /// Deletes the rule, and then the workers. Those among `pods` are handed to the `keeper`.
+    async fn delete_workers(
+        &self,
+        all: &[DesiredObject],
+        pods: &[Value],
+        keeper: Option<&Value>,
+    ) -> Result<(), StepError> {
+        let rules = all.iter().filter(|desired| is_rule(desired));
+        for desired in rules.chain(all.iter().filter(|desired| is_worker(desired))) {
             let listed = self.list(desired.kind, desired.object.namespace.clone(), Accept::Object).await?.items;
             let Some(live) = listed.iter().find(|live| view::object_ref(live) == desired.object) else { continue };
-            if let Some(keeper) = jobs.last() {
+            if let Some(keeper) = keeper {
                 for pod in pods.iter().filter(|pod| health::belongs_to(pod, live)) {
                     self.patch_live(pod, &hand_over(keeper)).await?;
                 }

@@ -30,6 +30,7 @@ mod observation;
 mod ownership;
 mod parent;
 mod plan;
+mod pod_limits;
 mod pod_reader;
 mod pod_security;
 mod problems;

@@ -131,3 +131,16 @@ pub struct ProblemDetails {
 fn read_own_id<'de, D: serde::Deserializer<'de>>(deserializer: D) -> Result<Option<TaskId>, D::Error> {
     Ok(TaskId::deserialize(serde_json::Value::deserialize(deserializer)?).ok())
 }
+
+/// What a namespace allows a pod, as Kubernetes quantities by the name of their resource.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PodLimits {
+    /// What all pods together may ask for.
+    pub quota: BTreeMap<String, String>,
+    /// The most that one may ask for.
+    pub max: BTreeMap<String, String>,
+    /// The least that one must ask for.
+    pub min: BTreeMap<String, String>,
+    /// Limits of containers that name none.
+    pub default_limit: BTreeMap<String, String>,
+}

@@ -260,7 +260,7 @@ fn complete_objects(
 }
 
 /// Returns the user name of the tenant's ServiceAccount, for impersonation.
-fn impersonated_user(tenant: &Tenant) -> Option<String> {
+pub fn impersonated_user(tenant: &Tenant) -> Option<String> {
     let account = tenant.service_account.as_ref()?;
     Some(format!("system:serviceaccount:{}:{account}", tenant.default_namespace()))
 }

@@ -8,6 +8,7 @@ mod error;
 mod pod_certificates;
 mod rabbitmq;
 mod redis;
+mod seal;
 mod settings;
 mod simulated;
 mod storage;
@@ -78,6 +79,7 @@ struct Servers {
     redis: Option<Redis>,
     storage: Option<Storage>,
     secret: String,
+    python_index: Option<String>,
     /// True if the addresses are placeholders, to which nothing may connect.
     is_simulated: bool,
 }
@@ -95,6 +97,11 @@ impl TaskServers {
     pub fn simulated() -> Self {
         let servers = Servers::new(simulated::placeholder_settings(), true);
         Self(Arc::new(servers.expect("a test checks the placeholders")))
+    }
+
+    /// Returns the operator's index of Python packages.
+    pub fn python_index(&self) -> Option<&str> {
+        self.0.python_index.as_deref()
     }
 
     /// Creates what the task needs, or brings it up to date. May be repeated at any time.
@@ -206,7 +213,7 @@ impl TaskServers {
 
 impl Servers {
     fn new(settings: Settings, is_simulated: bool) -> Result<Self, SettingsError> {
-        let Settings { rabbitmq, redis, storage, secret } = settings;
+        let Settings { rabbitmq, redis, storage, secret, python_index } = settings;
         if (rabbitmq.is_some() || redis.is_some()) && secret.len() < settings::MIN_SECRET_LENGTH {
             let reason = format!("expected at least {} random characters", settings::MIN_SECRET_LENGTH);
             return Err(SettingsError::new("task_secret", reason));
@@ -216,6 +223,7 @@ impl Servers {
             redis: redis.as_ref().map(Redis::new).transpose()?,
             storage: storage.as_ref().map(Storage::new).transpose()?,
             secret,
+            python_index,
             is_simulated,
         })
     }

@@ -20,6 +20,8 @@ pub struct Settings {
     pub storage: Option<StorageSettings>,
     /// Random text from which passwords are derived, the same in every replica. Required with RabbitMQ and Redis.
     pub secret: String,
+    /// Index of Python packages for computations.
+    pub python_index: Option<String>,
 }
 
 /// RabbitMQ for tasks.

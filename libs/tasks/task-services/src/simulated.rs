@@ -31,5 +31,6 @@ pub(crate) fn placeholder_settings() -> Settings {
         }),
         storage: Some(StorageSettings { url: "s3://simulated/tasks".to_owned(), options, iam: None }),
         secret: "passwords for servers that do not exist".to_owned(),
+        python_index: None,
     }
 }

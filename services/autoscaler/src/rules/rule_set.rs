@@ -12,7 +12,7 @@ use crate::sources::{self, SourceOwner};
 mod tests;
 
 /// Maximum number of rules of a tenant. Each one costs queries and requests to the API server.
-const MAX_TENANT_RULES: usize = 100;
+const MAX_TENANT_RULES: usize = 300;
 
 /// Rule that was read, with its unique name.
 #[derive(Debug, Clone)]

@@ -21,6 +21,9 @@ use super::{
     http_source::{CA, CLIENT_CERT, CLIENT_KEY, HEADERS, HttpSource, PASSWORD, TIMEOUT, URL, USERNAME},
 };
 
+/// Value of `pods` for pods that say themselves when they are idle, with a binding to the queue.
+const IDLE_BINDINGS: &str = "idle_bindings";
+
 /// Type for rule files.
 pub const TYPE: SourceType = SourceType {
     name: "rabbitmq",
@@ -29,6 +32,7 @@ pub const TYPE: SourceType = SourceType {
         Key::required("queue", ValueType::Text),
         Key::optional("vhost", ValueType::Text),
         Key::optional("measure", ValueType::OneOf(MEASURES)),
+        Key::optional("pods", ValueType::OneOf(&["held_messages", IDLE_BINDINGS])),
     ],
     per_workload: false,
     exists_without_pods: true,
@@ -87,6 +91,9 @@ impl Source for RabbitMq {
     /// Returns the number of messages that each pod holds, in any queue of the vhost. `pod_label` is the client
     /// property of its connections that holds the pod's name, for example `connection_name`.
     async fn measure_pods(&self, query: &Query, pod_label: &str) -> Result<PodValues, SourceError> {
+        if reads_bindings(query) {
+            return pods::list_idle_pods(&self.http, vhost(query), query.setting("queue")).await;
+        }
         let has_work = self.has_work_in_progress(query).await.unwrap_or(true);
         pods::count_held_messages(&self.http, vhost(query), pod_label, has_work).await
     }
@@ -94,14 +101,20 @@ impl Source for RabbitMq {
     /// Returns false if all delivered messages of the queues are acknowledged. This needs neither names of connections
     /// nor statistics.
     async fn has_work_in_progress(&self, query: &Query) -> Result<bool, SourceError> {
+        if reads_bindings(query) {
+            return Ok(true);
+        }
         let queues = self.list_queues(vhost(query), false).await?;
         let matching = select_queues(&queues, query.setting("queue"), false)?;
         let held = matching.into_iter().map(Queue::may_have_held_messages).collect::<Result<Vec<bool>, _>>()?;
         Ok(held.contains(&true))
     }
 
-    /// Only classic queues without unacknowledged messages show at once that all pods are idle.
+    /// Only bindings, and classic queues without unacknowledged messages, show at once that pods are idle.
     async fn find_work_delay(&self, query: &Query) -> Result<Duration, SourceError> {
+        if reads_bindings(query) {
+            return Ok(Duration::ZERO);
+        }
         let queues = self.list_queues(vhost(query), false).await?;
         let is_late = |queue: &Queue| queue.reports_late() || queue.may_have_held_messages().unwrap_or(true);
         let matching = select_queues(&queues, query.setting("queue"), false);
@@ -139,6 +152,10 @@ impl RabbitMq {
         }
         Ok(Measurement::Missing(MissingReason::Empty))
     }
+}
+
+fn reads_bindings(query: &Query) -> bool {
+    query.settings.get("pods").is_some_and(|pods| pods == IDLE_BINDINGS)
 }
 
 fn vhost(query: &Query) -> &str {

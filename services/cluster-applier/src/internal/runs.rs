@@ -16,7 +16,7 @@ use bootstrap::{
     http::{Path, Query, stream_written},
 };
 use domain::TaskId;
-use piece_store::{RemoteData, RunStore};
+use piece_store::{RemoteData, RunStore, STORAGE_FULL};
 use pieces::{
     IoContext as _, RunStatus,
     results::{self, TableFormat, TableOrder},
@@ -183,5 +183,8 @@ fn stream(
 
 pub(super) fn storage_unavailable(error: impl Display) -> HttpError {
     tracing::warn!(%error, "request to the storage for tasks failed");
+    if error.to_string().contains(STORAGE_FULL) {
+        return HttpError::new(StatusCode::FORBIDDEN, "quota-exceeded", STORAGE_FULL);
+    }
     HttpError::unavailable("the storage for tasks does not answer; try again")
 }

@@ -5,7 +5,7 @@ use domain::{ObjectRef, Outcome, Problem, Rendered, problem, record::Ending};
 use messaging::HandlerError;
 use tasks::{create_outcome, create_start_body};
 
-use super::{Next, RunningStep};
+use super::{Next, RunningStep, supervise::RunVerdict};
 use crate::{task_step::StepAction, unpruned::read_unpruned};
 
 impl RunningStep<'_> {
@@ -97,7 +97,19 @@ impl RunningStep<'_> {
 
     /// Ends the command or continues with the next check, depending on the verdict.
     async fn act_on_verdict(mut self, rendered: &Rendered, observation: Observation) -> Result<Next, HandlerError> {
+        let run = Box::pin(self.supervise_run(rendered, &observation)).await;
         self.note_crashes(&observation).await;
+        match run {
+            RunVerdict::Failed(problem) => return self.fail_or_revert(vec![problem], observation.objects).await,
+            RunVerdict::Stopped(problem) => {
+                let live = self.history.live_below(self.step.revision).await?;
+                return self.fail(vec![problem], observation.objects, live).await;
+            }
+            RunVerdict::Unknown if observation.verdict == Verdict::Healthy => {
+                return Ok(Next::Step(self.step.next_step(StepAction::CheckHealth)));
+            }
+            RunVerdict::Unknown | RunVerdict::Starting | RunVerdict::Fine => {}
+        }
         match &observation.verdict {
             Verdict::Healthy => self.prune_and_end(rendered, observation).await,
             Verdict::Failed(problems) => {
@@ -111,6 +123,7 @@ impl RunningStep<'_> {
             Verdict::Pending(_) => {
                 self.step.jobs_version = observation.jobs_version.max(self.step.jobs_version);
                 self.report_observation(&observation).await?;
+                self.step.check_at = self.step.check_at.into_iter().chain(run.find_next_check()).min();
                 let refused = self.delete_stuck_pods(rendered, &observation).await?;
                 if !refused.is_empty() {
                     return self.fail_or_revert(refused, observation.objects).await;
@@ -164,6 +177,9 @@ impl RunningStep<'_> {
             Err(StepError::Failed(problems)) => return self.fail_or_revert(problems, vec![]).await,
             Ok(None) | Err(_) => return Ok(Next::Step(self.step.next_step(StepAction::CheckHealth))),
         };
+        if let Err(error) = Box::pin(self.session.dismiss_runners(rendered)).await {
+            tracing::warn!(task.id = %self.step.key.id, ?error, "could not delete the workers of a complete computation");
+        }
         let mut problems = pruned.warnings;
         problems.extend(observation.warnings);
         problems.extend(self.step.warnings.clone());

@@ -37,6 +37,9 @@ impl From<StepError> for DeletionError {
 impl RunningStep<'_> {
     /// Takes one step of a deletion.
     pub(super) async fn delete(self) -> Result<Next, HandlerError> {
+        if self.step.earlier_steps == 0 {
+            self.context.records.delete_secrets(&self.step.key).await?;
+        }
         match self.delete_objects().await {
             Ok(Deletion::Done { kept }) => {
                 self.context.records.delete_log_excerpts(&self.step.key).await?;

@@ -1,6 +1,6 @@
 //! Ends commands.
 
-use domain::{ObjectStatus, OnFailure, Outcome, Problem, Rendered, problem, record::Ending};
+use domain::{ObjectStatus, OnFailure, Outcome, Problem, Rendered, Revision, problem, record::Ending};
 use messaging::HandlerError;
 use tasks::create_outcome;
 
@@ -32,15 +32,23 @@ impl RunningStep<'_> {
         // earlier, interrupted apply wrote stay as they are.
         let is_undecided = problems.iter().any(|p| p.code == cluster::JOB_OUTCOME_UNKNOWN);
         let reverts = self.command.options.on_failure == OnFailure::Revert && !is_undecided;
-        let mut problems = problem::limit_problems(problems);
+        let problems = problem::limit_problems(problems);
         match live.filter(|_| reverts) {
             // On the heap, so that the many steps without a revert do not reserve memory for one.
             Some(to) => Box::pin(self.begin_revert(to, problems)).await,
-            None => {
-                problems.extend(Box::pin(self.stop_computation()).await);
-                self.end(Outcome { problems, objects, live, ..create_outcome(Ending::Failed) }).await
-            }
+            None => self.fail(problems, objects, live).await,
         }
+    }
+
+    /// Ends with FAILED, without a revert.
+    pub(super) async fn fail(
+        self,
+        mut problems: Vec<Problem>,
+        objects: Vec<ObjectStatus>,
+        live: Option<Revision>,
+    ) -> Result<Next, HandlerError> {
+        problems.extend(Box::pin(self.stop_computation()).await);
+        self.end(Outcome { problems, objects, live, ..create_outcome(Ending::Failed) }).await
     }
 
     /// Stops the pods of a failed computation. Returns a warning if they may still run.

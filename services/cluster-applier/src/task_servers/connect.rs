@@ -64,6 +64,7 @@ fn read_settings(platform: &Platform, config: &Config) -> Result<Settings, Conne
         redis: redis.transpose()?,
         storage,
         secret: config.task_secret.expose().to_owned(),
+        python_index: non_empty(config.task_python_index.expose()),
     })
 }
 

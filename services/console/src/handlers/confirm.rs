@@ -22,6 +22,13 @@ pub async fn delete_task(reader: PageReader, Path(id): Path<String>) -> Result<R
     Ok(Redirect::to(&format!("/tasks/{}", accepted.id)))
 }
 
+/// Needs no confirmation, because the finished pieces stay.
+pub async fn stop_run(reader: PageReader, Path(id): Path<String>) -> Result<Redirect, PageError> {
+    let task = reader.client.get_status(&id).await?;
+    reader.client.stop_run(&task.id.to_string()).await?;
+    Ok(Redirect::to(&format!("/tasks/{}", task.id)))
+}
+
 #[derive(Debug, Deserialize)]
 pub struct RevertQuery {
     to: Revision,

@@ -1,6 +1,7 @@
 //! Explains in one sentence why a task is not healthy.
 
 use client::ObjectPods;
+use computation::{RUN_FAILED, RUN_STOPPED};
 use domain::{Health, ObjectStatus, State, TaskStatus, status::RevisionStatus};
 use maud::{Markup, html};
 use releases::PodProblem;
@@ -104,6 +105,9 @@ fn explain_revision(task: &TaskStatus, revision: &RevisionStatus, pods: &[Object
         _ => return None,
     };
     let error = revision.problems.iter().find(|problem| problem.is_error())?;
+    if [RUN_FAILED, RUN_STOPPED].contains(&error.code.as_str()) {
+        return Some(Explanation { text: error.message.clone(), detail: None, is_problem: true });
+    }
     let object = if error.object.is_empty() { String::new() } else { format!("{}: ", error.object) };
     let status = task.objects.iter().find(|status| status.object.to_string() == error.object);
     let cause = status.filter(|_| revision.state == State::Failed).and_then(|status| find_cause(status, pods));

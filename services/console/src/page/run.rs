@@ -131,6 +131,8 @@ pub fn run_live(view: &RunView) -> Markup {
         section #work aria-label="Progress" {
             p { code { (status.command) } }
             @if let Some(error) = &status.error { p.reason.bad { (error) } }
+            @if let Some(waiting) = &status.waiting { p.reason.busy #waiting { (waiting) } }
+            @for pieces in &status.large_pieces { p.hint { (pieces.describe()) } }
             @for note in &status.notes { p.hint { (note) } }
             @if let Some(output) = &status.error_output { p.hint { (output.describe()) } }
             progress max=(status.total.max(1)) value=(status.done) aria-label="Pieces that are done" {}
@@ -188,7 +190,7 @@ fn render_running(view: &RunView) -> Markup {
 fn render_failures(view: &RunView) -> Markup {
     let status = &view.status;
     let log = |failed: &FailedPiece| match failed.label.as_str() {
-        "--split" => None,
+        "--split" | "--requirements" => None,
         "--join" => Some(format!("{}/log?piece=join", view.base)),
         _ => Some(format!("{}/log?piece=%23{}", view.base, failed.index)),
     };

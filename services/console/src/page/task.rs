@@ -60,7 +60,7 @@ pub fn task(
 
 /// Renders the links to the other pages of a task. They depend on its objects and its state, so they are live. The
 /// script recognizes each link by its `data-key`. Without it, the focus could move to another link when one appears.
-fn render_actions(task: &TaskStatus, has_run: bool) -> Markup {
+fn render_actions(task: &TaskStatus, run: Option<&RunView>) -> Markup {
     let path = |what| format!("/tasks/{}/{what}", task.id);
     html! {
         nav.actions aria-label="This task" data-key="actions" {
@@ -70,8 +70,13 @@ fn render_actions(task: &TaskStatus, has_run: bool) -> Markup {
             }
             @if runs_computation(task) {
                 a.button href={ (run_form::PATH) "?task=" (task.id) } data-key="run" { "Run again" }
-            } @else if has_run {
+            } @else if run.is_some() {
                 a.button href={ (COMMAND_PATH) "?task=" (task.id) } data-key="run" { "Run again" }
+            }
+            @if run.is_some_and(|run| !run.status.phase.has_ended()) {
+                form method="post" action=(path("stop")) data-key="stop" {
+                    button title="End the pods, and keep the finished pieces" { "Stop" }
+                }
             }
             @if !task.state.is_deletion() {
                 a.button href=(path("replace")) data-key="replace" { "Send a new revision" }
@@ -86,19 +91,20 @@ fn render_actions(task: &TaskStatus, has_run: bool) -> Markup {
 /// Renders the live part of the page.
 pub fn task_live(task: &TaskStatus, details: &TaskDetails, chosen: &ObjectChoice, now: Timestamp) -> Markup {
     html! {
-        (render_actions(task, details.run.is_some()))
+        (render_actions(task, details.run.as_ref()))
         @if details.is_simulated && !task.state.is_deletion() {
             p.reason.busy #simulated {
                 "The cluster is simulated: no container ran. To use a real one, start Marea with "
                 (render_code("marea up --kube-context NAME")) "."
             }
         }
-        // A run says itself why it has failed.
-        @if details.run.as_ref().is_none_or(|run| run.status.error.is_none()) { (render_reason(task, &details.pods)) }
+        // A run says itself what it waits for, and why it has failed.
+        @if details.run.is_none() { (render_reason(task, &details.pods)) }
         @if let Some(run) = &details.run { (run_live(run)) h2 #task { "Task" } }
         (render_details(task, now))
         @if let Some(result) = &details.result { (render_result(task, result)) }
-        @if let Some(revision) = task.revisions.first() { (render_notes(revision)) }
+        // Marea has written the manifests of a run, so their notes are of no use to its owner.
+        @if let Some(revision) = task.revisions.first().filter(|_| details.run.is_none()) { (render_notes(revision)) }
         h2 #objects { "Objects" }
         (render_objects(task, &details.pods, chosen, now))
         @if !task.kept.is_empty() { (render_kept(task)) }

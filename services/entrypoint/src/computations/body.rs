@@ -11,7 +11,7 @@ use bootstrap::{
     HttpError,
     http::{Json, has_media_type, read_body},
 };
-use computation::{CommandRun, Computation, FileRole, InputFile};
+use computation::{CommandRun, Computation, FileRole, InputFile, SecretValues};
 use domain::{TaskName, encoding::decode_text};
 use serde::{Serialize, de::IgnoredAny};
 use utoipa::ToSchema;
@@ -22,12 +22,13 @@ use crate::request_files::{check_encoding, malformed_multipart, open_multipart};
 /// Media type of the computation.
 const JSON: &str = "application/json";
 /// Names of the parts with files. Only a command can have others than the first.
-const FILE_PARTS: [(&str, FileRole); 5] = [
+const FILE_PARTS: [(&str, FileRole); 6] = [
     ("inputs", FileRole::Input),
     ("each", FileRole::Each),
     ("lines", FileRole::Lines),
     ("rows", FileRole::Rows),
     ("chunks", FileRole::Chunks),
+    ("requirements", FileRole::Requirements),
 ];
 
 /// One command that runs for each piece, or a splitter, workers and a joiner.
@@ -60,19 +61,32 @@ pub struct ComputationForm {
     /// For a command: a plain text with one piece per chunk.
     #[schema(value_type = Option<String>, format = Binary, nullable = false)]
     chunks: String,
+    /// For a command: the Python packages that it needs, in the format of pip.
+    #[schema(value_type = Option<String>, format = Binary, nullable = false)]
+    requirements: String,
+    /// For a command: a JSON object with the value of each name in `secret`.
+    #[schema(value_type = Option<HashMap<String, String>>, nullable = false)]
+    secrets: String,
 }
 
 /// Computation in a request, with its files.
 pub enum SentComputation {
     Programs(Computation),
-    Command(CommandRun, Vec<AttachedFile>),
+    Command(SentRun),
+}
+
+/// Command in a request.
+pub struct SentRun {
+    pub run: CommandRun,
+    pub files: Vec<AttachedFile>,
+    pub secrets: Option<SecretValues>,
 }
 
 impl SentComputation {
     pub fn name(&self) -> &TaskName {
         match self {
             Self::Programs(computation) => &computation.name,
-            Self::Command(run, _) => &run.name,
+            Self::Command(sent) => &sent.run.name,
         }
     }
 }
@@ -82,10 +96,10 @@ pub async fn read_computation(request: Request) -> Result<SentComputation, HttpE
     check_encoding(request.headers())?;
     if !has_media_type(request.headers(), &["multipart/form-data"]) {
         let content_type = request.headers().get(header::CONTENT_TYPE).cloned();
-        return parse_computation(content_type, read_body(request).await?, vec![]).await;
+        return parse_computation(content_type, read_body(request).await?, vec![], None).await;
     }
     let mut parts = open_multipart(request).await?;
-    let (mut json, mut files) = (None, vec![]);
+    let (mut json, mut files, mut secrets) = (None, vec![], None);
     while let Some(part) = parts.next_field().await.map_err(|e| malformed_multipart(&e))? {
         let (field, file_name) = (part.name().unwrap_or_default().to_owned(), part.file_name().map(str::to_owned));
         let content = part.bytes().await.map_err(|e| malformed_multipart(&e))?;
@@ -93,21 +107,28 @@ pub async fn read_computation(request: Request) -> Result<SentComputation, HttpE
         match role.zip(file_name) {
             Some((role, path)) => files.push(AttachedFile { path, role, content: decode_list(role, content)? }),
             None if field == "computation" && json.is_none() => json = Some(content),
+            None if field == "secrets" && secrets.is_none() => secrets = Some(parse_secrets(&content)?),
             None => return Err(unexpected_part(&field)),
         }
     }
     let json = json.ok_or_else(|| {
         HttpError::bad_request("invalid-multipart", "the part `computation` is missing; send the computation as JSON")
     })?;
-    parse_computation(Some(HeaderValue::from_static(JSON)), json, files).await
+    parse_computation(Some(HeaderValue::from_static(JSON)), json, files, secrets).await
 }
 
-/// Converts a list of pieces to UTF-8. Other files stay as they are.
+/// Leaves out the parser's message, which may quote a value.
+fn parse_secrets(json: &[u8]) -> Result<SecretValues, HttpError> {
+    let detail = "the part `secrets` is not valid; expected a JSON object with a text for each name";
+    serde_json::from_slice(json).map_err(|_| HttpError::bad_request("invalid-json", detail))
+}
+
+/// Converts a list of pieces or packages to UTF-8. Other files stay as they are.
 fn decode_list(role: FileRole, content: Bytes) -> Result<Bytes, HttpError> {
     match decode_text(&content) {
-        _ if !matches!(role, FileRole::Lines | FileRole::Rows) => Ok(content),
+        _ if !matches!(role, FileRole::Lines | FileRole::Rows | FileRole::Requirements) => Ok(content),
         Ok(text) => Ok(text.into_owned().into()),
-        Err(error) => Err(HttpError::bad_request("not-utf8", format!("the list of pieces cannot be read: {error}"))),
+        Err(error) => Err(HttpError::bad_request("not-utf8", format!("a list cannot be read: {error}"))),
     }
 }
 
@@ -115,18 +136,28 @@ async fn parse_computation(
     content_type: Option<HeaderValue>,
     json: Bytes,
     files: Vec<AttachedFile>,
+    secrets: Option<SecretValues>,
 ) -> Result<SentComputation, HttpError> {
     let fields: HashMap<String, IgnoredAny> = serde_json::from_slice(&json).unwrap_or_default();
     let mut request = Request::new(Body::from(json));
     request.headers_mut().extend(content_type.map(|value| (header::CONTENT_TYPE, value)));
     if !fields.contains_key("work")
-        && ["command", "shell", "call", "range", "upload"].iter().any(|field| fields.contains_key(*field))
+        && ["command", "commands", "shell", "call", "range", "each", "upload"]
+            .iter()
+            .any(|field| fields.contains_key(*field))
     {
-        return Ok(SentComputation::Command(Json::from_request(request, &()).await?.0, files));
+        return Ok(SentComputation::Command(SentRun {
+            run: Json::from_request(request, &()).await?.0,
+            files,
+            secrets,
+        }));
     }
     let Json(computation) = Json::from_request(request, &()).await?;
     if let Some((name, _)) = FILE_PARTS[1..].iter().find(|(_, role)| files.iter().any(|file| file.role == *role)) {
         return Err(unexpected_part(name));
+    }
+    if secrets.is_some() {
+        return Err(unexpected_part("secrets"));
     }
     let inputs = files.into_iter().map(|file| InputFile { name: file.path, content: file.content.into() }).collect();
     Ok(SentComputation::Programs(Computation { inputs, ..computation }))

@@ -8,13 +8,14 @@ use axum::{
 };
 use bootstrap::HttpError;
 use computation::{
-    CommandRun, DEFAULT_MAX_WORKERS, FileRole, FileUpload, PART_BYTES, RunSpec, UploadFile, UploadState, Workers,
+    DEFAULT_MAX_WORKERS, FileRole, FileUpload, Installation, PART_BYTES, RunSpec, UploadFile, UploadState, Workers,
     check_worker_limit, digest_bytes, read_run_spec,
 };
-use domain::{Problem, RunName, SourceFile, TaskId, TaskServer, Tenant};
+use domain::{Problem, RunName, SourceFile, State, TaskId, TaskKey, TaskServer, Tenant, api::PodLimits};
 use jiff::Timestamp;
+use pieces::Phase;
 
-use super::invalid_computation;
+use super::{SentRun, invalid_computation};
 use crate::EntrypointService;
 
 /// File in the body of a request.
@@ -46,23 +47,34 @@ pub fn list_attached(files: &[AttachedFile]) -> (FileUpload, HashMap<String, Byt
     (upload, parts)
 }
 
+/// Where a computation is to run.
+#[derive(Clone, Copy)]
+pub(super) struct Place<'a> {
+    pub tenant: &'a Tenant,
+    /// Name of the cluster.
+    pub target: &'a str,
+    /// The task that gets it as a revision, with its manifests.
+    pub last: Option<(&'a TaskKey, &'a [SourceFile])>,
+    /// True if no files are stored.
+    pub is_dry_run: bool,
+}
+
 impl EntrypointService {
-    /// Returns the manifests of a computation that the tenant may run. `last` are the id and the manifests of the task
-    /// that gets them as a revision. A dry run stores no files.
+    /// Returns the manifests of a computation that the tenant may run.
     pub(super) async fn write_command_run(
         &self,
-        (mut run, attached): (CommandRun, Vec<AttachedFile>),
-        tenant: &Tenant,
-        last: Option<(TaskId, &[SourceFile])>,
-        is_dry_run: bool,
+        sent: SentRun,
+        place: Place<'_>,
     ) -> Result<Vec<SourceFile>, HttpError> {
+        let SentRun { mut run, files: attached, secrets } = sent;
+        let Place { tenant, last, is_dry_run, .. } = place;
         if run.upload.is_some() && !attached.is_empty() {
             let problem = Problem::error("upload", "expected either an upload or files in the request");
             return Err(invalid_computation(vec![problem.at("upload")]));
         }
         let default = Workers::new(1, DEFAULT_MAX_WORKERS.min(tenant.max_replicas).max(1)).expect("it is at least 1");
         let workers = *run.workers.get_or_insert(default);
-        let task = last.map(|(id, _)| id);
+        let task = last.map(|(key, _)| key.id);
         let (upload, parts) = list_attached(&attached);
         let known = match run.upload.as_deref().filter(|id| computation::is_digest(id)) {
             Some(id) => Some(self.read_upload(tenant, id, task).await?),
@@ -70,6 +82,11 @@ impl EntrypointService {
         };
         let mut problems = run.find_problems(known.as_ref().map_or_else(|| upload.find_source(), |state| state.source));
         problems.extend(check_worker_limit(workers, tenant.max_replicas));
+        let limits = self.read_limits(place).await;
+        if problems.is_empty() {
+            problems.extend(run.find_limit_problems(&limits));
+            problems.extend(self.check_secrets(&run, secrets.as_ref(), last.map(|(key, _)| key)).await?);
+        }
         problems.extend(upload.find_fault().map(|fault| Problem::error("upload", fault).at("upload")));
         if !problems.is_empty() {
             return Err(invalid_computation(problems));
@@ -77,26 +94,64 @@ impl EntrypointService {
         let earlier_task = self.find_earlier_run(run.from.as_deref(), tenant).await?;
         let state = match known {
             Some(state) => state,
-            None if is_dry_run => UploadState { id: digest_bytes(&[]), missing: vec![], source: None, free_bytes: 0 },
+            None if is_dry_run => UploadState {
+                id: digest_bytes(&[]),
+                missing: vec![],
+                source: None,
+                free_bytes: 0,
+                has_requirements: false,
+            },
             None => self.store_attached(tenant, &upload, parts, task).await?,
         };
         self.check_runnable(&state, is_dry_run)?;
-        let earlier = last.and_then(|(_, files)| read_run_spec(files)).map_or(0, |spec| spec.start);
-        let start = Timestamp::now().as_millisecond().unsigned_abs().max(earlier.saturating_add(1));
+        run.upload = Some(state.id);
+        let earlier = last.and_then(|(_, files)| read_run_spec(files));
+        let is_unchanged = earlier.as_ref().is_some_and(|earlier| earlier.run == run && run.is_repeatable());
+        if let Some((key, files)) = last.filter(|_| is_unchanged)
+            && self.has_completed(key).await?
+        {
+            // The Job of the last start does not run again, so no pod is needed.
+            return Ok(files[..1].to_vec());
+        }
+        let after = earlier.map_or(0, |spec| spec.start.saturating_add(1));
         let spec = RunSpec {
-            run: CommandRun { upload: Some(state.id), ..run },
-            start,
+            larger_memories: run.list_larger_memories(&limits),
+            run,
+            start: Timestamp::now().as_millisecond().unsigned_abs().max(after),
             max_bytes: state.free_bytes,
             earlier_task,
+            has_packages: state.has_requirements,
         };
-        Ok(spec.write_manifests(&self.runner_image))
+        Ok(spec.write_manifests(&Installation {
+            runner_image: self.runner_image.clone(),
+            prefers_spot: self.spot_workers,
+            limits,
+            default_requests: tenant.default_requests.clone(),
+        }))
+    }
+
+    /// Returns true if the latest start of a task has succeeded, and its revision has not failed afterwards.
+    async fn has_completed(&self, key: &TaskKey) -> Result<bool, HttpError> {
+        let task = self.context.states.read_status(key).await?;
+        let status = self.read_run_status(&self.read_found_run(key.clone()).await?).await?;
+        Ok(status.phase == Phase::Done
+            && task.is_some_and(|task| !matches!(task.state, State::Failed | State::Rejected)))
+    }
+
+    /// Returns what the tenant's namespace allows a pod. Empty while the cluster does not answer: the task waits for it.
+    async fn read_limits(&self, place: Place<'_>) -> PodLimits {
+        let (path, query) = (["limits", place.tenant.name.as_str()], [("target", place.target)]);
+        let read = async {
+            bootstrap::read_answer(self.applier.call_storage(Method::GET, &path, &query, Bytes::new()).await?).await
+        };
+        read.await.unwrap_or_default()
     }
 
     /// Returns the task of the complete computation that `from` names.
     async fn find_earlier_run(&self, name: Option<&str>, tenant: &Tenant) -> Result<Option<TaskId>, HttpError> {
         let Some(name) = name else { return Ok(None) };
         let refuse = |message: String| invalid_computation(vec![Problem::error("pieces", message).at("from")]);
-        let (key, spec) = match self.find_run_of(&tenant.name, &RunName::translate(name)).await {
+        let earlier = match self.find_run_of(&tenant.name, &RunName::translate(name)).await {
             Err(error) if error.status() == StatusCode::NOT_FOUND => {
                 return Err(refuse(format!(
                     "the cluster has no run `{name}`; a step there can only follow another step there"
@@ -104,8 +159,8 @@ impl EntrypointService {
             }
             found => found?,
         };
-        let complete = pieces::sources::check_earlier_run(name, &self.read_run_status(&key, spec).await?);
-        complete.map(|()| Some(key.id)).map_err(|error| refuse(error.describe().replacen("--from: ", "", 1)))
+        let complete = pieces::sources::check_earlier_run(name, &self.read_run_status(&earlier).await?);
+        complete.map(|()| Some(earlier.key.id)).map_err(|error| refuse(error.describe().replacen("--from: ", "", 1)))
     }
 
     fn check_runnable(&self, upload: &UploadState, is_dry_run: bool) -> Result<(), HttpError> {

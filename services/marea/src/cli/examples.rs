@@ -1,11 +1,12 @@
 //! Examples in the help of each command.
 
 /// Commands that have examples.
-pub const COMMANDS: [&str; 24] = [
+pub const COMMANDS: [&str; 25] = [
     "up",
     "apply",
     "run",
     "result",
+    "stop",
     "rotate",
     "status",
     "list",
@@ -35,6 +36,7 @@ pub fn examples_for(name: &str) -> &'static str {
         "apply" => APPLY,
         "run" => RUN,
         "result" => RESULT,
+        "stop" => STOP,
         "rotate" => ROTATE,
         "status" => STATUS,
         "list" => LIST,
@@ -103,6 +105,7 @@ More examples:
   marea run counts --from trimmed -- ./count {}
   marea run primes --range 0..99 --join 'python3 add.py' -- python3 count.py {}
   marea run primes --range 0..99 --image python:3.14-slim -- python3 count.py {}
+  marea run tags --each s3://photos/2026 --secret API_KEY --requirements requirements.txt --call tag.py:tag
 
 With your own programs, in an image that the cluster can pull:
   marea run pi --image registry.example/swj:1 --split split --work work --join join --workers 3..15 --wait";
@@ -114,6 +117,11 @@ Examples:
   marea result pi                          print a text; save a picture as pi-result.png
   marea result pi -o pi.png                replace the file if it exists
   marea result pi -o - | wc -c";
+
+const STOP: &str = "\
+Examples:
+  marea stop thumbs                        end its pods; the same `marea run` continues it
+  marea stop thumbs --local                stop a run in another terminal";
 
 const ROTATE: &str = "\
 Examples:

@@ -63,7 +63,7 @@ mod tests {
         let full = crate::cli::build_parser();
         let visible = full.get_subcommands().filter(|command| !command.is_hide_set()).map(Command::get_name);
         let light: Vec<&str> = visible.filter(|name| !is_missing(name)).collect();
-        assert_eq!(light, ["run", "result", "status", "list", "delete", "logs", "version", "completion"]);
+        assert_eq!(light, ["run", "result", "stop", "status", "list", "delete", "logs", "version", "completion"]);
 
         let parser = add_missing_commands(Command::new("marea"));
         let parsed = parser.try_get_matches_from(["marea", "up", "--demo", "--help"]).expect("accepted");

@@ -142,6 +142,17 @@ impl<'t> Ledger<'t> {
         chunks.flat_map(Chunk::list_unfinished).map(|listed| Step::Piece(listed.index))
     }
 
+    /// Returns the unfinished pieces among these steps, in groups without gaps, as a batch needs them.
+    pub fn find_unfinished(&self, steps: &[Step]) -> Vec<Vec<ListedPiece>> {
+        let find = |step: &Step| {
+            let Step::Piece(index) = step else { return None };
+            let chunk = self.loaded.get(&(index / CHUNK_PIECES)).filter(|chunk| chunk.is_handed_out)?;
+            chunk.pieces.get((index % CHUNK_PIECES) as usize).filter(|piece| piece.record.is_none())
+        };
+        let pieces: Vec<ListedPiece> = steps.iter().filter_map(find).map(|piece| piece.listed.clone()).collect();
+        pieces.chunk_by(|a, b| a.index + 1 == b.index).map(<[ListedPiece]>::to_vec).collect()
+    }
+
     /// Returns the unfinished pieces of the next chunk in groups for one message each, if the queue is available and
     /// needs more.
     pub async fn hand_out_next(&mut self, is_connected: bool) -> Result<Option<Vec<Vec<ListedPiece>>>> {

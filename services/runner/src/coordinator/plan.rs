@@ -13,7 +13,7 @@ use pieces::{
     Bundles as _, Extent, JournalIndex, Phase, Piece, PieceId, PieceInput, PieceKind, PieceList, Record,
     RunDescription, Source, Step, Tracker, open_whole,
     plan::{Planner, find_joined},
-    results::PieceState,
+    results::{PieceState, copy_extent},
     sources::{ChunkRules, Separator, check_earlier_run, list_chunks, list_earlier, list_lines, list_rows},
 };
 use tokio::task::spawn_blocking;
@@ -25,6 +25,9 @@ impl<B: Broker> Coordinator<'_, B> {
     /// Stores the plan of this start. Returns `None` if the run has failed.
     pub(super) async fn plan(&mut self, earlier: Option<RunState>) -> Result<Option<RunState>> {
         self.save_status().await?;
+        if self.has_ended() {
+            return Ok(None);
+        }
         let error = match self.try_plan(earlier).await {
             Err(error) => error,
             planned => return planned,
@@ -43,13 +46,16 @@ impl<B: Broker> Coordinator<'_, B> {
         let (spec, store) = (&self.task.spec, &self.task.store);
         let upload = self.task.read_upload().await?;
         let run = self.task.describe(&upload);
+        if !self.choose_packages(&upload).await? {
+            return Ok(None);
+        }
         let Some(mut list) = self.list_pieces(&run, &upload).await? else { return Ok(None) };
         if list.count() == 0 {
             return Err(pieces::Error::invalid("there are no pieces", "the list of lines or rows is empty").into());
         }
         let commands = run.check_commands(&list.kind)?;
         let files = UploadedFiles::new(&upload);
-        let basis = files.sign(&run, &commands, &list.kind, &spec.run.image);
+        let basis = files.sign(&run, &commands, &list.kind, &spec.run);
         let journal = JournalIndex::read(store.copy_records(earlier.as_ref()).await?)?;
         let history = earlier.map(|earlier| earlier.history).unwrap_or_default();
         let mut planner = Planner::new(history, &journal.list_editions(), &basis, run.reuse, spec.start)
@@ -79,6 +85,11 @@ impl<B: Broker> Coordinator<'_, B> {
             }
         }
         state.notes = [list.notes, planner.finish(commands.uses_index()).1].concat();
+        if reused.status.done > 0 && !spec.run.mount.is_empty() {
+            state
+                .notes
+                .push("Marea does not follow the files of --mount; if they have changed, add --again".to_owned());
+        }
         state.join_stamp = files.sign_join(&run);
         if run.join.is_some() && reused.status.count_unfinished() == 0 {
             let joined = find_joined(journal.find_all(PieceId::JOIN)?, reused.stamp_join(state.join_stamp), |_| vec![]);
@@ -103,6 +114,27 @@ impl<B: Broker> Coordinator<'_, B> {
         Ok(state)
     }
 
+    /// Has one worker choose the versions of the packages for all, unless an earlier start has. Returns false if the run
+    /// has failed.
+    async fn choose_packages(&mut self, upload: &FileUpload) -> Result<bool> {
+        let Some(key) = self.task.identify_packages(upload) else { return Ok(true) };
+        if !self.task.spec.run.again && self.task.store.read_pins(key).await?.is_some() {
+            return Ok(true);
+        }
+        let Some(record) = self.run_command(Step::Packages).await? else { return Ok(false) };
+        if !record.is_success() {
+            self.tracker.fail_command(Step::Packages, &record);
+            return Ok(false);
+        }
+        let data = self.task.store.open_data(None);
+        let read = move || {
+            let mut pins = vec![];
+            copy_extent(&data, record.stdout, &mut pins).map(|()| pins)
+        };
+        self.task.store.write_pins(key, spawn_blocking(read).await??).await?;
+        Ok(true)
+    }
+
     /// Returns `None` if the command of `--split` has failed.
     async fn list_pieces(&mut self, run: &RunDescription, upload: &FileUpload) -> Result<Option<PieceList>> {
         let list = match &run.source {
@@ -113,6 +145,11 @@ impl<B: Broker> Coordinator<'_, B> {
             },
             Source::Chunks(rules) => self.cut_file(upload, *rules).await?,
             Source::Earlier(name) => self.read_earlier_run(name.clone()).await?,
+            Source::Objects(address) => {
+                let bucket = self.task.open_bucket(address)?;
+                let save = self.task.spec.run.save.as_deref().and_then(|address| address.parse().ok());
+                spawn_blocking(move || bucket.list_pieces(save.as_ref())).await??
+            }
             Source::Range(range) => range.list(MAX_CLUSTER_PIECES)?,
             Source::Lines(separator) => {
                 let (text, name) = self.fetch_list(upload, FileRole::Lines).await?;

@@ -125,6 +125,53 @@ async fn a_piece_fails_with_its_third_death_and_evictions_do_not_count() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn only_the_pieces_that_need_more_memory_get_larger_workers() {
+    let behavior = |step| match step {
+        Step::Piece(3 | 11) => Behavior::NeedsSize(2),
+        Step::Piece(5) => Behavior::KillsContainer,
+        _ => take_a_second(step),
+    };
+    let simulation = Simulation::new(&json!({"range": "0..19", "memory": "1Gi..6Gi"}), behavior).await;
+    let _pods = [0, 0, 1, 2, 3].map(|size| simulation.start_sized_pod(&format!("pod-{size}"), size));
+    let status = simulation.lead().await;
+    assert_eq!((status.done, status.failed), (19, 1));
+    assert_eq!(
+        status.large_pieces.iter().map(|large| (&*large.memory, large.pieces)).collect::<Vec<_>>(),
+        [("4Gi", 2)]
+    );
+    assert!(status.failures[0].reason.contains("raise --memory"), "{:?}", status.failures);
+    let runs = simulation.runs.lock();
+    assert_eq!([0, 3, 5, 11].map(|index| runs[&Step::Piece(index)]), [1, 3, 3 + 3, 3]);
+    assert_eq!(simulation.broker.0.lock().peak_demands[&3], 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_run_ends_if_its_first_ten_pieces_all_die_at_the_largest_size() {
+    let simulation = Simulation::new(&json!({"range": "1..1000", "memory": "1Gi"}), |_| Behavior::KillsContainer).await;
+    let status = simulation.complete().await;
+    let error = status.error.expect("it has failed");
+    assert!(error.starts_with("the first 10 pieces all died on workers with 1Gi"), "{error}");
+    assert!(simulation.runs.lock().values().sum::<u32>() <= 15);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_stopped_run_keeps_its_pieces_for_the_next_start() {
+    let mut simulation = Simulation::new(&json!({"range": "0..99"}), take_a_second).await;
+    let stop = async {
+        sleep(Duration::from_secs(10)).await;
+        simulation.task.store.request_stop(simulation.task.spec.start).await.expect("stored");
+    };
+    let (stopped, ()) = tokio::join!(simulation.complete(), stop);
+    assert_eq!(stopped.phase, Phase::Interrupted);
+    assert!((10..30).contains(&stopped.done), "{stopped:?}");
+    simulation.revise(&json!({}));
+    let status = simulation.complete().await;
+    assert_eq!(status.phase, Phase::Done);
+    assert!(status.reused >= stopped.done);
+    assert_eq!(simulation.read_output().await, list_numbers(0..100));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_mistyped_command_or_list_destroys_no_result() {
     let mut simulation = Simulation::new(&json!({"range": "0..9", "join": "cat"}), take_a_second).await;
     simulation.complete().await;

@@ -30,6 +30,7 @@ pub struct Outbox<'t> {
     /// Size of the lists of files in the records.
     name_bytes: usize,
     records: Vec<(Step, Record)>,
+    returned: Vec<Vec<Step>>,
     ackers: Vec<Acker>,
     oldest: Instant,
     /// Steps of the waiting results and of the running piece, for the signs of life.
@@ -46,6 +47,7 @@ impl<'t> Outbox<'t> {
                 bundle: vec![],
                 name_bytes: 0,
                 records: vec![],
+                returned: vec![],
                 ackers: vec![],
                 oldest: Instant::now(),
                 held,
@@ -55,7 +57,7 @@ impl<'t> Outbox<'t> {
     }
 
     pub fn is_empty(&self) -> bool {
-        self.records.is_empty() && self.ackers.is_empty()
+        self.records.is_empty() && self.returned.is_empty() && self.ackers.is_empty()
     }
 
     /// Returns true if the results should be stored now. With `prefetch` finished messages, the broker sends no more.
@@ -68,6 +70,12 @@ impl<'t> Outbox<'t> {
     /// Notes that steps are about to run.
     pub fn hold(&self, steps: impl Iterator<Item = Step>) {
         self.held.send_modify(|held| held.extend(steps));
+    }
+
+    /// Leaves steps to the coordinator, which decides where they run next.
+    pub fn give_back(&mut self, steps: Vec<Step>) {
+        self.held.send_modify(|held| held.retain(|step| !steps.contains(step)));
+        self.returned.push(steps);
     }
 
     /// Acknowledges a message when the results so far are stored.
@@ -141,8 +149,12 @@ impl<'t> Outbox<'t> {
             self.task.store.write_bundle(number, Bytes::from(std::mem::take(&mut self.bundle))).await?;
         }
         self.name_bytes = 0;
-        let report =
-            Report { start: self.task.spec.start, records: std::mem::take(&mut self.records), ..Report::default() };
+        let report = Report {
+            start: self.task.spec.start,
+            records: std::mem::take(&mut self.records),
+            returned: std::mem::take(&mut self.returned),
+            ..Report::default()
+        };
         self.task.store.write_report(&report).await?;
         let stored: HashSet<Step> = report.records.iter().map(|(step, _)| *step).collect();
         self.held.send_modify(|held| held.retain(|step| !stored.contains(step)));

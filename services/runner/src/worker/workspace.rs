@@ -2,7 +2,6 @@
 
 use std::{
     collections::{HashMap, HashSet},
-    ffi::OsString,
     fs::{self, File},
     io::Write as _,
     os::unix::fs::OpenOptionsExt as _,
@@ -11,25 +10,28 @@ use std::{
 };
 
 use anyhow::{Context as _, Result};
-use computation::{FileRole, FileUpload, RUNNER_FOLDER, SERVER_VARIABLES, SPEC_VARIABLE, UploadFile, list_seen_paths};
+use buckets::Bucket;
+use computation::{FileRole, FileUpload, RUNNER_FOLDER, UploadFile, list_seen_paths};
 use piece_store::UploadError;
 use pieces::{
-    BundleWriter, Bundles, Ending, Executor, Folders, IoContext as _, Job, ListedPiece, LiveLog, Outcome, Pacer,
-    PieceCommands, PieceWorker, RawText, Record, RunDescription, Step, Template, WorkContext, remove_folder,
-    results::run_join, share_threads,
+    BundleWriter, Bundles, Ending, Executor, Folders, IoContext as _, Job, ListedPiece, LiveLog, MemoryLimit as _,
+    ObjectSource, Outcome, Pacer, PieceCommands, PieceWorker, RawText, Record, RunDescription, Source, Step, Template,
+    WorkContext, remove_folder, results::run_join,
 };
 use tokio::runtime::Handle;
 
+use super::{
+    environment::{describe_python, list_variables},
+    memory::{MemoryWatch, clear_shared_memory},
+};
 use crate::{pace::QueuePacer, task::Task};
-
-/// Files in which cgroups v2 and v1 count the processes that were killed for lack of memory.
-const MEMORY_EVENTS: [&str; 2] = ["/sys/fs/cgroup/memory.events", "/sys/fs/cgroup/memory/memory.oom_control"];
 
 pub struct Workspace {
     pub executor: Executor,
     /// Outputs of the last command, from the beginning.
     pub outputs: File,
     pub live: Arc<LiveLog>,
+    pub memory: MemoryWatch,
     task: Task,
     run: RunDescription,
     /// Files of all pieces, by their paths.
@@ -38,6 +40,7 @@ pub struct Workspace {
     shared: FileUpload,
     /// The file of `--chunks`, or the outputs of the run of `--from`.
     inputs: Option<Box<dyn Bundles + Send>>,
+    bucket: Option<Bucket>,
     pacer: Option<QueuePacer>,
     /// Why the last piece has failed, although it had answered.
     fault: Mutex<Option<String>>,
@@ -51,7 +54,7 @@ struct WorkState {
     prepared: Option<(PieceCommands, PieceWorker)>,
     /// Paths of the fetched files that stay.
     fetched: HashSet<RawText>,
-    memory_kills: u64,
+    has_packages: bool,
 }
 
 fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -77,21 +80,23 @@ impl Workspace {
         }
         std::env::set_current_dir(&working_folder)?;
         let bundle = BundleWriter::create(&locate("outputs"), 0)?;
-        let (executor, outputs) = (Executor::new(list_variables(task, working_folder)), bundle.file().try_clone()?);
-        let state = Mutex::new(WorkState {
-            bundle,
-            prepared: None,
-            fetched: HashSet::new(),
-            memory_kills: count_memory_kills(),
-        });
+        clear_shared_memory();
+        let executor = Executor::new(list_variables(task, locate("home"), working_folder)).hiding(&run.secrets);
+        let outputs = bundle.file().try_clone()?;
+        let state = Mutex::new(WorkState { bundle, prepared: None, fetched: HashSet::new(), has_packages: false });
         let chunks = files.iter().find(|file| file.role == FileRole::Chunks);
         let inputs: Option<Box<dyn Bundles + Send>> = match (chunks, &task.earlier) {
             (Some(file), _) => Some(Box::new(task.uploads.open_file(file))),
             (None, Some(earlier)) => Some(Box::new(earlier.open_data(None))),
             (None, None) => None,
         };
+        // The coordinator reports a bucket that cannot be opened.
+        let bucket = if let Source::Objects(address) = &run.source { task.open_bucket(address).ok() } else { None };
+        let limit = task.spec.run.memory.as_ref().and(task.spec.find_memory(task.size));
         Ok(Self {
             executor,
+            memory: MemoryWatch::open(Path::new("/sys/fs/cgroup"), limit),
+            bucket,
             outputs,
             live: Arc::default(),
             inputs,
@@ -113,6 +118,8 @@ impl Workspace {
             commands,
             inputs: self.inputs.as_deref().map(|inputs| inputs as &dyn Bundles),
             pacer: self.pacer.as_ref().map(|pacer| pacer as &dyn Pacer),
+            objects: self.bucket.as_ref().map(|bucket| bucket as &dyn ObjectSource),
+            memory_limit: Some(&self.memory),
         }
     }
 
@@ -138,23 +145,21 @@ impl Workspace {
         Ok(())
     }
 
-    /// Runs a piece, a batch, `--split` or `--join`, and blocks until its end.
+    /// Runs a step, or the pieces of a batch, and blocks until its end.
     pub fn run(&self, step: Step, pieces: &[ListedPiece]) -> Result<Outcome> {
         let state = &mut *lock(&self.state);
         state.bundle.truncate(0)?;
-        let to_outcome =
-            |record: Option<Record>| record.map_or(Outcome::Stopped, |record| Outcome::Ended(vec![record]));
+        let to_outcome = |record: Option<Record>| {
+            record.map_or(Outcome::Stopped, |record| Outcome::Ended(vec![self.blame_memory(record)]))
+        };
         let ran = match step {
+            Step::Packages => self.choose_packages(state).map(to_outcome),
+            _ if !self.provide_packages(state)? => Ok(Outcome::Stopped),
             Step::Split => self.run_split(state).map(to_outcome),
             Step::Piece(_) => self.run_pieces(pieces, state),
             Step::Join => self.run_join(state).map(to_outcome),
         };
         let error = match ran {
-            Ok(Outcome::Ended(records)) => {
-                return Ok(Outcome::Ended(
-                    records.into_iter().map(|record| self.explain_kill(record, state)).collect(),
-                ));
-            }
             Ok(outcome) => return Ok(outcome),
             Err(error) => error,
         };
@@ -179,7 +184,7 @@ impl Workspace {
             self.fetch_shared(&[FileRole::Input, FileRole::Source], state)?;
             let plan = self.runtime.block_on(self.task.store.read_state())?.context("the plan is missing")?;
             let commands = self.run.check_commands(&plan.kind)?;
-            commands.shared().map_or(Ok(()), |template| self.executor.check_program(template))?;
+            commands.shared().map_or(Ok(()), |template| self.check_program(template))?;
             // Each pod has one worker.
             let worker = PieceWorker::new(0, &locate("scratch"), &self.run, &plan.kind, Arc::clone(&self.live));
             state.prepared = Some((commands, worker));
@@ -226,8 +231,61 @@ impl Workspace {
     fn prepare_tool(&self, template: Option<Template>, state: &mut WorkState) -> Result<Template> {
         self.fetch_shared(&[FileRole::Input, FileRole::Source, FileRole::Tool], state)?;
         let template = template.context("the computation has no such command")?;
-        self.executor.check_program(&template)?;
+        self.check_program(&template)?;
         Ok(template)
+    }
+
+    fn check_program(&self, template: &Template) -> pieces::Result<()> {
+        self.executor.check_program(template).map_err(|error| match error {
+            pieces::Error::Invalid { message, hint } if hint.contains("spelling") => {
+                let path = self.executor.read_variable("PATH").unwrap_or_default();
+                let hint = format!(
+                    "check its spelling. Marea does not run the image's entry point: if that extends PATH, as for conda, write \
+                     the program's whole path, or add its folder with --set PATH=FOLDER:{}",
+                    RawText::from(path)
+                );
+                pieces::Error::invalid(format!("in the image, {message}"), hint)
+            }
+            pieces::Error::Invalid { message, hint } => pieces::Error::invalid(format!("in the image, {message}"), hint),
+            error => error,
+        })
+    }
+
+    /// Installs the newest packages that fit. The output of the record has their versions.
+    fn choose_packages(&self, state: &mut WorkState) -> Result<Option<Record>> {
+        let Some(pins) = self.install_packages(None, state)? else { return Ok(None) };
+        let stdout = pieces::Extent { bytes: pins.len() as u64, ..state.bundle.end() };
+        state.bundle.append(pins.as_bytes())?;
+        Ok(Some(Record { stdout, attempts: 1, ..Record::default() }))
+    }
+
+    /// Installs the packages in the chosen versions, unless they are. Returns false if the worker has to end.
+    fn provide_packages(&self, state: &mut WorkState) -> Result<bool> {
+        let Some(key) = self.task.identify_packages(&self.shared).filter(|_| !state.has_packages) else {
+            return Ok(true);
+        };
+        let pins = self.runtime.block_on(self.task.store.read_pins(key))?.context("the versions are missing")?;
+        state.has_packages = self.install_packages(Some(&pins), state)?.is_some();
+        Ok(state.has_packages)
+    }
+
+    fn install_packages(&self, pins: Option<&str>, state: &mut WorkState) -> Result<Option<String>> {
+        // The requirements may name a wheel among them.
+        self.fetch_shared(&[FileRole::Input], state)?;
+        let mut text = vec![];
+        for part in self.shared.find_requirements().iter().flat_map(|file| &file.parts) {
+            text.extend(self.runtime.block_on(self.task.uploads.read_part(part))?);
+        }
+        let python = describe_python();
+        if !python.uv.exists() {
+            let hint = "ask an administrator for the image that docker/Dockerfile builds";
+            return Err(pieces::Error::invalid("the runner's image has no /bin/uv to install packages", hint).into());
+        }
+        let installed = python.install(&self.executor, &String::from_utf8_lossy(&text), pins);
+        Ok(installed.map_err(|error| match self.memory.take_excess() {
+            Some(reason) => pieces::Error::invalid(format!("the packages cannot be installed: {reason}"), ""),
+            None => error,
+        })?)
     }
 
     fn fetch_shared(&self, roles: &[FileRole], state: &mut WorkState) -> Result<()> {
@@ -253,50 +311,18 @@ impl Workspace {
         Ok(())
     }
 
-    /// Names the memory limit as the cause of a failure if the kernel has killed a process for it. With cgroups v2,
-    /// Kubernetes lets the whole container die instead.
-    fn explain_kill(&self, record: Record, state: &mut WorkState) -> Record {
-        if record.is_success() {
-            return record;
-        }
-        let before = std::mem::replace(&mut state.memory_kills, count_memory_kills());
-        if state.memory_kills == before || !matches!(record.ending, Ending::Signal(9) | Ending::Exit(137)) {
-            return record;
-        }
-        let limit = self
-            .task
-            .spec
-            .run
-            .memory
-            .as_ref()
-            .map_or("the node's memory".to_owned(), |memory| format!("its memory of {memory}"));
-        Record { ending: Ending::Other(format!("{}: it exceeded {limit}; raise --memory", record.ending)), ..record }
+    /// Fails a command of which a process was killed for lack of memory.
+    fn blame_memory(&self, mut record: Record) -> Record {
+        let Some(reason) = self.memory.take_excess() else { return record };
+        record.revoke(String::new());
+        Record { ending: Ending::OutOfMemory(reason), ..record }
     }
-}
-
-fn count_memory_kills() -> u64 {
-    let text = MEMORY_EVENTS.iter().find_map(|path| fs::read_to_string(path).ok()).unwrap_or_default();
-    text.lines().find_map(|line| line.strip_prefix("oom_kill ")?.parse().ok()).unwrap_or_default()
-}
-
-/// Returns the changes of the image's environment for the commands.
-fn list_variables(task: &Task, working_folder: PathBuf) -> Vec<(OsString, Option<OsString>)> {
-    let run = &task.spec.run;
-    let private = SERVER_VARIABLES.into_iter().chain([SPEC_VARIABLE, "SSL_CERT_FILE"]);
-    let mut variables: Vec<_> = private.map(|name| (name.into(), None)).collect();
-    variables.extend(
-        [("HOME", locate("home")), ("PWD", working_folder)].map(|(name, path)| (name.into(), Some(path.into()))),
-    );
-    variables.extend(share_threads(run.count_cores(), |name| run.set.contains_key(name)));
-    variables.extend(run.set.iter().map(|(name, value)| (name.into(), Some(value.into()))));
-    variables
 }
 
 /// Returns the message of an error that would happen on every worker; `None` if a new container may succeed.
 pub fn explain_fatal(error: &anyhow::Error) -> Option<String> {
     match (error.downcast_ref(), error.downcast_ref()) {
-        (Some(error @ pieces::Error::Invalid { .. }), _) => Some(format!("in the image, {}", error.describe())),
-        (Some(error @ pieces::Error::ShiftedAnswers(_)), _) => Some(error.describe()),
+        (Some(error @ (pieces::Error::Invalid { .. } | pieces::Error::ShiftedAnswers(_))), _) => Some(error.describe()),
         (_, Some(error @ UploadError::Missing)) => Some(error.to_string()),
         _ => None,
     }

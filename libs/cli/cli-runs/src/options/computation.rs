@@ -69,8 +69,9 @@ pub struct ComputationOptions {
     /// CPU for each worker, for example 2 or 500m. On this computer, it only lowers the default number of workers.
     #[arg(long, value_name = "AMOUNT", help_heading = WORK)]
     pub cpu: Option<String>,
-    /// Memory for each worker, for example 4Gi. On this computer, it only lowers the default number of workers.
-    #[arg(long, value_name = "AMOUNT", help_heading = WORK)]
+    /// Memory for each worker, for example 4Gi. With a range such as 1Gi..8Gi, a piece that runs out of memory runs
+    /// again with twice as much. On this computer, it only lowers the default number of workers.
+    #[arg(long, value_name = "AMOUNT|MIN..MAX", help_heading = WORK)]
     pub memory: Option<String>,
     /// NVIDIA GPUs for each worker. On this computer, each finds its own in CUDA_VISIBLE_DEVICES.
     #[arg(long, value_name = "N", default_value_t = 0, help_heading = WORK)]
@@ -140,7 +141,15 @@ pub const COMMON_RUN_OPTIONS: [&str; 21] = [
 ];
 
 /// Options that only a plain command has.
-const PLAIN_ONLY: [&str; 30] = [
+const PLAIN_ONLY: [&str; 38] = [
+    "secret",
+    "requirements",
+    "pull_secret",
+    "mount",
+    "disk",
+    "node",
+    "spot",
+    "no_spot",
     "call",
     "persistent",
     "batch",
@@ -185,7 +194,8 @@ pub struct PieceOptions {
     pub command: Vec<OsString>,
     /// Each file in these folders, files or patterns.
     ///
-    /// In sorted order, with subfolders. Put quotes around a pattern such as 'data/**/*.csv'.
+    /// In sorted order, with subfolders. Put quotes around a pattern such as 'data/**/*.csv'. With s3://BUCKET/PREFIX, each
+    /// object there; {} is a copy of it.
     #[arg(long, value_name = "PATH", num_args = 1.., help_heading = PIECES)]
     pub each: Vec<PathBuf>,
     /// Each line of a file, or of stdin for `-`.
@@ -257,6 +267,13 @@ pub struct PieceOptions {
         "command", "shell", "call", "persistent", "batch", "each", "rows", "range", "grid", "chunks", "from",
     ])]
     pub commands: bool,
+    /// Pass this variable of your environment as a secret; may be repeated. It is masked in logs, and a new value repeats
+    /// nothing.
+    #[arg(long, value_name = "NAME", help_heading = WORK)]
+    pub secret: Vec<String>,
+    /// Install these Python packages for the commands, with uv [default: those in the inline metadata of the script].
+    #[arg(long, value_name = "FILE", help_heading = WORK)]
+    pub requirements: Option<PathBuf>,
     /// Limit the starts of all workers, retries included, for example 5/s or 100/min.
     #[arg(long, value_name = "N/UNIT", help_heading = WORK)]
     pub rate: Option<Rate>,
@@ -296,12 +313,30 @@ pub struct PieceOptions {
     /// Id of the user that runs the commands [default: 1000].
     #[arg(long, value_name = "ID", help_heading = CLUSTER)]
     pub user: Option<u32>,
+    /// Kubernetes Secret of the tenant with the login for a private image.
+    #[arg(long, value_name = "NAME", help_heading = CLUSTER)]
+    pub pull_secret: Option<String>,
+    /// Mount a PersistentVolumeClaim of the tenant, for example datasets:/data; may be repeated.
+    #[arg(long, value_name = "CLAIM:PATH[:ro]", help_heading = CLUSTER)]
+    pub mount: Vec<String>,
+    /// Disk space for each worker, for example 20Gi. A piece that uses more fails.
+    #[arg(long, value_name = "AMOUNT", help_heading = CLUSTER)]
+    pub disk: Option<String>,
+    /// Use only nodes with this label; may be repeated.
+    #[arg(long, value_name = "KEY=VALUE", value_parser = parse_label, help_heading = CLUSTER)]
+    pub node: Vec<(String, String)>,
+    /// Prefer spot nodes for the workers [default: the operator's choice].
+    #[arg(long, overrides_with = "no_spot", help_heading = CLUSTER)]
+    pub spot: bool,
+    /// Keep the workers off spot nodes.
+    #[arg(long, overrides_with = "spot", help_heading = CLUSTER)]
+    pub no_spot: bool,
 }
 
 /// Options for saving the files of a result.
 #[derive(Debug, Args)]
 pub struct SaveOptions {
-    /// Write the files of the result into this folder.
+    /// Write the files of the result into this folder, or to s3://BUCKET/PREFIX.
     #[arg(long, value_name = "DIR")]
     pub save: Option<PathBuf>,
     /// Let --save replace files that this run did not write.
@@ -314,6 +349,10 @@ fn parse_variable(text: &str) -> Result<(String, String), String> {
     Ok((name.to_owned(), value.to_owned()))
 }
 
+fn parse_label(text: &str) -> Result<(String, String), String> {
+    parse_variable(text).map_err(|_| "expected KEY=VALUE".to_owned())
+}
+
 /// Reads a number of bytes with an optional binary unit: `500K`, `64M`, `1GiB`.
 fn parse_size(text: &str) -> Result<u64, String> {
     let (number, unit) = text.split_at(text.find(char::is_alphabetic).unwrap_or(text.len()));
@@ -323,6 +362,16 @@ fn parse_size(text: &str) -> Result<u64, String> {
     let number = number.trim().parse::<f64>().ok().filter(|number| *number > 0.0);
     let bytes = number.zip(power).map(|(number, power)| (number * (1u64 << (10 * power)) as f64) as u64);
     bytes.ok_or_else(|| "expected a size such as 500K, 64M or 1G".to_owned())
+}
+
+/// Options of `stop`.
+#[derive(Debug, Args)]
+pub struct StopOptions {
+    /// Name or id of the task, or name of a run in this folder.
+    pub task: String,
+    /// Stop a run on this computer, without asking a server.
+    #[arg(long)]
+    pub local: bool,
 }
 
 /// Options of `result`.

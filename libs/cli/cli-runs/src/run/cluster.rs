@@ -2,6 +2,7 @@
 
 use std::io::Seek as _;
 
+use buckets::{ENDPOINT_VARIABLES, REGION_VARIABLES, check_endpoint, read_first};
 use cli_base::{
     CommandResult,
     connect::{RETRY_TIME, create_client},
@@ -10,8 +11,8 @@ use cli_base::{
     report,
     ui::Ui,
 };
-use client::Client;
-use computation::{CommandRun, FileUpload, MAX_CLUSTER_PIECES, MAX_UPLOAD_FILES, UploadedFiles};
+use client::{Client, SentRun};
+use computation::{CommandRun, FileUpload, MAX_CLUSTER_PIECES, MAX_UPLOAD_FILES, SecretValues, UploadedFiles};
 use domain::{RunName, State};
 use pieces::{
     IoContext as _, JournalIndex, PieceCommands, PieceKind, PieceList, RunDescription, Source, Work,
@@ -22,22 +23,27 @@ use pieces::{
 use super::{
     check_commands,
     dry_run::{PieceVisitor, print_preview},
+    find_save_address, list_objects,
     programs::describe_problems,
+    requirements::find_requirements,
+    secrets::warn_about_unsent_keys,
     source::OpenSource,
     upload::{LocalFiles, read_parts, send_files},
     warn, warn_about_options,
 };
 use crate::{
+    bucket::read_variable,
     find,
     options::ComputationOptions,
     result::copy_result,
-    runs::{Run, finish_run, follow_task},
+    runs::{FollowedTask, Run, finish_run, follow_task},
     wait,
 };
 
 pub async fn run(
     image: &str,
     description: &RunDescription,
+    secrets: &SecretValues,
     options: &ComputationOptions,
     global: &GlobalOptions,
     ui: &mut Ui,
@@ -48,8 +54,9 @@ pub async fn run(
         ("--join-image", options.join_image.is_some()),
     ];
     warn_about_options(unused, "without --work");
-    warn_about_options([("--save", options.pieces.detach && options.pieces.saving.save.is_some())], "with --detach");
     let run = create_run(image, description, options)?;
+    let saves_here = options.pieces.saving.save.is_some() && run.save.is_none();
+    warn_about_options([("--save", options.pieces.detach && saves_here)], "with --detach");
     let source = OpenSource::open(&description.source, options, MAX_UPLOAD_FILES)?;
     let mut list = source.list(options.pieces.encoding, MAX_CLUSTER_PIECES)?;
     description.grid.check_size(list.as_ref().map_or(1, PieceList::count), MAX_CLUSTER_PIECES)?;
@@ -63,14 +70,20 @@ pub async fn run(
     if let Some(list) = list.as_mut().filter(|_| has_values) {
         warn_about_unsent_file(list, options)?;
     }
-    let files = LocalFiles::collect(&source, list.as_mut(), description, &commands, options)?;
+    let mut files = LocalFiles::collect(&source, list.as_mut(), description, &commands, options)?;
+    if let Some(requirements) = find_requirements(description, Some(&commands), options)? {
+        files.add_requirements(&requirements.text)?;
+    }
     let problems = run.find_problems(files.find_source());
     if !problems.is_empty() {
         return Err(describe_problems(&problems));
     }
     if options.pieces.dry_run {
         report!("would send {}", files.describe());
-        let list = files.list_pieces()?.or(list);
+        let list = match &description.source {
+            Source::Objects(address) => Some(list_objects(address, options).await?.0),
+            _ => files.list_pieces()?.or(list),
+        };
         if list.is_none() && description.source != Source::Grid {
             return Err(Failure::usage(
                 "the cluster lists the pieces of --split and --from, so they are not known here",
@@ -78,7 +91,7 @@ pub async fn run(
             .hint("leave out --image to run it on this computer"));
         }
         let list = description.grid.list(list, MAX_CLUSTER_PIECES)?;
-        return DryRun { description, commands, image, files }.print(list, global, ui).await;
+        return DryRun { description, commands, run: &run, files }.print(list, global, ui).await;
     }
     let client = create_client(global)?;
     let found = find::find_task_by_name(&client, run.name.as_str()).await.map_err(suggest_local_run)?;
@@ -86,20 +99,24 @@ pub async fn run(
     let upload = Some(upload_files(&client, &files).await?);
     let id = found.filter(|task| task.state != State::RolledBack).map(|task| task.id.to_string());
     let (run, revision_options) = (CommandRun { upload, ..run }, options.revision_options.clone().into());
-    let accepted = client.start_command_run(id.as_deref(), (&run, &[]), &revision_options, None).await?;
+    let sent = SentRun { run: &run, files: &[], secrets };
+    let accepted =
+        client.start_command_run(id.as_deref(), sent, &revision_options, None).await.map_err(name_options)?;
     if options.pieces.detach {
         return wait::print_accepted(&accepted, ui);
     }
     report!("task {} ({}) revision {}; Ctrl-C only stops waiting", accepted.name, accepted.id, accepted.revision);
     let stream = Some(&mut *ui).filter(|_| options.pieces.stream);
-    let status = follow_task(&client, accepted.id, &accepted.name, accepted.revision, options.timeout, stream).await?;
-    finish_run(&Run::Remote(client, accepted.id.to_string()), &status, &options.pieces, ui).await
+    let task = FollowedTask { id: accepted.id, name: &accepted.name, revision: accepted.revision, ends_with_run: true };
+    let status = follow_task(&client, task, options.timeout, stream).await?;
+    finish_run(&Run::Remote(client, accepted.id.to_string()), &status, options, ui).await
 }
 
 /// Returns the kind of the pieces without the grid, as far as it is known here.
 fn guess_kind(source: &Source, list: Option<&PieceList>) -> Option<PieceKind> {
     match source {
         Source::Grid => None,
+        Source::Objects(_) => Some(PieceKind::Objects),
         Source::Earlier(_) => Some(PieceKind::Earlier { values: Box::new(PieceKind::Lines), has_only_files: false }),
         _ => Some(list.map_or(PieceKind::Lines, |list| list.kind.clone())),
     }
@@ -126,6 +143,16 @@ async fn upload_files(client: &Client, files: &LocalFiles) -> Result<String, Fai
     send_files(client, files).await
 }
 
+/// Reports the fields that the server refuses under the names of their options.
+fn name_options(error: client::Error) -> Failure {
+    match &error {
+        client::Error::Refused(refusal) if refusal.body.errors.iter().any(|problem| problem.code == "out_of_range") => {
+            describe_problems(&refusal.body.errors)
+        }
+        _ => error.into(),
+    }
+}
+
 fn suggest_local_run(failure: Failure) -> Failure {
     match failure.exit() {
         Some(Exit::Unreachable) => failure.hint(
@@ -140,7 +167,7 @@ fn suggest_local_run(failure: Failure) -> Failure {
 struct DryRun<'d> {
     description: &'d RunDescription,
     commands: PieceCommands,
-    image: &'d str,
+    run: &'d CommandRun,
     files: LocalFiles,
 }
 
@@ -159,7 +186,7 @@ impl DryRun<'_> {
         };
         let upload = if history == History::default() { FileUpload::default() } else { read_parts(&self.files)? };
         let files = UploadedFiles::new(&upload);
-        let basis = files.sign(self.description, &self.commands, &list.kind, self.image);
+        let basis = files.sign(self.description, &self.commands, &list.kind, self.run);
         let mut planner = Planner::new(history, &journal.list_editions(), &basis, self.description.reuse, 0)
             .with_ok_exits(self.description.attempts.ok_exits);
         let preview = |visit: PieceVisitor<'_>| {
@@ -188,12 +215,30 @@ async fn read_earlier(name: &str, global: &GlobalOptions) -> Result<(History, Jo
 fn create_run(image: &str, description: &RunDescription, options: &ComputationOptions) -> Result<CommandRun, Failure> {
     let run = CommandRun::from_description(description, options.name.to_task_name(), image.to_owned())
         .map_err(|text| Failure::usage(format!("`{text}` is not UTF-8, as a command for a cluster must be")))?;
-    Ok(CommandRun {
+    let (pieces, save) = (&options.pieces, find_save_address(options)?);
+    let mut run = CommandRun {
         workers: options.workers,
         cpu: options.cpu.clone(),
         memory: options.memory.clone(),
         gpu: options.gpu,
-        user: options.pieces.user,
+        user: pieces.user,
+        pull_secret: pieces.pull_secret.clone(),
+        mount: pieces.mount.clone(),
+        disk: pieces.disk.clone(),
+        node: pieces.node.iter().cloned().collect(),
+        spot: (pieces.spot || pieces.no_spot).then_some(pieces.spot),
+        overwrite: pieces.saving.overwrite && save.is_some(),
+        save: save.map(|address| address.to_string()),
         ..run
-    })
+    };
+    if run.each.is_some() || run.save.is_some() {
+        warn_about_unsent_keys(options);
+        // The value of a secret stays out of the computation.
+        let read = |name: &str| read_variable(name, &options.set).filter(|_| !run.secret.contains(name));
+        let (endpoint, region) = (read_first(&ENDPOINT_VARIABLES, read), read_first(&REGION_VARIABLES, read));
+        let checked = endpoint.as_deref().map(check_endpoint).transpose();
+        checked.map_err(|message| Failure::usage(format!("AWS_ENDPOINT_URL: {message}")))?;
+        (run.s3_endpoint, run.s3_region) = (endpoint, region);
+    }
+    Ok(run)
 }

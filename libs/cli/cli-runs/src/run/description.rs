@@ -10,7 +10,7 @@ use pieces::{
 };
 
 use super::EXAMPLE;
-use crate::options::ComputationOptions;
+use crate::{bucket::parse_address, options::ComputationOptions};
 
 pub fn describe_run(options: &ComputationOptions) -> Result<RunDescription, Failure> {
     let retries = options.retries.unwrap_or_default();
@@ -30,6 +30,7 @@ pub fn describe_run(options: &ComputationOptions) -> Result<RunDescription, Fail
         rate: pieces.rate.clone(),
         join: options.join.as_deref().map(RawText::from),
         variables: options.set.iter().cloned().collect(),
+        secrets: pieces.secret.iter().cloned().collect(),
         attempts: Attempts {
             retries,
             time_limit: parse_limit("--piece-time-limit", pieces.piece_time_limit.as_deref())?,
@@ -88,8 +89,13 @@ fn read_source(options: &ComputationOptions) -> Result<Source, Failure> {
     if pieces.from.as_ref() == Some(&options.name) {
         return Err(Failure::usage("--from: a run cannot continue itself").hint("give this step another name"));
     }
+    let address = pieces.each.iter().find_map(|path| parse_address("--each", path).transpose()).transpose()?;
+    if address.is_some() && pieces.each.len() > 1 {
+        return Err(Failure::usage("--each: a bucket cannot be combined with further paths")
+            .hint("use one pattern, such as 's3://photos/{2025,2026}/*.jpg'"));
+    }
     let given = [
-        (!pieces.each.is_empty()).then_some(Source::Files),
+        (!pieces.each.is_empty()).then(|| address.map_or(Source::Files, Source::Objects)),
         pieces.lines.as_ref().map(|_| Source::Lines(separator)),
         pieces.rows.as_ref().map(|_| Source::Rows),
         pieces.range.map(Source::Range),

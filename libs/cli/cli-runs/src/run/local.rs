@@ -2,7 +2,7 @@
 
 use std::{
     io::{self, IsTerminal as _, Write},
-    path::Path,
+    path::{Path, PathBuf},
     sync::{Arc, Mutex},
 };
 
@@ -15,20 +15,23 @@ use cli_base::{
 };
 use pieces::{
     IoContext as _, MAX_PIECES, PieceKind, PieceList, RunDescription, RunStatus, Source,
-    local::{LocalPieces, LocalRun, RunFolder, Stop},
+    follow::is_executable,
+    local::{LocalPackages, LocalPieces, LocalRun, RunFolder, Stop},
     sources::{check_earlier_run, list_earlier},
 };
 
 use super::{
     check_commands,
     dry_run::print_preview,
-    find_inputs,
+    find_inputs, find_save_address, list_objects,
     machine::{MachineShares, share_machine},
+    requirements::{Requirements, find_requirements},
     signals::forward_signals,
     source::{OpenSource, find_own_outputs, read_lines_meanwhile, refuse_empty},
-    warn_about_options,
+    warn, warn_about_options,
 };
 use crate::{
+    bucket::open_bucket,
     options::ComputationOptions,
     runs::{Run, RunProgress, TerminalText, find_local_run, finish_run, open_local_runs},
 };
@@ -42,23 +45,28 @@ pub async fn run(
     let MachineShares { workers, gpus } = share_machine(options)?;
     warn_about_cluster_options(options, global, !gpus.is_empty());
     let inputs = find_inputs(options, MAX_PIECES)?;
-    let listed = list_pieces(&description, options)?;
-    let run = Arc::new(LocalRun::new(description.clone(), inputs, find_own_outputs(options), workers).with_gpus(gpus));
+    // A wrong address is refused before the work, not after it.
+    find_save_address(options)?.map(|address| open_bucket(&address, &options.set)).transpose()?;
+    let listed = list_pieces(&description, options).await?;
+    let here = std::env::current_dir().during("read the working folder")?;
+    let (folder, moved) = open_local_runs()?.locate_for_start(&here, &description.name, !options.pieces.dry_run)?;
+    moved.iter().for_each(|note| report!("{note}"));
+    let packages = find_packages(&description, listed.as_ref(), &folder, options)?;
+    let run = LocalRun::new(description.clone(), inputs, find_own_outputs(options), workers, packages);
+    let run = Arc::new(run.with_gpus(gpus));
     // Only from here on, so that Ctrl-C also ends the reading of a list from the terminal.
     forward_signals(&run)?;
     limit_time(&run, &description);
     let mut pieces = match listed {
         Some(pieces) => pieces,
         None => {
+            install_packages(Arc::clone(&run)).await?;
             let list = description.grid.list(Some(split(Arc::clone(&run)).await?), MAX_PIECES)?;
-            LocalPieces { list, more: None, inputs: None }
+            LocalPieces { list, more: None, inputs: None, objects: None }
         }
     };
     pieces.list.notes.iter().for_each(|note| report!("{}", escape_controls(note)));
     let commands = check_commands(&description, &pieces.list.kind, options)?;
-    let here = std::env::current_dir().during("read the working folder")?;
-    let (folder, moved) = open_local_runs()?.locate_for_start(&here, &description.name, !options.pieces.dry_run)?;
-    moved.iter().for_each(|note| report!("{note}"));
     if options.pieces.dry_run {
         let run = Arc::into_inner(run).ok_or_else(|| Failure::new(Exit::Interrupted, "the dry run was interrupted"))?;
         return print_preview(
@@ -68,6 +76,7 @@ pub async fn run(
             ui,
         );
     }
+    install_packages(Arc::clone(&run)).await?;
     let streams = options.pieces.stream;
     let progress = RunProgress::new(format!("on this computer, up to {workers} at a time"));
     let progress = if streams { progress.beside_output(pieces.more.is_some()) } else { progress };
@@ -78,21 +87,27 @@ pub async fn run(
     if stopped == Some(Stop::ClosedOutput) && status.phase != pieces::Phase::Done {
         return Err(io::Error::from(io::ErrorKind::BrokenPipe).into());
     }
-    let finished = finish_run(&Run::Local(folder), &status, &options.pieces, ui).await;
+    let finished = finish_run(&Run::Local(folder), &status, options, ui).await;
     // A signal ends the program even if the last piece has just ended.
     let finished = finished.and_then(|()| signal.map_or(Ok(()), |_| Err(Failure::new(Exit::Interrupted, ""))));
     finished.map_err(|failure| failure.by_signal(signal))
 }
 
 /// Returns the pieces; `None` for `--split`, whose command has to run first.
-fn list_pieces(run: &RunDescription, options: &ComputationOptions) -> Result<Option<LocalPieces>, Failure> {
+async fn list_pieces(run: &RunDescription, options: &ComputationOptions) -> Result<Option<LocalPieces>, Failure> {
     let is_piped = options.pieces.lines.as_deref() == Some(Path::new("-")) && options.pieces.encoding.is_none();
-    let mut pieces = LocalPieces { list: PieceList::new(PieceKind::Lines, MAX_PIECES)?, more: None, inputs: None };
+    let mut pieces =
+        LocalPieces { list: PieceList::new(PieceKind::Lines, MAX_PIECES)?, more: None, inputs: None, objects: None };
     let base = match &run.source {
         Source::Split(..) => return Ok(None),
         Source::Lines(separator) if is_piped && options.pieces.stream && !options.pieces.dry_run => {
             pieces.more = Some(read_lines_meanwhile(*separator));
             Some(pieces.list)
+        }
+        Source::Objects(address) => {
+            let (list, bucket) = list_objects(address, options).await?;
+            pieces.objects = Some(Box::new(bucket));
+            Some(list)
         }
         Source::Earlier(name) => {
             let hint = "a step on this computer follows a run of this folder, which `{marea} list --local` shows; to follow \
@@ -118,6 +133,45 @@ fn list_pieces(run: &RunDescription, options: &ComputationOptions) -> Result<Opt
     Ok(Some(pieces))
 }
 
+fn find_packages(
+    run: &RunDescription,
+    listed: Option<&LocalPieces>,
+    folder: &RunFolder,
+    options: &ComputationOptions,
+) -> Result<Option<LocalPackages>, Failure> {
+    let kind =
+        listed.map_or_else(|| run.grid.extend_kind(Some(&PieceKind::Lines)), |pieces| Ok(pieces.list.kind.clone()))?;
+    let commands = run.check_commands(&kind).ok();
+    let Some(Requirements { text, script }) = find_requirements(run, commands.as_ref(), options)? else {
+        return Ok(None);
+    };
+    let hint = "install it, for example with `pip install uv`";
+    match (find_uv(), script) {
+        (Some(uv), _) => Ok(Some(LocalPackages::new(text, uv, folder))),
+        (None, None) => Err(Failure::usage("--requirements needs the program uv").hint(hint)),
+        (None, Some(script)) => {
+            warn(format!("the packages that {script} names are not installed, because uv is missing; {hint}"));
+            Ok(None)
+        }
+    }
+}
+
+/// Looks in `PATH`, and next to this program, where pip puts both.
+fn find_uv() -> Option<PathBuf> {
+    let path = std::env::var_os("PATH").unwrap_or_default();
+    let own = std::env::current_exe().ok().map(|program| program.with_file_name("uv"));
+    std::env::split_paths(&path).map(|folder| folder.join("uv")).chain(own).find(|uv| uv.is_file() && is_executable(uv))
+}
+
+async fn install_packages(run: Arc<LocalRun>) -> CommandResult {
+    let announce = || report!("installing the packages");
+    match wait_for(move || Ok((run.install_packages(announce)?, run.stopped().and_then(find_signal)))).await? {
+        (true, _) => Ok(()),
+        (false, None) => Err(Failure::failed("the installation of the packages has reached the time limit of the run")),
+        (false, signal) => Err(Failure::new(Exit::Interrupted, "the installation was interrupted").by_signal(signal)),
+    }
+}
+
 /// Runs the pieces and shows their progress; with `streams`, also their outputs.
 fn run_pieces(
     run: &LocalRun,
@@ -127,7 +181,7 @@ fn run_pieces(
     streams: bool,
 ) -> pieces::Result<RunStatus> {
     let progress = Mutex::new(progress);
-    let report = |status: &RunStatus| progress.lock().into_iter().for_each(|mut progress| progress.show(status, ""));
+    let report = |status: &RunStatus| progress.lock().into_iter().for_each(|mut progress| progress.show(status));
     let mut plain = io::stdout();
     let mut escaped = TerminalText::new(io::stdout(), usize::MAX);
     let output: &mut (dyn Write + Send) = if plain.is_terminal() { &mut escaped } else { &mut plain };
@@ -146,6 +200,12 @@ fn warn_about_cluster_options(options: &ComputationOptions, global: &GlobalOptio
     let unused = [
         ("--gpu", options.gpu > 0 && !has_gpus),
         ("--user", options.pieces.user.is_some()),
+        ("--pull-secret", options.pieces.pull_secret.is_some()),
+        ("--mount", !options.pieces.mount.is_empty()),
+        ("--disk", options.pieces.disk.is_some()),
+        ("--node", !options.pieces.node.is_empty()),
+        ("--spot", options.pieces.spot),
+        ("--no-spot", options.pieces.no_spot),
         ("--needs", !options.needs.is_empty()),
         ("--split-image", options.split_image.is_some()),
         ("--join-image", options.join_image.is_some()),

@@ -3,6 +3,7 @@
 use std::{env, fs, num::NonZero, process::Command};
 
 use cli_base::{failure::Failure, report};
+use computation::list_memories;
 use pieces::{GPU_VARIABLE, format::format_count, local::MAX_WORKERS};
 use schema::quantity::Quantity;
 
@@ -24,7 +25,14 @@ pub fn share_machine(options: &ComputationOptions) -> Result<MachineShares, Fail
     let gpus = assign_gpus(options)?;
     // A piece on a GPU may need little of a core.
     let mut fitting = if gpus.is_empty() { cores } else { gpus.len() as u32 };
-    let needs = [("--cpu", &options.cpu, Some(f64::from(cores))), ("--memory", &options.memory, measure_memory())];
+    // Most pieces need only the lower end of a range.
+    let memory = match options.memory.as_deref() {
+        Some(range) if range.contains("..") => {
+            Some(list_memories(range).map_err(|message| Failure::usage(format!("--memory: {message}")))?.remove(0))
+        }
+        _ => options.memory.clone(),
+    };
+    let needs = [("--cpu", &options.cpu, Some(f64::from(cores))), ("--memory", &memory, measure_memory())];
     for (option, text, available) in
         needs.into_iter().filter_map(|(option, text, all)| Some((option, text.as_ref()?, all)))
     {

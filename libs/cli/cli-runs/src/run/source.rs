@@ -36,7 +36,7 @@ pub enum OpenSource<'o> {
     Range(NumberRange),
     /// The file as the user named it, and its text.
     Chunks(&'o Path, PlainText, ChunkRules),
-    /// The pieces come from a command, from another run, or from the grid alone.
+    /// The pieces come from a command, from another run, from a bucket, or from the grid alone.
     Other,
 }
 
@@ -54,7 +54,7 @@ impl<'o> OpenSource<'o> {
             Source::Chunks(rules) => {
                 Self::Chunks(list, PlainText::open(list, open_input(list)?, &name_input(list))?, *rules)
             }
-            Source::Split(..) | Source::Earlier(_) | Source::Grid => Self::Other,
+            Source::Split(..) | Source::Earlier(_) | Source::Objects(_) | Source::Grid => Self::Other,
         })
     }
 

@@ -43,8 +43,8 @@ pub struct LocalFiles {
     groups: Vec<String>,
     /// The working folder, without links.
     here: PathBuf,
-    /// Keeps the file with the lines.
-    _lines: Option<NamedTempFile>,
+    /// Keeps the files with the lines and the requirements.
+    copies: Vec<NamedTempFile>,
 }
 
 impl LocalFiles {
@@ -57,7 +57,7 @@ impl LocalFiles {
         options: &ComputationOptions,
     ) -> Result<Self, Failure> {
         let here = fs::canonicalize(".").during("read the working folder")?;
-        let mut files = Self { files: vec![], groups: vec![], here, _lines: None };
+        let mut files = Self { files: vec![], groups: vec![], here, copies: vec![] };
         match (source, list.as_deref_mut()) {
             (OpenSource::Each(found), _) => files.add_found("--each", &options.pieces.each, found, FileRole::Each)?,
             (OpenSource::Rows(path, copy), _) => files.add_list(path, copy.path(), FileRole::Rows)?,
@@ -68,14 +68,14 @@ impl LocalFiles {
             (OpenSource::Lines(path, separator), Some(list)) => {
                 let copy = write_lines(list, *separator)?;
                 files.add_list(path, copy.path(), FileRole::Lines)?;
-                files._lines = Some(copy);
+                files.copies.push(copy);
             }
             _ => {}
         }
         for (path, found) in find_inputs(options, MAX_UPLOAD_FILES)? {
             files.add_found(&format!("--input {}", RawText::from(&*path)), &[path], &found, FileRole::Input)?;
         }
-        let search = NamedFiles::new(&run.variables);
+        let search = NamedFiles::new(run.list_followed_variables());
         files.add_named(find_piece_files(&search, commands, list)?, None)?;
         for tool in run.check_split()?.into_iter().chain(run.check_join()?) {
             files.add_named(search.find_shared(&tool), Some(FileRole::Tool))?;
@@ -85,6 +85,25 @@ impl LocalFiles {
         let mut seen = HashSet::new();
         files.files.retain(|file| seen.insert((file.sent.path.clone(), file.sent.role)));
         Ok(files)
+    }
+
+    /// Adds the Python packages.
+    pub fn add_requirements(&mut self, text: &str) -> Result<(), Failure> {
+        let has_login = |word: &str| {
+            word.split_once("://").is_some_and(|(_, rest)| {
+                let host = rest.split('/').next().unwrap_or_default();
+                host.contains('@') && host.contains(':') && !host.contains("${")
+            })
+        };
+        if text.split_whitespace().any(has_login) {
+            warn("the requirements contain a login, which is stored in plain text; write ${NAME} there, and add --secret NAME".to_owned());
+        }
+        let copy = NamedTempFile::new().and_then(|mut file| file.write_all(text.as_bytes()).map(|()| file));
+        let copy = copy.during("write the requirements to a temporary file")?;
+        self.add_file(copy.path(), Path::new("requirements.txt"), FileRole::Requirements)?;
+        self.groups.push("the list of packages".to_owned());
+        self.copies.push(copy);
+        Ok(())
     }
 
     /// Fails if two different files would have the same path on the cluster.
@@ -234,7 +253,7 @@ impl LocalFiles {
 
 /// Returns what the commands of the pieces name and load.
 fn find_piece_files(
-    search: &NamedFiles<'_>,
+    search: &NamedFiles,
     commands: &PieceCommands,
     list: Option<&mut PieceList>,
 ) -> Result<Vec<NamedFile>, Failure> {

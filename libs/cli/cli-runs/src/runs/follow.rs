@@ -4,7 +4,7 @@ use std::{
     fs::File,
     io::{self, IsTerminal as _, Seek as _},
     ops::Range,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use cli_base::{
@@ -12,30 +12,41 @@ use cli_base::{
     ui::Ui,
 };
 use client::Client;
-use domain::{Health, Revision, State, TaskId, TaskName, TaskStatus};
+use domain::{Revision, State, TaskId, TaskName, TaskStatus};
 use pieces::{Phase, RunStatus};
 
 use super::{RunProgress, TerminalText};
 use crate::{problems, result::copy_result, wait::find_end};
 
-/// Pause between two requests. The coordinator stores its progress once per second.
-const POLL_INTERVAL: Duration = Duration::from_millis(500);
+/// Pause between two requests. It grows from the first to the second, so that a short run ends soon.
+const POLL_INTERVALS: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(500));
+
+/// The revision to follow.
+#[derive(Clone, Copy)]
+pub struct FollowedTask<'a> {
+    /// Id of its task.
+    pub id: TaskId,
+    /// Name of its task.
+    pub name: &'a TaskName,
+    /// Its number.
+    pub revision: Revision,
+    /// True if a complete result is enough, although the task still removes its pods.
+    pub ends_with_run: bool,
+}
 
 /// Shows the progress, and returns the last status. `stream` gets the outputs as they end.
 /// Ctrl-C and the time-out end only the waiting.
 pub async fn follow_task(
     client: &Client,
-    id: TaskId,
-    name: &TaskName,
-    revision: Revision,
+    task: FollowedTask<'_>,
     timeout: Option<Duration>,
     stream: Option<&mut Ui>,
 ) -> Result<RunStatus, Failure> {
-    let hint = format!("follow it with `{{marea}} status {name} --watch`, or stop it with `{{marea}} delete {name}`");
+    let name = task.name;
+    let hint = format!("follow it with `{{marea}} status {name} --watch`, or stop it with `{{marea}} stop {name}`");
     let detached = |exit| Failure::new(exit, format!("stopped waiting; the task {name} carries on")).hint(&hint);
-    let id = id.to_string();
     tokio::select! {
-        ended = await_end(client, &id, revision, stream) => ended,
+        ended = await_end(client, task, stream) => ended,
         Ok(()) = tokio::signal::ctrl_c() => Err(detached(Exit::Interrupted).by_signal(Some(signal_hook::consts::SIGINT))),
         () = tokio::time::sleep(timeout.unwrap_or(Duration::MAX)) => Err(detached(Exit::TimedOut)),
     }
@@ -43,10 +54,10 @@ pub async fn follow_task(
 
 async fn await_end(
     client: &Client,
-    id: &str,
-    revision: Revision,
+    FollowedTask { id, revision, ends_with_run, .. }: FollowedTask<'_>,
     mut stream: Option<&mut Ui>,
 ) -> Result<RunStatus, Failure> {
+    let (id, began) = (&id.to_string(), Instant::now());
     let progress = RunProgress::new("on the cluster".to_owned());
     let mut progress = if stream.is_some() { progress.beside_output(false) } else { progress };
     let mut is_silent = false;
@@ -56,7 +67,7 @@ async fn await_end(
         match async { Ok::<_, client::Error>((client.get_status(id).await?, client.get_progress(id).await?)) }.await {
             Ok((task, status)) => {
                 is_silent = false;
-                status.iter().for_each(|status| progress.show(status, &find_obstacle(&task)));
+                status.iter().for_each(|status| progress.show(status));
                 let ended = status
                     .as_ref()
                     .filter(|_| task.desired_revision == revision)
@@ -72,6 +83,11 @@ async fn await_end(
                 if let Some(end) = find_end(&task, revision) {
                     return conclude(&task, end, status);
                 }
+                let is_printed = stream.is_none() || printed == ended;
+                let is_current = ends_with_run && is_printed && task.desired_revision == revision;
+                if let Some(status) = status.filter(|status| is_current && status.phase == Phase::Done) {
+                    return Ok(status);
+                }
             }
             // The computation does not depend on Marea's services, so their outage is no reason to give up.
             Err(error) if matches!(error.status(), None | Some(429 | 502..=504)) => {
@@ -81,7 +97,7 @@ async fn await_end(
             }
             Err(error) => return Err(error.into()),
         }
-        tokio::time::sleep(POLL_INTERVAL).await;
+        tokio::time::sleep((began.elapsed() / 30).clamp(POLL_INTERVALS.0, POLL_INTERVALS.1)).await;
     }
 }
 
@@ -98,14 +114,6 @@ fn print_outputs(outputs: &mut File, ui: &mut Ui) -> io::Result<()> {
     }
     let mut text = TerminalText::new(ui.writer(), usize::MAX);
     io::copy(outputs, &mut text).and_then(|_| text.finish()).map(drop)
-}
-
-/// Returns what the pods of a task wait for; empty if nothing holds them up.
-fn find_obstacle(task: &TaskStatus) -> String {
-    let is_obstacle =
-        |reason: &str| !matches!(reason, "" | "Running" | "Terminating" | "Missing" | "Complete" | "PodFailurePolicy");
-    let held = task.objects.iter().find(|status| status.health != Health::Healthy && is_obstacle(&status.reason));
-    held.map(|status| format!("{} ({}): {}", status.object, status.reason, status.message)).unwrap_or_default()
 }
 
 fn conclude(

@@ -105,7 +105,7 @@ pub fn list_local_runs(options: &ListOptions, ui: &mut Ui) -> CommandResult {
 pub async fn show_local_run(run: &RunFolder, watches: bool, ui: &mut Ui) -> CommandResult {
     let (mut status, mut progress) = (run.read_status()?, RunProgress::new("on this computer".to_owned()));
     while watches && !status.phase.has_ended() {
-        progress.show(&status, "");
+        progress.show(&status);
         tokio::time::sleep(WATCH_INTERVAL).await;
         status = run.read_status()?;
     }
@@ -129,6 +129,7 @@ pub fn print_run(status: &RunStatus, ui: &mut Ui) -> CommandResult {
         None if !status.phase.has_ended() => ui.print_line(format_args!("progress  {}", describe_progress(status)))?,
         None => {}
     }
+    status.waiting.iter().try_for_each(|text| ui.print_line(format_args!("          {}", escape_controls(text))))?;
     status
         .running
         .iter()

@@ -7,7 +7,7 @@ use std::{
 
 use cli_base::ui::escape_controls;
 use pieces::{
-    Phase, RunStatus, RunningPiece,
+    FailedPiece, Phase, RunStatus, RunningPiece,
     format::{format_count, format_number, format_rate, format_seconds},
 };
 use terminal_size::{Height, Width, terminal_size_of};
@@ -24,6 +24,10 @@ const BAR_COLUMNS: usize = 30;
 const MAX_SHOWN_PIECES: usize = 8;
 /// Age in seconds from which a piece is shown there. Shorter ones would only flicker.
 const MIN_SHOWN_SECONDS: f64 = 1.0;
+/// Maximum number of causes of failures that are printed before the summary.
+const MAX_EARLY_CAUSES: usize = 3;
+/// Time before the first of them.
+const SHORT_RUN: Duration = Duration::from_secs(2);
 
 /// A line that shows progress, with details below it. On a terminal it is replaced, and removed when it is dropped.
 pub struct StatusLine {
@@ -97,14 +101,25 @@ pub struct RunProgress {
     /// Where the pieces run, until the first line has said it.
     place: Option<String>,
     /// What the run waited for at the last update.
-    obstacle: String,
+    waiting: String,
+    /// The first failed piece with each cause that was printed.
+    causes: Vec<FailedPiece>,
+    began: Instant,
     printed_notes: usize,
     has_bar: bool,
 }
 
 impl RunProgress {
     pub fn new(place: String) -> Self {
-        Self { line: StatusLine::new(), place: Some(place), obstacle: String::new(), printed_notes: 0, has_bar: true }
+        Self {
+            line: StatusLine::new(),
+            place: Some(place),
+            waiting: String::new(),
+            causes: vec![],
+            began: Instant::now(),
+            printed_notes: 0,
+            has_bar: true,
+        }
     }
 
     /// Leaves out the bar if the outputs go to the terminal, too. With `is_growing`, the number of pieces is unknown.
@@ -114,8 +129,8 @@ impl RunProgress {
         self
     }
 
-    /// Shows a status. `obstacle` is what pods wait for, or empty.
-    pub fn show(&mut self, status: &RunStatus, obstacle: &str) {
+    /// Shows a status.
+    pub fn show(&mut self, status: &RunStatus) {
         status.notes.iter().skip(self.printed_notes).for_each(|note| self.line.print(note));
         self.printed_notes = self.printed_notes.max(status.notes.len());
         if let Some(place) = self.place.take_if(|_| status.total > 0) {
@@ -129,15 +144,29 @@ impl RunProgress {
                 self.line.print(&format!("running {} {place}{reused}", format_count(missing, "piece")));
             }
         }
-        if obstacle != self.obstacle && !obstacle.is_empty() {
-            self.line.print(obstacle);
-            obstacle.clone_into(&mut self.obstacle);
+        if let Some(waiting) = status.waiting.as_ref().filter(|waiting| **waiting != self.waiting) {
+            self.line.print(waiting);
+            self.waiting.clone_from(waiting);
+        }
+        if !status.phase.has_ended() {
+            self.print_new_causes(&status.failures);
         }
         let ended = u64::from(status.done) + u64::from(status.failed);
         let shown = status.running.iter().filter(|piece| piece.seconds >= MIN_SHOWN_SECONDS).take(MAX_SHOWN_PIECES);
         self.line.details = shown.map(|piece| format!("  {}", describe_running(piece))).collect();
         if self.has_bar {
             self.line.show_bar(ended, status.total.into(), || describe_progress(status));
+        }
+    }
+
+    /// Says why pieces fail while others still run. A short run says so only in its summary.
+    fn print_new_causes(&mut self, failures: &[FailedPiece]) {
+        for failed in failures.iter().filter(|_| self.began.elapsed() > SHORT_RUN) {
+            if self.causes.len() < MAX_EARLY_CAUSES && !self.causes.iter().any(|known| known.is_like(failed)) {
+                let line = failed.last_lines.last().map(|line| format!(": {}", line.trim())).unwrap_or_default();
+                self.line.print(&format!("piece {} has failed: {}{line}", failed.label, failed.reason));
+                self.causes.push(failed.clone());
+            }
         }
     }
 }
@@ -151,6 +180,9 @@ pub fn describe_progress(status: &RunStatus) -> String {
         format_number(status.failed)
     );
     match (status.phase, status.rate.zip(status.seconds_left)) {
+        _ if status.waiting.is_some() && status.workers.last().is_none_or(|sample| sample.workers == 0) => {
+            if status.total == 0 { "waiting".to_owned() } else { format!("{counts}, waiting") }
+        }
         (Phase::Starting, _) => format!("starting, {}", format_seconds(status.seconds)),
         (Phase::Joining, _) => format!("{counts}, joining"),
         (_, Some((rate, left))) => format!("{counts}, {}, {} left", format_rate(rate), format_seconds(left)),

@@ -1,7 +1,7 @@
 //! Describes the outcome of a run.
 
 use cli_base::ui::escape_controls;
-use pieces::{ErrorOutput, FailedPiece, RunStatus, format::format_number};
+use pieces::{ErrorOutput, FailedPiece, LargePieces, RunStatus, format::format_number};
 
 /// Returns the failed pieces, the conflicts and the totals, line by line. Pieces that failed alike share their lines.
 pub fn describe_run(status: &RunStatus) -> Vec<String> {
@@ -27,6 +27,7 @@ pub fn describe_run(status: &RunStatus) -> Vec<String> {
     if status.total > 0 {
         lines.push(format!("{}; {}", status.describe_counts(), status.describe_usage()));
     }
+    lines.extend(status.large_pieces.iter().map(LargePieces::describe));
     lines.extend(status.error_output.as_ref().map(ErrorOutput::describe));
     lines.iter().map(|line| escape_controls(line)).collect()
 }

@@ -16,6 +16,7 @@ impl CommandRun {
         let mut encoded = Self {
             join: run.join.as_ref().map(decode).transpose()?,
             set: run.variables.clone(),
+            secret: run.secrets.clone(),
             time_limit: run.time_limit.map(document::duration::format),
             piece_time_limit: run.attempts.time_limit.map(document::duration::format),
             retries: run.attempts.retries,
@@ -42,6 +43,7 @@ impl CommandRun {
         match &run.source {
             Source::Range(range) => encoded.range = Some(range.to_string()),
             Source::Split(text, _) => encoded.split = Some(decode(text)?),
+            Source::Objects(address) => encoded.each = Some(address.to_string()),
             Source::Earlier(name) => encoded.from = Some(name.clone()),
             Source::Chunks(rules) => {
                 encoded.chunk_size = Some(rules.bytes);
@@ -58,10 +60,11 @@ impl CommandRun {
         let separator = if self.null { Separator::Null } else { Separator::Line };
         let range = self.range.as_deref().and_then(|range| range.parse().ok()).map(Source::Range);
         let split = self.split.as_deref().map(|text| Source::Split(text.into(), separator));
+        let objects = self.each.as_deref().and_then(|address| address.parse().ok()).map(Source::Objects);
         let parse_limit = |text: &Option<String>| text.as_deref().and_then(document::duration::parse);
         RunDescription {
             name: self.name.to_string(),
-            source: range.or(split).or(self.from.clone().map(Source::Earlier)).unwrap_or(match source {
+            source: range.or(split).or(objects).or(self.from.clone().map(Source::Earlier)).unwrap_or(match source {
                 Some(FileRole::Lines) => Source::Lines(separator),
                 Some(FileRole::Rows) => Source::Rows,
                 Some(FileRole::Chunks) => Source::Chunks(ChunkRules {
@@ -78,6 +81,7 @@ impl CommandRun {
             rate: self.rate.as_deref().and_then(|rate| rate.parse().ok()),
             join: self.join.as_deref().map(RawText::from),
             variables: self.set.clone(),
+            secrets: self.secret.clone(),
             attempts: Attempts {
                 retries: self.retries,
                 time_limit: parse_limit(&self.piece_time_limit),

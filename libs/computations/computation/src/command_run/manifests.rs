@@ -1,63 +1,86 @@
 //! Manifests of a computation that consists of one command: a coordinator, and workers with their scaling rule.
 
-use domain::SourceFile;
+use domain::{SourceFile, TaskName};
 use manifests::{
     annotations::{COMPUTATION, FROM, NEEDS, REPLACE, UPLOAD},
     parse_objects, to_yaml,
 };
 use serde_json::{Value, json};
 
-use super::{DEFAULT_MAX_WORKERS, RunSpec};
-use crate::{
-    Workers,
-    manifest_files::NO_PROGRESS_DEADLINE,
-    pod::encode_resources,
-    scaling_rule::{RUNNER_IDLE_TIME, write_queue_rule},
+use super::{
+    DEFAULT_MAX_WORKERS, Installation, RunSpec, placement::list_lost_node_tolerations, resources::read_amount,
 };
+use crate::{Workers, manifest_files::NO_PROGRESS_DEADLINE, pod::encode_resources, scaling_rule::write_demand_rules};
 
 /// Environment variable with the [`RunSpec`] as JSON.
 pub const SPEC_VARIABLE: &str = "MAREA_SPEC";
-/// Folder in which the runner writes: its program and certificates in the init container, the files of the pieces
+/// Environment variable with the size of a worker, from 0.
+pub const SIZE_VARIABLE: &str = "MAREA_WORKER_SIZE";
+/// Folder in which the runner writes: its programs and certificates in the init container, the files of the pieces
 /// in a worker.
 pub const RUNNER_FOLDER: &str = "/marea";
-/// Folder in which a worker finds the program. Read-only, because a piece could otherwise replace it with one that
-/// gets the credentials at the next start.
-const PROGRAM_FOLDER: &str = "/marea-runner";
-/// Exit code with which the coordinator reports a failed computation. After any other failure it starts again.
-pub const FAILED_EXIT_CODE: u8 = 3;
-/// Number of times that the coordinator may be killed or fail to reach a server.
-const COORDINATOR_RETRIES: u32 = 50;
+/// Folder in which a worker finds the programs. Read-only, because a piece could otherwise replace the runner with a
+/// program that gets the credentials at the next start.
+pub const PROGRAM_FOLDER: &str = "/marea-runner";
+/// Number of times that the coordinator may be killed, be evicted, or fail to reach a server.
+const COORDINATOR_RETRIES: u32 = 100;
+const COORDINATOR_MEMORY: &str = "512Mi";
 /// User of the commands by default. Stock images run as root, which most tenants may not use.
 const DEFAULT_USER: u32 = 1_000;
 /// User of Marea's images.
 const RUNNER_USER: u32 = 65_532;
 
-pub(super) fn write_manifests(spec: &RunSpec, runner_image: &str) -> Vec<SourceFile> {
+/// Returns the name of the Deployment with the workers of a size.
+pub(crate) fn name_workers(task: &TaskName, size: u8) -> String {
+    if size == 0 { format!("{task}-worker") } else { format!("{task}-worker{}", size + 1) }
+}
+
+/// Returns the coordinator's file, and then that of the workers.
+pub(super) fn write_manifests(spec: &RunSpec, installation: &Installation) -> Vec<SourceFile> {
     let workers = spec.run.workers.or(Workers::new(1, DEFAULT_MAX_WORKERS).ok()).expect("the default is valid");
     let coordinator = format!(
-        "# Coordinator: puts one message per piece into the queue `work`, and collects the results. The task is DONE when
-# it has ended. It reserves nothing, so that it also starts on a cluster that the workers have filled.
+        "# Coordinator: puts one message per piece into the queue `work`, and collects the results. The task ends with it.
+# It reserves as little as possible, so that it also starts on a cluster that the workers have filled.
 {}",
-        to_yaml(&encode_coordinator(spec, runner_image))
+        to_yaml(&encode_coordinator(spec, installation))
     );
+    let sizes: Vec<String> =
+        (0..spec.count_sizes()).map(|size| to_yaml(&encode_workers(spec, installation, workers, size))).collect();
     let worker = format!(
-        "# Workers: an init container copies the runner into the pod, which then runs one piece after the other.\n{}{}",
-        to_yaml(&encode_worker(spec, runner_image, workers)),
-        // After a lost connection, a worker holds a placeholder from another queue.
-        write_queue_rule(&spec.run.name, workers, RUNNER_IDLE_TIME, "'*'")
+        "# Workers: an init container copies the runner into the pod, which then runs one piece after the other. Further
+# Deployments have more memory, and get only the pieces that need it.
+{}{}",
+        sizes.join("---\n"),
+        write_demand_rules(&spec.run.name, workers, spec.count_sizes())
     );
     let files = [("coordinator.yaml", coordinator), ("worker.yaml", worker)];
     files.map(|(name, content)| SourceFile { name: name.to_owned(), content }).into()
 }
 
-fn encode_coordinator(spec: &RunSpec, runner_image: &str) -> Value {
-    let run = &spec.run;
+/// Returns true for the manifests of a revision without workers, which has kept the complete start of the one before.
+pub fn is_repetition(files: &[SourceFile]) -> bool {
+    matches!(files, [only] if only.name == "coordinator.yaml")
+}
+
+/// Returns the lowest requests that the namespace accepts.
+fn encode_least_requests(installation: &Installation) -> Value {
+    let least = |resource: &str| installation.limits.min.get(resource).map_or("0", String::as_str);
+    json!({"cpu": least("cpu"), "memory": least("memory")})
+}
+
+/// The Job has no `podFailurePolicy`, because Kubernetes would then never replace a pod on a lost node. So a coordinator
+/// also succeeds if its run fails, and `cluster-applier` reads the outcome.
+fn encode_coordinator(spec: &RunSpec, installation: &Installation) -> Value {
+    let (run, limits) = (&spec.run, &installation.limits);
+    let lower = limits.max.get("memory").filter(|max| read_amount(max) < read_amount(COORDINATOR_MEMORY));
+    let higher = limits.min.get("memory").filter(|min| read_amount(min) > read_amount(COORDINATOR_MEMORY));
+    let memory = lower.or(higher).map_or(COORDINATOR_MEMORY, String::as_str);
     let container = json!({
         "name": "coordinator",
-        "image": runner_image,
+        "image": installation.runner_image,
         "args": ["coordinate"],
         "env": [encode_spec(spec)],
-        "resources": {"requests": {"cpu": "0", "memory": "0"}, "limits": {"memory": "512Mi"}},
+        "resources": {"requests": encode_least_requests(installation), "limits": {"memory": memory}},
         "securityContext": encode_container_security(),
         "volumeMounts": [{"name": "tmp", "mountPath": "/tmp"}],
     });
@@ -70,13 +93,10 @@ fn encode_coordinator(spec: &RunSpec, runner_image: &str) -> Value {
         },
         "spec": {
             "backoffLimit": COORDINATOR_RETRIES,
-            "podFailurePolicy": {"rules": [
-                {"action": "FailJob", "onExitCodes": {"operator": "In", "values": [FAILED_EXIT_CODE]}},
-                {"action": "Ignore", "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]},
-            ]},
             "template": {"spec": {
                 "restartPolicy": "Never",
                 "securityContext": encode_pod_security(RUNNER_USER),
+                "tolerations": list_lost_node_tolerations(),
                 "containers": [container],
                 "volumes": [{"name": "tmp", "emptyDir": {}}],
             }},
@@ -91,14 +111,58 @@ fn encode_coordinator(spec: &RunSpec, runner_image: &str) -> Value {
     job
 }
 
-fn encode_worker(spec: &RunSpec, runner_image: &str, workers: Workers) -> Value {
-    let (run, name) = (&spec.run, format!("{}-worker", spec.run.name));
+fn encode_workers(spec: &RunSpec, installation: &Installation, workers: Workers, size: u8) -> Value {
+    let name = name_workers(&spec.run.name, size);
+    let labels = json!({"app.kubernetes.io/name": name});
+    // Idle workers end within seconds, so these protect only busy ones.
+    let annotations =
+        json!({"cluster-autoscaler.kubernetes.io/safe-to-evict": "false", "karpenter.sh/do-not-disrupt": "true"});
+    json!({
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": {"name": name, "annotations": {NEEDS: "rabbitmq, storage", COMPUTATION: "command"}},
+        "spec": {
+            "replicas": if size == 0 { workers.min() } else { 0 },
+            // `Recreate` would wait for ever for the pods on a lost node.
+            "strategy": {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 0, "maxUnavailable": "100%"}},
+            "progressDeadlineSeconds": NO_PROGRESS_DEADLINE,
+            "selector": {"matchLabels": labels},
+            "template": {
+                "metadata": {"labels": labels, "annotations": annotations},
+                "spec": encode_worker_pod(spec, installation, size),
+            },
+        },
+    })
+}
+
+fn encode_worker_pod(spec: &RunSpec, installation: &Installation, size: u8) -> Value {
+    let run = &spec.run;
+    let mut volumes: Vec<Value> = ["runner", "marea", "tmp"].map(|name| json!({"name": name, "emptyDir": {}})).into();
+    // The container runtime's own has 64 MiB. This one counts as memory of the worker.
+    volumes.push(json!({"name": "shm", "emptyDir": {"medium": "Memory"}}));
+    let mut mounts = vec![
+        json!({"name": "runner", "mountPath": PROGRAM_FOLDER, "readOnly": true}),
+        json!({"name": "marea", "mountPath": RUNNER_FOLDER}),
+        json!({"name": "tmp", "mountPath": "/tmp"}),
+        json!({"name": "shm", "mountPath": "/dev/shm"}),
+    ];
+    let mut claims = vec![];
+    for mount in run.list_mounts() {
+        // A pod does not start if it has one claim as two volumes.
+        let number = claims.iter().position(|claim| *claim == mount.claim).unwrap_or(claims.len());
+        let name = format!("mount-{number}");
+        if number == claims.len() {
+            volumes.push(json!({"name": name, "persistentVolumeClaim": {"claimName": mount.claim}}));
+            claims.push(mount.claim);
+        }
+        mounts.push(json!({"name": name, "mountPath": mount.path, "readOnly": mount.is_read_only}));
+    }
     let installer = json!({
         "name": "install-runner",
-        "image": runner_image,
-        "args": ["install"],
+        "image": installation.runner_image,
+        "args": if spec.has_packages { &["install", "uv"][..] } else { &["install"] },
         // A pod reserves the larger of this and the worker's amounts.
-        "resources": {"requests": {"cpu": "0", "memory": "0"}},
+        "resources": {"requests": encode_least_requests(installation)},
         "securityContext": encode_container_security(),
         "volumeMounts": [{"name": "runner", "mountPath": RUNNER_FOLDER}],
     });
@@ -106,37 +170,43 @@ fn encode_worker(spec: &RunSpec, runner_image: &str, workers: Workers) -> Value 
         "name": "worker",
         "image": run.image,
         "command": [format!("{PROGRAM_FOLDER}/runner"), "work"],
-        "env": [encode_spec(spec), {"name": "SSL_CERT_FILE", "value": format!("{PROGRAM_FOLDER}/certificates.pem")}],
-        "resources": encode_resources(run.cpu.as_deref(), run.memory.as_deref(), run.gpu),
+        "env": [encode_spec(spec), {"name": SIZE_VARIABLE, "value": size.to_string()}],
+        "resources": encode_worker_resources(spec, installation, size),
         "securityContext": encode_container_security(),
-        "volumeMounts": [
-            {"name": "runner", "mountPath": PROGRAM_FOLDER, "readOnly": true},
-            {"name": "marea", "mountPath": RUNNER_FOLDER},
-            {"name": "tmp", "mountPath": "/tmp"},
-        ],
+        "volumeMounts": mounts,
     });
-    let labels = json!({"app.kubernetes.io/name": name});
-    json!({
-        "apiVersion": "apps/v1",
-        "kind": "Deployment",
-        "metadata": {"name": name, "annotations": {NEEDS: "rabbitmq, storage", COMPUTATION: "command"}},
-        "spec": {
-            "replicas": workers.min(),
-            "strategy": {"type": "Recreate"},
-            "progressDeadlineSeconds": NO_PROGRESS_DEADLINE,
-            "selector": {"matchLabels": labels},
-            "template": {
-                "metadata": {"labels": labels},
-                "spec": {
-                    "enableServiceLinks": false,
-                    "securityContext": encode_pod_security(run.user.unwrap_or(DEFAULT_USER)),
-                    "initContainers": [installer],
-                    "containers": [worker],
-                    "volumes": (["runner", "marea", "tmp"].map(|name| json!({"name": name, "emptyDir": {}}))),
-                },
-            },
-        },
-    })
+    let mut pod = json!({
+        "enableServiceLinks": false,
+        "securityContext": encode_pod_security(run.user.unwrap_or(DEFAULT_USER)),
+        "initContainers": [installer],
+        "containers": [worker],
+        "volumes": volumes,
+    });
+    if let Some(name) = &run.pull_secret {
+        pod["imagePullSecrets"] = json!([{"name": name}]);
+    }
+    run.place_worker(&mut pod, installation.prefers_spot);
+    pod
+}
+
+fn encode_worker_resources(spec: &RunSpec, installation: &Installation, size: u8) -> Value {
+    let (run, memory) = (&spec.run, spec.find_memory(size));
+    let mut resources = Value::from(encode_resources(run.cpu.as_deref(), run.memory.as_ref().and(memory), run.gpu));
+    if let Some(memory) = memory {
+        resources["requests"]["memory"] = memory.into();
+    }
+    let defaults = &installation.default_requests;
+    for (resource, default) in [("cpu", &defaults.cpu), ("memory", &defaults.memory)] {
+        let min = installation.limits.min.get(resource).filter(|min| read_amount(min) > read_amount(default));
+        if let Some(min) = min.filter(|_| resources["requests"][resource].is_null()) {
+            resources["requests"][resource] = min.as_str().into();
+        }
+    }
+    if let Some(disk) = &run.disk {
+        resources["requests"]["ephemeral-storage"] = disk.as_str().into();
+        resources["limits"]["ephemeral-storage"] = disk.as_str().into();
+    }
+    resources
 }
 
 fn encode_spec(spec: &RunSpec) -> Value {
@@ -156,8 +226,17 @@ fn encode_container_security() -> Value {
 /// Returns the spec in the manifests of a task; `None` if it runs no such computation.
 pub fn read_run_spec(files: &[SourceFile]) -> Option<RunSpec> {
     let files = files.iter().filter(|file| file.content.contains(SPEC_VARIABLE));
-    let job = files.flat_map(|file| parse_objects(file).objects).find(|object| object["kind"] == "Job")?;
-    let variables = job["spec"]["template"]["spec"]["containers"][0]["env"].as_array()?;
-    let spec = variables.iter().find(|variable| variable["name"] == SPEC_VARIABLE)?;
-    serde_json::from_str(spec["value"].as_str()?).ok()
+    find_run_spec(&files.flat_map(|file| parse_objects(file).objects).find(|object| object["kind"] == "Job")?)
+}
+
+/// Returns the spec in the manifest of a coordinator; `None` for any other object.
+pub fn find_run_spec(job: &Value) -> Option<RunSpec> {
+    read_pod_spec(&job["spec"]["template"]).filter(|_| job["kind"] == "Job")
+}
+
+/// Returns the spec of a coordinator's or a worker's pod.
+pub fn read_pod_spec(pod: &Value) -> Option<RunSpec> {
+    let containers = pod["spec"]["containers"].as_array()?.iter();
+    let mut variables = containers.filter_map(|container| container["env"].as_array()).flatten();
+    serde_json::from_str(variables.find(|variable| variable["name"] == SPEC_VARIABLE)?["value"].as_str()?).ok()
 }

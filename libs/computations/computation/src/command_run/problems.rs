@@ -3,27 +3,23 @@
 use domain::{Problem, RunName};
 use pieces::{
     CommandLine, PieceKind, PythonFunction, Rate, RawText, Source, Template,
-    sources::{GridAxis, NumberRange},
+    sources::{BucketAddress, GridAxis, NumberRange},
 };
-use schema::quantity::Quantity;
 
 use super::{CommandRun, MAX_CLUSTER_PIECES, MAX_RETRIES};
 use crate::{FileRole, check, upload::is_digest};
 
-/// Memory that the runner needs next to a piece.
-const MIN_MEMORY_BYTES: f64 = (64 << 20) as f64;
-
 impl CommandRun {
     /// Returns every problem, each with its field. `source` is the role of the uploaded files that give the pieces.
     pub fn find_problems(&self, source: Option<FileRole>) -> Vec<Problem> {
-        let mut problems = check::find_setting_problems(&self.set, self.cpu.as_deref(), self.memory.as_deref());
+        let mut problems = check::find_setting_problems(&self.set, self.cpu.as_deref(), None);
+        problems.extend(
+            [self.find_amount_problems(), self.find_placement_problems(), self.find_secret_problems()].concat(),
+        );
         problems.extend(check::find_image_problem(&self.image).map(|problem| problem.at("image")));
         problems.extend(check::find_duration_problem("time_limit", self.time_limit.as_deref()));
         problems.extend(check::find_duration_problem("piece_time_limit", self.piece_time_limit.as_deref()));
         let mut add = |field: &str, code, message: String| problems.push(Problem::error(code, message).at(field));
-        if self.memory.as_deref().and_then(Quantity::parse).is_some_and(|memory| memory.to_f64() < MIN_MEMORY_BYTES) {
-            add("memory", "out_of_range", "a worker needs at least 64Mi".to_owned());
-        }
         if self.retries > MAX_RETRIES {
             add("retries", "out_of_range", format!("expected at most {MAX_RETRIES} retries"));
         }
@@ -33,10 +29,11 @@ impl CommandRun {
         if self.upload.as_deref().is_some_and(|id| !is_digest(id)) {
             add("upload", "upload", "expected the id of an upload".to_owned());
         }
-        let sources = [self.range.is_some(), self.split.is_some(), self.from.is_some(), source.is_some()];
+        let sources =
+            [self.range.is_some(), self.split.is_some(), self.from.is_some(), self.each.is_some(), source.is_some()];
         let sources = sources.into_iter().filter(|is| *is).count();
         if sources > 1 || (sources == 0 && self.grid.is_empty()) {
-            let expected = "expected exactly one source of pieces: `range`, `split`, `from`, `grid`, or files as `each`, \
+            let expected = "expected exactly one source of pieces: `range`, `split`, `from`, `each`, `grid`, or files as `each`, \
                             `lines`, `rows` or `chunks`";
             add("range", "pieces", expected.to_owned());
         }
@@ -68,6 +65,10 @@ impl CommandRun {
         problems.extend(self.grid.iter().filter_map(|axis| Some(("grid", axis.parse::<GridAxis>().err()?))));
         problems.extend(self.rate.iter().filter_map(|rate| Some(("rate", rate.parse::<Rate>().err()?))));
         problems.extend(self.call.iter().filter_map(|call| Some(("call", call.parse::<PythonFunction>().err()?))));
+        for (field, address) in [("each", &self.each), ("save", &self.save)] {
+            problems
+                .extend(address.iter().filter_map(|address| Some((field, address.parse::<BucketAddress>().err()?))));
+        }
         match self.from.as_deref().map(str::parse::<RunName>) {
             Some(Err(message)) => problems.push(("from", message)),
             Some(Ok(name)) if name.to_task_name() == self.name => {

@@ -4,10 +4,11 @@ use std::collections::HashMap;
 
 use pieces::{
     Fingerprint, ListedPiece, PieceCommands, PieceKind, RawText, RunDescription, SeenPath, Usage, hash_value,
+    packages::PACKAGES_PART,
     plan::{Basis, Observer},
 };
 
-use crate::{FileRole, FileUpload, UploadFile};
+use crate::{CommandRun, FileRole, FileUpload, UploadFile};
 
 /// The files of a computation on a cluster.
 pub struct UploadedFiles<'u> {
@@ -43,9 +44,13 @@ impl<'u> UploadedFiles<'u> {
     }
 
     /// Returns what all pieces depend on.
-    pub fn sign(&self, run: &RunDescription, commands: &PieceCommands, kind: &PieceKind, image: &str) -> Basis {
+    pub fn sign(&self, run: &RunDescription, commands: &PieceCommands, kind: &PieceKind, fields: &CommandRun) -> Basis {
         let mut signature = run.sign(commands, kind);
-        signature.add("the image", &image);
+        signature.add("the image", &fields.image);
+        if !fields.mount.is_empty() {
+            signature.add("--mount", &fields.list_mounts().map(|mount| (mount.claim, mount.path)).collect::<Vec<_>>());
+        }
+        self.upload.find_requirements().iter().for_each(|file| signature.add(PACKAGES_PART, &file.parts));
         let mut format1 = signature.clone();
         for file in self.upload.select(FileRole::Input) {
             signature.add(&name_group(file), &(&file.path, &file.parts));

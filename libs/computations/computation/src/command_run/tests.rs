@@ -1,6 +1,7 @@
+use domain::{Health, ObjectRef, ObjectStatus, api::PodLimits};
 use serde_json::{Value, json};
 
-use super::{CommandRun, RunSpec, read_run_spec};
+use super::{CommandRun, Installation, RunSpec, list_memories, looks_secret, read_run_spec};
 use crate::FileRole;
 
 /// Returns a valid computation in which these fields are replaced.
@@ -10,6 +11,25 @@ fn create_run(fields: &Value) -> CommandRun {
         run[name.as_str()] = value.clone();
     }
     serde_json::from_value(run).expect("a computation")
+}
+
+fn create_spec(fields: &Value, limits: &PodLimits) -> RunSpec {
+    let run = create_run(fields);
+    let larger_memories = run.list_larger_memories(limits);
+    RunSpec { run, start: 17, max_bytes: 1 << 30, earlier_task: None, larger_memories, has_packages: false }
+}
+
+fn create_limits(mut limits: Value) -> PodLimits {
+    for part in ["quota", "max", "min", "default_limit"] {
+        limits.as_object_mut().expect("an object").entry(part).or_insert(json!({}));
+    }
+    serde_json::from_value(limits).expect("limits")
+}
+
+/// Returns the pods of the coordinator and of the first workers.
+fn write_pods(fields: &Value, installation: &Installation) -> [Value; 2] {
+    let files = create_spec(fields, &installation.limits).write_manifests(installation);
+    [0, 1].map(|file| manifests::parse_objects(&files[file]).objects[0]["spec"]["template"]["spec"].clone())
 }
 
 /// Returns `field: message` of every problem.
@@ -45,6 +65,10 @@ fn each_problem_names_its_field() {
         (json!({"command": ["echo", "\0"]}), "command: a command cannot contain a zero byte"),
         (json!({"join": "echo 'open"}), "join: a quotation mark is not closed"),
         (json!({"memory": "63Mi"}), "memory: a worker needs at least 64Mi"),
+        (json!({"memory": "8Gi..1Gi"}), "memory: 8Gi is above 1Gi"),
+        (json!({"disk": "much"}), "disk: `much` is not an amount"),
+        (json!({"mount": ["data:/tmp/x"]}), "mount: `data:/tmp/x`: a worker needs /tmp itself"),
+        (json!({"secret": ["KEY=hunter2"]}), "secret: expected only the name"),
         (json!({"retries": 101}), "retries: expected at most 100"),
         (json!({"user": u32::MAX}), "user: expected at most"),
         (json!({"upload": "../other"}), "upload: expected the id"),
@@ -66,12 +90,87 @@ fn a_part_of_a_core_counts_as_a_core() {
 #[test]
 fn the_manifests_keep_the_command_and_hide_its_dollar_signs_from_kubernetes() {
     let fields = json!({"command": [], "shell": "echo $(date) $$ \"{}\"\n# é: x", "workers": "3..50"});
-    let spec = RunSpec { run: create_run(&fields), start: 17, max_bytes: 1 << 30, earlier_task: None };
-    let files = spec.write_manifests("runner:1");
+    let spec = create_spec(&fields, &PodLimits::default());
+    let files = spec.write_manifests(&Installation::default());
     assert_eq!(files.iter().map(|file| file.name.as_str()).collect::<Vec<_>>(), ["coordinator.yaml", "worker.yaml"]);
     for file in &files {
         assert!(!file.content.contains("$(date)") && !file.content.contains("$$"), "{}", file.content);
     }
     assert_eq!(read_run_spec(&files), Some(spec));
     assert_eq!(read_run_spec(&files[1..]), None, "the coordinator is missing");
+}
+
+#[test]
+fn memory_doubles_up_to_the_end_of_its_range() {
+    assert_eq!(list_memories("1Gi..8Gi").unwrap(), ["1Gi", "2Gi", "4Gi", "8Gi"]);
+    assert_eq!(list_memories("300Mi..1Gi").unwrap(), ["300Mi", "600Mi", "1Gi"]);
+    assert_eq!(list_memories("2Gi").unwrap(), ["2Gi"]);
+}
+
+#[test]
+fn amounts_that_the_namespace_can_never_give_are_problems() {
+    let limits = create_limits(json!({"quota": {"cpu": "8"}, "max": {"memory": "8Gi"}, "min": {"cpu": "50m"}}));
+    let find = |fields: Value| create_run(&fields).find_limit_problems(&limits).pop().map(|problem| problem.message);
+    assert!(find(json!({"cpu": "64"})).unwrap().starts_with("64 is more than the tenant's whole quota of 8"));
+    assert!(find(json!({"memory": "1Gi..16Gi"})).unwrap().starts_with("16Gi is more than the 8Gi"));
+    assert!(find(json!({"cpu": "1m"})).unwrap().starts_with("1m is less than the 50m"));
+    assert_eq!(find(json!({"cpu": "8", "memory": "1Gi..8Gi"})), None);
+}
+
+#[test]
+fn no_container_asks_for_less_than_the_minimum_of_the_namespace() {
+    let limits = create_limits(json!({"min": {"cpu": "250m", "memory": "32Mi"}}));
+    let [coordinator, worker] = write_pods(&json!({}), &Installation { limits, ..Installation::default() });
+    for container in [&coordinator["containers"][0], &worker["initContainers"][0]] {
+        assert_eq!(container["resources"]["requests"], json!({"cpu": "250m", "memory": "32Mi"}));
+    }
+    assert_eq!(worker["containers"][0]["resources"]["requests"]["cpu"], "250m");
+}
+
+#[test]
+fn the_operator_chooses_spot_nodes_unless_the_run_does() {
+    for (prefers_spot, spot, expected) in
+        [(false, None, false), (true, None, true), (false, Some(true), true), (true, Some(false), false)]
+    {
+        let [coordinator, worker] =
+            write_pods(&json!({"spot": spot}), &Installation { prefers_spot, ..Installation::default() });
+        assert_eq!(worker["tolerations"].to_string().contains("gke-spot"), expected, "{prefers_spot} {spot:?}");
+        assert_eq!(worker["affinity"].to_string().contains("preferredDuring"), expected, "{prefers_spot} {spot:?}");
+        assert!(!coordinator.to_string().contains("gke-spot"));
+    }
+    let [_, worker] = write_pods(&json!({"gpu": 1, "node": {"disk": "ssd"}}), &Installation::default());
+    assert!(worker["tolerations"].to_string().contains("nvidia.com/gpu"));
+    assert_eq!(worker["nodeSelector"], json!({"disk": "ssd"}));
+}
+
+#[test]
+fn a_run_says_in_its_own_words_what_it_waits_for() {
+    let spec = create_spec(&json!({"cpu": "6", "memory": "1Gi..2Gi"}), &PodLimits::default());
+    let explain = |name: &str, message: &str, has_workers| {
+        let object = ObjectRef {
+            namespace: "a".into(),
+            api_version: "apps/v1".into(),
+            kind: "Deployment".into(),
+            name: name.into(),
+        };
+        let status = ObjectStatus {
+            object,
+            health: Health::Progressing,
+            reason: "Unschedulable".into(),
+            message: message.into(),
+            since: None,
+        };
+        spec.explain_waiting(&[status], has_workers).unwrap()
+    };
+    assert_eq!(explain("primes-worker", "1 Insufficient cpu", false), "waiting for a node with 6 free CPUs");
+    assert_eq!(
+        explain("primes-worker2", "1 Insufficient memory", true),
+        "pieces that need 2Gi are waiting for a node with 2Gi of free memory"
+    );
+}
+
+#[test]
+fn names_of_keys_and_passwords_look_secret() {
+    assert!(["API_KEY", "hf_token", "DB_PASSWORD", "AWS_SECRET_ACCESS_KEY"].into_iter().all(looks_secret));
+    assert!(!["SORT_KEY", "MAX_TOKENS", "TOKENIZERS_PARALLELISM", "KEY_FILE", "MONKEY"].into_iter().any(looks_secret));
 }

@@ -21,7 +21,9 @@ use super::{
     CHECK_INTERVAL, Executor,
     relatives::{Descendants, find_member, measure_memory},
 };
-use crate::{Attempts, Ending, IoContext as _, LiveLog, RawText, Record, Result, format::format_bytes, live::Stream};
+use crate::{
+    Attempts, Ending, IoContext as _, LiveLog, Masker, RawText, Record, Result, format::format_bytes, live::Stream,
+};
 
 /// Pauses while a process that has closed its pipes ends, on systems that cannot signal its end.
 const END_BACKOFF: Backoff = Backoff::new(Duration::from_micros(100), CHECK_INTERVAL);
@@ -64,19 +66,21 @@ pub(super) struct ErrorLog {
 impl ErrorLog {
     pub fn append(&mut self, bytes: &[u8]) {
         self.bytes.extend_from_slice(bytes);
-        if self.bytes.len() > 2 * MAX_STDERR_BYTES {
-            self.shorten();
+        // More than is kept, because a secret may begin before that.
+        if self.bytes.len() > 3 * MAX_STDERR_BYTES {
+            self.shorten(2 * MAX_STDERR_BYTES);
         }
     }
 
-    fn shorten(&mut self) {
-        let excess = self.bytes.len().saturating_sub(MAX_STDERR_BYTES);
+    fn shorten(&mut self, bytes: usize) {
+        let excess = self.bytes.len().saturating_sub(bytes);
         self.bytes.drain(..excess);
         self.dropped += excess as u64;
     }
 
-    pub fn take(&mut self) -> Vec<u8> {
-        self.shorten();
+    pub fn take(&mut self, masker: &Masker) -> Vec<u8> {
+        masker.mask(&mut self.bytes);
+        self.shorten(MAX_STDERR_BYTES);
         match std::mem::take(self) {
             Self { bytes, dropped: 0 } => bytes,
             Self { bytes, dropped } => {
@@ -146,7 +150,7 @@ impl<'e> Watched<'e> {
         if let Some((_, _, descendants)) = &self.interrupted {
             descendants.signal(Signal::KILL);
         }
-        let stderr = self.stderr.take();
+        let stderr = self.stderr.take(&self.executor.masker);
         let used = self.child.take().expect("it is taken only here").wait4();
         let exit_code = used.as_ref().ok().and_then(|used| u8::try_from(used.status.code()?).ok());
         let exit_code = exit_code.filter(|code| attempts.ok_exits.contains(*code));

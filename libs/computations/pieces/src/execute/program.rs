@@ -1,7 +1,6 @@
 //! Finds the program of a command, and explains why it cannot start.
 
 use std::{
-    env,
     ffi::{OsStr, OsString},
     io,
     path::PathBuf,
@@ -42,10 +41,9 @@ impl Executor {
         }
     }
 
-    fn search_path(&self, name: &RawText) -> Option<PathBuf> {
-        let own = self.variables.iter().rev().find(|(name, _)| name == "PATH").map(|(_, value)| value.clone());
-        let folders = own.unwrap_or_else(|| env::var_os("PATH")).unwrap_or_default();
-        search_program(name.as_path(), folders.as_encoded_bytes())
+    /// Finds a program in the `PATH` of the commands.
+    pub fn search_path(&self, name: &RawText) -> Option<PathBuf> {
+        search_program(name.as_path(), self.read_variable("PATH").unwrap_or_default().as_encoded_bytes())
     }
 
     /// Returns true for a keyword or built-in command of the shell.

@@ -65,6 +65,13 @@ impl Relatives {
         send(Signal::CONT);
     }
 
+    pub fn kill_running(&self) {
+        let leaders: Vec<Pid> = self.running.lock().iter().copied().collect();
+        let others = Descendants::outside_groups(&leaders);
+        leaders.iter().for_each(|leader| _ = kill_process_group(*leader, Signal::KILL));
+        others.signal(Signal::KILL);
+    }
+
     pub fn find_orphan(&self) -> Option<String> {
         let known = self.known.lock();
         list_children().find(|child| !child.has_ended && !known.contains(&child.pid)).map(|child| child.name)

@@ -36,7 +36,7 @@ impl RequestWriter {
             protocol: if matches!(work, Work::Call(_)) { Protocol::Call } else { Protocol::Lines },
             columns: kind.list_columns().into_iter().map(str::to_owned).collect(),
             has_value: kind.has_value(),
-            has_input: kind.has_input(),
+            has_input: kind.has_standard_input(),
         }
     }
 

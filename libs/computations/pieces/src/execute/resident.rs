@@ -139,7 +139,7 @@ impl Resident {
         };
         let mut record = Record { ending, micros: began.elapsed().as_micros() as u64, ..Record::default() };
         self.measure(&mut record);
-        let stderr = self.pipes.as_mut().map(|pipes| pipes.stderr.take()).unwrap_or_default();
+        let stderr = self.pipes.as_mut().map(|pipes| pipes.stderr.take(&job.executor.masker)).unwrap_or_default();
         Ok(Some((Finished { record, stderr }, output)))
     }
 
@@ -164,7 +164,9 @@ impl Resident {
         let (line, _) = pipes.take_line();
         match (self.protocol, line.split_first()) {
             (Protocol::Call, Some((b'R', flag))) => self.takes_out = flag.starts_with(b"1"),
-            (Protocol::Call, Some((_, text))) => return Err(explain_refusal(&unescape(text), &pipes.stderr.take())),
+            (Protocol::Call, Some((_, text))) => {
+                return Err(explain_refusal(&unescape(text), &pipes.stderr.take(&job.executor.masker)));
+            }
             _ => {
                 let reason = format!(
                     "it printed a line before it read a piece, {}; with --persistent, print only answers to standard output, \

@@ -73,9 +73,9 @@ fn split_folders(list: &[u8]) -> impl Iterator<Item = PathBuf> {
 type SearchKey = (NameKind, PathBuf, RawText);
 
 /// Finds code. Threads may share it.
-pub(super) struct CodeFinder<'v> {
-    /// Variables of `--set`.
-    variables: &'v BTreeMap<String, String>,
+pub(super) struct CodeFinder {
+    /// Variables of `--set` and `--secret`.
+    variables: BTreeMap<String, String>,
     /// False if the commands run elsewhere, in another environment.
     is_here: bool,
     working_folder: PathBuf,
@@ -84,8 +84,8 @@ pub(super) struct CodeFinder<'v> {
     unfollowed: Mutex<BTreeMap<RawText, String>>,
 }
 
-impl<'v> CodeFinder<'v> {
-    pub fn new(variables: &'v BTreeMap<String, String>, is_here: bool) -> Self {
+impl CodeFinder {
+    pub fn new(variables: BTreeMap<String, String>, is_here: bool) -> Self {
         let working_folder = fs::canonicalize(".").unwrap_or_default();
         Self { variables, is_here, working_folder, remembered: Mutex::default(), unfollowed: Mutex::default() }
     }
@@ -131,7 +131,7 @@ impl<'v> CodeFinder<'v> {
 
 /// The search that begins at one word of a command.
 struct CodeSearch<'s> {
-    finder: &'s CodeFinder<'s>,
+    finder: &'s CodeFinder,
     files: Vec<CodeFile>,
     /// Scripts whose text has been searched, without links.
     visited: HashSet<PathBuf>,

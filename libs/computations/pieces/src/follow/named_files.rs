@@ -21,12 +21,21 @@ pub struct NamedFile {
 }
 
 /// Finds the files and folders on this computer that commands for a cluster need.
-pub struct NamedFiles<'v>(CodeFinder<'v>);
+pub struct NamedFiles(CodeFinder);
 
-impl<'v> NamedFiles<'v> {
+impl NamedFiles {
     /// Prepares the search for commands with these variables, and none of this computer.
-    pub fn new(variables: &'v BTreeMap<String, String>) -> Self {
+    pub fn new(variables: BTreeMap<String, String>) -> Self {
         Self(CodeFinder::new(variables, false))
+    }
+
+    /// Returns the programs and scripts that a command starts for all pieces, the programs first.
+    pub fn find_started(&self, template: &Template) -> Vec<PathBuf> {
+        let names = self.0.list_names(template).known;
+        let select = |is_wanted: fn(NameKind) -> bool| {
+            names.iter().filter(move |name| name.is_shared() && is_wanted(name.kind)).map(|name| name.fill_path(&[]))
+        };
+        select(|kind| kind == NameKind::Program).chain(select(|kind| matches!(kind, NameKind::Script(_)))).collect()
     }
 
     /// Returns the existing paths that a command names for all pieces, and the code that it loads.

@@ -24,6 +24,9 @@ const REMOVE_TIMEOUT: Duration = Duration::from_secs(3);
 /// Pause between two attempts to take the lock.
 const LOCK_PAUSE: Duration = Duration::from_millis(10);
 
+/// File whose existence ends the start in progress.
+pub(super) const STOP_FILE: &str = "stop";
+
 /// Content of `run.json`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -161,6 +164,11 @@ impl RunFolder {
                 }
             }
         }
+    }
+
+    /// Asks the process of the run to end it.
+    pub fn request_stop(&self) -> Result<()> {
+        self.replace_file(STOP_FILE, b"", false)
     }
 
     /// Deletes the run with its results, unless it is in progress.

@@ -15,8 +15,13 @@ use std::{
 use parking_lot::Mutex;
 
 use super::{
-    LocalRun, RunFolder, Stop, feed::Feed, folder::sync_folder, memory::Memory, stream::OutputStream,
-    tails::TailWriter, work::WorkerThread,
+    LocalRun, RunFolder, Stop,
+    feed::Feed,
+    folder::{STOP_FILE, sync_folder},
+    memory::Memory,
+    stream::OutputStream,
+    tails::TailWriter,
+    work::WorkerThread,
 };
 use crate::{
     BundleWriter, Change, Error, GPU_VARIABLE, IoContext as _, Journal, JournalIndex, ListedPiece, LiveLog, PieceKind,
@@ -109,6 +114,9 @@ impl<'p> Pool<'p> {
         };
         let observe = move || {
             report(&self.read_status());
+            if self.folder.join(STOP_FILE).exists() {
+                self.run.stop(Stop::Requested);
+            }
             if reaped.elapsed() > REAP_INTERVAL {
                 self.run.executor.reap_orphans();
                 reaped = Instant::now();

@@ -12,17 +12,18 @@ use std::{
 use parking_lot::Mutex;
 
 use super::{
-    LocalData, RunFolder,
+    LocalData, LocalPackages, RunFolder,
     data::Plan,
     feed::{GrowingFeed, PlanFeed},
+    folder::STOP_FILE,
     pool::{BUNDLES_PER_START, Pool},
     prepare::PlanWriter,
     stream::{OutputStream, print_outputs},
 };
 use crate::{
-    Batcher, BundleWriter, Bundles, Error, Executor, Folders, IoContext as _, Job, JournalIndex, MAX_PIECES, Pacer,
-    Phase, Piece, PieceCommands, PieceId, PieceKind, PieceList, RawText, Record, Result, RunDescription, RunStatus,
-    Source, Template, WorkContext,
+    Batcher, BundleWriter, Bundles, Error, Executor, Folders, IoContext as _, Job, JournalIndex, MAX_PIECES,
+    ObjectSource, Pacer, Phase, Piece, PieceCommands, PieceId, PieceKind, PieceList, RawText, Record, Result,
+    RunDescription, RunStatus, Source, Template, WorkContext,
     attempts::LocalPacer,
     follow::{Follower, InputFiles},
     frames::FileCursor,
@@ -50,6 +51,8 @@ pub enum Stop {
     OnlyFailures,
     /// Nobody reads the output of `--stream` any more.
     ClosedOutput,
+    /// `marea stop`.
+    Requested,
 }
 
 /// The pieces of a start.
@@ -60,6 +63,8 @@ pub struct LocalPieces {
     pub more: Option<mpsc::Receiver<Result<Piece>>>,
     /// The file of `--chunks`, or the outputs of the run of `--from`.
     pub inputs: Option<Box<dyn Bundles + Send>>,
+    /// The bucket of `--each`.
+    pub objects: Option<Box<dyn ObjectSource + Send>>,
 }
 
 /// Gets the status several times per second.
@@ -75,6 +80,7 @@ pub struct LocalRun {
     pub(super) workers: u32,
     /// The GPUs of each worker; empty without `--gpu`.
     pub(super) gpus: Vec<String>,
+    pub(super) packages: Option<LocalPackages>,
     pub(super) executor: Executor,
     stopped: Mutex<Option<Stop>>,
 }
@@ -87,13 +93,22 @@ struct Commands {
 
 impl LocalRun {
     /// Prepares a run with 1 to [`MAX_WORKERS`] workers. Nothing starts yet.
-    pub fn new(description: RunDescription, inputs: Vec<InputFiles>, own_outputs: OwnOutputs, workers: u32) -> Self {
+    pub fn new(
+        description: RunDescription,
+        inputs: Vec<InputFiles>,
+        own_outputs: OwnOutputs,
+        workers: u32,
+        packages: Option<LocalPackages>,
+    ) -> Self {
         let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
         let threads = cores / workers.max(1) as usize;
         let mut variables = share_threads(threads, |name| description.variables.contains_key(name));
         variables.extend(description.variables.iter().map(|(name, value)| (name.into(), Some(value.into()))));
-        let executor = Executor::new(variables).for_workers(workers);
-        Self { description, inputs, own_outputs, workers, gpus: vec![], executor, stopped: Mutex::default() }
+        let path = description.variables.get("PATH").map(Into::into).or_else(|| std::env::var_os("PATH"));
+        variables
+            .extend(packages.as_ref().map(|packages| packages.environment.list_variables(path)).into_iter().flatten());
+        let executor = Executor::new(variables).for_workers(workers).hiding(&description.secrets);
+        Self { description, inputs, own_outputs, workers, gpus: vec![], packages, executor, stopped: Mutex::default() }
     }
 
     /// Gives each worker its value of `CUDA_VISIBLE_DEVICES`.
@@ -116,6 +131,14 @@ impl LocalRun {
     /// Pauses the pieces until a function returns.
     pub fn pause_during(&self, wait: impl FnOnce()) {
         self.executor.pause_during(wait);
+    }
+
+    /// Installs the packages of the run, if it has any. Returns false if it was stopped. `announce` is called unless
+    /// they are installed already.
+    pub fn install_packages(&self, announce: impl FnOnce()) -> Result<bool> {
+        self.packages
+            .as_ref()
+            .map_or(Ok(true), |packages| packages.install(&self.description, &self.executor, announce))
     }
 
     /// Runs the command of `--split`, and lists what it prints. Returns `None` if the run was stopped.
@@ -167,6 +190,7 @@ impl LocalRun {
     ) -> Result<RunStatus> {
         let commands = self.check_commands(&pieces.list)?;
         let lock = folder.lock(&self.description.name)?;
+        folder.remove_file(STOP_FILE)?;
         let is_new = !folder.exists();
         let result = std::thread::scope(|scope| {
             let (sender, ended) = mpsc::channel();
@@ -204,7 +228,7 @@ impl LocalRun {
         let mut follower = Follower::new(&self.description, &commands.pieces, kind.clone(), &self.own_outputs);
         let index = folder.open_journal()?;
         let (mut planned, growing) = self.plan(folder, &mut pieces, &commands.pieces, &index, &mut follower, stream)?;
-        let LocalPieces { list, more, inputs } = pieces;
+        let LocalPieces { list, more, inputs, objects } = pieces;
         drop(list);
         planned.tracker.status.phase = Phase::Running;
         folder.write_status(planned.tracker.update(0))?;
@@ -216,6 +240,8 @@ impl LocalRun {
             commands: &commands.pieces,
             inputs: inputs.as_deref().map(|inputs| inputs as &dyn Bundles),
             pacer: pacer.as_ref().map(|pacer| pacer as &dyn Pacer),
+            objects: objects.as_deref().map(|objects| objects as &dyn ObjectSource),
+            memory_limit: None,
         };
         let pool = Pool::new(self, context, folder, &follower, planned);
         let ran = pool.supervise(report, || match more.zip(growing) {
@@ -323,6 +349,7 @@ impl LocalRun {
             Some(Stop::FailedPiece) => tracker.fail_fast(),
             Some(Stop::OnlyFailures) => tracker.give_up(),
             Some(Stop::ClosedOutput) => tracker.status.end(Phase::Interrupted, "the output of --stream was closed"),
+            Some(Stop::Requested) => tracker.stop(),
             Some(Stop::TimeLimit(limit)) => tracker.time_out(limit),
             Some(Stop::Signal(_)) | None => tracker.status.end(Phase::Interrupted, "the run was interrupted"),
         }

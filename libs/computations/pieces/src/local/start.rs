@@ -19,6 +19,7 @@ use crate::{
     IoContext as _, Journal, JournalIndex, ListedPiece, PieceCommands, PieceList, RawText, Record, Result, Start,
     Tracker,
     follow::Follower,
+    packages::PACKAGES_PART,
     plan::{Decision, Planner},
     stored::FORMAT,
 };
@@ -49,7 +50,8 @@ impl LocalRun {
         {
             follower.settle_folders(&mut memory.shared, &data, killed)?;
         }
-        let basis = follower.read_basis(&self.inputs, &memory.history, &mut memory.shared)?;
+        let mut basis = follower.read_basis(&self.inputs, &memory.history, &mut memory.shared)?;
+        self.packages.iter().for_each(|packages| basis.signature.add(PACKAGES_PART, &packages.requirements));
         let with_results = journal.map(JournalIndex::list_editions).unwrap_or_default();
         let planner =
             Planner::new(std::mem::take(&mut memory.history), &with_results, &basis, self.description.reuse, start)

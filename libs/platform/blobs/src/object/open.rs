@@ -131,6 +131,8 @@ fn read_settings<K: FromStr>(variables: &str, options: &Options) -> Result<Vec<(
 
 fn open_s3(bucket: &str, options: &Options) -> Result<Arc<dyn ObjectStore>, String> {
     let (mut builder, mut client) = (AmazonS3Builder::new(), options.client_options());
+    // Google may refuse the request for many keys, and only one is deleted at a time.
+    builder = builder.with_disable_bulk_delete(true);
     for (key, value) in read_settings("AWS_", options)? {
         match key {
             AmazonS3ConfigKey::Client(key) => client = client.with_config(key, value),

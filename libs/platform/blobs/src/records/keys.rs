@@ -9,6 +9,7 @@ pub(super) const TOKENS: &str = "_access/tokens/";
 pub(super) const NAMESPACES: &str = "_access/namespaces/";
 pub(super) const CONTESTS: &str = "_contests/";
 pub(super) const ORGANIZED: &str = "_organized/";
+pub(super) const SECRETS: &str = "_secrets/";
 pub(super) const INSTALLATION: &str = "_installation";
 /// Incarnation of the state store at the last comparison with all tasks.
 pub(super) const COMPARED: &str = "_compared";

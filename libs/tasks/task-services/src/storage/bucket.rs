@@ -22,6 +22,8 @@ use crate::Error;
 /// Characters that S3 expects to be escaped in a query.
 const QUERY: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 const PATH: &AsciiSet = &QUERY.remove(b'/');
+/// Maximum number of concurrent deletions of single objects.
+const MAX_DELETIONS: usize = 32;
 /// Maximum number of keys in a list and in a deletion.
 const MAX_KEYS: &str = "1000";
 
@@ -66,11 +68,29 @@ impl Bucket {
 
     async fn delete_keys(&self, keys: &[String]) -> Result<(), Error> {
         let response = self.send(Method::POST, "", &[("delete", "")], xml::encode_deletion(keys).into()).await?;
+        // Google may refuse the request for many keys.
+        if matches!(
+            response.status(),
+            StatusCode::BAD_REQUEST | StatusCode::METHOD_NOT_ALLOWED | StatusCode::NOT_IMPLEMENTED
+        ) {
+            return self.delete_each(keys).await;
+        }
         let body = Answer::read(response).await?.accept(&[])?.unwrap_or_default();
         match xml::parse::<DeleteResult>(&body)?.errors.into_iter().next() {
             Some(refusal) => Err(failed(format_args!("cannot delete a file: {refusal}"))),
             None => Ok(()),
         }
+    }
+
+    async fn delete_each(&self, keys: &[String]) -> Result<(), Error> {
+        let delete = async |key: &String| {
+            let response = self.send(Method::DELETE, key, &[], Bytes::new()).await?;
+            Answer::read(response).await?.accept(&["NoSuchKey"])
+        };
+        for group in keys.chunks(MAX_DELETIONS) {
+            futures::future::try_join_all(group.iter().map(delete)).await?;
+        }
+        Ok(())
     }
 
     /// Deletes the parts of unfinished uploads to keys that begin with `prefix`.

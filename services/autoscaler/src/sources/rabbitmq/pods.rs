@@ -46,6 +46,19 @@ pub(super) async fn count_held_messages(
     Ok(join_pods(&connections.json::<Vec<Connection>>()?, &channels.json::<Vec<Channel>>()?, property, has_work))
 }
 
+/// Returns 0 for each pod whose name is the key of a binding to the queue. Unlike statistics, bindings are current.
+pub(super) async fn list_idle_pods(http: &HttpSource, vhost: &str, queue: &str) -> Result<PodValues, SourceError> {
+    #[derive(Deserialize)]
+    struct Binding {
+        source: String,
+        routing_key: String,
+    }
+    let bindings = http.get(http.build_url(&["api", "queues", vhost, queue, "bindings"], &[])).await?;
+    // Each queue is also bound to the exchange without a name.
+    let own = bindings.json::<Vec<Binding>>()?.into_iter().filter(|binding| !binding.source.is_empty());
+    Ok(own.map(|binding| (binding.routing_key, 0.0)).collect())
+}
+
 fn join_pods(connections: &[Connection], channels: &[Channel], property: &str, has_work: bool) -> PodValues {
     let named = || connections.iter().filter_map(|one| Some((one, one.client_properties[property].as_str()?)));
     let pods: BTreeMap<&str, &str> = named().map(|(connection, pod)| (connection.name.as_str(), pod)).collect();

@@ -5,8 +5,8 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse as _, Redirect, Response},
 };
-use client::{AttachedFile, Client, Error, RevisionOptions};
-use computation::{CommandRun, DEFAULT_MAX_WORKERS, FileRole, Workers, read_run_spec};
+use client::{AttachedFile, Client, Error, RevisionOptions, SentRun};
+use computation::{CommandRun, DEFAULT_MAX_WORKERS, FileRole, SecretValues, Workers, read_run_spec};
 use domain::{Problem, TaskId, TaskName, limits::MAX_BODY_BYTES};
 use uuid::Uuid;
 
@@ -120,17 +120,50 @@ async fn send_run(
         Some(task) => read_last_run(client, task).await?,
         None => None,
     } {
-        run.user = last.user;
-        run.null = last.null && files.is_empty() && run.range.is_none();
-        // An unchanged command stays what it was, or all pieces would run again.
-        if run.shell == Some(last.describe(None).show_command()) {
-            run.command = last.command;
-            run.shell = last.shell;
-            run.commands = last.commands;
-        }
+        run = keep_other_fields(run, last, !files.is_empty());
     }
     let key = derive_key(form.text("key"), &(&run, &files)).filter(|_| task.is_none());
-    Ok(client.start_command_run(task, (&run, &files), &RevisionOptions::default(), key.as_deref()).await?.id)
+    let sent = SentRun { run: &run, files: &files, secrets: &SecretValues::default() };
+    Ok(client.start_command_run(task, sent, &RevisionOptions::default(), key.as_deref()).await?.id)
+}
+
+/// Returns the last computation of a task with the fields of the form, which has only the common ones.
+fn keep_other_fields(form: CommandRun, last: CommandRun, has_files: bool) -> CommandRun {
+    let mut run = CommandRun {
+        image: form.image,
+        join: form.join,
+        upload: form.upload,
+        workers: form.workers,
+        set: form.set,
+        cpu: form.cpu,
+        memory: form.memory,
+        gpu: form.gpu,
+        time_limit: form.time_limit,
+        piece_time_limit: form.piece_time_limit,
+        retries: form.retries,
+        fail_fast: form.fail_fast,
+        again: form.again,
+        keep_results: false,
+        ..last.clone()
+    };
+    if has_files || (&form.range, &form.split) != (&last.range, &last.split) {
+        run.null = last.null && !has_files && form.range.is_none();
+        run.range = form.range;
+        run.split = form.split;
+        run.each = None;
+        run.from = None;
+        run.chunk_size = None;
+        run.chunk_group = None;
+        run.heading = false;
+    }
+    // An unchanged command stays what it was, or all pieces would run again.
+    if form.shell != Some(last.describe(None).show_command()) {
+        run.shell = form.shell;
+        run.command = vec![];
+        run.commands = false;
+        run.call = None;
+    }
+    run
 }
 
 /// Returns the computation, or the problems of its numbers and names. Marea checks the rest.

@@ -1,16 +1,28 @@
 //! A queue in memory that fails on request. The tests on the real node use RabbitMQ.
 
-use std::{collections::VecDeque, sync::Arc};
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+};
 
 use anyhow::{Result, ensure};
 use parking_lot::Mutex;
 
 use crate::queue::{Broker, Message, StepQueue};
 
+#[derive(Clone)]
+pub struct WaitingMessage {
+    pub message: Message,
+    /// Size of the workers in whose queue it is.
+    pub size: u8,
+    pub is_redelivered: bool,
+}
+
 #[derive(Default)]
 pub struct QueueState {
-    /// Waiting messages, and for each whether it was delivered before.
-    pub waiting: VecDeque<(Message, bool)>,
+    pub waiting: VecDeque<WaitingMessage>,
+    /// Highest number of workers that was asked for, by size.
+    pub peak_demands: BTreeMap<u8, u32>,
     /// Connections of a lower generation are closed.
     pub generation: u32,
     pub is_down: bool,
@@ -51,19 +63,29 @@ impl StepQueue for SimulatedQueue {
         self.broker.0.lock().generation == self.generation
     }
 
-    async fn count_waiting(&self) -> Result<u32> {
-        self.request(|state| if state.reports_zero { 0 } else { state.waiting.len() as u32 })
+    async fn count_waiting(&self, size: u8) -> Result<u32> {
+        let count = |state: &QueueState| state.waiting.iter().filter(|waiting| waiting.size == size).count() as u32;
+        self.request(|state| if state.reports_zero { 0 } else { count(state) })
     }
 
-    async fn purge(&self) -> Result<()> {
-        self.request(|state| state.waiting.clear())
+    async fn purge(&self, size: u8) -> Result<()> {
+        self.request(|state| state.waiting.retain(|waiting| waiting.size != size))
     }
 
-    async fn publish(&self, messages: &[Message]) -> Result<()> {
+    async fn publish(&self, size: u8, messages: &[Message]) -> Result<()> {
         self.request(|state| {
-            state.waiting.extend(messages.iter().map(|message| (message.clone(), false)));
+            let new =
+                messages.iter().map(|message| WaitingMessage { message: message.clone(), size, is_redelivered: false });
+            state.waiting.extend(new);
             state.published += messages.len();
             state.longest = state.longest.max(state.waiting.len());
+        })
+    }
+
+    async fn set_demand(&self, size: u8, workers: u32) -> Result<()> {
+        self.request(|state| {
+            let peak = state.peak_demands.entry(size).or_default();
+            *peak = workers.max(*peak);
         })
     }
 }

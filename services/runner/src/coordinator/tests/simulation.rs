@@ -11,12 +11,12 @@ use pieces::{BatchPlace, Ending, Extent, Record, RunStatus, Step, hash_value, re
 use serde_json::{Value, json};
 use tokio::{task::JoinHandle, time::sleep};
 
-use super::broker::SimulatedBroker;
+use super::broker::{SimulatedBroker, WaitingMessage};
 use crate::{
     coordinator::Coordinator,
     queue::Message,
     task::Task,
-    worker::{Deaths, HEARTBEAT_INTERVAL},
+    worker::{HEARTBEAT_INTERVAL, Marks},
 };
 
 /// What a step does in a pod.
@@ -26,6 +26,8 @@ pub enum Behavior {
     Takes(Duration),
     Fails,
     KillsContainer,
+    /// Kills the containers of smaller workers.
+    NeedsSize(u8),
 }
 
 #[derive(Clone)]
@@ -47,11 +49,13 @@ impl Drop for Pod {
 }
 
 /// A message that goes back to the queue unless it is acknowledged.
-struct Delivery(SimulatedBroker, Option<Message>);
+struct Delivery(SimulatedBroker, Option<WaitingMessage>);
 
 impl Drop for Delivery {
     fn drop(&mut self) {
-        self.1.take().into_iter().for_each(|message| self.0.0.lock().waiting.push_front((message, true)));
+        if let Some(waiting) = self.1.take() {
+            self.0.0.lock().waiting.push_front(WaitingMessage { is_redelivered: true, ..waiting });
+        }
     }
 }
 
@@ -62,8 +66,18 @@ impl Simulation {
         let upload = UploadStore::new(bucket.join("uploads")).announce(&FileUpload::default(), u64::MAX).await;
         let run = json!({"name": "run", "image": "image", "command": ["echo"], "upload": upload.expect("stored").id});
         let run = serde_json::from_value(run).expect("a computation");
-        let mut simulation =
-            Self::open(&bucket, RunSpec { run, start: 0, max_bytes: u64::MAX, earlier_task: None }, behavior);
+        let mut simulation = Self::open(
+            &bucket,
+            RunSpec {
+                run,
+                start: 0,
+                max_bytes: u64::MAX,
+                earlier_task: None,
+                larger_memories: vec![],
+                has_packages: false,
+            },
+            behavior,
+        );
         simulation.revise(fields);
         simulation
     }
@@ -77,6 +91,7 @@ impl Simulation {
             store: RunStore::new(&bucket.join("task")),
             uploads: UploadStore::new(bucket.join("uploads")),
             earlier: None,
+            size: 0,
         };
         Self { task, broker: SimulatedBroker::default(), behavior, runs: Arc::default() }
     }
@@ -86,6 +101,7 @@ impl Simulation {
         let mut run = serde_json::to_value(&self.task.spec.run).expect("JSON");
         fields.as_object().into_iter().flatten().for_each(|(name, value)| run[name] = value.clone());
         self.task.spec.run = serde_json::from_value::<CommandRun>(run).expect("a computation");
+        self.task.spec.larger_memories = self.task.spec.run.list_larger_memories(&Default::default());
         self.task.spec.start += 1;
         self.runs.lock().clear();
     }
@@ -112,37 +128,49 @@ impl Simulation {
     }
 
     pub fn start_pod(&self, name: &str) -> Pod {
+        self.start_sized_pod(name, 0)
+    }
+
+    pub fn start_sized_pod(&self, name: &str, size: u8) -> Pod {
         let mut pod = self.clone();
+        pod.task.size = size;
         name.clone_into(&mut pod.task.pod);
         Pod(tokio::spawn(async move {
             let volume = tempfile::tempdir().expect("a folder");
             loop {
-                pod.run_container(Deaths::open(&pod.task, volume.path()).await.expect("opened")).await;
+                let marks = Marks::open(&pod.task, volume.path(), &volume.path().join("missing")).await;
+                pod.run_container(&marks.expect("opened")).await;
                 sleep(Duration::from_secs(10)).await;
             }
         }))
     }
 
     /// Works until a step kills the container.
-    async fn run_container(&self, mut deaths: Deaths<'_>) {
+    async fn run_container(&self, marks: &Marks) {
         let upload = self.task.read_upload().await.expect("stored");
         loop {
-            let next = self.broker.0.lock().waiting.pop_front();
-            let Some((message, is_redelivered)) = next else {
+            let Some(waiting) = self.take_message() else {
                 self.send_heartbeat(vec![]).await;
                 sleep(Duration::from_millis(500)).await;
                 continue;
             };
-            let mut delivery = Delivery(self.broker.clone(), Some(message.clone()));
-            let record = match deaths.refuse(message.step, is_redelivered, false).await.expect("read") {
-                Some(failure) => failure,
-                None => {
-                    deaths.mark(message.step).expect("marked");
-                    let Some(record) = self.run_step(&message).await else { return };
-                    deaths.clear().expect("cleared");
-                    record
-                }
-            };
+            let mut delivery = Delivery(self.broker.clone(), Some(waiting.clone()));
+            let message = waiting.message;
+            if waiting.is_redelivered {
+                let report = Report {
+                    start: message.start,
+                    returned: vec![message.list_steps().collect()],
+                    ..Report::default()
+                };
+                self.task.store.write_report(&report).await.expect("stored");
+                delivery.1 = None;
+                continue;
+            }
+            marks.set(message.step, message.pieces.len()).expect("marked");
+            let Some(record) = self.run_step(&message).await else { return };
+            marks.clear().expect("cleared");
+            let worker_memory = self.task.spec.find_memory(self.task.size).filter(|_| self.task.size > 0);
+            let record = Record { worker_memory: worker_memory.map(str::to_owned), ..record };
             let size = message.pieces.len() as u32;
             let key = hash_value(&message.list_steps().collect::<Vec<_>>());
             let identify = |(position, step): (u32, Step)| {
@@ -169,12 +197,18 @@ impl Simulation {
         }
     }
 
+    fn take_message(&self) -> Option<WaitingMessage> {
+        let waiting = &mut self.broker.0.lock().waiting;
+        waiting.remove(waiting.iter().position(|waiting| waiting.size == self.task.size)?)
+    }
+
     async fn run_step(&self, message: &Message) -> Option<Record> {
         *self.runs.lock().entry(message.step).or_default() += 1;
         let mut time_left = match (self.behavior)(message.step) {
             Behavior::Takes(time) => time,
             Behavior::Fails => return Some(Record { ending: Ending::Exit(1), ..Record::default() }),
-            Behavior::KillsContainer => return None,
+            Behavior::NeedsSize(size) if size <= self.task.size => Duration::from_secs(1),
+            Behavior::KillsContainer | Behavior::NeedsSize(_) => return None,
         };
         while !time_left.is_zero() {
             self.send_heartbeat(message.list_steps().collect()).await;
@@ -184,6 +218,7 @@ impl Simulation {
         let output = match message.step {
             Step::Split => "x\ny\n".to_owned(),
             Step::Piece(_) => message.pieces.iter().map(|listed| listed.piece.label() + "\n").collect(),
+            Step::Packages => "six==1.17.0\n".to_owned(),
             Step::Join => "joined\n".to_owned(),
         };
         let stdout = Extent { bundle: RunStore::choose_bundle_number(), offset: 0, bytes: output.len() as u64 };

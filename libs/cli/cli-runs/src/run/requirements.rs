@@ -1,0 +1,156 @@
+//! Reads the Python packages of a run, from `--requirements` or from the inline metadata of its script (PEP 723).
+
+#[cfg(test)]
+mod tests;
+
+use std::{
+    fs::File,
+    io::{self, Read as _},
+    path::Path,
+};
+
+use cli_base::failure::Failure;
+use domain::encoding::decode_text;
+use pieces::{
+    PieceCommands, RawText, RunDescription,
+    follow::NamedFiles,
+    packages::{MAX_REQUIREMENTS_BYTES, PYTHON_VERSION_PREFIX},
+};
+
+use crate::options::ComputationOptions;
+
+/// Maximum depth of files that include each other.
+const MAX_DEPTH: usize = 8;
+const METADATA_START: &str = "# /// script";
+
+/// Packages, in the format of pip.
+pub struct Requirements {
+    /// Without comments, so that a changed comment repeats nothing.
+    pub text: String,
+    /// The script whose metadata names them.
+    pub script: Option<RawText>,
+}
+
+pub fn find_requirements(
+    run: &RunDescription,
+    commands: Option<&PieceCommands>,
+    options: &ComputationOptions,
+) -> Result<Option<Requirements>, Failure> {
+    if let Some(path) = &options.pieces.requirements {
+        let mut text = String::new();
+        add_file(path, 0, &mut text).map_err(|message| Failure::usage(format!("--requirements: {message}")))?;
+        return Ok((!text.is_empty()).then_some(Requirements { text, script: None }));
+    }
+    let Some(template) = commands.and_then(PieceCommands::shared) else { return Ok(None) };
+    for path in NamedFiles::new(run.list_followed_variables()).find_started(template) {
+        let source =
+            read_beginning(&path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default();
+        let first_line = source.lines().next().unwrap_or_default();
+        let has_shebang = |word: &str| first_line.starts_with("#!") && first_line.contains(word);
+        // These install the packages themselves.
+        if ["uv", "uvx", "pipx", "hatch", "pdm"]
+            .iter()
+            .any(|tool| path.ends_with(tool) || has_shebang(&format!("{tool} run")))
+        {
+            return Ok(None);
+        }
+        if path.extension().is_some_and(|extension| extension == "py") || has_shebang("python") {
+            let script = RawText::from(&*path);
+            let text = read_metadata(&source)
+                .map_err(|message| Failure::usage(format!("the metadata of {script} {message}")))?;
+            if !text.is_empty() {
+                return Ok(Some(Requirements { text, script: Some(script) }));
+            }
+        }
+    }
+    Ok(None)
+}
+
+/// Reads one byte more than requirements may have.
+fn read_beginning(path: &Path) -> io::Result<Vec<u8>> {
+    let mut bytes = vec![];
+    File::open(path)?.take(MAX_REQUIREMENTS_BYTES as u64 + 1).read_to_end(&mut bytes).map(|_| bytes)
+}
+
+/// Adds the lines of a file, and those of the files that it includes.
+fn add_file(path: &Path, depth: usize, all: &mut String) -> Result<(), String> {
+    let name = RawText::from(path);
+    if path.extension().is_some_and(|extension| ["toml", "lock", "yml", "yaml"].iter().any(|other| extension == *other))
+    {
+        return Err(format!(
+            "{name} is not in the format of pip; write one with `uv export --no-emit-project` or `pip freeze`"
+        ));
+    }
+    let bytes = read_beginning(path).map_err(|error| format!("cannot read {name}: {error}"))?;
+    if bytes.len() + all.len() > MAX_REQUIREMENTS_BYTES {
+        return Err(format!("{name} has more than 1 MiB"));
+    }
+    let text = decode_text(&bytes).map_err(|error| format!("cannot read {name}: {error}"))?;
+    for line in text.replace("\r\n", "\n").replace('\r', "\n").replace("\\\n", " ").lines() {
+        let words: Vec<&str> = line.split_whitespace().take_while(|word| !word.starts_with('#')).collect();
+        let line = words.join(" ");
+        match find_argument(&line, ["--requirement", "-r"]) {
+            Some(_) if depth == MAX_DEPTH => {
+                return Err(format!("{name} includes itself, or too many levels of files"));
+            }
+            Some(other) => add_file(&path.with_file_name(other), depth + 1, all)?,
+            None if line.is_empty() => {}
+            None => {
+                check_line(&line).map_err(|reason| format!("{name}: `{line}` {reason}"))?;
+                all.extend([&line, "\n"]);
+            }
+        }
+    }
+    Ok(())
+}
+
+fn find_argument<'l>(line: &'l str, names: [&str; 2]) -> Option<&'l str> {
+    names
+        .into_iter()
+        .find_map(|name| Some(line.strip_prefix(name)?.trim_start_matches([' ', '='])))
+        .filter(|_| !line.starts_with("--require-hashes"))
+}
+
+/// Refuses lines that depend on other files, whose changes would go unnoticed.
+fn check_line(line: &str) -> Result<(), &'static str> {
+    let package = find_argument(line, ["--editable", "-e"]).unwrap_or(line);
+    let place = package.split_once(" @ ").map_or(package, |(_, place)| place);
+    if find_argument(line, ["--constraint", "-c"]).is_some() {
+        Err("names a file of constraints; put their versions into this file, for example with `uv pip compile`")
+    } else if ["./", "../", "/", "file:", ".["].iter().any(|start| place.starts_with(start)) || place == "." {
+        Err("names a package on this computer; remove it, because a script can import code from the working folder")
+    } else {
+        Ok(())
+    }
+}
+
+/// Returns the requirements in the metadata of a script; empty if it names no package.
+fn read_metadata(source: &str) -> Result<String, String> {
+    let lines =
+        source.trim_start_matches('\u{feff}').split(['\n', '\r']).filter(|line| !line.is_empty()).map(str::trim_end);
+    let mut from_start = lines.skip_while(|line| *line != METADATA_START);
+    if from_start.next().is_none() {
+        return Ok(String::new());
+    }
+    let comments: Vec<&str> =
+        from_start.map_while(|line| line.strip_prefix("# ").or((line == "#").then_some(""))).collect();
+    let end = comments.iter().position(|line| *line == "///").ok_or("has no end; expected a line `# ///`")?;
+    let table: toml::Table = comments[..end]
+        .join("\n")
+        .parse()
+        .map_err(|error: toml::de::Error| format!("is not valid TOML: {}", error.message()))?;
+    let Some(dependencies) = table.get("dependencies") else { return Ok(String::new()) };
+    let read_line = |value: &toml::Value| value.as_str().filter(|text| !text.contains(['\n', '\r'])).map(str::to_owned);
+    let packages = dependencies.as_array().and_then(|list| list.iter().map(read_line).collect::<Option<Vec<_>>>());
+    let packages = packages.ok_or("is not valid: expected a list of texts after `dependencies =`")?;
+    let uv = table.get("tool").and_then(|tool| tool.get("uv"));
+    if ["sources", "index"].iter().any(|key| uv.is_some_and(|uv| uv.get(key).is_some())) {
+        return Err("names sources under [tool.uv]; write them as `NAME @ URL`, or use --requirements".to_owned());
+    }
+    packages
+        .iter()
+        .try_for_each(|line| check_line(line).map_err(|reason| format!("is not usable: `{line}` {reason}")))?;
+    let python = table.get("requires-python").and_then(read_line).filter(|_| !packages.is_empty());
+    let lines = python.map(|versions| format!("{PYTHON_VERSION_PREFIX}{versions}")).into_iter().chain(packages);
+    Ok(lines.map(|line| line + "\n").collect())
+}

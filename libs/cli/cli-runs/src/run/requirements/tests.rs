@@ -1,0 +1,46 @@
+use super::*;
+
+fn read_files(files: &[(&str, &[u8])]) -> Result<String, String> {
+    let folder = tempfile::tempdir().unwrap();
+    files.iter().for_each(|(name, content)| std::fs::write(folder.path().join(name), content).unwrap());
+    let mut text = String::new();
+    add_file(&folder.path().join(files[0].0), 0, &mut text).map(|()| text)
+}
+
+#[test]
+fn a_file_as_people_save_it_reads_like_a_clean_one() {
+    let clean = "numpy==2.1 --hash=sha256:ab\nsix\n";
+    let windows = "\u{feff}# tools\r\nnumpy==2.1 \\\r\n    --hash=sha256:ab\r\n\r\nsix  # old\r\n";
+    let utf16: Vec<u8> = windows.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for content in [clean.as_bytes(), windows.as_bytes(), &utf16, clean.replace('\n', "\r").as_bytes()] {
+        assert_eq!(read_files(&[("r.txt", content)]).unwrap(), clean);
+    }
+    assert_eq!(read_files(&[("r.txt", b"-r base.txt\nsix"), ("base.txt", b"numpy")]).unwrap(), "numpy\nsix\n");
+}
+
+#[test]
+fn lines_that_depend_on_other_files_are_refused() {
+    let cases: [(&[u8], &str); 5] = [
+        (b"-r r.txt", "includes itself"),
+        (b"-r gone.txt", "cannot read"),
+        (b"-c pins.txt", "constraints"),
+        (b"-e .", "on this computer"),
+        (b"lab @ file:///src/lab", "on this computer"),
+    ];
+    for (content, expected) in cases {
+        let error = read_files(&[("r.txt", content)]).unwrap_err();
+        assert!(error.contains(expected), "{error}");
+    }
+}
+
+#[test]
+fn the_metadata_of_a_script_names_its_packages_and_its_python() {
+    let script = "#!/usr/bin/env python3\n# /// script\n# requires-python = '>=3.11'\n# dependencies = [\n#   'rich<14',\n# ]\n#\n# ///\n";
+    for script in [script.to_owned(), script.replace('\n', "\r\n")] {
+        assert_eq!(read_metadata(&script).unwrap(), "# requires-python: >=3.11\nrich<14\n");
+    }
+    assert_eq!(read_metadata("print(1)\n").unwrap(), "");
+    assert_eq!(read_metadata("# /// script\n# requires-python = '>=3'\n# dependencies = []\n# ///\n").unwrap(), "");
+    assert!(read_metadata("# /// script\n# dependencies = ['a']\nprint(1)\n").unwrap_err().contains("no end"));
+    assert!(read_metadata("# /// script\n# dependencies = 'a'\n# ///\n").unwrap_err().contains("a list of texts"));
+}

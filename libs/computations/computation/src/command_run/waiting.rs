@@ -1,0 +1,71 @@
+//! Says in the words of a run what its pods wait for.
+
+use domain::{Health, ObjectStatus};
+
+use super::{RunSpec, manifests::name_workers};
+
+impl RunSpec {
+    /// Returns what the run, or some of its workers, wait for. `objects` are those of its revision.
+    pub fn explain_waiting(&self, objects: &[ObjectStatus], has_workers: bool) -> Option<String> {
+        let unready = || objects.iter().filter(|status| status.health == Health::Progressing);
+        if let Some(outage) = unready().find(|status| status.reason == "Unavailable") {
+            return Some(format!("waiting, because {}", outage.message));
+        }
+        let coordinator = unready().find(|status| status.object.kind == "Job");
+        if let Some(obstacle) = coordinator.and_then(|status| self.name_obstacle(status, 0)) {
+            return Some(format!("the coordinator is waiting for {obstacle}"));
+        }
+        let of_size = |size: u8| {
+            let status = unready().find(|status| status.object.name == name_workers(&self.run.name, size))?;
+            let obstacle = self.name_obstacle(status, size)?;
+            Some(match self.find_memory(size) {
+                Some(memory) if size > 0 => format!("pieces that need {memory} are waiting for {obstacle}"),
+                _ if has_workers => format!("further workers are waiting for {obstacle}"),
+                _ => format!("waiting for {obstacle}"),
+            })
+        };
+        let starting = || (!has_workers).then(|| "waiting for a worker to start, or to fetch its image".to_owned());
+        (0..self.count_sizes()).rev().find_map(of_size).or_else(starting)
+    }
+
+    fn name_obstacle(&self, status: &ObjectStatus, size: u8) -> Option<String> {
+        let says = |text: &str| status.message.contains(text);
+        let needs = [
+            ("Insufficient cpu", self.run.cpu.as_ref().map_or("free CPU".to_owned(), |cpu| format!("{cpu} free CPUs"))),
+            (
+                "Insufficient memory",
+                self.find_memory(size).map_or("free memory".to_owned(), |bytes| format!("{bytes} of free memory")),
+            ),
+            ("Insufficient ephemeral-storage", "enough free disk space".to_owned()),
+            ("disk-pressure", "a disk that is not full".to_owned()),
+            ("Insufficient nvidia.com/gpu", "a free GPU".to_owned()),
+            ("Too many pods", "room for another pod".to_owned()),
+        ];
+        let needs: Vec<String> = needs.into_iter().filter(|(text, _)| says(text)).map(|(_, need)| need).collect();
+        let detail = status.message.split_once(": ").map_or(&*status.message, |(_, detail)| detail);
+        Some(match status.reason.as_str() {
+            _ if says("exceeded quota") => "room in the tenant's quota, which other pods use".to_owned(),
+            "Unschedulable" if !needs.is_empty() => format!("a node with {}", needs.join(" and ")),
+            "Unschedulable" if says("scheduling gate") => "admission by the cluster's queue".to_owned(),
+            "Unschedulable" if says("PersistentVolumeClaim") || says("volume") => "a volume of --mount".to_owned(),
+            "Unschedulable" if says("affinity/selector") => {
+                let labels: Vec<String> = self.run.node.iter().map(|(key, value)| format!("{key}={value}")).collect();
+                if labels.is_empty() {
+                    "a node that is no spot node".to_owned()
+                } else {
+                    format!("a node with {}", labels.join(" and "))
+                }
+            }
+            "Unschedulable" => "a node that accepts pods".to_owned(),
+            "ErrImagePull" | "ImagePullBackOff" | "RegistryUnavailable" => {
+                format!("an image that cannot be fetched yet: {detail}")
+            }
+            "FailedMount" | "FailedAttachVolume" => format!("a volume that cannot be mounted yet: {detail}"),
+            "FailedCreate" => format!("the cluster, which refuses the pods: {detail}"),
+            "CrashLoopBackOff" | "CreateContainerConfigError" | "StartError" => {
+                format!("a container that cannot start: {detail}")
+            }
+            _ => return None,
+        })
+    }
+}

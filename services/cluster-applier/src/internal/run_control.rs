@@ -1,0 +1,57 @@
+//! Prepares and stops computations that the runner executes. The caller has checked that its tenant owns the task.
+
+use axum::{
+    Json,
+    extract::{Request, State},
+};
+use blobs::records::SealedSecrets;
+use bootstrap::{
+    HttpError,
+    http::{Path, Query, read_body},
+};
+use computation::SecretValues;
+use domain::{TaskId, TaskKey, TenantName, api::PodLimits};
+use pieces::Start;
+use serde::Deserialize;
+
+use super::{Shared, convert_error, runs::storage_unavailable};
+
+#[derive(Deserialize)]
+pub(super) struct LimitsQuery {
+    target: String,
+}
+
+/// Returns what the namespace of a tenant allows a pod.
+pub(super) async fn read_limits(
+    State(api): Shared,
+    Path(tenant): Path<TenantName>,
+    Query(LimitsQuery { target }): Query<LimitsQuery>,
+) -> Result<Json<PodLimits>, HttpError> {
+    let tenant = api.context.access.find_tenant(&tenant).await.map_err(storage_unavailable)?;
+    let found = tenant.zip(api.clusters.get_engine(&target));
+    let (tenant, engine) = found.ok_or_else(|| HttpError::not_found("the tenant or the target does not exist"))?;
+    let run_as = manifests::impersonated_user(&tenant);
+    engine.read_pod_limits(tenant.default_namespace(), run_as.as_deref()).await.map(Json).map_err(convert_error)
+}
+
+/// Encrypts and stores the secrets of a task.
+pub(super) async fn store_secrets(
+    State(api): Shared,
+    Path((tenant, id)): Path<(TenantName, TaskId)>,
+    request: Request,
+) -> Result<(), HttpError> {
+    let (key, body) = (TaskKey { tenant, id }, read_body(request).await?);
+    let invalid = |_| HttpError::bad_request("invalid-json", "expected a JSON object with texts");
+    let SecretValues(values) = serde_json::from_slice(&body).map_err(invalid)?;
+    let secrets = SealedSecrets { names: values.into_keys().collect(), sealed: api.servers.seal(&key, body.into()) };
+    Ok(api.context.records.put_secrets(&key, &secrets).await?)
+}
+
+/// Asks for the end of a start.
+pub(super) async fn request_stop(
+    State(api): Shared,
+    Path((id, start)): Path<(TaskId, Start)>,
+) -> Result<(), HttpError> {
+    let store = api.servers.open_run(id).ok_or_else(|| HttpError::not_found("the computation has no storage"))?;
+    store.request_stop(start).await.map_err(storage_unavailable)
+}

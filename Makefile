@@ -26,8 +26,9 @@ build: ## Build all programs and tests
 test: ## Install the test servers and run all tests, or those with matching names (TESTS=name)
 	@.ci/test $(TESTS)
 
-test-all: ## Run make test, and the long tests that CI leaves out: both installations and all of make e2e
+test-all: ## Run make test, and the long tests that CI leaves out: more real nodes, both installations, and all of make e2e
 	@.ci/test
+	@.ci/test --ignored real_node::
 	@.ci/install
 	@.ci/e2e
 

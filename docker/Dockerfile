@@ -7,6 +7,10 @@
 
 ARG RUST=1.95
 ARG DEBIAN=bookworm
+ARG UV=0.13.15
+
+# A static program, so that it runs in the images of users.
+FROM ghcr.io/astral-sh/uv:${UV} AS uv
 
 FROM rust:${RUST}-${DEBIAN} AS toolchain
 WORKDIR /src
@@ -31,6 +35,7 @@ RUN docker/build \
 FROM dependencies AS build
 COPY . .
 RUN docker/build && docker/collect target/release /out
+COPY --from=uv /uv /out/tools/runner/uv
 
 # Locust with 100,000 ballots: --target locust.
 FROM build AS ballots
@@ -59,6 +64,7 @@ LABEL org.opencontainers.image.title="marea ${BIN}" \
       org.opencontainers.image.licenses="Apache-2.0"
 # Has the same name in every image, because ENTRYPOINT cannot use BIN.
 COPY --from=build /out/bin/${BIN} /bin/program
+COPY --from=build /out/tools/${BIN}/ /bin/
 # A number, so that Kubernetes can verify that the user is not root.
 USER 65532:65532
 WORKDIR /data

@@ -80,7 +80,15 @@ async fn install_with_stand_ins(user: &User, context: &str, options: &str) -> (R
     fs::create_dir_all(&folder).expect("a folder of our own is writable");
     user.write("calls", "");
     let script = format!(
-        "#!/bin/sh\necho \"${{0##*/}} $*\" >>~/calls\n[ \"${{0##*/}}\" != minikube ] || cat >/dev/null\n[ \"$2\" != inspect ] || echo sha256:{NEW_TAG}cdef\n"
+        r#"#!/bin/sh
+echo "${{0##*/}} $*" >>~/calls
+case "${{0##*/}} $1 $2" in
+  'docker image inspect') echo sha256:{NEW_TAG}cdef ;;
+  'docker exec '*) [ ! -e ~/imports-fail ] ;;
+  'minikube image load') cat >/dev/null ;;
+  'minikube image ls') [ -e ~/imports-fail ] || sed -n 's/^docker save //p' ~/calls ;;
+esac
+"#
     );
     for program in ["docker", "kind", "k3d", "minikube"].map(|name| folder.join(name)) {
         fs::write(&program, &script).expect("a folder of our own is writable");
@@ -132,5 +140,10 @@ async fn check_other_loaders(user: &User) {
     expect_call("lab", "", "docker save").await;
     let calls = fs::read_to_string(user.cluster.home().join("calls")).expect("it was created");
     assert_says(&calls, "minikube image load --profile lab -\n");
+    assert_says(&calls, "docker build --platform linux/");
+    user.write("imports-fail", "");
+    for (context, loader) in [("k3d-lab", "k3d"), ("lab", "minikube")] {
+        assert_says(&install_with_stand_ins(user, context, "").await.0.err, &format!("{loader} has not imported"));
+    }
     assert_eq!(list_pod_ids(user).await, pods, "the same images have replaced pods");
 }

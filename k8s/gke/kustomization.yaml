@@ -2,6 +2,8 @@
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources: [metadata.yaml]
+configMapGenerator:
+  - {name: entrypoint, namespace: marea, literals: [MAREA_SPOT_WORKERS=true]}
 patches:
   # Prefers steady nodes. A spot node may end within 15 s and ignores disruption budgets. No acknowledged data is lost
   # then, but long requests are interrupted.

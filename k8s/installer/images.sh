@@ -4,9 +4,8 @@
 # Prefix of images that exist only on the nodes. Without a host, a node that lacks one would ask a public registry.
 LOCAL_REGISTRY=localhost/marea
 
-# Sets `loader` to the command that takes an image into the cluster.
+# Sets `loader` to the command that takes an image into the cluster, and `profile` to that of minikube.
 select_loader() {
-  local profile
   profile=$(cluster get nodes -o 'jsonpath={.items[0].metadata.labels.minikube\.k8s\.io/name}')
   if [[ -n $registry ]]; then
     loader=(docker push)
@@ -23,14 +22,36 @@ select_loader() {
   docker info >/dev/null 2>&1 || fail 'Docker does not answer, and the images need it. Start it, or name existing images with --tag'
 }
 
+# Sets `platform` to that of the nodes, which may differ from this computer's.
+select_platform() {
+  local architectures
+  architectures=$(cluster get nodes -o 'jsonpath={range .items[*]}{.status.nodeInfo.architecture}{"\n"}{end}' | sort -u | xargs)
+  [[ $architectures =~ ^[a-z0-9]+$ ]] ||
+    fail "expected nodes of one architecture, but found: ${architectures:-no node}. Push images for all of them, and name these with --registry and --tag"
+  platform=linux/$architectures
+}
+
+# check_import IMAGE: fails if the cluster lacks an image. k3d and minikube also exit with 0 after a failed import.
+check_import() {
+  local node listed advice='Check the free disk space of Docker, and run k8s/install again'
+  if [[ ${loader[0]} == k3d ]]; then
+    for node in $(cluster get nodes -o 'jsonpath={.items[*].metadata.name}'); do
+      docker exec "$node" crictl inspecti "$1" >/dev/null || fail "k3d has not imported $1 into the node $node. $advice"
+    done
+  elif [[ ${loader[0]} == minikube ]]; then
+    listed=$(minikube image ls --profile "$profile")
+    grep -Fqx "$1" <<<"$listed" || fail "minikube has not imported $1. $advice"
+  fi
+}
+
 # build_image PROGRAM NAME: builds and loads an image, and sets `built`, its tag. The tag follows from the content, so
 # Kubernetes replaces only the pods whose program has changed.
 build_image() {
   local id
   say "Building the image of $1"
   # An attestation contains the time, so each build would have another id.
-  BUILDX_NO_DEFAULT_ATTESTATIONS=1 docker build --file "$here/../docker/Dockerfile" --build-arg "BIN=$1" \
-    --tag "$2:build" "$here/.." >&2
+  BUILDX_NO_DEFAULT_ATTESTATIONS=1 docker build --platform "$platform" --file "$here/../docker/Dockerfile" \
+    --build-arg "BIN=$1" --tag "$2:build" "$here/.." >&2
   id=$(docker image inspect --format '{{.Id}}' "$2:build")
   id=${id#sha256:}
   built=${id:0:12}
@@ -41,12 +62,13 @@ build_image() {
   else
     "${loader[@]}" "$2:$built" >&2
   fi
+  check_import "$2:$built"
 }
 
 # Prints the entries of `images` for a kustomization.
 provide_images() {
   local program name programs
-  [[ -n $tag ]] || select_loader
+  [[ -n $tag ]] || { select_loader; select_platform; }
   programs=$(grep -Evx 'marea|swj' "$here/../docker/programs")
   for program in $programs; do
     name=${registry:-$LOCAL_REGISTRY}/$program built=$tag

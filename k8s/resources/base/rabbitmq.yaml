@@ -26,6 +26,8 @@ spec:
       quorum_queue.continuous_membership_reconciliation.enabled = true
       quorum_queue.continuous_membership_reconciliation.target_group_size = 3
       disk_free_limit.absolute = 5GB
+      # By default, the write-ahead log alone may take 512 MiB, and the memory alarm then blocks all publishers.
+      raft.wal_max_size_bytes = 32000000
     # After 10 s instead of 3 minutes, a delayed message that its target queue rejected during an outage is sent again.
     advancedConfig: |
       [{rabbit, [{dead_letter_worker_publisher_confirm_timeout, 10000}]}].

@@ -27,8 +27,8 @@ spec:
       expression: "['10.0.0.0/8', '172.16.0.0/12', '192.168.0.0/16', '100.64.0.0/10', '169.254.0.0/16']"
   # The function `cidr` is available to new policies since Kubernetes 1.31.
   validations:
-    - expression: "!(request.name in ['tenant-default', 'tenant-rabbitmq', 'tenant-redis', 'tenant-storage'])"
-      message: "tenant-default, -rabbitmq, -redis and -storage are the namespace's own policies: give yours another name"
+    - expression: "!(request.name in ['tenant-default', 'tenant-rabbitmq', 'tenant-redis', 'tenant-storage', 'tenant-private'])"
+      message: "tenant-default, -rabbitmq, -redis, -storage and -private are the namespace's own policies: give yours another name"
     - expression: >-
         variables.egress.all(rule,
           (has(rule.ports) && rule.ports.size() > 0 && rule.ports.all(p, has(p.port) && p.port == 53 && !has(p.endPort))) ||

@@ -30,6 +30,10 @@ rules:
   - apiGroups: [keda.sh]
     resources: [scaledobjects]
     verbs: [get, list]
+  # Refuses a computation at once that can never get its CPU or memory.
+  - apiGroups: [""]
+    resources: [resourcequotas, limitranges]
+    verbs: [list]
   # Explanations and logs.
   - apiGroups: [""]
     resources: [pods/log, events]

@@ -25,6 +25,19 @@ const TIMEOUT: Duration = Duration::from_mins(10);
 /// Interval at which the Job is read: short compared with its duration, and no load for the API server.
 const JOB_INTERVAL: Duration = Duration::from_millis(200);
 
+/// Number of runs with three pieces, and the pause before each, in which the pods of the last one end.
+const TINY_RUNS: usize = 5;
+const TINY_PAUSE: Duration = Duration::from_secs(6);
+
+/// Seconds of each kind of run.
+struct Times {
+    echo: f64,
+    persistent: f64,
+    job: f64,
+    tiny: f64,
+    repeat: f64,
+}
+
 /// Measures one run of each kind. The row says so if this machine cannot run the node.
 pub async fn measure() -> Result<Vec<Row>> {
     let what = format!("`marea run --image`, {PIECES} pieces of `/bin/echo` on 2 workers, real node, start to end");
@@ -32,10 +45,20 @@ pub async fn measure() -> Result<Vec<Row>> {
         let ours = "skipped: this machine cannot start the node".into();
         return Ok(vec![Row { what, ours, bare: NO_GOAL.into(), ratio: NO_GOAL.into(), goal: NO_GOAL, met: true }]);
     };
-    let [ours, persistent, job] = measured?;
+    let Times { echo: ours, persistent, job, tiny, repeat } = measured?;
     let persistent_rate = f64::from(PERSISTENT_PIECES) / persistent;
     let (rate, job_rate) = (f64::from(PIECES) / ours, f64::from(COMPLETIONS) / job);
+    let describe_wait = |what: &str, seconds: f64, goal, limit: f64| Row {
+        what: format!("`marea run --image`, idle installation, {what}, from command to result, median of {TINY_RUNS}"),
+        ours: format!("{seconds:.2} s"),
+        bare: NO_GOAL.into(),
+        ratio: NO_GOAL.into(),
+        goal,
+        met: seconds <= limit,
+    };
     Ok(vec![
+        describe_wait("3 pieces of `/bin/echo`", tiny, "≤ 4 s", 4.0),
+        describe_wait("the same again, all reused", repeat, "≤ 1.5 s", 1.5),
         Row {
             what,
             ours: describe_speed(PIECES, ours),
@@ -55,17 +78,29 @@ pub async fn measure() -> Result<Vec<Row>> {
     ])
 }
 
-/// Returns the seconds of both runs of Marea and of the Indexed Job, or `None` if a program of the node is not installed.
-async fn start_and_run() -> Option<Result<[f64; 3]>> {
+/// Returns `None` if a program of the node is not installed.
+async fn start_and_run() -> Option<Result<Times>> {
     let installation = Box::pin(NodeInstallation::start()).await?;
     Some(Box::pin(run_all(&installation)).await)
 }
 
-async fn run_all(installation: &NodeInstallation) -> Result<[f64; 3]> {
+async fn run_all(installation: &NodeInstallation) -> Result<Times> {
     // First, because Marea's pods are still ending when its command returns.
     let job = run_indexed_job(installation.cluster.client().await).await?;
     let (folder, timeout) = (tempfile::tempdir()?, format!("{}s", TIMEOUT.as_secs()));
     let options = ["--image", BUSYBOX_IMAGE, "--server", installation.url.as_str(), "--timeout", timeout.as_str()];
+    let (mut tiny, mut repeats) = (vec![], vec![]);
+    for _ in 0..TINY_RUNS {
+        tokio::time::sleep(TINY_PAUSE).await;
+        tiny.push(run_echo(folder.path(), 3, &options).await?.seconds);
+        tokio::time::sleep(TINY_PAUSE).await;
+        repeats.push(run_echo(folder.path(), 3, &options).await?.seconds);
+        let mut delete = tokio::process::Command::new(testkit::binary("marea"));
+        let deleted = delete.args(["delete", "x", "--wait", "--server", &installation.url]).output().await?;
+        ensure!(deleted.status.success(), "{}", String::from_utf8_lossy(&deleted.stderr));
+    }
+    let [tiny, repeat] =
+        [tiny, repeats].map(|mut times| *times.select_nth_unstable_by(TINY_RUNS / 2, f64::total_cmp).1);
     let echo = run_echo(folder.path(), PIECES, &options).await?.seconds;
     let range = format!("1..{PERSISTENT_PIECES}");
     let mut output = vec![];
@@ -75,7 +110,7 @@ async fn run_all(installation: &NodeInstallation) -> Result<[f64; 3]> {
         output == list_numbers(PERSISTENT_PIECES).into_bytes(),
         "marea run did not print the numbers {range} in order"
     );
-    Ok([echo, persistent, job])
+    Ok(Times { echo, persistent, job, tiny, repeat })
 }
 
 /// Runs `/bin/echo` in one pod per piece, two at a time, and returns the seconds until all have succeeded.

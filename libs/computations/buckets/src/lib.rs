@@ -89,7 +89,10 @@ impl Bucket {
             (Some(id), Some(secret)) => builder.with_access_key_id(id).with_secret_access_key(secret),
             (None, None) => builder.with_skip_signature(true).with_access_key_id("none").with_secret_access_key("none"),
             _ => {
-                return Err(Error::invalid("expected both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither", ""));
+                return Err(Error::invalid(
+                    "expected both AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or neither",
+                    "",
+                ));
             }
         };
         let builder = token.into_iter().fold(builder, AmazonS3Builder::with_token);

@@ -19,6 +19,8 @@ versitygw=v1.8.0
 schemathesis=4.32.5
 mongodb=8.3.7
 nodejs=22
+uv=0.13.15
+xxhash=3.5.0
 # May be up to three minor versions older than the API server.
 kubelet=$packaged_kubernetes
 # Debian release of the newer servers: RabbitMQ 4.0 and Valkey 8.1.
@@ -164,11 +166,11 @@ install_mongodb() {
 }
 
 # --- A real node --------------------------------------------------------------------------------
-# Unpacks containerd without installing it, because its package would start a service. Only root can run a node, so
-# others need none.
+# Unpacks containerd and a registry without installing them, because their packages would start services. Only root can
+# run a node, so others need none.
 install_node() {
   local folder=$cache/node package
-  [[ $(id -u) -eq 0 && $(uname) == Linux && $(cat "$folder/whole" 2>/dev/null) != "$kubelet" ]] || return 0
+  [[ $(id -u) -eq 0 && $(uname) == Linux && $(cat "$folder/whole" 2>/dev/null) != "$kubelet registry" ]] || return 0
   if ! has micromamba || ! has apt-get; then
     missing+=("a real node: needs Debian's containerd, and micromamba for the kubelet from conda-forge")
     return
@@ -178,9 +180,9 @@ install_node() {
   micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$folder/conda" \
     "kubernetes-node=$kubelet" runc cni-plugins coredns >&2
   apt_get update
-  (cd "$folder" && apt_get -o APT::Sandbox::User=root download containerd busybox-static)
+  (cd "$folder" && apt_get -o APT::Sandbox::User=root download containerd busybox-static docker-registry libnss-myhostname)
   for package in "$folder"/*.deb; do dpkg -x "$package" "$folder/debian" && rm "$package"; done
-  echo "$kubelet" >"$folder/whole"
+  echo "$kubelet registry" >"$folder/whole"
 }
 
 # --- Built from Go modules ----------------------------------------------------------------------
@@ -320,6 +322,22 @@ install_sample_libraries() {
   cp "$requirements" "$folder/whole"
 }
 
+# The static uv of the runner's image, and a compiled package for the index of the tests.
+install_uv() {
+  local folder=$cache/uv-$uv options=(--quiet --no-deps --only-binary :all:) static=() version
+  [[ -e $folder/whole ]] && return
+  needs_python uv || return 0
+  say "installing uv $uv"
+  rm -rf "$folder"
+  python3 -m venv "$folder/pip"
+  [[ $(uname) != Linux ]] || static=(--platform "musllinux_1_1_$(uname -m)")
+  "$folder/pip/bin/pip" install "${options[@]}" ${static[@]+"${static[@]}"} --target "$folder" "uv==$uv" >&2
+  version=$(/usr/bin/python3 -c 'import sys; print("%d.%d" % sys.version_info[:2])')
+  "$folder/pip/bin/pip" download "${options[@]}" --python-version "$version" --dest "$cache/wheels" "xxhash==$xxhash" >&2
+  ln -sf "$folder/bin/uv" "$cache/bin/uv"
+  touch "$folder/whole"
+}
+
 # --- Node ---------------------------------------------------------------------------------------
 # For the test of the benchmarks' peers. .ci/test puts the folder `links` on PATH.
 install_nodejs() {
@@ -366,6 +384,7 @@ install_go kwok sigs.k8s.io/kwok/cmd/kwok $kwok
 install_go versitygw github.com/versity/versitygw/cmd/versitygw $versitygw
 install_python schemathesis schemathesis $schemathesis
 install_sample_libraries
+install_uv
 install_nodejs
 [[ ${1:-} != --scaling && ${1:-} != --adapter ]] || install_module prometheus-adapter sigs.k8s.io/prometheus-adapter/cmd/adapter
 [[ ${1:-} != --scaling ]] || install_module kube-state-metrics k8s.io/kube-state-metrics/v2

@@ -1,17 +1,18 @@
 #!/usr/bin/env bash
 # Runs the programs of a Kubernetes node. `testkit::Node` starts it as the first process of new mount and PID
 # namespaces, in a network namespace of the test, and in a folder with the settings. When it ends, the kernel ends all
-# containers. Arguments: the node's address, and a kubeconfig.
+# containers. Arguments: the node's address, a kubeconfig, its name, and the size of its disk, which may be empty.
 set -euo pipefail
-address=$1 kubeconfig=$2
+address=$1 kubeconfig=$2 name=$3 disk=$4
 [[ $$ -eq 1 ]] || { echo 'this script changes mounts, so it runs only in namespaces of its own' >&2; exit 1; }
 
-hostname node
+hostname "$name"
 # The kubelet needs shared mounts, but none may reach the machine.
 mount --make-rprivate /
 mount --make-rshared /
 for folder in /run /var/lib /var/log; do mount -t tmpfs tmpfs "$folder"; done
 mkdir kubelet /var/lib/kubelet
+[[ -z $disk ]] || mount -t tmpfs -o "size=$disk" tmpfs kubelet
 mount --bind kubelet /var/lib/kubelet
 
 # The kubelet would write these values, which apply to the whole machine. It finds them in files of this namespace.

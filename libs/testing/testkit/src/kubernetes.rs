@@ -35,6 +35,8 @@ pub struct KubernetesOptions {
     /// True if a [`Node`](crate::Node) joins the cluster. kwok does not run then, and pods reach the API server. Only
     /// within [`in_own_network`](crate::in_own_network).
     pub has_real_node: bool,
+    /// True if a silent node counts as lost after the default time of Kubernetes.
+    pub notices_lost_nodes: bool,
 }
 
 impl Default for KubernetesOptions {
@@ -46,6 +48,7 @@ impl Default for KubernetesOptions {
             autoscaler_period: Duration::from_secs(1),
             ends_pods: true,
             has_real_node: false,
+            notices_lost_nodes: false,
         }
     }
 }

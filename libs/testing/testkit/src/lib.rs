@@ -44,8 +44,8 @@ pub use http::http;
 pub use kubernetes::{Kubernetes, KubernetesOptions};
 pub use mongo::{Mongo, MongoReplicaSet, ShardedMongo};
 pub use node::{
-    BUSYBOX_IMAGE, ContainerProcess, FullCluster, LOOPBACK_ADDRESS, Node, NodeInstallation, PYTHON_IMAGE,
-    in_own_network,
+    BUSYBOX_IMAGE, ContainerProcess, FullCluster, InstallationOptions, LOOPBACK_ADDRESS, Node, NodeInstallation,
+    PYTHON_IMAGE, Registry, SecondNode, in_own_network,
 };
 pub use otlp::{Otlp, Span};
 pub use pod_runner::PodRunner;

@@ -8,6 +8,8 @@ mod full_cluster;
 mod images;
 mod installation;
 mod network;
+mod registry;
+mod second;
 mod settings;
 
 use std::{
@@ -20,20 +22,22 @@ use std::{
 use k8s_openapi::api::core::v1::{Node as NodeObject, ServiceAccount};
 use kube::Api;
 
-use self::cgroups::Cgroups;
 pub(crate) use self::network::{NODE_ADDRESS, assert_own_network};
+use self::{cgroups::Cgroups, settings::NodeSettings};
 pub use self::{
     full_cluster::FullCluster,
     images::{BUSYBOX_IMAGE, PYTHON_IMAGE},
-    installation::NodeInstallation,
+    installation::{InstallationOptions, NodeInstallation},
     network::{LOOPBACK_ADDRESS, in_own_network},
+    registry::Registry,
+    second::SecondNode,
 };
 use crate::{Folder, Kubernetes, Process, cache_folder, programs, workspace};
 
 /// A node is ready after 5 s on an idle machine, but tests share two cores.
 const START_TIMEOUT: Duration = Duration::from_secs(180);
 
-/// A node with the image [`BUSYBOX_IMAGE`]. It pulls no images.
+/// A node with the image [`BUSYBOX_IMAGE`]. It pulls images only from a [`Registry`].
 #[derive(Debug)]
 pub struct Node {
     // Drop order: the processes before their cgroups and their folder.
@@ -81,11 +85,11 @@ impl Node {
     /// # Panics
     /// If the node does not start.
     pub async fn start(cluster: &Kubernetes) -> Option<Self> {
-        Self::start_with_dns(cluster, NODE_ADDRESS).await
+        Self::start_with(cluster, &NodeSettings::default(), None).await
     }
 
-    /// Starts a node whose pods ask the DNS server at this address.
-    async fn start_with_dns(cluster: &Kubernetes, dns: &str) -> Option<Self> {
+    /// Starts a node in the test's network, or in the namespace at the path `network`.
+    async fn start_with(cluster: &Kubernetes, settings: &NodeSettings, network: Option<&str>) -> Option<Self> {
         assert_own_network();
         if !programs_folder().join("whole").exists() {
             programs::report_skipped(
@@ -93,11 +97,15 @@ impl Node {
             );
             return None;
         }
-        let (folder, cgroups, kubeconfig) = (Folder::new("node"), Cgroups::create(), cluster.kubeconfig());
-        settings::write_settings(&folder, cgroups.name(), &kubeconfig, dns);
-        let mut command = Command::new("unshare");
+        let (folder, cgroups) = (Folder::new("node"), Cgroups::create());
+        let kubeconfig = fs::read_to_string(cluster.kubeconfig()).expect("the cluster has written it");
+        let kubeconfig = folder.write("kubeconfig", &kubeconfig.replace("127.0.0.1", NODE_ADDRESS));
+        settings::write_settings(&folder, cgroups.name(), &kubeconfig, settings);
+        let mut command = Command::new(if network.is_some() { "nsenter" } else { "unshare" });
+        command.args(network.into_iter().flat_map(|path| [format!("--net={path}"), "unshare".to_owned()]));
         command.args(["--mount", "--pid", "--uts", "--ipc", "--fork", "--mount-proc", "--kill-child"]);
-        command.arg(workspace().join("libs/testing/testkit/servers/node.sh")).arg(NODE_ADDRESS).arg(kubeconfig);
+        command.arg(workspace().join("libs/testing/testkit/servers/node.sh")).arg(settings.address).arg(kubeconfig);
+        command.args([settings.name, settings.disk]);
         command.current_dir(folder.path()).env("PATH", list_program_folders());
         let process = Process::start("node", command, &folder.path().join("kubelet.log"));
         let client = cluster.client().await;
@@ -106,7 +114,7 @@ impl Node {
                 .get("default")
                 .await
                 .map_err(|e| e.to_string())?;
-            let node = Api::<NodeObject>::all(client.clone()).get("node").await.map_err(|e| e.to_string())?;
+            let node = Api::<NodeObject>::all(client.clone()).get(settings.name).await.map_err(|e| e.to_string())?;
             let taints = node.spec.and_then(|spec| spec.taints).unwrap_or_default();
             let conditions = node.status.and_then(|status| status.conditions).unwrap_or_default();
             let is_ready = conditions.iter().any(|condition| condition.type_ == "Ready" && condition.status == "True");

@@ -34,6 +34,11 @@ pub struct RabbitMq {
 }
 
 impl RabbitMq {
+    /// Returns the folder with the data and the logs of a broker that this test has started.
+    pub fn folder(&self) -> &std::path::Path {
+        self.folder.as_ref().expect("a shared broker has no folder here").path()
+    }
+
     /// Starts a broker for one test. Returns `None`, and reports a skipped test, if RabbitMQ is not installed.
     ///
     /// # Panics

@@ -41,7 +41,7 @@ impl S3 {
     /// If the server does not start.
     pub async fn start() -> Option<Self> {
         let [gateway] = programs::find_programs(["versitygw"])?;
-        Some(Self::run(&gateway, Folder::new("s3"), None).await)
+        Some(Self::run(&gateway, Folder::new("s3"), None, None).await)
     }
 
     /// Starts a server for one test like [`S3::start`], with an AWS-compatible IAM service that manages its users.
@@ -49,19 +49,27 @@ impl S3 {
     /// # Panics
     /// If the server does not start.
     pub async fn start_with_iam() -> Option<Self> {
+        Self::start_sized(None).await
+    }
+
+    /// Does the same, with a disk of a size such as `64m` if there is one. That needs root.
+    pub(crate) async fn start_sized(size: Option<&str>) -> Option<Self> {
         let [gateway] = programs::find_programs(["versitygw"])?;
         let folder = Folder::new("s3");
         let iam = start_iam(&gateway, folder.path()).await;
-        Some(Self::run(&gateway, folder, Some(iam)).await)
+        Some(Self::run(&gateway, folder, Some(iam), size).await)
     }
 
-    async fn run(gateway: &Path, folder: Folder, iam: Option<Iam>) -> Self {
-        let data = folder.path().join("data");
+    async fn run(gateway: &Path, folder: Folder, iam: Option<Iam>, size: Option<&str>) -> Self {
+        let mut data = folder.path().join("data");
         std::fs::create_dir_all(&data).expect("a folder of our own is writable");
         let port = free_port();
-        let process = start_gateway(gateway, port, &data, folder.path(), iam.is_some());
+        let process = start_gateway(gateway, port, &data, folder.path(), iam.is_some(), size);
         let endpoint = format!("http://127.0.0.1:{port}");
         process.await_ready(START_TIMEOUT, || http().get(&endpoint).send()).await;
+        if let Some(pid) = process.pid().filter(|_| size.is_some()) {
+            data = format!("/proc/{pid}/root{}", data.display()).into();
+        }
         Self { endpoint, data, process: Some(process), iam, _folder: Some(folder) }
     }
 
@@ -181,12 +189,18 @@ async fn start_iam(gateway: &Path, folder: &Path) -> Iam {
     Iam { url, folder: users, _process: process }
 }
 
-fn start_gateway(gateway: &Path, port: u16, data: &Path, folder: &Path, has_iam: bool) -> Process {
+fn start_gateway(gateway: &Path, port: u16, data: &Path, folder: &Path, has_iam: bool, size: Option<&str>) -> Process {
     let mut command = gateway_command(gateway, port);
     if has_iam {
         command.arg("--iam-standalone-endpoint").arg(folder.join(IAM_SOCKET));
     }
     command.arg("posix").arg(data);
+    if let Some(size) = size {
+        let script = format!(r#"mount -t tmpfs -o size={size} tmpfs "$0" && exec "$@""#);
+        let mut within = Command::new("unshare");
+        within.args(["--mount", "sh", "-c", &script]).arg(data).arg(gateway).args(command.get_args());
+        command = within;
+    }
     Process::start("versitygw", command, &folder.join("log"))
 }
 

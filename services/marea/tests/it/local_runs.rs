@@ -2,6 +2,7 @@
 
 mod bad_input;
 mod batches;
+mod buckets;
 mod calls;
 mod cases;
 mod chunks;
@@ -14,16 +15,19 @@ mod live;
 mod machine;
 mod odd_names;
 mod outputs;
+mod packages;
 mod page;
 mod persistent;
 mod random_changes;
 mod results;
 mod reuse;
+mod secrets;
 mod shell;
 mod signals;
 mod simulated;
 mod sources;
 mod steps;
+mod stop;
 mod tables;
 
 use std::{
@@ -47,6 +51,8 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 struct User {
     root: TempDir,
     server: String,
+    /// Further variables of the user's shell.
+    variables: Vec<(&'static str, String)>,
 }
 
 impl User {
@@ -55,7 +61,7 @@ impl User {
         for name in ["work", "state", "tmp"] {
             fs::create_dir(root.path().join(name)).expect("created");
         }
-        Self { root, server: NO_SERVER.to_owned() }
+        Self { root, server: NO_SERVER.to_owned(), variables: vec![] }
     }
 
     /// Starts `marea up` with this user's state folder, and sends later commands to it.
@@ -104,6 +110,7 @@ impl User {
         let mut command = command(&self.server);
         command.current_dir(self.locate(".")).args(line.split_whitespace()).args(more);
         command.env("XDG_STATE_HOME", self.root.path().join("state")).env("TMPDIR", self.root.path().join("tmp"));
+        command.envs(self.variables.clone());
         command
     }
 

@@ -5,6 +5,9 @@ mod full_cluster;
 mod health;
 mod heavy_work;
 mod kills;
+mod limits;
+mod nodes;
+mod real_programs;
 
 use std::{
     fs::{self, File},
@@ -14,7 +17,7 @@ use std::{
 };
 
 use serde_json::Value;
-use testkit::{Folder, NodeInstallation, in_own_network, until};
+use testkit::{Folder, InstallationOptions, NodeInstallation, in_own_network, until};
 
 use crate::program::{Ran, command};
 
@@ -70,10 +73,61 @@ fn failing_containers_are_never_healthy_and_name_their_cause() {
     });
 }
 
+#[test]
+#[ignore = "long: make test-all runs it"]
+fn one_run_has_a_bucket_packages_a_secret_a_private_image_large_pieces_and_a_stop() {
+    in_own_network(async || {
+        let index = real_programs::PackageIndex::start().await;
+        let variables = vec![("MAREA_TASK_PYTHON_INDEX", index.url.clone())];
+        let installation =
+            NodeInstallation::start_with(InstallationOptions { variables, ..Default::default() }).await?;
+        real_programs::everything_works_together(&mut User::new(&installation), &index).await;
+        real_programs::a_failed_installation_is_reported_once_and_keeps_the_result(&User::new(&installation)).await;
+        real_programs::a_claim_is_mounted(&User::new(&installation)).await;
+        Some(())
+    });
+}
+
+#[test]
+#[ignore = "long: make test-all runs it"]
+fn pieces_beyond_a_limit_fail_soon_with_their_cause() {
+    in_own_network(async || {
+        let options = InstallationOptions { has_default_times: true, storage_size: Some("64m"), ..Default::default() };
+        let installation = NodeInstallation::start_with(options).await?;
+        limits::idle_workers_end_within_seconds(&User::new(&installation)).await;
+        limits::a_run_whose_first_pieces_kill_whole_containers_ends_soon(&User::new(&installation)).await;
+        limits::a_piece_that_exceeds_its_disk_fails(&User::new(&installation)).await;
+        limits::the_limits_of_the_namespace_are_kept_and_a_waiting_run_can_be_stopped(&User::new(&installation)).await;
+        limits::a_full_storage_is_named(&User::new(&installation)).await;
+        Some(())
+    });
+}
+
+#[test]
+#[ignore = "long: make test-all runs it"]
+fn a_run_outlives_the_loss_of_a_node() {
+    in_own_network(async || {
+        let options = InstallationOptions { has_default_times: true, ..Default::default() };
+        let installation = NodeInstallation::start_with(options).await?;
+        nodes::each_piece_counts_once_if_a_node_is_cut_off_and_returns(&User::new(&installation)).await
+    });
+}
+
+#[test]
+#[ignore = "long: make test-all runs it"]
+fn evictions_from_a_small_node_count() {
+    in_own_network(async || {
+        let installation = NodeInstallation::start().await?;
+        nodes::pieces_that_exhaust_a_node_get_more_memory_or_fail(&User::new(&installation)).await
+    });
+}
+
 /// Somebody with a working folder of their own.
 struct User<'i> {
     installation: &'i NodeInstallation,
     folder: Folder,
+    /// Further variables of the user's shell.
+    variables: Vec<(&'static str, String)>,
 }
 
 /// A command of `marea` that has not ended yet. It is killed when this value is dropped.
@@ -86,7 +140,7 @@ impl<'i> User<'i> {
     fn new(installation: &'i NodeInstallation) -> Self {
         let folder = Folder::new("user");
         fs::create_dir(folder.path().join("work")).expect("a folder of the test's");
-        Self { installation, folder }
+        Self { installation, folder, variables: vec![] }
     }
 
     fn path(&self, name: impl AsRef<Path>) -> PathBuf {
@@ -109,7 +163,7 @@ impl<'i> User<'i> {
         let (mut command, outputs) = (command(&self.installation.url), Folder::new("outputs"));
         let create = |name| File::create(outputs.path().join(name)).expect("a folder of the test's");
         command.args(words.split(' ')).args(texts).current_dir(self.path(""));
-        command.env("XDG_STATE_HOME", self.folder.path()).env("OF_THE_USER", "private");
+        command.env("XDG_STATE_HOME", self.folder.path()).env("OF_THE_USER", "private").envs(self.variables.clone());
         Started { child: command.stdout(create("out")).stderr(create("err")).spawn().expect("started"), outputs }
     }
 
@@ -125,6 +179,11 @@ impl<'i> User<'i> {
     fn kubectl(&self, words: &str) -> String {
         let mut kubectl: Command = self.installation.cluster.kubectl().expect("installed with the cluster");
         crate::program::ok(kubectl.args(words.split(' ')).output().expect("started").into())
+    }
+
+    fn apply(&self, objects: &[Value]) {
+        let text: Vec<String> = objects.iter().map(Value::to_string).collect();
+        self.kubectl(&format!("apply --filename {}", self.folder.write("objects.json", &text.join("\n")).display()));
     }
 
     /// Returns the names of the pods of a task that have not ended.

@@ -46,7 +46,7 @@ resource "google_container_node_pool" "this" {
     service_account = google_service_account.nodes.email
     oauth_scopes    = ["https://www.googleapis.com/auth/cloud-platform"]
     resource_labels = var.labels
-    labels          = { "marea.dev/pool" = each.key }
+    labels          = merge({ "marea.dev/pool" = each.key }, each.value.spot ? { "marea.dev/spot" = "true" } : {})
 
     # Only pods that tolerate interruptions run on spot nodes.
     dynamic "taint" {

@@ -89,7 +89,7 @@ impl ControlPlane {
     pub fn with_controllers(mut self, kubeconfig: &Path, options: KubernetesOptions) -> Self {
         if let Some([manager, scheduler, kwok]) = self.programs.take() {
             let kwok = self.kwok_command(&kwok, options.ends_pods);
-            let manager = self.controller_manager_command(&manager, options.autoscaler_period);
+            let manager = self.controller_manager_command(&manager, options);
             let parts = [manager, self.scheduler_command(&scheduler)];
             self.controllers = parts
                 .into_iter()
@@ -103,15 +103,15 @@ impl ControlPlane {
         self
     }
 
-    fn controller_manager_command(&self, program: &Path, autoscaler: Duration) -> (&'static str, Command) {
+    fn controller_manager_command(&self, program: &Path, options: KubernetesOptions) -> (&'static str, Command) {
         let mut command = Command::new(program);
         command.args(["--leader-elect=false", "--secure-port=0", "--kube-api-qps=500", "--kube-api-burst=1000"]);
-        command.arg(format!("--horizontal-pod-autoscaler-sync-period={}ms", autoscaler.as_millis()));
+        command.arg(format!("--horizontal-pod-autoscaler-sync-period={}ms", options.autoscaler_period.as_millis()));
         // Short periods, because tests wait for them.
         command.arg("--pvclaimbinder-sync-period=1s");
         command.args(["--namespace-sync-period=10s", "--enable-hostpath-provisioner=true"]);
         // kwok renews the nodes' leases late when tests keep both cores busy.
-        command.args(["--node-monitor-grace-period=600s"]);
+        command.args((!options.notices_lost_nodes).then_some("--node-monitor-grace-period=600s"));
         command.arg("--service-account-private-key-file").arg(&self.service_account_key);
         command.arg("--root-ca-file").arg(&self.authority);
         ("kube-controller-manager", command)

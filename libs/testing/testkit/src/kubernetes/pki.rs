@@ -11,7 +11,8 @@ use crate::programs;
 /// Extensions of the certificates.
 const AUTHORITY_EXTENSION: &str = "basicConstraints=critical,CA:TRUE";
 const LEAF_EXTENSION: &str = "basicConstraints=critical,CA:FALSE";
-const SERVER_EXTENSION: &str = "subjectAltName=IP:127.0.0.1,IP:10.96.0.1,DNS:localhost,DNS:kubernetes.default.svc";
+const SERVER_EXTENSION: &str =
+    "subjectAltName=IP:127.0.0.1,IP:172.30.0.1,IP:10.96.0.1,DNS:localhost,DNS:kubernetes.default.svc";
 const CLIENT_EXTENSION: &str = "extendedKeyUsage=clientAuth";
 
 /// Certificates in a folder.

@@ -44,7 +44,8 @@ impl FullCluster {
         let [enforcer, kubectl, ..] = programs::find_programs(["network-policies", "kubectl", "iptables", "ipset"])?;
         let options = KubernetesOptions { autoscaler_period: AUTOSCALER_PERIOD, ..KubernetesOptions::for_real_node() };
         let kubernetes = Kubernetes::start(options).await?;
-        let (node, folder) = (Node::start_with_dns(&kubernetes, DNS_ADDRESS).await?, Folder::new("cluster"));
+        let settings = super::NodeSettings { dns: DNS_ADDRESS, ..Default::default() };
+        let (node, folder) = (Node::start_with(&kubernetes, &settings, None).await?, Folder::new("cluster"));
         let mut command = node.enter();
         command.arg(enforcer).arg(kubernetes.kubeconfig()).arg("node");
         let policies = Process::start("network policies", command, &folder.path().join("policies.log"));

@@ -10,7 +10,7 @@ use std::{
 use serde_json::{Value, json};
 
 use super::{Node, programs_folder, run_command};
-use crate::Folder;
+use crate::{Folder, cache_folder};
 
 /// Image with only Debian's static busybox.
 pub const BUSYBOX_IMAGE: &str = "busybox:1";
@@ -100,9 +100,31 @@ impl Node {
         self.load_image(PYTHON_IMAGE, &config, &[&self.create_layer(BUSYBOX_IMAGE), &layer]);
     }
 
-    /// Loads an image like those of `docker/Dockerfile`: one program, its libraries, and root certificates.
+    /// Loads [`PYTHON_IMAGE`], and under another name with what desktop distributions add: the module `myhostname` for
+    /// names of hosts, and a variable for certificates.
+    pub fn load_desktop_python(&self, name: &str) {
+        self.load_python();
+        let layer = self.create_layer(name);
+        let find = ["-name", "libnss_myhostname.so.2"];
+        let module =
+            PathBuf::from(run_command(Command::new("find").arg(programs_folder().join("debian")).args(find)).trim());
+        copy_into(&layer, list_libraries(std::slice::from_ref(&module)).iter().map(Path::new));
+        let folder = layer.join(format!("lib/{}-linux-gnu", std::env::consts::ARCH));
+        fs::copy(&module, folder.join(find[1])).expect("a folder of our own is writable");
+        fs::create_dir_all(layer.join("etc")).expect("a folder of our own is writable");
+        fs::write(layer.join("etc/nsswitch.conf"), "hosts: myhostname files dns\n")
+            .expect("a folder of our own is writable");
+        let config = json!({"Env": ["PATH=/usr/bin:/bin", "LANG=C.UTF-8", "SSL_CERT_FILE=/etc/own.pem"]});
+        self.load_image(name, &config, &[&self.create_layer(BUSYBOX_IMAGE), &self.create_layer(PYTHON_IMAGE), &layer]);
+    }
+
+    /// Loads an image like those of `docker/Dockerfile`: one program, its libraries, and root certificates. That of the
+    /// runner also has uv.
     pub fn load_program(&self, name: &str, program: &Path) {
         let layer = self.create_layer(name);
+        if program.ends_with("runner") {
+            fs::copy(cache_folder().join("bin/uv"), layer.join("bin/uv")).expect("servers/install.sh installs uv");
+        }
         fs::copy(program, layer.join("bin/program")).unwrap_or_else(|e| panic!("{}: {e}", program.display()));
         let libraries = list_libraries(&[program.to_owned()]);
         copy_into(&layer, libraries.iter().map(Path::new).chain([Path::new("/etc/ssl/certs/ca-certificates.crt")]));

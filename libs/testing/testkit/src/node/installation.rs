@@ -4,7 +4,7 @@ use std::{process::Command, time::Duration};
 
 use serde_json::json;
 
-use super::{LOOPBACK_ADDRESS, Node, run_command};
+use super::{LOOPBACK_ADDRESS, Node, NodeSettings, run_command};
 use crate::{Folder, Kubernetes, KubernetesOptions, Process, RabbitMq, S3, binary, free_port, http};
 
 /// Name under which the node has the runner.
@@ -13,6 +13,17 @@ const RUNNER_IMAGE: &str = "marea/runner:test";
 const BROKER_HOST: &str = "rabbitmq";
 /// `marea up` starts within a second on an idle machine.
 const START_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Ways in which an installation differs from the usual one.
+#[derive(Debug, Clone, Default)]
+pub struct InstallationOptions {
+    /// True if Kubernetes keeps its default times for the restart of a container and for the loss of a node.
+    pub has_default_times: bool,
+    /// Size of the storage for tasks, such as `64m`; by default that of the machine's disk.
+    pub storage_size: Option<&'static str>,
+    /// Further variables of `marea up`.
+    pub variables: Vec<(&'static str, String)>,
+}
 
 /// Marea with everything that computations need. Start it within [`in_own_network`](super::in_own_network).
 #[derive(Debug)]
@@ -38,22 +49,45 @@ impl NodeInstallation {
     /// # Panics
     /// If something does not start.
     pub async fn start() -> Option<Self> {
+        Self::start_with(InstallationOptions::default()).await
+    }
+
+    /// Does the same with options.
+    pub async fn start_with(options: InstallationOptions) -> Option<Self> {
         let start_node = async {
-            let cluster = Kubernetes::start(KubernetesOptions::for_real_node()).await?;
-            Some((Node::start(&cluster).await?, cluster))
+            let notices_lost_nodes = options.has_default_times;
+            let cluster =
+                Kubernetes::start(KubernetesOptions { notices_lost_nodes, ..KubernetesOptions::for_real_node() })
+                    .await?;
+            let kubelet = if options.has_default_times { json!({"crashLoopBackOff": {}}) } else { json!({}) };
+            Some((
+                Node::start_with(&cluster, &NodeSettings { kubelet, ..NodeSettings::default() }, None).await?,
+                cluster,
+            ))
         };
-        let (started, rabbit, s3) = tokio::join!(start_node, RabbitMq::start(1), S3::start_with_iam());
+        let (started, rabbit, s3) = tokio::join!(start_node, RabbitMq::start(1), S3::start_sized(options.storage_size));
         let ((node, cluster), rabbit, s3, folder) = (started?, rabbit?, s3?, Folder::new("marea"));
         node.load_program(RUNNER_IMAGE, &binary("runner"));
         let listen = format!("127.0.0.1:{}", free_port());
         let mut command = Command::new(binary("marea"));
         command.args(["up", "--kube-context", "test", "--listen", &listen, "--data"]).arg(folder.path().join("data"));
         command.env_clear().env("KUBECONFIG", cluster.kubeconfig()).envs(list_settings(&rabbit, &s3));
+        command.envs(options.variables);
         let marea = Process::start("marea up", command, &folder.path().join("log"));
         let installation = Self { marea, url: format!("http://{listen}"), node, cluster, rabbit, s3, folder };
         installation.name_broker()?;
         installation.await_ready().await;
         Some(installation)
+    }
+
+    /// Returns the folder with the data and the log of `marea up`.
+    pub fn folder(&self) -> &std::path::Path {
+        self.folder.path()
+    }
+
+    /// Gives a further node the runner.
+    pub fn equip(&self, node: &Node) {
+        node.load_program(RUNNER_IMAGE, &binary("runner"));
     }
 
     /// Waits until Marea answers, also after a restart.

@@ -50,7 +50,7 @@ pub fn in_own_network<T: Send>(test: impl AsyncFnOnce() -> Option<T> + Send) -> 
 
 /// Creates a network namespace through a process, because a thread can do that only with unsafe code. The namespace
 /// lasts as long as the file or a member does.
-fn create_namespace() -> Option<File> {
+pub(super) fn create_namespace() -> Option<File> {
     let mut command = Command::new("unshare");
     command.args(["--net", "--mount", "sh", "-c", "echo && cat"]);
     let mut holder = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).spawn().ok()?;
@@ -73,7 +73,7 @@ fn enter_namespace(namespace: &File) {
     panic!("only Linux has namespaces such as {:?}", namespace.as_fd());
 }
 
-fn run_tool(name: &str, arguments: &str) {
+pub(super) fn run_tool(name: &str, arguments: &str) {
     let [program] = programs::find_programs([name]).expect("it was found at the start");
     run_command(Command::new(program).args(arguments.split(' ')));
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{
     images::PAUSE_IMAGE,
@@ -11,8 +11,35 @@ use super::{
 };
 use crate::Folder;
 
-/// Writes the files that `servers/node.sh` expects. Pods ask the DNS server at `dns`.
-pub(super) fn write_settings(folder: &Folder, cgroup: &str, kubeconfig: &Path, dns: &str) {
+/// What distinguishes a node.
+pub(super) struct NodeSettings {
+    pub name: &'static str,
+    pub address: &'static str,
+    pub pod_network: &'static str,
+    /// Address of the DNS server that pods ask.
+    pub dns: &'static str,
+    /// Size of the disk for the volumes of pods; empty for the machine's.
+    pub disk: &'static str,
+    /// Fields that replace those of the kubelet's configuration.
+    pub kubelet: Value,
+}
+
+impl Default for NodeSettings {
+    fn default() -> Self {
+        Self {
+            name: "node",
+            address: NODE_ADDRESS,
+            pod_network: POD_NETWORK,
+            dns: NODE_ADDRESS,
+            disk: "",
+            kubelet: json!({}),
+        }
+    }
+}
+
+/// Writes the files that `servers/node.sh` expects.
+pub(super) fn write_settings(folder: &Folder, cgroup: &str, kubeconfig: &Path, settings: &NodeSettings) {
+    let NodeSettings { address, pod_network, dns, .. } = settings;
     let (own, plugins) = (folder.path().display(), programs_folder().join("conda/lib/cni"));
     // A process without CAP_SYS_RESOURCE, as in many build machines, may not lower scores for the OOM killer.
     let containerd = format!(
@@ -29,7 +56,7 @@ cni = {{ bin_dir = {plugins:?}, conf_dir = "{own}" }}
 "#
     );
     folder.write("containerd.toml", &containerd);
-    let kubelet = json!({
+    let mut kubelet = json!({
         "apiVersion": "kubelet.config.k8s.io/v1beta1",
         "kind": "KubeletConfiguration",
         "containerRuntimeEndpoint": "unix:///run/containerd/containerd.sock",
@@ -54,16 +81,15 @@ cni = {{ bin_dir = {plugins:?}, conf_dir = "{own}" }}
         "imageGCHighThresholdPercent": 100,
         "evictionHard": {"nodefs.available": "0%", "imagefs.available": "0%"},
     });
+    settings.kubelet.as_object().into_iter().flatten().for_each(|(field, value)| kubelet[field] = value.clone());
     folder.write("kubelet.json", &kubelet.to_string());
-    let addresses = json!({"type": "host-local", "subnet": POD_NETWORK, "routes": [{"dst": "0.0.0.0/0"}]});
+    let addresses = json!({"type": "host-local", "subnet": pod_network, "routes": [{"dst": "0.0.0.0/0"}]});
     let network = json!({"cniVersion": "1.0.0", "name": "pods", "plugins": [{"type": "ptp", "ipam": addresses}]});
     // containerd takes the first file by name.
     folder.write("00-pods.conflist", &network.to_string());
     let kubeconfig = kubeconfig.display();
     folder.write(
         "Corefile",
-        &format!(
-            ".:53 {{\n bind {NODE_ADDRESS}\n kubernetes cluster.local {{\n  kubeconfig {kubeconfig} test\n }}\n}}\n"
-        ),
+        &format!(".:53 {{\n bind {address}\n kubernetes cluster.local {{\n  kubeconfig {kubeconfig} test\n }}\n}}\n"),
     );
 }

@@ -11,7 +11,7 @@ pub async fn a_run_waits_for_room_until_its_time_limit(user: &User<'_>) {
     let words = format!("run huge --image {BUSYBOX_IMAGE} --range 1..3 --cpu 900");
     let ran = user.run(&words, &["--ready-deadline", "15s", "--time-limit", "30s", "--", "echo"]).await;
     assert_eq!(ran.code, 1, "{}", ran.err);
-    assert_says(&ran.err, "Insufficient cpu");
+    assert_says(&ran.err, "waiting for a node with 900 free CPUs");
     assert_says(&ran.err, "error: the run has reached its time limit");
     user.await_no_live_pods("huge").await;
 }

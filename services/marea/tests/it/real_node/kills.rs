@@ -125,8 +125,8 @@ pub async fn a_long_piece_keeps_its_worker_when_the_broker_restarts(user: &User<
     rabbit.recover().await;
     // A worker gives up after a long outage, which is not the subject here.
     assert!(killed.elapsed() < Duration::from_secs(60), "{TIMED_OUT}the broker took {:?} to restart", killed.elapsed());
-    // Idle workers end after 15 s.
-    tokio::time::sleep(Duration::from_secs(30)).await;
+    // Longer than the autoscaler needs to end an idle worker.
+    tokio::time::sleep(Duration::from_secs(15)).await;
     let attempts: Vec<u32> = node.find_processes("sleep 998").iter().map(|process| process.pid).collect();
     assert_eq!(attempts, [piece.pid]);
     node.kill_process(piece.pid);

@@ -1,0 +1,53 @@
+//! `--each s3://…` and `--save s3://…`, with a real server.
+
+use std::fs;
+
+use testkit::S3;
+
+use super::{User, assert_reports};
+
+#[tokio::test]
+async fn objects_are_pieces_by_their_version_and_only_own_objects_are_replaced() {
+    let Some(s3) = S3::start().await else { return };
+    s3.create_bucket("lab");
+    let mut user = User::new();
+    user.variables = vec![
+        ("AWS_ACCESS_KEY_ID", s3.key().to_owned()),
+        ("AWS_SECRET_ACCESS_KEY", s3.secret().to_owned()),
+        ("AWS_ENDPOINT_URL", s3.url().to_owned()),
+    ];
+    let read = |key: &str| fs::read_to_string(s3.data().join("lab").join(key)).expect("saved");
+    let fill = |options: &str| {
+        user.run_shell(&format!("run fill --each here --save s3://lab/in {options}"), "cp {} {out}/{name}")
+    };
+    user.write("here/a b.txt", "alpha\n");
+    user.write("here/ü#.txt", "beta\n");
+    assert_reports(&fill(""), 0, &["saved 2 files in s3://lab/in"]);
+
+    let upper = |name: &str, options: &str| {
+        user.run_shell(
+            &format!("run {name} --each s3://lab/in --save s3://lab/out {options}"),
+            "tr a-z A-Z < {} | tee {out}/{name}",
+        )
+    };
+    assert_eq!(upper("upper", "").out, "ALPHA\nBETA\n");
+    user.write("here/a b.txt", "gamma\n");
+    assert_reports(&fill(""), 0, &["1 reused"]);
+    let ran = upper("upper", "");
+    assert_reports(&ran, 0, &["1 reused"]);
+    assert_eq!([ran.out, read("out/a b.txt")], ["GAMMA\nBETA\n", "GAMMA\n"]);
+
+    let other = |options: &str| {
+        user.run_shell(&format!("run other --each s3://lab/in/a* --save s3://lab/out {options}"), "cp {} {out}/{name}")
+    };
+    assert_reports(&other(""), 1, &["s3://lab/out/a b.txt exists with other content, which this run did not write"]);
+    assert_eq!(read("out/a b.txt"), "GAMMA\n");
+    assert_reports(&other("--overwrite"), 0, &["saved 1 file"]);
+    assert_eq!(read("out/a b.txt"), "gamma\n");
+
+    assert_reports(&user.run("run gone --each s3://absent/in -- cat"), 2, &["has no such bucket"]);
+    assert_reports(&user.run("run loop --each s3://lab/in --save s3://lab/in -- cat"), 2, &["would become inputs"]);
+    assert_eq!(user.list("."), ["here"], "copies of objects stay in the working folder");
+    user.variables[1].1 = "wrong".to_owned();
+    assert_reports(&user.run("run gone --each s3://lab/in -- cat"), 2, &["refuses this key"]);
+}

@@ -44,6 +44,8 @@ const IDLE_TIME: Duration = Duration::from_millis(20);
 const RELEASE_TIME: Duration = Duration::from_millis(500);
 /// Pause before the next attempt to connect, and after a message for newer workers.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// Exit code after SIGTERM, as a shell reports it.
+const TERMINATED: u8 = 143;
 
 pub async fn run(task: Task) -> Result<ExitCode> {
     // Otherwise a command could read the credentials in /proc, because it runs as the same user.
@@ -74,7 +76,8 @@ pub async fn run(task: Task) -> Result<ExitCode> {
     }
     signs.finish().await?;
     worker.call_workspace(Workspace::close).await??;
-    Ok(ExitCode::SUCCESS)
+    // After an exit code of 0, the status of an evicted pod would not name the eviction.
+    Ok(ExitCode::from(TERMINATED))
 }
 
 async fn enforce_memory(workspace: Arc<Workspace>) {

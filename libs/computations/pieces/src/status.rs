@@ -133,10 +133,10 @@ pub struct LargePieces {
 }
 
 impl LargePieces {
-    /// Returns for example `3 pieces, such as a.tif, needed a worker with 4Gi`.
+    /// Returns for example `3 pieces (such as a.tif) needed a worker with 4Gi`.
     pub fn describe(&self) -> String {
         let example = if self.pieces > 1 { "such as " } else { "" };
-        format!("{}, {example}{}, needed a worker with {}", format_count(self.pieces, "piece"), self.label, self.memory)
+        format!("{} ({example}{}) needed a worker with {}", format_count(self.pieces, "piece"), self.label, self.memory)
     }
 }
 

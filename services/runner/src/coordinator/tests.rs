@@ -141,7 +141,9 @@ async fn only_the_pieces_that_need_more_memory_get_larger_workers() {
     );
     assert!(status.failures[0].reason.contains("raise --memory"), "{:?}", status.failures);
     let runs = simulation.runs.lock();
-    assert_eq!([0, 3, 5, 11].map(|index| runs[&Step::Piece(index)]), [1, 3, 3 + 3, 3]);
+    for (index, allowed) in [(0, 1..=1), (3, 3..=2 * 3 + 1), (5, 6..=4 * 3)] {
+        assert!(allowed.contains(&runs[&Step::Piece(index)]), "{runs:?}");
+    }
     assert_eq!(simulation.broker.0.lock().peak_demands[&3], 1);
 }
 

@@ -86,7 +86,7 @@ fn add_file(path: &Path, depth: usize, all: &mut String) -> Result<(), String> {
         return Err(format!("{name} has more than 1 MiB"));
     }
     let text = decode_text(&bytes).map_err(|error| format!("cannot read {name}: {error}"))?;
-    for line in text.replace("\r\n", "\n").replace('\r', "\n").replace("\\\n", " ").lines() {
+    for line in text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n").replace("\\\n", " ").lines() {
         let words: Vec<&str> = line.split_whitespace().take_while(|word| !word.starts_with('#')).collect();
         let line = words.join(" ");
         match find_argument(&line, ["--requirement", "-r"]) {

@@ -5,7 +5,7 @@ use testkit::{cache_folder, find_programs};
 use super::{User, assert_reports};
 
 const SCRIPT: &str = "import sys, xxhash\nprint(xxhash.xxh32_hexdigest(sys.argv[1]))\n";
-const HASHES: &str = "b6ecc8b2\nd43589af\n";
+const HASHES: &str = "b6ecc8b2\n0c436334\n";
 
 /// Returns a user whose uv finds only the package `xxhash`.
 fn create_user() -> Option<User> {

@@ -10,7 +10,7 @@ async fn a_stopped_run_continues_with_the_missing_pieces() {
     let user = User::new();
     let (line, text) = (
         "run slow --range 1..3 --workers 1",
-        r#"[ {} != 2 ] || [ -n "$GO" ] || { touch ../began; sleep 600; }; echo {}"#,
+        r#"[ {} != 2 ] || printenv GO >/dev/null || { touch ../began; sleep 600; }; echo {}"#,
     );
     let running = user.prepare(line, &["--shell", text]).stderr(Stdio::piped()).spawn().expect("started");
     let has_begun = || ready(user.locate("../began").exists().then_some(()).ok_or("not yet"));

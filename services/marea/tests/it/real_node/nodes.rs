@@ -50,7 +50,7 @@ pub async fn pieces_that_exhaust_a_node_get_more_memory_or_fail(user: &User<'_>)
     let text =
         "import sys, time\nif sys.argv[1] == '2': ballast = b'x' * 800_000_000; time.sleep(30)\nprint(sys.argv[1])";
     let ran = user.run(&words, &[text]).await;
-    assert_says(&ran.err, "1 piece, 2, needed a worker with 1Gi");
+    assert_says(&ran.err, "1 piece (2) needed a worker with 1Gi");
     assert_eq!(ok(ran), "1\n2\n3\n");
 
     let words =

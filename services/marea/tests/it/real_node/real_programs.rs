@@ -107,8 +107,11 @@ pub async fn everything_works_together(user: &mut User<'_>, index: &PackageIndex
     let words = format!("{words} --pull-secret lab");
     assert_says(&user.run(&words.replace("python:1", "python:2"), &[]).await.err, "the registry has no image");
 
-    let run = user.start(&words, &[]);
-    user.await_done_pieces("tags", 60).await;
+    let mut run = user.start(&words, &[]);
+    tokio::select! {
+        _ = user.await_done_pieces("tags", 60) => {}
+        _ = super::await_some("it ends", || run.child.try_wait().expect("asked")) => panic!("{}", run.read("err")),
+    }
     let mut texts = vec![ok(user.run("logs tags Deployment/tags-worker", &[]).await)];
     assert_says(&ok(user.run("stop tags", &[]).await), "stopped tags");
     let stopped = run.finish().await;
@@ -121,7 +124,7 @@ pub async fn everything_works_together(user: &mut User<'_>, index: &PackageIndex
     let downloads = index.count_downloads();
     let ran = user.run(&words, &[]).await;
     println!("{}", ran.err);
-    assert_says(&ran.err, "3 pieces, such as ");
+    assert_says(&ran.err, "3 pieces (such as ");
     assert_says(&ran.err, "needed a worker with 512Mi");
     assert!(!ran.err.contains(", 0 reused") && !ran.err.contains("was stopped"), "{}", ran.err);
     assert!(index.count_downloads() - downloads < 20, "the packages were installed for pieces, not for workers");

@@ -128,7 +128,7 @@ impl EntrypointService {
         let task = task.filter(|task| task.desired_revision >= found.revision);
         let stored: Option<RunStatus> = bootstrap::read_answer(self.read_run(key, "progress", &[]).await?).await?;
         let mut status = match stored {
-            Some(stored) if stored.start >= spec.start => stored,
+            Some(stored) if stored.start == spec.start => stored,
             earlier => RunStatus {
                 name: spec.run.name.to_string(),
                 command: spec.run.describe(None).show_command(),
@@ -137,7 +137,7 @@ impl EntrypointService {
                 ..RunStatus::default()
             },
         };
-        if found.is_repetition {
+        if found.is_repetition && status.phase == Phase::Done {
             return Ok(status.into_repeated());
         }
         if let Some((phase, reason)) = task.as_deref().and_then(explain_failure) {

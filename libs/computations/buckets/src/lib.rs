@@ -134,7 +134,8 @@ impl Bucket {
     /// Returns false for the mark of a folder, whose key `object_store` lists without its last slash.
     fn exists(&self, key: &Path) -> Result<bool> {
         match self.runtime.block_on(self.store.head(key)) {
-            Err(object_store::Error::NotFound { .. }) => Ok(false),
+            // AWS denies a missing key to a login that may list only some folders.
+            Err(object_store::Error::NotFound { .. } | object_store::Error::PermissionDenied { .. }) => Ok(false),
             found => found.map(|_| true).map_err(|error| self.refuse("read", &error)),
         }
     }

@@ -118,7 +118,7 @@ impl<B: Broker> Coordinator<'_, B> {
     /// has failed.
     async fn choose_packages(&mut self, upload: &FileUpload) -> Result<bool> {
         let Some(key) = self.task.identify_packages(upload) else { return Ok(true) };
-        if !self.task.spec.run.again && self.task.store.read_pins(key).await?.is_some() {
+        if self.task.store.read_pins(key).await?.is_some() {
             return Ok(true);
         }
         let Some(record) = self.run_command(Step::Packages).await? else { return Ok(false) };

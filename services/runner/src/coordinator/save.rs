@@ -3,10 +3,10 @@
 use anyhow::Result;
 use buckets::BucketSaver;
 use piece_store::RunState;
-use pieces::{Phase, format::format_count, results::save_files, sources::BucketAddress};
+use pieces::{Phase, STOPPED, format::format_count, results::save_files, sources::BucketAddress};
 use tokio::task::spawn_blocking;
 
-use super::Coordinator;
+use super::{Coordinator, SAVE_INTERVAL};
 use crate::queue::Broker;
 
 impl<B: Broker> Coordinator<'_, B> {
@@ -20,7 +20,20 @@ impl<B: Broker> Coordinator<'_, B> {
         let (bucket, data) = (self.task.open_bucket(&address), self.task.store.open_data(Some(state)));
         let saver = bucket.map(|bucket| BucketSaver::new(bucket, run.name.as_str(), run.overwrite));
         let save = move || saver.and_then(|mut saver| save_files(&data, &mut saver).and_then(|()| saver.finish()));
-        let fault = match spawn_blocking(save).await? {
+        let await_stop = async {
+            while !self.task.store.is_stop_requested(self.task.spec.start).await.unwrap_or_default() {
+                tokio::time::sleep(SAVE_INTERVAL).await;
+            }
+        };
+        let saved = tokio::select! {
+            saved = spawn_blocking(save) => saved?,
+            () = await_stop => {
+                status.phase = Phase::Interrupted;
+                status.error = Some(format!("{STOPPED} while it saved its files"));
+                return Ok(());
+            }
+        };
+        let fault = match saved {
             Ok(report) => {
                 status.notes.push(format!("saved {} in {address}", format_count(report.saved, "file")));
                 let Some(first) = report.refusals.first() else { return Ok(()) };

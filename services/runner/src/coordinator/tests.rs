@@ -157,6 +157,14 @@ async fn a_run_ends_if_its_first_ten_pieces_all_die_at_the_largest_size() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_batch_that_kills_its_container_does_not_end_the_run() {
+    let behavior = |step| if step == Step::Piece(0) { Behavior::KillsContainer } else { take_a_second(step) };
+    let simulation = Simulation::new(&json!({"range": "1..20", "batch": 20, "memory": "1Gi"}), behavior).await;
+    let status = simulation.complete().await;
+    assert_eq!((status.done, status.failed), (19, 1));
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_stopped_run_keeps_its_pieces_for_the_next_start() {
     let mut simulation = Simulation::new(&json!({"range": "0..99"}), take_a_second).await;
     let stop = async {

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use computation::RunSpec;
+use computation::{RunSpec, Workers};
 use piece_store::{Death, DeathCause};
 use pieces::{Ending, Step};
 
@@ -40,15 +40,19 @@ impl Deaths {
         used.unwrap_or(1).min(spec.count_sizes())
     }
 
-    /// Returns true if a piece, alone or in a batch, has died where no more memory is to be had.
+    /// Returns true if a piece has died where no more memory is to be had. A death without a known cause counts only if
+    /// there are more than one restart of all workers would explain.
     pub fn has_died_at_top(&self, spec: &RunSpec, index: u32) -> bool {
+        let is_frequent = || self.0.values().flatten().count() > spec.run.workers.map_or(1, Workers::max) as usize;
         let is_at_top = |death: &Death| {
-            let is_disk = matches!(death.cause, DeathCause::Disk | DeathCause::NodeDisk);
-            !is_disk && (!asks_for_memory(spec, death) || death.mark.size >= spec.count_sizes() - 1)
+            let is_memory = match death.cause {
+                DeathCause::Memory | DeathCause::NodeMemory => true,
+                DeathCause::Killed => is_frequent(),
+                DeathCause::Disk | DeathCause::NodeDisk => false,
+            };
+            is_memory && (!asks_for_memory(spec, death) || death.mark.size >= spec.count_sizes() - 1)
         };
-        (0..=index)
-            .filter_map(|first| Some((first, self.0.get(&Step::Piece(first))?)))
-            .any(|(first, deaths)| deaths.iter().any(|death| index - first < death.mark.pieces && is_at_top(death)))
+        self.0.get(&Step::Piece(index)).into_iter().flatten().any(|death| death.mark.pieces == 1 && is_at_top(death))
     }
 
     /// Judges a step alone, or the batch that it leads.

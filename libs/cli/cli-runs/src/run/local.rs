@@ -6,6 +6,7 @@ use std::{
     sync::{Arc, Mutex},
 };
 
+use buckets::KEY_VARIABLES;
 use cli_base::{
     CommandResult,
     failure::{Exit, Failure},
@@ -37,7 +38,7 @@ use crate::{
 };
 
 pub async fn run(
-    description: RunDescription,
+    mut description: RunDescription,
     options: &ComputationOptions,
     global: &GlobalOptions,
     ui: &mut Ui,
@@ -46,7 +47,11 @@ pub async fn run(
     warn_about_cluster_options(options, global, !gpus.is_empty());
     let inputs = find_inputs(options, MAX_PIECES)?;
     // A wrong address is refused before the work, not after it.
-    find_save_address(options)?.map(|address| open_bucket(&address, &options.set)).transpose()?;
+    let saved = find_save_address(options)?.map(|address| open_bucket(&address, &options.set)).transpose()?;
+    if saved.is_some() || matches!(description.source, Source::Objects(_)) {
+        let keys = KEY_VARIABLES[1..].iter().filter(|name| std::env::var_os(name).is_some());
+        description.secrets.extend(keys.map(|name| (*name).to_owned()));
+    }
     let listed = list_pieces(&description, options).await?;
     let here = std::env::current_dir().during("read the working folder")?;
     let (folder, moved) = open_local_runs()?.locate_for_start(&here, &description.name, !options.pieces.dry_run)?;

@@ -6,10 +6,10 @@ mod tests;
 use std::{
     fs::File,
     io::{self, Read as _},
-    path::Path,
+    path::{Path, PathBuf},
 };
 
-use cli_base::failure::Failure;
+use cli_base::{failure::Failure, ui::escape_controls};
 use domain::encoding::decode_text;
 use pieces::{
     PieceCommands, RawText, RunDescription,
@@ -36,15 +36,38 @@ pub fn find_requirements(
     commands: Option<&PieceCommands>,
     options: &ComputationOptions,
 ) -> Result<Option<Requirements>, Failure> {
+    let search = NamedFiles::new(run.list_followed_variables());
+    let started =
+        commands.and_then(PieceCommands::shared).map(|template| search.find_started(template)).unwrap_or_default();
+    let requirements = read_requirements(&started, options)?;
+    if let Some(python) =
+        started.first().filter(|_| requirements.is_some()).and_then(|program| find_fixed_python(program))
+    {
+        super::warn(format!(
+            "the command starts {python}, which lacks the packages; write `python3`, or `#!/usr/bin/env python3`"
+        ));
+    }
+    Ok(requirements)
+}
+
+/// Returns the interpreter of a program if that is a Python which does not come from `PATH`.
+fn find_fixed_python(program: &Path) -> Option<String> {
+    let is_python = |path: &&str| path.rsplit_once('/').is_some_and(|(_, name)| name.starts_with("python"));
+    let source = read_beginning(program).unwrap_or_default();
+    let line =
+        source.strip_prefix(b"#!").and_then(|rest| std::str::from_utf8(rest.split(|byte| *byte == b'\n').next()?).ok());
+    let interpreter = line.and_then(|line| line.split_whitespace().next());
+    program.to_str().into_iter().chain(interpreter).find(is_python).map(escape_controls)
+}
+
+fn read_requirements(started: &[PathBuf], options: &ComputationOptions) -> Result<Option<Requirements>, Failure> {
     if let Some(path) = &options.pieces.requirements {
         let mut text = String::new();
         add_file(path, 0, &mut text).map_err(|message| Failure::usage(format!("--requirements: {message}")))?;
         return Ok((!text.is_empty()).then_some(Requirements { text, script: None }));
     }
-    let Some(template) = commands.and_then(PieceCommands::shared) else { return Ok(None) };
-    for path in NamedFiles::new(run.list_followed_variables()).find_started(template) {
-        let source =
-            read_beginning(&path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default();
+    for path in started {
+        let source = read_beginning(path).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default();
         let first_line = source.lines().next().unwrap_or_default();
         let has_shebang = |word: &str| first_line.starts_with("#!") && first_line.contains(word);
         // These install the packages themselves.
@@ -55,7 +78,7 @@ pub fn find_requirements(
             return Ok(None);
         }
         if path.extension().is_some_and(|extension| extension == "py") || has_shebang("python") {
-            let script = RawText::from(&*path);
+            let script = RawText::from(&**path);
             let text = read_metadata(&source)
                 .map_err(|message| Failure::usage(format!("the metadata of {script} {message}")))?;
             if !text.is_empty() {
@@ -86,7 +109,9 @@ fn add_file(path: &Path, depth: usize, all: &mut String) -> Result<(), String> {
         return Err(format!("{name} has more than 1 MiB"));
     }
     let text = decode_text(&bytes).map_err(|error| format!("cannot read {name}: {error}"))?;
-    for line in text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n").replace("\\\n", " ").lines() {
+    for line in
+        text.trim_start_matches('\u{feff}').replace("\r\n", "\n").replace('\r', "\n").replace("\\\n", " ").lines()
+    {
         let words: Vec<&str> = line.split_whitespace().take_while(|word| !word.starts_with('#')).collect();
         let line = words.join(" ");
         match find_argument(&line, ["--requirement", "-r"]) {
@@ -113,12 +138,18 @@ fn find_argument<'l>(line: &'l str, names: [&str; 2]) -> Option<&'l str> {
 
 /// Refuses lines that depend on other files, whose changes would go unnoticed.
 fn check_line(line: &str) -> Result<(), &'static str> {
-    let package = find_argument(line, ["--editable", "-e"]).unwrap_or(line);
-    let place = package.split_once(" @ ").map_or(package, |(_, place)| place);
+    let named = find_argument(line, ["--editable", "-e"]).or(find_argument(line, ["--find-links", "-f"]));
+    let package = named.unwrap_or(line);
+    let place =
+        package.split_once(" @ ").map_or(package, |(_, place)| place).split([' ', ';']).next().unwrap_or_default();
+    let is_path = place.starts_with('.')
+        || place.contains('/')
+        || [".whl", ".tar.gz", ".zip"].iter().any(|end| place.ends_with(end));
+    let is_remote = (place.contains("://") && !place.contains("file:")) || place.contains("${");
     if find_argument(line, ["--constraint", "-c"]).is_some() {
         Err("names a file of constraints; put their versions into this file, for example with `uv pip compile`")
-    } else if ["./", "../", "/", "file:", ".["].iter().any(|start| place.starts_with(start)) || place == "." {
-        Err("names a package on this computer; remove it, because a script can import code from the working folder")
+    } else if (is_path || named.is_some()) && !is_remote {
+        Err("names packages on this computer; remove it, because a script can import code from the working folder")
     } else {
         Ok(())
     }

@@ -10,6 +10,9 @@ use pieces::MIN_MASKED_BYTES;
 use super::warn;
 use crate::options::ComputationOptions;
 
+/// A shorter value may be in the command line by chance.
+const MIN_SEARCHED_BYTES: usize = 12;
+
 pub fn read_secrets(options: &ComputationOptions) -> Result<SecretValues, Failure> {
     let read = |name: &String| {
         if find_variable_problem(name, "").is_some() {
@@ -33,6 +36,12 @@ pub fn read_secrets(options: &ComputationOptions) -> Result<SecretValues, Failur
                 return Err(failure.hint(format_args!("set it with `export {name}=…`")));
             }
         };
+        if value.len() >= MIN_SEARCHED_BYTES && env::args_os().any(|word| word.to_string_lossy().contains(&value)) {
+            return Err(Failure::usage(format!(
+                "the command line contains the value of {name}, so it would be stored"
+            ))
+            .hint(format_args!("let the program read the variable, or write ${name} in single quotes after --shell")));
+        }
         if value.trim().len() < MIN_MASKED_BYTES {
             warn(format!("--secret: {name} has fewer than {MIN_MASKED_BYTES} bytes, so logs do not mask it"));
         }

@@ -125,7 +125,7 @@ impl Resident {
             return self.fail(job, Failure::Waiting(waited, job.time_limit), began);
         };
         if !rest.is_empty() {
-            return self.fail(job, Failure::Other(self.blame_second_line(&rest, self.answers)?), began);
+            return self.fail(job, Failure::Other(self.blame_second_line(job, &rest, self.answers)?), began);
         }
         self.answers += 1;
         let (ending, output) = match (self.protocol, answer.split_first()) {
@@ -171,7 +171,7 @@ impl Resident {
                 let reason = format!(
                     "it printed a line before it read a piece, {}; with --persistent, print only answers to standard output, \
                      and messages to standard error",
-                    show_line(&line)
+                    show_line(&line, &job.executor.masker)
                 );
                 return Ok(Some(Failure::Other(reason)));
             }
@@ -279,7 +279,10 @@ enum Failure {
     Other(String),
 }
 
-fn show_line(text: &[u8]) -> String {
+fn show_line(text: &[u8], masker: &crate::Masker) -> String {
+    // Before the line is cut, because a part of a secret would not be found.
+    let mut text = text.to_vec();
+    masker.mask(&mut text);
     let first = text.split(|byte| *byte == b'\n').find(|line| !line.trim_ascii().is_empty());
     find_last_lines(first.unwrap_or_default(), 1).pop().map_or("an empty one".to_owned(), |line| format!("`{line}`"))
 }

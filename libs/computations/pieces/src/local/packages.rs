@@ -3,7 +3,7 @@
 use std::{fs, path::PathBuf};
 
 use super::RunFolder;
-use crate::{Executor, Result, Reuse, RunDescription, hash_value, packages::PythonEnvironment};
+use crate::{Executor, Result, RunDescription, hash_value, packages::PythonEnvironment};
 
 /// Requirements, and the place where they are installed.
 pub struct LocalPackages {
@@ -24,7 +24,7 @@ impl LocalPackages {
     pub(super) fn install(&self, run: &RunDescription, executor: &Executor, announce: impl FnOnce()) -> Result<bool> {
         let lock = self.folder.lock(&run.name)?;
         let name = format!("packages/pins-{:016x}", hash_value(&self.requirements));
-        let pins = fs::read_to_string(self.folder.join(&name)).ok().filter(|_| run.reuse != Reuse::Nothing);
+        let pins = fs::read_to_string(self.folder.join(&name)).ok();
         if pins.as_ref().is_some_and(|pins| self.environment.has(&self.requirements, pins)) {
             return Ok(true);
         }

@@ -26,9 +26,11 @@ pub struct BucketAddress {
 }
 
 impl BucketAddress {
-    /// Returns true if a path on the command line is meant as an address.
+    /// Returns true if a path on the command line is meant as an address, even with a wrong scheme.
     pub fn is_meant(path: &std::path::Path) -> bool {
-        path.as_os_str().as_encoded_bytes().starts_with(SCHEME.as_bytes())
+        let text = path.to_string_lossy();
+        let is_scheme = |scheme: &str| !scheme.is_empty() && scheme.chars().all(|c| c.is_ascii_alphanumeric());
+        text.starts_with("s3:/") || text.split_once("://").is_some_and(|(scheme, _)| is_scheme(scheme))
     }
 
     /// Returns the prefix as a folder: empty, or with a slash at its end.
@@ -37,8 +39,8 @@ impl BucketAddress {
         if folder.is_empty() { String::new() } else { format!("{folder}/") }
     }
 
-    /// Returns the beginnings of keys to list, until one of them gives objects: a folder comes before other keys that
-    /// begin like its name.
+    /// Returns the beginnings of keys to list, until one of them gives objects: a folder comes before an object of
+    /// its name.
     pub fn list_prefixes(&self) -> Vec<String> {
         match self.prefix.find(['*', '?', '[', '{']) {
             Some(wildcard) => vec![self.prefix[..wildcard].to_owned()],
@@ -88,19 +90,21 @@ impl<'a> ObjectLister<'a> {
     pub fn new(address: &'a BucketAddress, save: Option<&BucketAddress>) -> Result<Self> {
         let saved = save.filter(|save| save.bucket == address.bucket).map(BucketAddress::to_folder);
         let pattern = address.prefix.as_bytes();
-        if saved == Some(address.to_folder()) && !is_pattern(pattern) {
-            let message = "--save names the folder of --each, so the results would become inputs";
+        if saved.as_ref().is_some_and(|saved| address.to_folder().starts_with(saved)) {
+            let message = "--save names a folder with the objects of --each, so the results would become inputs";
             return Err(Error::invalid(message, "save them in a folder of their own"));
         }
         let too_many = || Error::invalid(format!("the braces of {address} stand for too many patterns"), "");
         let patterns =
             if is_pattern(pattern) { expand_braces(pattern, MAX_PATTERNS).ok_or_else(too_many)? } else { vec![] };
-        let saved = saved.filter(|saved| !address.prefix.starts_with(saved));
         Ok(Self { address, patterns, saved, list: PieceList::new(PieceKind::Objects, MAX_OBJECTS)?, hidden: 0 })
     }
 
-    /// Adds an object, unless the address leaves it out. Returns false if it is the only one that the address names.
+    /// Adds an object, unless the address leaves it out. Returns false if the address names no later one.
     pub fn add(&mut self, key: &str, version: ObjectVersion) -> Result<bool> {
+        if self.patterns.is_empty() && key != self.address.prefix && !key.starts_with(&self.address.to_folder()) {
+            return Ok(false);
+        }
         let is_saved = self.saved.as_ref().is_some_and(|saved| key.starts_with(saved));
         let is_named = self.patterns.is_empty() || self.patterns.iter().any(|pattern| matches_key(pattern, key));
         if is_saved || !is_named {

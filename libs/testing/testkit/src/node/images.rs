@@ -97,7 +97,10 @@ impl Node {
             list_libraries(&programs).iter().map(Path::new).chain([Path::new(PYTHON), Path::new(&library)]),
         );
         // Python no longer needs this library, but compiled packages name it.
-        copy_into(&layer, [Path::new(&format!("/lib/{}-linux-gnu/libpthread.so.0", std::env::consts::ARCH))].into_iter());
+        copy_into(
+            &layer,
+            [Path::new(&format!("/lib/{}-linux-gnu/libpthread.so.0", std::env::consts::ARCH))].into_iter(),
+        );
         let config = json!({"Cmd": ["python3"], "Env": ["PATH=/usr/bin:/bin", "LANG=C.UTF-8"]});
         self.load_image(PYTHON_IMAGE, &config, &[&self.create_layer(BUSYBOX_IMAGE), &layer]);
     }

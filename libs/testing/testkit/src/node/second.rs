@@ -47,7 +47,7 @@ impl SecondNode {
         Self::start_with(cluster, NodeSettings::default()).await
     }
 
-    /// Adds one that evicts pods at 600 MiB of memory, and when its disk of 2 GiB is half full.
+    /// Adds one that evicts pods at 600 MiB of memory, and when its disk of 800 MiB, which counts as memory, is half full.
     pub async fn start_small(cluster: &Kubernetes) -> Option<Self> {
         let memory = std::fs::read_to_string("/proc/meminfo").ok()?;
         let mebibytes = memory.split_whitespace().nth(1)?.parse::<u64>().ok()? >> 10;
@@ -57,7 +57,7 @@ impl SecondNode {
             // By default, the node then refuses pods for five minutes.
             "evictionPressureTransitionPeriod": "1s",
         });
-        Self::start_with(cluster, NodeSettings { disk: "2g", kubelet, ..NodeSettings::default() }).await
+        Self::start_with(cluster, NodeSettings { disk: "800m", kubelet, ..NodeSettings::default() }).await
     }
 
     async fn start_with(cluster: &Kubernetes, settings: NodeSettings) -> Option<Self> {

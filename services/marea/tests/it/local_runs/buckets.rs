@@ -47,6 +47,19 @@ async fn objects_are_pieces_by_their_version_and_only_own_objects_are_replaced()
 
     assert_reports(&user.run("run gone --each s3://absent/in -- cat"), 2, &["has no such bucket"]);
     assert_reports(&user.run("run loop --each s3://lab/in --save s3://lab/in -- cat"), 2, &["would become inputs"]);
+    assert_reports(
+        &user.run("run loop --each s3://lab/in/**/*.txt --save s3://lab/in -- cat"),
+        2,
+        &["would become inputs"],
+    );
+    assert_reports(&user.run("run typo --each s3://lab/i -- cat"), 2, &["has no objects"]);
+    assert_reports(
+        &user.run("run typo --each here --save gs://lab/out -- cat"),
+        2,
+        &["expected an address such as s3://"],
+    );
+    let ran = user.run_shell("run loud --each s3://lab/in/ü#.txt", "echo $AWS_SECRET_ACCESS_KEY >&2; cat {}");
+    assert!(ran.out == "beta\n" && ran.err.contains("****") && !ran.err.contains(s3.secret()), "{}", ran.err);
     assert_eq!(user.list("."), ["here"], "copies of objects stay in the working folder");
     user.variables[1].1 = "wrong".to_owned();
     assert_reports(&user.run("run gone --each s3://lab/in -- cat"), 2, &["refuses this key"]);

@@ -52,6 +52,7 @@ fn a_script_names_its_packages_itself() {
     for command in ["python3 hash.py", "./hash.py"] {
         assert_eq!(user.run(&format!("run hashes --range 1..2 -- {command}")).out, HASHES);
     }
+    assert_reports(&user.run("run fixed --range 1..1 -- /usr/bin/python3 hash.py"), 1, &["which lacks the packages"]);
     user.variables[0].1 = "/usr/bin:/bin".to_owned();
     assert_reports(&user.run("run bare --range 1..1 -- python3 hash.py"), 1, &["because uv is missing"]);
 }

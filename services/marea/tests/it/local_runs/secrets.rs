@@ -22,11 +22,12 @@ fn a_secret_reaches_the_pieces_but_no_log_or_file_and_does_not_affect_reuse() {
 #[test]
 fn mistakes_with_secrets_are_named_without_the_value() {
     let mut user = User::new();
-    user.variables = vec![("API_KEY", "hunter2".to_owned())];
+    user.variables = vec![("API_KEY", "hunter2".to_owned()), ("LONG_KEY", "a-long-hunter2".to_owned())];
     let cases = [
         ("--secret API_KEY=hunter2", 2, "only the name of a variable"),
         ("--secret hunter2", 2, "not its value"),
         ("--secret ABSENT_KEY", 2, "ABSENT_KEY is empty, or not in your environment"),
+        ("--secret LONG_KEY --set URL=a-long-hunter2", 2, "contains the value of LONG_KEY"),
         ("--set API_KEY=hunter2", 0, "use --secret API_KEY"),
     ];
     for (options, code, expected) in cases {

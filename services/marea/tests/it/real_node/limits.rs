@@ -24,6 +24,17 @@ pub async fn idle_workers_end_within_seconds(user: &User<'_>) {
     user.delete("tail").await;
 }
 
+pub async fn a_revert_returns_to_the_result_of_its_command(user: &User<'_>) {
+    let run = async |word: &str| {
+        ok(user.run(&format!("run back --range 1..1 --image {BUSYBOX_IMAGE} -- echo {word}"), &[]).await)
+    };
+    assert_eq!([run("a").await, run("b").await], ["a 1\n", "b 1\n"]);
+    ok(user.run("status back --watch", &[]).await);
+    ok(user.run("revert back --to 1 --wait", &[]).await);
+    assert_eq!([ok(user.run("result back", &[]).await), run("a").await], ["a 1\n", "a 1\n"]);
+    user.delete("back").await;
+}
+
 /// With cgroups v2, the kernel kills all processes of a container. This node has v1, so the test does that.
 pub async fn a_run_whose_first_pieces_kill_whole_containers_ends_soon(user: &User<'_>) {
     let words = format!("run greedy --range 1..1000 --image {BUSYBOX_IMAGE} --workers 2 --memory 128Mi");
@@ -84,7 +95,7 @@ pub async fn a_full_storage_is_named(user: &User<'_>) {
     let ran = user
         .run(
             &format!("run flood --range 1..9 --image {BUSYBOX_IMAGE}"),
-            &["--shell", "head -c 20000000 /dev/urandom # {}"],
+            &["--shell", "echo {}; head -c 20000000 /dev/urandom"],
         )
         .await;
     assert_says(&ran.err, "the storage for tasks is full");

@@ -55,9 +55,8 @@ pub async fn pieces_that_exhaust_a_node_get_more_memory_or_fail(user: &User<'_>)
 
     let words =
         format!("run filling --range 1..3 --image {BUSYBOX_IMAGE} --workers 1 --spot --node marea.dev/spot=true");
-    let ran = user
-        .run(&words, &["--shell", "[ {} != 2 ] || { fallocate -l 1200000000 /tmp/fat; sleep 600; }; echo {}"])
-        .await;
+    let ran =
+        user.run(&words, &["--shell", "[ {} != 2 ] || { fallocate -l 380000000 /tmp/fat; sleep 600; }; echo {}"]).await;
     assert_says(&ran.err, "failed: 2: out of disk space: its node's disk was full");
     assert_says(&ran.err, "2 of 3 pieces done");
     Some(())

@@ -15,15 +15,21 @@ fn a_file_as_people_save_it_reads_like_a_clean_one() {
     for content in [clean.as_bytes(), windows.as_bytes(), &utf16, clean.replace('\n', "\r").as_bytes()] {
         assert_eq!(read_files(&[("r.txt", content)]).unwrap(), clean);
     }
+    let remote =
+        "--index-url https://example.org/simple\nlab @ git+https://example.org/lab.git\nsix; os_name == 'a/b'\n";
+    assert_eq!(read_files(&[("r.txt", remote.as_bytes())]).unwrap(), remote);
     assert_eq!(read_files(&[("r.txt", b"-r base.txt\nsix"), ("base.txt", b"numpy")]).unwrap(), "numpy\nsix\n");
 }
 
 #[test]
 fn lines_that_depend_on_other_files_are_refused() {
-    let cases: [(&[u8], &str); 5] = [
+    let cases: [(&[u8], &str); 8] = [
         (b"-r r.txt", "includes itself"),
         (b"-r gone.txt", "cannot read"),
         (b"-c pins.txt", "constraints"),
+        (b"--find-links wheels", "on this computer"),
+        (b"libs/lab", "on this computer"),
+        (b"lab-1.0-py3-none-any.whl", "on this computer"),
         (b"-e .", "on this computer"),
         (b"lab @ file:///src/lab", "on this computer"),
     ];

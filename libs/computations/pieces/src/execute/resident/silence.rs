@@ -49,8 +49,8 @@ pub(super) fn await_idle_activity(job: ResidentJob<'_>, pid: Pid) -> Activity {
 
 impl Resident {
     /// Returns why a piece fails with a second line. Fails if the `earlier` answers before its own may have shifted.
-    pub(super) fn blame_second_line(&self, text: &[u8], earlier: u64) -> Result<String> {
-        let line = show_line(text);
+    pub(super) fn blame_second_line(&self, job: ResidentJob<'_>, text: &[u8], earlier: u64) -> Result<String> {
+        let line = show_line(text, &job.executor.masker);
         if earlier > 0 && self.idle_activity != (Activity::Reading { is_alone: true }) {
             return Err(Error::ShiftedAnswers(format!("it printed a second line, {line}")));
         }
@@ -67,9 +67,10 @@ impl Resident {
         }
         self.wait(job, &[], Goal::Line, Some(Duration::ZERO))?;
         match self.pipes.as_ref().filter(|pipes| pipes.has_line()) {
-            Some(pipes) => {
-                Err(Error::ShiftedAnswers(format!("it printed a second line, {}", show_line(&pipes.stdout))))
-            }
+            Some(pipes) => Err(Error::ShiftedAnswers(format!(
+                "it printed a second line, {}",
+                show_line(&pipes.stdout, &job.executor.masker)
+            ))),
             None => Ok(()),
         }
     }
@@ -93,7 +94,7 @@ impl Resident {
             (Waited::Ended, _) => self.close(job),
             (_, has_line) => {
                 let rest = self.end(job, Duration::ZERO)?.filter(|_| has_line);
-                rest.map(|(_, output)| self.blame_second_line(&output, self.answers - 1)).transpose()
+                rest.map(|(_, output)| self.blame_second_line(job, &output, self.answers - 1)).transpose()
             }
         }
     }
@@ -133,6 +134,6 @@ impl Resident {
             ));
         }
         let is_extra = !output.is_empty() && output != Vec::from_iter(self.sent);
-        is_extra.then(|| self.blame_second_line(&output, self.answers.saturating_sub(1))).transpose()
+        is_extra.then(|| self.blame_second_line(job, &output, self.answers.saturating_sub(1))).transpose()
     }
 }

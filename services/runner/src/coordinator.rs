@@ -57,13 +57,11 @@ pub async fn run(task: Task) -> Result<ExitCode> {
 
 /// Leads the start while no other coordinator does. After a lapse of the lease, it continues from what is stored.
 async fn lead_alone(task: &Task, broker: &impl Broker, lease: &Lease) -> Result<RunStatus> {
-    let mut has_lapsed = false;
     loop {
         let Some(end) = lease.acquire().await? else { bail!("a later coordinator has taken over") };
         let lead = async {
             match task.store.read_status().await? {
-                // Without a lapse, the task was reverted to this start.
-                Some(status) if status.start > task.spec.start && has_lapsed => Ok(status),
+                Some(status) if status.start > task.spec.start => Ok(status),
                 Some(status) if status.start == task.spec.start && status.phase.has_ended() => Ok(status),
                 earlier => Coordinator::new(task, broker, earlier).lead().await,
             }
@@ -76,7 +74,6 @@ async fn lead_alone(task: &Task, broker: &impl Broker, lease: &Lease) -> Result<
             _ = keeper.join_next() => eprintln!("the lease has ended; waiting for the storage"),
             status = Box::pin(lead) => return status,
         }
-        has_lapsed = true;
     }
 }
 

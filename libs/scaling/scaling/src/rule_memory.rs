@@ -20,6 +20,9 @@ pub struct RuleMemory {
     /// Workload that the rule scaled in the previous round.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub workload: Option<WorkloadRef>,
+    /// Its `metadata.uid`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub uid: Option<String>,
     /// Pause that a person asked for.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub pause: Option<Pause>,
@@ -124,6 +127,13 @@ impl RuleMemory {
         self.pause = None;
         self.manual = None;
         if let Some(replicas) = replicas {
+            self.accept_replicas(replicas);
+        }
+    }
+
+    /// Accepts the replicas of a workload that was deleted and created again, because nobody has changed them.
+    pub fn follow_uid(&mut self, uid: &str, replicas: u32) {
+        if self.uid.replace(uid.to_owned()).is_some_and(|known| known != uid) {
             self.accept_replicas(replicas);
         }
     }

@@ -133,6 +133,7 @@ impl Controller {
         memory.follow_workload(&rule.definition.workload);
         memory.forget_interrupted_demand(now, rule.definition.check_every);
         if rule.definition.mode == Mode::Active {
+            memory.follow_uid(&workload.uid, workload.state.replicas);
             recover_step(&mut memory, workload);
             self.recover_missed_zero(rule, &mut memory, workload).await?;
         }

@@ -56,12 +56,7 @@ impl RunningStep<'_> {
             _ => self.session.list_remaining_pods(job["metadata"]["namespace"].as_str().unwrap_or_default()).await,
         };
         let Ok(pods) = pods else { return RunVerdict::Unknown };
-        let mut findings = inspect_pods(&spec, &pods);
-        if rendered.objects.len() == 1 {
-            // Counts only if the start is not complete, as after a revert to such a revision.
-            findings.obstacle =
-                Some("this revision has only reused a result that is gone; run its command again".to_owned());
-        }
+        let findings = inspect_pods(&spec, &pods);
         let judged = tokio::time::timeout(STORAGE_TIMEOUT, self.judge_run(&spec, &store, findings)).await;
         let is_late = |problem: &Problem| problem.message.starts_with("DeadlineExceeded");
         match (judged.unwrap_or_else(|late| Err(late.into())), &observation.verdict) {
@@ -79,7 +74,11 @@ impl RunningStep<'_> {
     }
 
     async fn judge_run(&self, spec: &RunSpec, store: &RunStore, findings: PodFindings<'_>) -> io::Result<RunVerdict> {
-        let status = store.read_status().await?.filter(|status| status.start == spec.start).unwrap_or_default();
+        let stored = store.read_status().await?;
+        if stored.as_ref().is_some_and(|status| status.start > spec.start) {
+            return Ok(RunVerdict::fail("a revert cannot bring back the result of a run; run its command again"));
+        }
+        let status = stored.filter(|status| status.start == spec.start).unwrap_or_default();
         match (status.phase, findings.obstacle) {
             (Phase::Done, _) => return Ok(RunVerdict::Fine),
             (Phase::Failed, _) => return Ok(RunVerdict::fail(status.summarize_failure())),

@@ -95,7 +95,7 @@ fn pieces_beyond_a_limit_fail_soon_with_their_cause() {
         let options = InstallationOptions { has_default_times: true, storage_size: Some("64m"), ..Default::default() };
         let installation = NodeInstallation::start_with(options).await?;
         limits::idle_workers_end_within_seconds(&User::new(&installation)).await;
-        limits::a_revert_returns_to_the_result_of_its_command(&User::new(&installation)).await;
+        limits::a_revert_never_passes_off_the_result_of_another_command(&User::new(&installation)).await;
         limits::a_run_whose_first_pieces_kill_whole_containers_ends_soon(&User::new(&installation)).await;
         limits::a_piece_that_exceeds_its_disk_fails(&User::new(&installation)).await;
         limits::the_limits_of_the_namespace_are_kept_and_a_waiting_run_can_be_stopped(&User::new(&installation)).await;

@@ -24,14 +24,18 @@ pub async fn idle_workers_end_within_seconds(user: &User<'_>) {
     user.delete("tail").await;
 }
 
-pub async fn a_revert_returns_to_the_result_of_its_command(user: &User<'_>) {
+pub async fn a_revert_never_passes_off_the_result_of_another_command(user: &User<'_>) {
     let run = async |word: &str| {
         ok(user.run(&format!("run back --range 1..1 --image {BUSYBOX_IMAGE} -- echo {word}"), &[]).await)
     };
-    assert_eq!([run("a").await, run("b").await], ["a 1\n", "b 1\n"]);
-    ok(user.run("status back --watch", &[]).await);
-    ok(user.run("revert back --to 1 --wait", &[]).await);
-    assert_eq!([ok(user.run("result back", &[]).await), run("a").await], ["a 1\n", "a 1\n"]);
+    for word in ["a", "b"] {
+        assert_eq!(run(word).await, format!("{word} 1\n"));
+        ok(user.run("status back --watch", &[]).await);
+    }
+    assert_eq!(user.run("revert back --to 1 --wait", &[]).await.code, 1);
+    let result = user.run("result back", &[]).await;
+    assert_says(&result.err, "run its command again");
+    assert_eq!((result.code, run("a").await.as_str()), (1, "a 1\n"));
     user.delete("back").await;
 }
 

@@ -84,9 +84,9 @@ impl RunningStep<'_> {
         }
         match self.step.action.clone() {
             StepAction::Revert { to, problems, .. } => Box::pin(self.revert(to, problems)).await,
-            StepAction::CheckHealth => self.check_health().await,
+            StepAction::CheckHealth => Box::pin(self.check_health()).await,
             // Only Apply arrives here: deletions returned above, and the handler runs last checks itself.
-            StepAction::Apply | StepAction::Delete { .. } | StepAction::LastCheck => self.apply().await,
+            StepAction::Apply | StepAction::Delete { .. } | StepAction::LastCheck => Box::pin(self.apply()).await,
         }
     }
 

@@ -87,10 +87,10 @@ pub async fn run_computation(
         SentComputation::Command(sent) => {
             secrets = sent.secrets.clone();
             let place = Place { tenant, target: &options.target, last: None, is_dry_run: query.dry_run };
-            Box::pin(service.write_command_run(sent, place)).await?
+            Box::pin(service.write_command_run(*sent, place)).await?
         }
         SentComputation::Programs(computation) => {
-            let computation = service.choose_servers(computation, &[]);
+            let computation = service.choose_servers(*computation, &[]);
             accept_files(write_manifests(&computation), &computation, tenant)?
         }
     };
@@ -157,10 +157,10 @@ pub async fn rerun_computation(
             let (history, command) = service.read_history(&key).await?;
             let target = resolve_target(&history, &command, options.clone()).await?.target;
             let place = Place { tenant, target: &target, last: Some((&key, &last)), is_dry_run: query.dry_run };
-            Box::pin(service.write_command_run(sent, place)).await?
+            Box::pin(service.write_command_run(*sent, place)).await?
         }
         SentComputation::Programs(computation) => {
-            let computation = service.choose_servers(computation, &last);
+            let computation = service.choose_servers(*computation, &last);
             let after_workers = service.has_completed_splitter(&key, &computation.name).await?;
             // Used only if something has changed since the last run. Must then differ from the texts of all earlier
             // runs, because Marea never repeats a Job.

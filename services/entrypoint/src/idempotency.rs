@@ -38,7 +38,8 @@ pub fn hash_sent_computation(sent: &SentComputation) -> String {
     match sent {
         SentComputation::Programs(computation) => hash_computation(computation),
         // Without the secrets, because a stored hash would allow guessing them.
-        SentComputation::Command(SentRun { run, files, .. }) => {
+        SentComputation::Command(sent) => {
+            let SentRun { run, files, .. } = &**sent;
             let json = serde_json::to_vec(&(run, list_attached(files).0)).expect("a computation has only text as keys");
             to_hex(&Sha256::digest(json))
         }

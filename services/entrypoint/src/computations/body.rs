@@ -36,8 +36,8 @@ const FILE_PARTS: [(&str, FileRole); 6] = [
 #[serde(untagged)]
 #[expect(dead_code, reason = "only the schema is used; `read_computation` reads the body")]
 pub enum AnyComputation {
-    Programs(Computation),
-    Command(CommandRun),
+    Programs(Box<Computation>),
+    Command(Box<CommandRun>),
 }
 
 /// Computation with input files.
@@ -71,8 +71,8 @@ pub struct ComputationForm {
 
 /// Computation in a request, with its files.
 pub enum SentComputation {
-    Programs(Computation),
-    Command(SentRun),
+    Programs(Box<Computation>),
+    Command(Box<SentRun>),
 }
 
 /// Command in a request.
@@ -146,11 +146,8 @@ async fn parse_computation(
             .iter()
             .any(|field| fields.contains_key(*field))
     {
-        return Ok(SentComputation::Command(SentRun {
-            run: Json::from_request(request, &()).await?.0,
-            files,
-            secrets,
-        }));
+        let Json(run) = Json::from_request(request, &()).await?;
+        return Ok(SentComputation::Command(Box::new(SentRun { run, files, secrets })));
     }
     let Json(computation) = Json::from_request(request, &()).await?;
     if let Some((name, _)) = FILE_PARTS[1..].iter().find(|(_, role)| files.iter().any(|file| file.role == *role)) {
@@ -160,7 +157,7 @@ async fn parse_computation(
         return Err(unexpected_part("secrets"));
     }
     let inputs = files.into_iter().map(|file| InputFile { name: file.path, content: file.content.into() }).collect();
-    Ok(SentComputation::Programs(Computation { inputs, ..computation }))
+    Ok(SentComputation::Programs(Box::new(Computation { inputs, ..computation })))
 }
 
 fn unexpected_part(name: &str) -> HttpError {

@@ -101,8 +101,9 @@ async fn data_of_released_versions_opens_whole_and_can_be_continued() {
 
 async fn check_computation_and_versions(opened: &Opened) {
     let is_paused = || {
-        let rules = ok(opened.run(&["scaling", "list"]));
-        std::future::ready(rules.contains("paused").then_some(()).ok_or(rules))
+        // Fails until the autoscaler is elected.
+        let rules = opened.run(&["scaling", "list"]);
+        std::future::ready(rules.out.contains("paused").then_some(()).ok_or(rules.out + &rules.err))
     };
     testkit::until("the rule is shown as paused", Duration::from_secs(60), is_paused).await.expect("in time");
     let board = ok(opened.run(&["versions"]));

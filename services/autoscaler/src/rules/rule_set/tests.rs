@@ -54,6 +54,6 @@ fn a_tenant_has_a_limited_number_of_rules() {
     let merge = |namespace| RuleSet::merge(texts.iter().map(|text| (namespace, text)));
     let set = merge(Some("shop"));
     assert_eq!((set.rules.len(), set.problems.len()), (MAX_TENANT_RULES, 1));
-    assert!(set.problems[0].message.contains("at most 100 rules"), "{:?}", set.problems);
+    assert!(set.problems[0].message.contains("at most 300 rules"), "{:?}", set.problems);
     assert_eq!(merge(None).rules.len(), MAX_TENANT_RULES + 1, "the administrator has no limit");
 }

@@ -18,6 +18,7 @@ mod corpus;
 mod folder;
 mod gateway;
 mod http;
+mod keycloak;
 mod kubernetes;
 pub mod manual;
 mod mongo;
@@ -41,6 +42,7 @@ pub use corpus::{corpus, workspace};
 pub use folder::Folder;
 pub use gateway::Gateway;
 pub use http::http;
+pub use keycloak::Keycloak;
 pub use kubernetes::{Kubernetes, KubernetesOptions};
 pub use mongo::{Mongo, MongoReplicaSet, ShardedMongo};
 pub use node::{

@@ -71,11 +71,16 @@ pub fn cache_folder() -> PathBuf {
 /// # Panics
 /// If one is missing and `CI=true`.
 pub fn find_programs<const N: usize>(names: [&str; N]) -> Option<[PathBuf; N]> {
+    find_programs_of("install.sh", names)
+}
+
+/// Like [`find_programs`], for programs that `script` in the folder `servers` installs.
+pub(crate) fn find_programs_of<const N: usize>(script: &str, names: [&str; N]) -> Option<[PathBuf; N]> {
     let found = names.map(find_program);
     let missing: Vec<&str> =
         names.iter().zip(&found).filter(|(_, path)| path.is_none()).map(|(name, _)| *name).collect();
     if !missing.is_empty() {
-        report_skipped(&format!("not installed: {} (run libs/testing/testkit/servers/install.sh)", missing.join(", ")));
+        report_skipped(&format!("not installed: {} (run libs/testing/testkit/servers/{script})", missing.join(", ")));
         return None;
     }
     Some(found.map(|path| path.expect("none is missing")))

@@ -1,0 +1,132 @@
+#!/usr/bin/env bash
+# Installs the servers that only `make test-all` starts: Java and OpenSearch from conda-forge, Keycloak by Maven, and
+# Alertmanager from Debian's package, which is only unpacked, so that no service starts. Everything is cached by
+# version, next to the servers of install.sh. Arguments choose among keycloak, opensearch and alertmanager; the default
+# is all. Exits with 3 if something is missing that the script does not install, and lists it.
+set -euo pipefail
+[[ ${1:-} != -h && ${1:-} != --help ]] || { sed -n '2,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"; exit 0; }
+
+cache=${MAREA_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/marea}
+java=21
+keycloak=26.7.3
+opensearch=3.5.0
+dependency_plugin=org.apache.maven.plugins:maven-dependency-plugin:3.8.1
+java_home=$cache/java-$java/lib/jvm
+missing=()
+
+say() { printf '[further] %s\n' "$*" >&2; }
+has() { command -v "$1" >/dev/null 2>&1; }
+
+# install_conda FOLDER ARGUMENT...: installs packages from conda-forge into a folder of their own.
+install_conda() {
+  local folder=$1
+  shift
+  [[ ! -e $folder/whole ]] || return 0
+  has micromamba || { missing+=("micromamba, which installs $1 from conda-forge"); return 0; }
+  say "installing $1"
+  rm -rf "$folder"
+  micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$folder" "$@" >&2
+  touch "$folder/whole"
+}
+
+# write_starter NAME HOME: writes the commands on standard input as a script into the cache's bin. They find Java in
+# `$JAVA_HOME` and the server in `$home`.
+write_starter() {
+  { printf '#!/usr/bin/env bash\nset -euo pipefail\nexport JAVA_HOME=%q\nhome=%q\n' "$java_home" "$2"; cat; } \
+    >"$cache/bin/$1.new"
+  chmod +x "$cache/bin/$1.new"
+  mv "$cache/bin/$1.new" "$cache/bin/$1"
+}
+
+install_keycloak() {
+  local folder=$cache/keycloak-$keycloak
+  install_conda "$cache/java-$java" "openjdk=$java"
+  [[ -d $java_home ]] || return 0
+  if [[ ! -e $folder/whole ]]; then
+    has mvn || { missing+=("Maven, which downloads Keycloak"); return 0; }
+    say "installing Keycloak $keycloak"
+    rm -rf "$folder"
+    mkdir -p "$folder/download"
+    # Maven's own settings choose the repository.
+    (cd "$folder/download" && mvn --batch-mode --quiet -Dmaven.repo.local=repository "$dependency_plugin:copy" \
+      "-Dartifact=org.keycloak:keycloak-quarkus-dist:$keycloak:tar.gz" -DoutputDirectory="$PWD" >&2)
+    tar -xzf "$folder"/download/*.tar.gz -C "$folder" --strip-components=1
+    rm -rf "$folder/download"
+    # With `start --optimized` and a database in memory, tests share this folder. The provider `sssd` would connect to the
+    # machine's D-Bus.
+    JAVA_HOME=$java_home "$folder/bin/kc.sh" build --db=dev-mem --spi-storage--sssd--enabled=false >&2
+    touch "$folder/whole"
+  fi
+  write_starter keycloak "$folder" <<'SCRIPT'
+exec "$home/bin/kc.sh" "$@"
+SCRIPT
+}
+
+install_opensearch() {
+  local folder=$cache/opensearch-$opensearch
+  install_conda "$cache/java-$java" "openjdk=$java"
+  # Its only dependency is Java.
+  install_conda "$folder" "opensearch=$opensearch" --no-deps
+  [[ -d $java_home && -e $folder/whole ]] || return 0
+  # Usage: opensearch-in FOLDER OPTION... OpenSearch writes into its own folder, so each server gets a copy. It does
+  # not run as root, and other users may be unable to read root's cache, so root copies Java, too.
+  write_starter opensearch-in "$folder/libexec/opensearch" <<'SCRIPT'
+cd "$1"
+shift
+copy() { cp -al "$1" "$2" 2>/dev/null || { rm -rf "$2"; cp -a "$1" "$2"; }; }
+mkdir config data logs plugins tmp
+cp "$home"/config/* config/
+for part in agent bin lib modules; do copy "$home/$part" "$part"; done
+export OPENSEARCH_HOME=$PWD OPENSEARCH_PATH_CONF=$PWD/config OPENSEARCH_TMPDIR=$PWD/tmp OPENSEARCH_JAVA_HOME=$JAVA_HOME
+[[ $(id -u) -eq 0 ]] || exec bin/opensearch "$@"
+copy "${JAVA_HOME%/lib/jvm}" java
+chown nobody .
+chown -R nobody config data logs plugins tmp
+OPENSEARCH_JAVA_HOME=$PWD/java/lib/jvm exec setpriv --reuid=nobody --regid="$(id -g nobody)" --clear-groups bin/opensearch "$@"
+SCRIPT
+}
+
+# Prefers the version of Debian trixie, whose source install.sh adds on older releases.
+install_alertmanager() {
+  local package=prometheus-alertmanager templates=/usr/share/prometheus/alertmanager version folder
+  has apt-get || { missing+=("Alertmanager: put $package on PATH"); return 0; }
+  version=$(apt-cache madison $package | awk '{print $3}' | sort -V | tail -n 1)
+  [[ -n $version ]] || { missing+=("Alertmanager: apt does not know $package; run apt-get update"); return 0; }
+  folder=$cache/alertmanager-$version
+  if [[ ! -e $folder/whole ]]; then
+    say "unpacking Alertmanager $version"
+    rm -rf "$folder"
+    mkdir -p "$folder"
+    (cd "$folder" && apt-get -qq -o APT::Sandbox::User=root -o Acquire::Retries=3 download "$package=$version" >&2)
+    dpkg -x "$folder"/*.deb "$folder"
+    rm "$folder"/*.deb
+    touch "$folder/whole"
+  fi
+  ln -sf "$folder/usr/bin/$package" "$cache/bin/$package"
+  # Debian's build reads its default templates from this fixed place.
+  [[ ! -e $templates/default.tmpl ]] || return 0
+  [[ $(id -u) -eq 0 ]] || { missing+=("Alertmanager's templates: copy $folder$templates to $templates"); return 0; }
+  install -D --mode 644 --target-directory $templates "$folder$templates"/*.tmpl
+}
+
+servers=("$@")
+[[ $# -gt 0 ]] || servers=(keycloak opensearch alertmanager)
+mkdir -p "$cache/bin"
+if has flock; then
+  exec 9>"$cache/.further-lock"
+  flock -n 9 || { say "waiting for another run"; flock 9; }
+fi
+for server in "${servers[@]}"; do
+  case $server in
+    keycloak) install_keycloak ;;
+    opensearch) install_opensearch ;;
+    alertmanager) install_alertmanager ;;
+    *) say "unknown server $server; expected keycloak, opensearch or alertmanager"; exit 2 ;;
+  esac
+done
+if [[ ${#missing[@]} -gt 0 ]]; then
+  say "missing:"
+  printf '  %s\n' "${missing[@]}" >&2
+  exit 3
+fi
+say "everything is installed, in $cache"

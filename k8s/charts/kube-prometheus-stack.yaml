@@ -36,8 +36,8 @@ grafana:
     dashboards: {enabled: true, label: grafana_dashboard, searchNamespace: ALL}
 prometheus:
   prometheusSpec:
-    # Address for links in alerts. It must be reachable from browsers.
-    externalUrl: https://prometheus.marea.example.org
+    # Address for links in alerts. Prometheus has no public route, so this is the address of `kubectl port-forward`.
+    externalUrl: http://localhost:9090
     scrapeInterval: 15s
     retention: 15d
     # Also selects objects without the label of the chart's release, such as Marea's.
@@ -53,10 +53,10 @@ prometheus:
           accessModes: [ReadWriteOnce]
           resources: {requests: {storage: 50Gi}}
 # Sends alerts by mail and chat, with links to the graph and the runbook. Create the Secret `marea-alertmanager`
-# separately, with the keys `smtp-password` and `chat-url`.
+# separately, with the keys `smtp-password` and `chat-url`. k8s/check-alerts tests this configuration.
 alertmanager:
   alertmanagerSpec:
-    externalUrl: https://alertmanager.marea.example.org
+    externalUrl: http://localhost:9093
     secrets: [marea-alertmanager]
   config:
     global:
@@ -99,14 +99,18 @@ alertmanager:
             send_resolved: true
             headers: {Subject: '{{ template "marea.title" . }}'}
             html: '{{ template "marea.html" . }}'
+  # Prometheus links to the table of a query (tab 1), so `marea.graph` chooses the graph. A message can list firing and
+  # resolved alerts together.
   templateFiles:
     marea.tmpl: |-
-      {{ define "marea.title" }}{{ .Status | toUpper }} {{ with .CommonLabels.environment }}{{ . }} {{ end }}{{ .CommonLabels.alertname }} ({{ len .Alerts }}){{ end }}
+      {{ define "marea.title" }}{{ .Status | toUpper }} {{ with .CommonLabels.environment }}{{ . }} {{ end }}{{ with .CommonLabels.cluster }}{{ . }} {{ end }}{{ .CommonLabels.alertname }} ({{ len (or .Alerts.Firing .Alerts) }}){{ end }}
+      {{ define "marea.summary" }}{{ if eq .Status "resolved" }}resolved: {{ end }}{{ .Annotations.summary }}{{ end }}
+      {{ define "marea.graph" }}{{ .GeneratorURL | reReplaceAll "g0.tab=1$" "g0.tab=0" }}{{ end }}
       {{ define "marea.runbook" }}{{ with .Annotations.runbook }}https://github.com/marea/marea/blob/main/{{ . }}{{ else }}{{ .Annotations.runbook_url }}{{ end }}{{ end }}
-      {{ define "marea.text" }}{{ range .Alerts }}{{ .Annotations.summary }}
-      <{{ .GeneratorURL }}|graph> · <{{ template "marea.runbook" . }}|runbook> · <https://grafana.marea.example.org/d/marea-pipeline|board>
+      {{ define "marea.text" }}{{ range .Alerts }}{{ template "marea.summary" . }}
+      <{{ template "marea.graph" . }}|graph> · <{{ template "marea.runbook" . }}|runbook> · <https://grafana.marea.example.org/d/marea-pipeline|board>
       {{ end }}{{ end }}
-      {{ define "marea.html" }}{{ range .Alerts }}<p><b>{{ .Labels.severity }}</b>: {{ .Annotations.summary }}<br>
+      {{ define "marea.html" }}{{ range .Alerts }}<p><b>{{ .Labels.severity }}</b>: {{ template "marea.summary" . }}<br>
       since {{ .StartsAt.UTC.Format "2006-01-02 15:04:05" }} UTC<br>
-      <a href="{{ .GeneratorURL }}">graph</a> · <a href="{{ template "marea.runbook" . }}">runbook</a></p>
+      <a href="{{ template "marea.graph" . }}">graph</a> · <a href="{{ template "marea.runbook" . }}">runbook</a></p>
       {{ end }}{{ end }}

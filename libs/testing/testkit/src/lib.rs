@@ -23,6 +23,7 @@ mod kubernetes;
 pub mod manual;
 mod mongo;
 mod node;
+mod opensearch;
 mod otlp;
 mod pod_runner;
 mod ports;
@@ -49,6 +50,7 @@ pub use node::{
     BUSYBOX_IMAGE, ContainerProcess, FullCluster, InstallationOptions, LOOPBACK_ADDRESS, Node, NodeInstallation,
     PYTHON_IMAGE, Registry, SecondNode, in_own_network,
 };
+pub use opensearch::OpenSearch;
 pub use otlp::{Otlp, Span};
 pub use pod_runner::PodRunner;
 pub use ports::free_port;

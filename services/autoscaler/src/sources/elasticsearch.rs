@@ -78,7 +78,7 @@ impl Source for Elasticsearch {
 
     async fn measure_pods(&self, query: &Query, pod_label: &str) -> Result<PodValues, SourceError> {
         let search = Search::new(query, &self.time_field)?;
-        self.search(query, search.body_per_pod(pod_label)).await?.read_pods(&search)
+        self.search(query, search.body_per_pod(pod_label)).await?.read_pods(&search, pod_label)
     }
 }
 
@@ -93,10 +93,16 @@ impl Elasticsearch {
     }
 
     async fn search(&self, query: &Query, body: Value) -> Result<SearchAnswer, SourceError> {
+        let index = query.setting("index");
         // A shard that fails would lower the value without notice.
-        let url =
-            self.http.build_url(&[query.setting("index"), "_search"], &[("allow_partial_search_results", "false")]);
+        let url = self.http.build_url(&[index, "_search"], &[("allow_partial_search_results", "false")]);
         let answer: SearchAnswer = self.http.post(url, "application/json", body.to_string()).await?.json()?;
-        answer.check_complete()
+        let answer = answer.check_complete()?;
+        // The server refuses an unknown name, but not a pattern without matches. `when_empty` must not turn a
+        // misspelled pattern into a number.
+        if answer.has_no_index() {
+            return Err(SourceError::NoData(format!("no open index matches `{index}`")));
+        }
+        Ok(answer)
     }
 }

@@ -18,8 +18,9 @@ use crate::address_guard::AddressGuard;
 /// Largest answer. A thousand pods with all their labels take half of it.
 const MAX_ANSWER_BYTES: usize = 4 * 1024 * 1024;
 /// Places at which servers put their message in a refusal, the most specific first.
-const MESSAGE_PATHS: [&str; 9] = [
+const MESSAGE_PATHS: [&str; 10] = [
     "/error/root_cause/0/reason",
+    "/error/caused_by/reason",
     "/error/reason",
     "/error/message",
     "/errors/0/message",

@@ -6,6 +6,7 @@ mod guards;
 mod http_json;
 mod kubernetes;
 pub mod mock;
+mod opensearch;
 mod prometheus;
 mod prometheus_outages;
 mod rabbitmq;

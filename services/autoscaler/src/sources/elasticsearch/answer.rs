@@ -22,6 +22,8 @@ pub(super) struct SearchAnswer {
 
 #[derive(Default, Deserialize)]
 struct Shards {
+    /// Includes the shards that the server skipped because they have no documents in the window.
+    total: Option<u32>,
     #[serde(default)]
     failed: u32,
     #[serde(default)]
@@ -55,6 +57,11 @@ impl SearchAnswer {
         Err(SourceError::incomplete(&reason))
     }
 
+    /// Returns true if the search found no index to read.
+    pub(super) fn has_no_index(&self) -> bool {
+        self.shards.total == Some(0)
+    }
+
     /// Returns the number of documents that match.
     pub(super) fn documents(&self) -> u64 {
         self.hits.total.value
@@ -65,8 +72,8 @@ impl SearchAnswer {
         &self.aggregations
     }
 
-    /// Returns the values per pod.
-    pub(super) fn read_pods(&self, search: &Search<'_>) -> Result<PodValues, SourceError> {
+    /// Returns the values per pod. `field` holds the pod's name.
+    pub(super) fn read_pods(&self, search: &Search<'_>, field: &str) -> Result<PodValues, SourceError> {
         let pods = &self.aggregations["pods"];
         if pods["sum_other_doc_count"].as_u64().is_some_and(|others| others > 0) {
             return Err(SourceError::UnexpectedAnswer(format!("more than {MAX_PODS} pods")));
@@ -79,6 +86,12 @@ impl SearchAnswer {
             Ok((pod.to_owned(), search.read_value(documents, find_aggregation(bucket)).unwrap_or(f64::NAN)))
         };
         let buckets = pods["buckets"].as_array().map(Vec::as_slice).unwrap_or_default();
+        // The server accepts an unknown field. With `when_empty`, all working pods would then look idle.
+        if buckets.is_empty() && self.documents() > 0 {
+            return Err(SourceError::UnexpectedAnswer(format!(
+                "no document has the field `{field}`; check `pod_label`"
+            )));
+        }
         Ok(add_up_pods(buckets.iter().map(read).collect::<Result<Vec<_>, SourceError>>()?))
     }
 }

@@ -1,5 +1,5 @@
-//! Elasticsearch. The real server cannot be installed for tests, so a small one gives the answers that its
-//! documentation shows.
+//! Elasticsearch, as a small server that gives the answers of its documentation. `opensearch.rs` has the long test
+//! against a real server.
 
 use axum::http::StatusCode;
 use scaling::{Measurement, MissingReason};
@@ -99,4 +99,21 @@ async fn an_answer_without_one_of_its_clusters_is_an_error() {
     let server = Mock::constant(incomplete).await;
     let error = find_error(&open(&rule_file(&server.url)), query(&[("index", "*:logs")])).await;
     assert!(error.contains("the answer is incomplete: a cluster was skipped"), "{error}");
+}
+
+#[tokio::test]
+async fn a_pattern_without_an_index_is_an_error() {
+    let mut nothing = answer(0, Value::Null);
+    nothing["_shards"] = json!({"total": 0, "successful": 0, "skipped": 0, "failed": 0});
+    let server = Mock::constant(nothing).await;
+    let error = find_error(&open(&rule_file(&server.url)), query(&[("index", "lgos-*")])).await;
+    assert_eq!(error, "no open index matches `lgos-*`");
+}
+
+#[tokio::test]
+async fn documents_without_the_name_of_a_pod_are_an_error() {
+    let server = Mock::constant(answer(4, json!({"pods": {"sum_other_doc_count": 0, "buckets": []}}))).await;
+    let pods = open(&rule_file(&server.url)).measure_pods(&query(&[("index", "logs")]), "pdo").await;
+    let expected = "unexpected answer: no document has the field `pdo`; check `pod_label`";
+    assert_eq!(pods, Err(MissingReason::Error(expected.to_owned())));
 }

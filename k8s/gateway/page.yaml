@@ -12,6 +12,7 @@ spec:
         - path: {type: PathPrefix, value: /tasks}
         - path: {type: PathPrefix, value: /upload}
         - path: {type: PathPrefix, value: /changes}
+        - path: {type: PathPrefix, value: /costs}
         - path: {type: PathPrefix, value: /standings}
         - path: {type: PathPrefix, value: /organize}
         - path: {type: PathPrefix, value: /autoscaling}

@@ -11,6 +11,10 @@ spec:
         - path: {type: PathPrefix, value: /tenants}
         - path: {type: PathPrefix, value: /tokens}
         - path: {type: PathPrefix, value: /dead-letters}
+        - path: {type: PathPrefix, value: /audit-log}
+        - path: {type: PathPrefix, value: /queue}
+        - path: {type: PathPrefix, value: /usage}
+        - path: {type: PathPrefix, value: /sessions}
         - path: {type: PathPrefix, value: /docs}
         - path: {type: Exact, value: /openapi.json}
       backendRefs: [{name: entrypoint, port: 8080}]

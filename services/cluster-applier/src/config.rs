@@ -20,6 +20,9 @@ bootstrap::settings! {
         targets: BTreeMap<String, String> = BTreeMap::new(),
         /// Namespaces to watch. If empty, all of them, which needs the right to watch all namespaces.
         watch_namespaces: Vec<String> = vec![],
+        /// Name of the LocalQueue of Kueue in each tenant's namespace, through which the pods of tasks go. If empty,
+        /// Marea does not use Kueue.
+        queue: String = String::new(),
         /// Maximum number of concurrent requests to one API server.
         in_flight: usize = 32,
         /// Seconds for which a new container without a readiness probe has to stay up on a real cluster before it counts
@@ -54,5 +57,7 @@ impl Config {
         let limits = Limits { in_flight: self.in_flight.max(1), ..Limits::default() };
         Engine::new(connection.client.clone(), limits)
             .with_stable_time(SignedDuration::from_secs(self.stable_seconds.into()))
+            .with_queue(&self.queue)
+            .measuring_pods()
     }
 }

@@ -7,6 +7,7 @@ mod plan;
 mod results;
 mod run_control;
 mod runs;
+mod tenants;
 mod uploads;
 
 use std::{sync::Arc, time::Duration};
@@ -42,6 +43,7 @@ struct InternalApi {
     servers: TaskServers,
     limiter: RateLimiter,
     known_uploads: uploads::KnownUploads,
+    known_queues: tenants::KnownQueues,
 }
 
 type Shared = State<Arc<InternalApi>>;
@@ -50,7 +52,14 @@ type Shared = State<Arc<InternalApi>>;
 pub fn routes(context: &Context, clusters: &Clusters, servers: &TaskServers) -> OpenApiRouter {
     let limiter = RateLimiter::new(MAX_REQUESTS_PER_SECOND, MAX_BURST);
     let (context, clusters, servers) = (context.clone(), clusters.clone(), servers.clone());
-    let api = Arc::new(InternalApi { context, clusters, servers, limiter, known_uploads: Default::default() });
+    let api = Arc::new(InternalApi {
+        context,
+        clusters,
+        servers,
+        limiter,
+        known_uploads: Default::default(),
+        known_queues: Default::default(),
+    });
     // These do not use the cluster, and an upload has thousands of parts.
     let storage = OpenApiRouter::new()
         .route("/internal/uploads/{tenant}", post(uploads::announce_upload))
@@ -58,7 +67,9 @@ pub fn routes(context: &Context, clusters: &Clusters, servers: &TaskServers) -> 
         .route("/internal/uploads/{tenant}/{id}/{part}", put(uploads::store_part))
         .route("/internal/runs/{id}/{part}", get(runs::read_run))
         .route("/internal/stops/{id}/{start}", put(run_control::request_stop))
-        .route("/internal/secrets/{tenant}/{id}", put(run_control::store_secrets));
+        .route("/internal/secrets/{tenant}/{id}", put(run_control::store_secrets))
+        // Limits its own requests to the cluster.
+        .route("/internal/queue/{tenant}", get(tenants::read_queue));
     OpenApiRouter::new()
         .routes(routes!(plan::plan_revision))
         .routes(routes!(diagnostics::explain_health))
@@ -66,6 +77,7 @@ pub fn routes(context: &Context, clusters: &Clusters, servers: &TaskServers) -> 
         .routes(routes!(results::read_result))
         .routes(routes!(kinds::look_up_kinds))
         .route("/internal/limits/{tenant}", get(run_control::read_limits))
+        .route("/internal/namespaces", post(tenants::read_namespaces))
         .layer(from_fn_with_state(api.clone(), limit_request))
         .merge(storage)
         .layer(from_fn_with_state(api.clone(), check_token))

@@ -48,6 +48,7 @@ mod step_handler;
 mod task_servers;
 mod task_step;
 mod unpruned;
+mod usage_writer;
 mod watcher;
 
 use std::sync::Arc;
@@ -96,11 +97,12 @@ pub async fn run_on(
     let deletion = SignedDuration::from_secs(config.rollback_seconds.into());
     let deadlines = Deadlines { deletion, give_up: DELETION_TIMEOUT };
     let bus = context.bus.clone();
+    let measuring = Box::pin(usage_writer::record_usage(context.clone(), &clusters, shutdown.clone()));
     let handler = Arc::new(StepHandler::new(context, clusters.clone(), servers.clone(), deadlines));
     let watcher = Watcher::new(handler.clone(), &clusters, config.watch_namespaces);
     let consuming = bus.consume(&CLUSTER_APPLIER, handler, shutdown.clone());
     let sweeping = sweep_uploads(servers.clone(), shutdown.clone());
-    tokio::join!(consuming, watcher.run(shutdown.clone()), sweeping, repair_redis_users(servers, shutdown));
+    tokio::join!(consuming, measuring, watcher.run(shutdown.clone()), sweeping, repair_redis_users(servers, shutdown));
 }
 
 /// Binds the internal interface and returns its server.

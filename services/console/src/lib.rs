@@ -87,7 +87,7 @@ struct ConsoleService {
 }
 
 /// Returns the page's routes: `/`, `/tasks/…`, `/standings/…`, `/organize/…`, `/autoscaling/…`, `/releases/…`,
-/// `/login`, `/assets/…`. Streams end on `stopping`.
+/// `/costs`, `/login`, `/assets/…`. Streams end on `stopping`.
 pub fn routes(config: &Config, stopping: CancellationToken) -> Result<Router, client::Error> {
     routes_in_process(config, ProcessFacts::default(), stopping)
 }
@@ -156,11 +156,15 @@ pub fn routes_in_process(
         .route("/tasks/{id}/revert", get(handlers::confirm::show_revert_form).post(handlers::confirm::revert_task))
         .route("/tasks/{id}/stop", axum::routing::post(handlers::confirm::stop_run))
         .route("/tasks/{id}/delete", get(handlers::confirm::show_delete_form).post(handlers::confirm::delete_task))
+        .route("/costs", get(handlers::costs::show_page))
+        .route("/costs/csv", get(handlers::costs::send_csv))
         .merge(contest_routes())
         .merge(handlers::organize::routes())
         .merge(scaling_routes())
         .merge(version_routes())
         .route("/login", get(handlers::login::show_form).post(handlers::login::log_in))
+        .route("/login/provider", get(handlers::provider_login::begin_login))
+        .route(handlers::provider_login::CALLBACK_PATH, get(handlers::provider_login::complete_login))
         .route("/logout", post(handlers::login::log_out))
         .layer(from_fn(error::show_errors))
         // A multipart form is larger than its files, because each part has headers.

@@ -1,8 +1,10 @@
 //! Administration of tenants, tokens and dead letters.
 
+mod audit_log;
 mod dead_letters;
 mod extra_kinds;
 mod namespaces;
+mod tenant_use;
 mod tenants;
 mod tokens;
 
@@ -15,6 +17,8 @@ pub fn routes() -> OpenApiRouter<EntrypointService> {
     OpenApiRouter::new()
         .routes(routes!(tenants::list_tenants))
         .routes(routes!(tenants::get_tenant, tenants::put_tenant, tenants::delete_tenant))
+        .routes(routes!(tenant_use::read_use))
+        .routes(routes!(audit_log::read_audit_log))
         .routes(routes!(tokens::list_tokens, tokens::create_token))
         .routes(routes!(tokens::revoke_token))
         .routes(routes!(dead_letters::list_dead_letters))

@@ -147,6 +147,7 @@ pub async fn rerun_computation(
     let origin = Origin::new(caller, &headers);
     let sent = read_computation(request).await?;
     let (computation_hash, tenant) = (Some(hash_sent_computation(&sent)), &origin.caller.tenant);
+    service.check_budget(tenant).await?;
     let last = service.read_last_run(&key, &sent).await?;
     let mut secrets = None;
     let sources = match sent {

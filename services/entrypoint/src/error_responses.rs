@@ -16,13 +16,13 @@ bootstrap::error_responses! {
 
     /// Responses of commands that create a task.
     pub CreationErrors {
-        403 => "The token lacks the scope, or the tenant has reached its limit of tasks.",
+        403 => "The token lacks the scope, or the tenant has reached its limit of tasks or its budget.",
         409 => "Another task has the name.",
     }
 
     /// Responses of commands that change a task.
     pub ChangeErrors {
-        403 => "The token lacks the scope.",
+        403 => "The token lacks the scope, or a run is refused because the tenant has used its budget.",
         404 => "The task does not exist.",
         412 => "Another revision is the latest one.",
     }
@@ -38,6 +38,14 @@ bootstrap::error_responses! {
         400 => "A parameter or a field of the computation is not valid.",
         415 => "The body is neither JSON nor multipart.",
         422 => "The idempotency key was used for another request, or no command can run here.",
+    }
+
+    /// Responses of the steps of a login.
+    pub LoginErrors {
+        401 => "The provider or Marea has refused the login.",
+        404 => "The installation has no provider.",
+        429 => "Too many logins at a time.",
+        503 => "The provider does not answer.",
     }
 
     /// Response of uploads.

@@ -1,4 +1,4 @@
-//! HTTP interface for tasks, tenants, tokens and dead letters.
+//! HTTP interface for tasks, usage, logins, tenants, tokens and dead letters.
 //!
 //! Each command is stored as a record and published as a message that contains only ids. The client receives 202 after
 //! a quorum of the broker has confirmed the message.
@@ -16,6 +16,7 @@ mod names;
 mod next_command;
 mod parameters;
 mod plan;
+mod queue;
 mod quota;
 mod read;
 mod replace;
@@ -24,18 +25,27 @@ mod result;
 mod run_progress;
 mod runs;
 mod secrets;
+mod sessions;
 mod submit;
 mod sweep;
 mod target;
 mod uploads;
+mod usage;
+mod visible;
 
 use std::{collections::BTreeMap, net::SocketAddr, ops::Deref, sync::Arc, time::Duration};
 
-use bootstrap::{ApplierClient, Context, app, listen, serve};
+use bootstrap::{ApplierClient, Context, Secret, app, listen, serve};
 use domain::TenantName;
 use tasks::TaskFinder;
 use tokio_util::sync::CancellationToken;
 use utoipa_axum::{router::OpenApiRouter, routes};
+
+use crate::sessions::Sessions;
+pub use crate::{
+    sessions::{GroupRule, Issuer},
+    usage::Prices,
+};
 
 /// Published image of this version's runner.
 pub const DEFAULT_RUNNER_IMAGE: &str = concat!("ghcr.io/marea/runner:v", env!("CARGO_PKG_VERSION"));
@@ -55,6 +65,27 @@ bootstrap::settings! {
         spot_workers: bool = false,
         /// Seconds between sweeps of abandoned records; 0 disables them.
         sweep_seconds: u64 = 3600,
+        /// Prices of a reserved hour, as `cpu=0.03,memory=0.004,gpu=0.35`. Memory counts in GiB. `spot_cpu`,
+        /// `spot_memory` and `spot_gpu` apply on spot nodes.
+        prices: Prices = Prices::default(),
+        /// Currency of prices and budgets.
+        currency: String = "USD".into(),
+        /// Address of the OpenID Connect provider at which people log in; empty for none.
+        oidc_issuer: Issuer = Issuer::default(),
+        /// Id of Marea's client at the provider.
+        oidc_client_id: String = "marea".into(),
+        /// Secret of that client; empty for a public client.
+        oidc_client_secret: Secret = Secret::default(),
+        /// Scopes to ask the provider for, in addition to `openid`.
+        oidc_scopes: Vec<String> = vec!["profile".into(), "email".into()],
+        /// Claim of the ID token that lists a person's groups.
+        oidc_groups_claim: String = "groups".into(),
+        /// What the members of groups may do, each as `GROUP=TENANT:read+write`.
+        oidc_groups: Vec<GroupRule> = vec![],
+        /// Seconds within which a person loses access after the provider has removed them; at least 4.
+        oidc_check_seconds: u64 = 300,
+        /// Hours after which a person has to log in again; from 1 to 8784.
+        oidc_session_hours: u64 = 168,
     }
 }
 
@@ -69,6 +100,11 @@ struct ServiceParts {
     runner_image: String,
     spot_workers: bool,
     known_tasks: quota::KnownTasks,
+    meter: usage::Meter,
+    prices: Prices,
+    currency: String,
+    known_costs: usage::KnownCosts,
+    sessions: Option<Sessions>,
 }
 
 impl EntrypointService {
@@ -82,6 +118,11 @@ impl EntrypointService {
             runner_image: config.runner_image.clone(),
             spot_workers: config.spot_workers,
             known_tasks: quota::KnownTasks::default(),
+            meter: usage::Meter::new(context.records.clone()),
+            prices: config.prices.clone(),
+            currency: config.currency.clone(),
+            known_costs: usage::KnownCosts::default(),
+            sessions: Sessions::new(context, config),
         }))
     }
 
@@ -117,22 +158,26 @@ pub fn routes(context: &Context, config: &Config) -> OpenApiRouter {
         .routes(routes!(runs::read_tail))
         .routes(routes!(runs::read_records))
         .routes(routes!(result::read_result))
+        .routes(routes!(queue::list_queue))
+        .routes(routes!(usage::read_usage))
+        .merge(sessions::routes())
         .merge(admin::routes())
         .with_state(EntrypointService::new(context, config))
 }
 
-/// Serves requests and sweeps abandoned records until `shutdown`.
+/// Serves requests, sweeps abandoned records and renews logins until `shutdown`.
 pub async fn run(context: Context, config: Config, shutdown: CancellationToken) -> anyhow::Result<()> {
     let sweeping = sweep::sweep_regularly(&context, Duration::from_secs(config.sweep_seconds), shutdown.clone());
+    let renewing = Box::pin(sessions::renew_regularly(Sessions::new(&context, &config), shutdown.clone()));
     let serving = async {
         let Some(address) = config.listen else { return anyhow::Ok(()) };
         let listener = listen(&context, address).await?;
         serve(listener, app(&context, routes(&context, &config)), shutdown.clone()).await;
         Ok(())
     };
-    // An error of the server also ends the sweeps.
+    // An error of the server also ends the other two.
     tokio::try_join!(serving, async {
-        sweeping.await;
+        tokio::join!(sweeping, renewing);
         Ok(())
     })
     .map(drop)

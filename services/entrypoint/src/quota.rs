@@ -112,33 +112,42 @@ impl KnownTasks {
 }
 
 impl EntrypointService {
-    /// Returns 403 if the tenant has reached its limit. Two concurrent requests may both succeed.
+    /// Returns 403 if the tenant has reached its limit or its budget. Two concurrent requests may both succeed.
     pub async fn check_quota(&self, tenant: &Tenant) -> Result<(), HttpError> {
         let limit = tenant.max_tasks as usize;
         if limit > 0 && self.has_tasks(&tenant.name, limit).await? {
             return Err(quota_exceeded(limit));
         }
-        Ok(())
+        self.check_budget(tenant).await
     }
 
     /// Returns true if the tenant has at least `minimum` tasks that are not deleted.
     pub async fn has_tasks(&self, tenant: &TenantName, minimum: usize) -> Result<bool, HttpError> {
         self.list_new_tasks(tenant).await?;
-        let candidates = self.known_tasks.existing(tenant);
         // If the tenant has created fewer tasks than the limit, or this process knows enough deleted ones, no task has
         // to be looked up.
-        if candidates.len() < minimum {
-            return Ok(false);
-        }
+        Ok(self.known_tasks.existing(tenant).len() >= minimum
+            && self.count_known_tasks(tenant, minimum).await? >= minimum)
+    }
+
+    /// Returns the number of the tenant's tasks that are not deleted.
+    pub async fn count_tasks(&self, tenant: &TenantName) -> Result<usize, HttpError> {
+        self.list_new_tasks(tenant).await?;
+        self.count_known_tasks(tenant, usize::MAX).await
+    }
+
+    /// Counts the listed tasks that are not deleted, and stops when it has found `enough`.
+    async fn count_known_tasks(&self, tenant: &TenantName, enough: usize) -> Result<usize, HttpError> {
+        let candidates = self.known_tasks.existing(tenant);
         let mut existing = 0;
         for ids in candidates.chunks(CONCURRENT_READS) {
             let reads = ids.iter().map(|id| self.is_task_deleted(TaskKey { tenant: tenant.clone(), id: *id }));
             existing += try_join_all(reads).await?.into_iter().filter(|is_deleted| !is_deleted).count();
-            if existing >= minimum {
-                return Ok(true);
+            if existing >= enough {
+                break;
             }
         }
-        Ok(false)
+        Ok(existing)
     }
 
     /// Lists the tasks that this process does not know yet.

@@ -14,7 +14,7 @@ use bootstrap::{
     },
 };
 use computation::{RUN_STOPPED, RunSpec, is_repetition, read_run_spec};
-use domain::{Revision, TaskKey, TaskStatus, TenantName, access::Scope};
+use domain::{Revision, TaskKey, TaskStatus, TenantName, access::Scope, object::QUEUED};
 use jiff::{SignedDuration, Timestamp};
 use pieces::{Phase, RunStatus};
 
@@ -55,7 +55,11 @@ pub async fn read_progress(
 ) -> Result<Json<RunStatus>, HttpError> {
     caller.require_scope(Scope::Read)?;
     let run = service.find_run_of(&caller.tenant.name, &id).await?;
-    Ok(Json(service.read_run_status(&run).await?))
+    let mut status = service.read_run_status(&run).await?;
+    if status.phase.has_ended() {
+        status.cost = service.read_run_cost(&run, &status).await;
+    }
+    Ok(Json(status))
 }
 
 /// Stop a computation
@@ -149,8 +153,19 @@ impl EntrypointService {
             let objects =
                 task.as_ref().filter(|task| task.health == domain::Health::Progressing).map(|task| &task.objects[..]);
             let has_workers = status.workers.last().is_some_and(|sample| sample.workers > 0);
-            status.waiting = spec.explain_waiting(objects.unwrap_or_default(), has_workers);
+            let objects = objects.unwrap_or_default();
+            let queued = match objects.iter().any(|object| object.reason == QUEUED) {
+                true => self.explain_place_in_queue(key).await,
+                false => None,
+            };
+            status.waiting = spec.explain_waiting(objects, has_workers, queued.as_deref());
         }
         Ok(status)
+    }
+
+    /// Returns what Kueue lets a task wait for; `None` also if that cannot be read.
+    async fn explain_place_in_queue(&self, key: &TaskKey) -> Option<String> {
+        let queue = self.read_queue(key.tenant.clone()).await.ok()?;
+        queue.iter().find(|task| task.id == key.id)?.describe_waiting()
     }
 }

@@ -10,11 +10,12 @@ use cli_base::options::GlobalOptions;
 use cli_contests::options::{BallotOptions, CastOptions, ContestCommand};
 #[cfg(feature = "full")]
 use cli_platform::options::{
-    ApplyOptions, CheckOptions, DeadLetterCommand, DiffOptions, GetOptions, RevertOptions, RotateOptions,
-    ScalingCommand, TenantCommand, TokenCommand, VersionsOptions,
+    ApplyOptions, AuditLogOptions, CheckOptions, DeadLetterCommand, DiffOptions, GetOptions, RevertOptions,
+    RotateOptions, ScalingCommand, TenantCommand, TokenCommand, VersionsOptions,
 };
 use cli_runs::options::{
-    ComputationOptions, DeleteOptions, ListOptions, LogsOptions, ResultOptions, StatusOptions, StopOptions,
+    ComputationOptions, DeleteOptions, ListOptions, LoginOptions, LogsOptions, QueueOptions, ResultOptions,
+    StatusOptions, StopOptions, UsageOptions,
 };
 #[cfg(feature = "full")]
 use cli_up::options::{FractalOptions, UpOptions};
@@ -78,6 +79,20 @@ pub enum Command {
     Revert(RevertOptions),
     /// Print the logs of a task's pods, or of the pieces of a run.
     Logs(LogsOptions),
+    /// Show the tasks whose pods run or wait on the cluster, and what they wait for.
+    ///
+    /// An administrator sees all tenants.
+    Queue(QueueOptions),
+    /// Show the reserved CPU hours, GiB hours and GPU hours of tasks, and their cost.
+    ///
+    /// An administrator sees all tenants.
+    Usage(UsageOptions),
+    /// Log in to a server with the account of your organization.
+    ///
+    /// Later commands for this server use the login, unless MAREA_TOKEN is set. It is kept in ~/.config/marea/sessions.
+    Login(LoginOptions),
+    /// End the login to a server.
+    Logout,
     /// Check manifests on this computer, by the same rules as the server.
     #[cfg(feature = "full")]
     Check(CheckOptions),
@@ -118,6 +133,9 @@ pub enum Command {
     #[command(subcommand)]
     #[cfg(feature = "full")]
     Token(TokenCommand),
+    /// Show who has changed tenants, tokens and contests (administrators only).
+    #[cfg(feature = "full")]
+    AuditLog(AuditLogOptions),
     /// Check the connection, the server and your access, and suggest fixes.
     ///
     /// With Compose and on Kubernetes, some parts cannot be checked from outside. The line `skipped` lists them.

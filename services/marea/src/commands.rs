@@ -4,8 +4,10 @@ use cli_base::{CommandResult, connect::create_client, options::GlobalOptions, ui
 #[cfg(feature = "full")]
 use cli_contests::{cast, contest, vote};
 #[cfg(feature = "full")]
-use cli_platform::{apply, check, dead_letter, diff, doctor, get, revert, rotate, scaling, tenant, token, versions};
-use cli_runs::{delete, list, logs, result, run, runs, status, stop};
+use cli_platform::{
+    apply, audit_log, check, dead_letter, diff, doctor, get, revert, rotate, scaling, tenant, token, versions,
+};
+use cli_runs::{delete, list, login, logs, queue, result, run, runs, status, stop, usage};
 #[cfg(feature = "full")]
 use contests::ContestKind;
 
@@ -34,6 +36,12 @@ pub async fn run(command: Command, global: &GlobalOptions, ui: &mut Ui) -> Comma
         #[cfg(feature = "full")]
         Command::Revert(options) => revert::run(&create_client(global)?, options, ui).await,
         Command::Logs(options) => logs::run(&options, global, ui).await,
+        Command::Queue(options) => queue::run(&create_client(global)?, &options, ui).await,
+        Command::Usage(options) => usage::run(&create_client(global)?, &options, ui).await,
+        Command::Login(options) => login::log_in(options, global, ui).await,
+        Command::Logout => login::log_out(global, ui).await,
+        #[cfg(feature = "full")]
+        Command::AuditLog(options) => audit_log::run(&create_client(global)?, &options, ui).await,
         #[cfg(feature = "full")]
         Command::Check(options) => check::run(&options, ui),
         #[cfg(feature = "full")]

@@ -14,7 +14,7 @@ use std::{
 };
 
 use anyhow::{Context as _, Result};
-use futures::StreamExt as _;
+use futures::{StreamExt as _, future::OptionFuture};
 use lapin::{
     Consumer,
     message::Delivery,
@@ -22,7 +22,10 @@ use lapin::{
 };
 use piece_store::{Death, DeathCause, Report};
 use pieces::{Ending, ListedPiece, Outcome, PieceId, Record, Step};
-use tokio::{sync::watch, time::sleep};
+use tokio::{
+    sync::watch,
+    time::{sleep, sleep_until},
+};
 
 pub use self::{marks::Marks, signs::HEARTBEAT_INTERVAL};
 use self::{outbox::Outbox, signs::SignSender, workspace::Workspace};
@@ -44,6 +47,8 @@ const IDLE_TIME: Duration = Duration::from_millis(20);
 const RELEASE_TIME: Duration = Duration::from_millis(500);
 /// Pause before the next attempt to connect, and after a message for newer workers.
 const RETRY_PAUSE: Duration = Duration::from_secs(1);
+/// Time that a running piece gets after SIGTERM, where Kueue may have preempted the worker. Pods have 30 s to end.
+const FINISH_TIME: Duration = Duration::from_secs(10);
 /// Exit code after SIGTERM, as a shell reports it.
 const TERMINATED: u8 = 143;
 
@@ -84,6 +89,11 @@ async fn enforce_memory(workspace: Arc<Workspace>) {
     while let Some(pause) = workspace.memory.enforce(&workspace.executor) {
         sleep(pause).await;
     }
+}
+
+fn choose_finish_time() -> Duration {
+    let is_queued = std::env::var_os(computation::QUEUE_VARIABLE).is_some_and(|queue| !queue.is_empty());
+    if is_queued { FINISH_TIME } else { Duration::ZERO }
 }
 
 /// Returns the number of messages that a worker should hold, from its recent time per message.
@@ -304,6 +314,7 @@ impl Worker<'_> {
         let mut running = tokio::task::spawn_blocking(move || workspace.run(step, &pieces));
         let mut is_long = false;
         let mut revoked = Ok(());
+        let mut stop_at = None;
         let ran = loop {
             tokio::select! {
                 ran = &mut running => break ran?,
@@ -316,12 +327,21 @@ impl Worker<'_> {
                     revoked = self.revoke_last_result();
                     self.outbox.flush().await?;
                 }
-                Ok(()) = self.stopped.changed() => self.workspace.executor.stop(),
+                Ok(()) = self.stopped.changed() => stop_at = Some(tokio::time::Instant::now() + choose_finish_time()),
+                Some(()) = OptionFuture::from(stop_at.map(sleep_until)) => {
+                    stop_at = None;
+                    self.workspace.executor.stop();
+                }
             }
         };
+        // The piece has ended in time, and no further one may begin.
+        let has_finished = stop_at.is_some() && !choose_finish_time().is_zero();
+        if stop_at.is_some() {
+            self.workspace.executor.stop();
+        }
         let ran = revoked.and(self.revoke_last_result()).and(ran);
         // After SIGTERM, the mark counts if the pod was evicted, or if the piece has sent the signal.
-        if !self.is_stopped() {
+        if has_finished || !self.is_stopped() {
             self.marks.clear()?;
         }
         match ran {

@@ -4,7 +4,7 @@ use std::{env, time::Duration};
 
 use client::Client;
 
-use crate::{failure::Failure, options::GlobalOptions, report};
+use crate::{failure::Failure, options::GlobalOptions, report, session_file::SessionFile};
 
 /// Time for which a request is repeated after a 503 or a lost connection; a rolling update of the server takes less.
 pub const RETRY_TIME: Duration = Duration::from_secs(20);
@@ -21,12 +21,20 @@ fn warn_about_variables() {
     }
 }
 
-/// Creates the client of the server that the options name, with the token of `MAREA_TOKEN`. Also warns about variables
-/// that are probably misspelled.
+/// Creates the client of the server that the options name, with the token of `MAREA_TOKEN`, or else that of `marea
+/// login`. Also warns about variables that are probably misspelled.
 pub fn create_client(global: &GlobalOptions) -> Result<Client, Failure> {
     warn_about_variables();
     // A token has ASCII characters only: other bytes are replaced, and the client refuses the token.
     let token = env::var_os("MAREA_TOKEN").map(|token| token.to_string_lossy().into_owned());
-    let token = token.filter(|token| !token.is_empty());
-    Ok(Client::new(&global.server, token)?)
+    if let Some(token) = token.filter(|token| !token.is_empty()) {
+        return Ok(Client::new(&global.server, Some(token))?);
+    }
+    let client = Client::new(&global.server, None)?;
+    let Some(file) = SessionFile::find(&client.server()) else { return Ok(client) };
+    let token = file.read_token().unwrap_or_else(|error| {
+        report!("warning: the login in {} is not used: {error}", file.path().display());
+        None
+    });
+    Ok(client.with_token(token))
 }

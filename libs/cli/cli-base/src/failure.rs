@@ -188,7 +188,10 @@ pub fn describe_error(error: &client::Error) -> String {
 /// status 403 are about limits, for example, and explain themselves.
 pub fn suggest_token(error: &client::Error) -> Option<&'static str> {
     match error.status() {
-        Some(401) => Some("set MAREA_TOKEN to a token; an administrator creates one with `{marea} token create`"),
+        Some(401) if error.has_code("login-refused") => None,
+        Some(401) => Some(
+            "log in with `{marea} login`, or set MAREA_TOKEN to a token; an administrator creates one with `{marea} token create`",
+        ),
         Some(403) if error.has_code("missing-scope") => Some(
             "an administrator creates a token that has it with `{marea} token create --tenant NAME --scope SCOPE`; \
              tasks need the scopes read and write, and a tenant, which \

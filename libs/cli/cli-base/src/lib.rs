@@ -3,6 +3,7 @@
 pub mod connect;
 pub mod failure;
 pub mod options;
+pub mod session_file;
 pub mod shell;
 pub mod table;
 pub mod text_file;

@@ -1,6 +1,7 @@
 //! The commands of `marea` for manifests, scaling rules, versions and administration.
 
 pub mod apply;
+pub mod audit_log;
 pub mod check;
 pub mod dead_letter;
 pub mod diff;

@@ -5,7 +5,9 @@ mod manifests;
 mod scaling;
 mod versions;
 
-pub use admin::{DeadLetterCommand, ScopeName, TenantCommand, TenantOptions, TokenCommand, WITHDRAW_ALL};
+pub use admin::{
+    AuditLogOptions, DeadLetterCommand, ScopeName, TenantCommand, TenantOptions, TokenCommand, WITHDRAW_ALL,
+};
 pub use manifests::{ApplyOptions, CheckOptions, DiffOptions, GetOptions, PolicyName, RevertOptions, RotateOptions};
 pub use scaling::{CheckRulesOptions, ExplainOptions, PauseOptions, ReplayOptions, ScalingCommand};
 pub use versions::{RecordOptions, VersionsCommand, VersionsOptions};

@@ -1,5 +1,7 @@
 //! `tenant`: commands for tenants and their permissions.
 
+mod uses;
+
 use cli_base::{CommandResult, failure::Failure, options::OutputFormat, report, table::Table, ui::Ui};
 use client::Client;
 use domain::{ExtraKind, Tenant, TenantName, access::Policy};
@@ -11,10 +13,7 @@ use crate::options::{TenantCommand, TenantOptions, WITHDRAW_ALL};
 pub async fn run(client: &Client, command: TenantCommand, ui: &mut Ui) -> CommandResult {
     match command {
         TenantCommand::List => list(&client.tenants().await?, ui),
-        TenantCommand::Show { name } => print_tenant(
-            &client.tenant(name.as_str()).await.map_err(|e| Failure::with_list_hint(e, "tenant list"))?,
-            ui,
-        ),
+        TenantCommand::Show { name } => show_tenant(client, &name, ui).await,
         TenantCommand::Set { name, fields } => set_tenant(client, name, *fields, ui).await,
         TenantCommand::Delete { name } => {
             client.delete_tenant(name.as_str()).await.map_err(|e| Failure::with_list_hint(e, "tenant list"))?;
@@ -50,15 +49,17 @@ fn list_permissions(tenant: &Tenant) -> String {
     features.chain(kinds).collect::<Vec<_>>().join(",")
 }
 
-fn print_tenant(tenant: &Tenant, ui: &mut Ui) -> CommandResult {
+async fn show_tenant(client: &Client, name: &TenantName, ui: &mut Ui) -> CommandResult {
+    let tenant = client.tenant(name.as_str()).await.map_err(|e| Failure::with_list_hint(e, "tenant list"))?;
     if ui.format == OutputFormat::Name {
         return Ok(ui.print_line(&tenant.name)?);
     }
-    if !ui.print_json_or_yaml(tenant)? {
-        let value = serde_json::to_value(tenant).map_err(std::io::Error::other)?;
-        ui.print_text(&manifests::to_yaml(&value))?;
+    // These formats have only the settings, so that `PUT /tenants/{name}` accepts them.
+    if ui.print_json_or_yaml(&tenant)? {
+        return Ok(());
     }
-    Ok(())
+    ui.print_text(&manifests::to_yaml(&serde_json::to_value(&tenant).map_err(std::io::Error::other)?))?;
+    Ok(ui.print_text(&uses::describe_use(&tenant, &client.get_tenant_use(name.as_str()).await))?)
 }
 
 /// Creates a tenant, or changes the given settings of an existing one.
@@ -82,6 +83,7 @@ async fn set_tenant(client: &Client, name: TenantName, fields: TenantOptions, ui
         // The server has completed the definitions.
         tenant = client.tenant(tenant.name.as_str()).await?;
     }
+    uses::warn_about_namespaces(client, &tenant.name).await;
     let word = if is_new { "created" } else { "changed" };
     Ok(ui.print_result(&tenant, &tenant.name, format_args!("{word} tenant {}", tenant.name))?)
 }
@@ -117,6 +119,7 @@ fn apply_options(tenant: &mut Tenant, fields: TenantOptions) {
     tenant.max_queues = fields.max_queues.unwrap_or(tenant.max_queues);
     tenant.max_queue_bytes = fields.max_queue_bytes.unwrap_or(tenant.max_queue_bytes);
     tenant.max_storage_bytes = fields.max_storage_bytes.unwrap_or(tenant.max_storage_bytes);
+    tenant.monthly_budget = fields.monthly_budget.map_or(tenant.monthly_budget, |budget| budget.0);
     if let Some(account) = fields.service_account {
         tenant.service_account = Some(account).filter(|name| name != WITHDRAW_ALL);
     }

@@ -52,9 +52,10 @@ fn print_tokens(tokens: &[Token], ui: &mut Ui) -> CommandResult {
     }
     let mut table = Table::new(&["ID", "TENANT", "SCOPES", "EXPIRES", "NOTE"]);
     for token in tokens {
-        let scopes = token.scopes.iter().map(|s| format!("{s:?}").to_lowercase()).collect::<Vec<_>>().join(",");
+        let scopes = Scope::join(&token.scopes);
         let expires = token.expires.map_or("never".to_owned(), |end| end.to_string());
-        let cells = [&token.id, token.tenant.as_str(), &scopes, &expires, &token.note];
+        let note = token.person.as_ref().map_or_else(|| token.note.clone(), |person| format!("login of {person}"));
+        let cells = [&token.id, token.tenant.as_str(), &scopes, &expires, &note];
         table.row(cells.map(Into::into).into());
     }
     Ok(table.print(ui)?)

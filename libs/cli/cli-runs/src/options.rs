@@ -2,9 +2,11 @@
 
 mod computation;
 mod tasks;
+mod teams;
 
 pub use computation::{COMMON_RUN_OPTIONS, ComputationOptions, PieceOptions, ResultOptions, SaveOptions, StopOptions};
 pub use tasks::{
     DEFAULT_TIMEOUT, DeleteOptions, FailureReaction, ListOptions, LogsOptions, RevisionOptions, StatusOptions,
     WaitOptions,
 };
+pub use teams::{LoginOptions, QueueOptions, UsageOptions};

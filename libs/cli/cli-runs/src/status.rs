@@ -9,7 +9,7 @@ use cli_base::{
     options::{GlobalOptions, OutputFormat},
     table::{Table, cell},
     time::format_age,
-    ui::{Tone, Ui},
+    ui::{Tone, Ui, escape_controls},
 };
 use client::Client;
 use domain::{
@@ -175,6 +175,11 @@ fn print_head(status: &TaskStatus, ui: &mut Ui) -> CommandResult {
     ui.print_line(format_args!("state     {state} for {age}{reverted}"))?;
     ui.print_line(format_args!("health    {health}"))?;
     ui.print_line(format_args!("revision  {}{live}", status.desired_revision))?;
+    if let Some(actor) =
+        status.revisions.first().and_then(|revision| revision.actor.as_ref()).filter(|actor| *actor != "local")
+    {
+        ui.print_line(format_args!("sent by   {}", escape_controls(actor)))?;
+    }
     Ok(())
 }
 
@@ -315,8 +320,10 @@ mod tests {
             body,
         };
         let applied = FactBody::Applied { observed_version: 1, objects: vec![], kept: vec![], warnings: vec![] };
-        let mut facts =
-            vec![fact(0, FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None }), fact(5, applied)];
+        let mut facts = vec![
+            fact(0, FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None }),
+            fact(5, applied),
+        ];
         assert_eq!(state_since(&compute_status(&facts).expect("facts")), at(5));
         facts.push(fact(900, FactBody::Progress { observed_version: 2, health: Health::Degraded, objects: vec![] }));
         let status = compute_status(&facts).expect("facts");

@@ -78,13 +78,7 @@ impl ServiceConfigs {
     fn new(settings: &Settings, address: SocketAddr) -> Self {
         let own = format!("http://{}", own_address(address));
         Self {
-            entrypoint: entrypoint::Config {
-                listen: None,
-                applier_url: own.clone(),
-                runner_image: settings.own.runner_image.clone(),
-                spot_workers: settings.own.spot_workers,
-                ..entrypoint::Config::default()
-            },
+            entrypoint: entrypoint::Config { applier_url: own.clone(), ..settings.entrypoint.clone() },
             status: status_worker::Config { applier_url: own.clone(), ..settings.status.clone() },
             page: console::Config { server: own, ..settings.page.clone() },
         }

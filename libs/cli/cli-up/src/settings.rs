@@ -23,10 +23,6 @@ bootstrap::settings! {
         listen: SocketAddr = SocketAddr::from(([127, 0, 0, 1], 8080)),
         /// Context in the user's kubeconfig; empty for the simulated cluster.
         kube_context: String = String::new(),
-        /// Image with the runner, which a real cluster pulls for computations.
-        runner_image: String = entrypoint::DEFAULT_RUNNER_IMAGE.into(),
-        /// Whether the workers of computations prefer spot nodes, unless a computation says otherwise.
-        spot_workers: bool = false,
     }
 }
 
@@ -59,6 +55,8 @@ pub struct Settings {
     pub own: UpSettings,
     /// Settings that all services share.
     pub platform: Platform,
+    /// Settings of entrypoint.
+    pub entrypoint: entrypoint::Config,
     /// Settings of status-worker.
     pub status: status_worker::Config,
     /// Settings of cluster-applier.
@@ -109,6 +107,7 @@ impl Settings {
         [
             render_yaml(&self.own, |_| true),
             render_yaml(&self.platform, shared),
+            render_yaml(&self.entrypoint, shared),
             render_yaml(&self.status, shared),
             render_yaml(&self.applier, shared),
             render_yaml(&self.ingest, shared),
@@ -127,7 +126,11 @@ pub fn describe_settings_without_flags() -> String {
         .concat();
     let more = [autoscaler::Config::HELP, versions::Config::HELP, console::Config::HELP, Platform::HELP].concat();
     let own = UpSettings::HELP.iter().copied().filter(|(key, _)| *key != "data");
-    let wanted = own.chain(all).chain(more).filter(|(key, _)| is_used(key) && !FLAGS.contains(key));
+    let wanted = own
+        .chain(entrypoint::Config::HELP.iter().copied())
+        .chain(all)
+        .chain(more)
+        .filter(|(key, _)| is_used(key) && !FLAGS.contains(key));
     let lines = wanted.map(|(key, help)| format!("  {key:<18} {}\n", help.trim()));
     format!(
         "Settings without a flag, for the configuration file or as variables MAREA_<SETTING>:\n{}",
@@ -193,6 +196,7 @@ fn read(options: &UpOptions, variables: impl Iterator<Item = (String, String)>) 
     Ok(Settings {
         own: UpSettings { data: options.data.clone().unwrap_or(own.data), ..own },
         platform: layers.read_settings()?,
+        entrypoint: entrypoint::Config { listen: None, ..layers.read_settings()? },
         status: status_worker::Config { listen: None, ..layers.read_settings()? },
         applier: cluster_applier::Config { listen: None, ..layers.read_settings()? },
         ingest: ingest::Config { listen: None, ..layers.read_settings()? },
@@ -203,10 +207,10 @@ fn read(options: &UpOptions, variables: impl Iterator<Item = (String, String)>) 
     })
 }
 
-/// Returns every setting that a service in this process uses. entrypoint and yaml-manager are missing: `up` sets their
-/// `listen` itself, has the settings for computations itself, and refuses their other settings (`UNUSED_SETTINGS`).
+/// Returns every setting that a service in this process uses. yaml-manager has only `listen`, which `up` sets itself.
 fn declare_settings() -> Layers {
     let mut layers = Layers::default();
+    layers.declare_some::<entrypoint::Config>(is_used);
     layers.declare_some::<status_worker::Config>(is_used);
     layers.declare_some::<cluster_applier::Config>(is_used);
     layers.declare_some::<ingest::Config>(is_used);

@@ -10,10 +10,15 @@ mod secrets;
 #[cfg(test)]
 mod tests;
 mod waiting;
+mod waste;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::{SourceFile, TaskId, TaskName, access::DefaultRequests, api::PodLimits};
+use domain::{
+    SourceFile, TaskId, TaskName,
+    access::DefaultRequests,
+    api::{PodLimits, Priority},
+};
 use pieces::Start;
 use schema::quantity::Quantity;
 use serde::{Deserialize, Serialize};
@@ -22,8 +27,8 @@ use utoipa::ToSchema;
 pub(crate) use self::manifests::name_workers;
 pub use self::{
     manifests::{
-        PROGRAM_FOLDER, RUNNER_FOLDER, SIZE_VARIABLE, SPEC_VARIABLE, find_run_spec, is_repetition, read_pod_spec,
-        read_run_spec,
+        PROGRAM_FOLDER, QUEUE_VARIABLE, RUNNER_FOLDER, SIZE_VARIABLE, SPEC_VARIABLE, find_run_spec, is_repetition,
+        read_pod_spec, read_run_spec,
     },
     resources::list_memories,
     reuse::{UploadedFiles, list_seen_paths},
@@ -150,6 +155,9 @@ pub struct CommandRun {
     /// True if the workers prefer spot nodes, and false if they never use them. By default, the installation decides.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub spot: Option<bool>,
+    /// Order among the tenant's tasks, where Kueue shares the cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub priority: Option<Priority>,
     /// Disk space for each worker, as a Kubernetes quantity. A piece that uses more fails.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(example = "20Gi")]
@@ -269,6 +277,7 @@ impl CommandRun {
             mount: vec![],
             node: BTreeMap::new(),
             spot: None,
+            priority: None,
             disk: None,
             cpu: None,
             memory: None,

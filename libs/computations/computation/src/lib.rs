@@ -27,9 +27,9 @@ use utoipa::ToSchema;
 pub use check::{MAX_INPUT_BYTES, find_variable_problem};
 pub use command_run::{
     CommandRun, DEFAULT_MAX_WORKERS, INDEX_VARIABLE, Installation, MAX_CLUSTER_PIECES, MAX_RETRIES, PROGRAM_FOLDER,
-    RUN_FAILED, RUN_STOPPED, RUNNER_FOLDER, RunSpec, SECRET_PREFIX, SIZE_VARIABLE, SPEC_VARIABLE, SecretValues,
-    UploadedFiles, find_run_spec, is_repetition, list_memories, list_seen_paths, looks_secret, read_pod_spec,
-    read_run_spec,
+    QUEUE_VARIABLE, RUN_FAILED, RUN_STOPPED, RUNNER_FOLDER, RunSpec, SECRET_PREFIX, SIZE_VARIABLE, SPEC_VARIABLE,
+    SecretValues, UploadedFiles, find_run_spec, is_repetition, list_memories, list_seen_paths, looks_secret,
+    read_pod_spec, read_run_spec,
 };
 pub use manifest_reader::{is_computation, read_manifests};
 pub use part::{Part, PartContainer, join_arguments, split_arguments};

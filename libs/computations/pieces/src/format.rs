@@ -1,5 +1,7 @@
 //! Amounts as people read them, for the command line and the web page.
 
+use domain::api::Reserved;
+
 /// Returns a number with commas between thousands.
 pub fn format_number(number: impl Into<u64>) -> String {
     let digits = number.into().to_string();
@@ -39,4 +41,27 @@ pub fn format_rate(per_second: f64) -> String {
     let units = [(per_second, "s"), (per_second * 60.0, "min")];
     let (amount, unit) = units.into_iter().find(|(amount, _)| *amount >= 1.0).unwrap_or((per_second * 3_600.0, "h"));
     if amount < 10.0 { format!("{amount:.1}/{unit}") } else { format!("{}/{unit}", format_number(amount as u64)) }
+}
+
+/// Returns a number with two decimals, or with four if it is small: `1,204.50`, `0.0031`.
+pub fn format_decimal(amount: f64) -> String {
+    if amount > 0.0 && amount < 0.1 {
+        return format!("{amount:.4}");
+    }
+    let hundredths = (amount * 100.0).round() as u64;
+    format!("{}.{:02}", format_number(hundredths / 100), hundredths % 100)
+}
+
+/// Returns an amount of money: `12.40 USD`.
+pub fn format_cost(amount: f64, currency: &str) -> String {
+    format!("{} {currency}", format_decimal(amount))
+}
+
+/// Returns for example `3.10 CPU hours and 6.20 GiB hours`, with GPU hours if there are any.
+pub fn format_reserved_hours(hours: Reserved) -> String {
+    let (cpu, gib) = (format_decimal(hours.cpu), format_decimal(hours.gib));
+    match hours.gpu > 0.0 {
+        true => format!("{cpu} CPU hours, {gib} GiB hours and {} GPU hours", format_decimal(hours.gpu)),
+        false => format!("{cpu} CPU hours and {gib} GiB hours"),
+    }
 }

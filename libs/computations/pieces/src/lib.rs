@@ -10,6 +10,7 @@
 mod attempts;
 mod batch;
 mod bundle;
+mod cost;
 mod description;
 mod error;
 mod execute;
@@ -44,6 +45,7 @@ mod worker;
 pub use attempts::{Attempts, ExitCodes, Pacer, Rate};
 pub use batch::Batcher;
 pub use bundle::{BundleWriter, Bundles, open_whole};
+pub use cost::RunCost;
 pub use description::{MAX_BATCH_PIECES, PieceCommands, PythonFunction, Reuse, RunDescription, Source, Step, Work};
 pub use error::{Error, IoContext, Result};
 pub use execute::{Executor, InputWriter, Job, remove_folder, share_threads};

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::{
-    Extent, RunningPiece, Start,
+    Extent, RunCost, RunningPiece, Start,
     format::{format_bytes, format_count, format_number, format_seconds},
 };
 
@@ -225,6 +225,9 @@ pub struct RunStatus {
     /// The result that can be read as long as this start has not listed its pieces.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub earlier: Option<EarlierResult>,
+    /// What the pods have reserved, when a run on a cluster has ended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub cost: Option<RunCost>,
 }
 
 impl RunStatus {

@@ -8,6 +8,7 @@
 //! _contests/<name>/withdrawn    _contests/<name>/unvoted    _organized/<number>
 //! _installation    _compared    _logs/<tenant>/<id>
 //! _access/tenants/<tenant>    _access/tokens/<token id>    _access/namespaces/<namespace>/<number>
+//! _access/logins/<token id>    _audit/<time left>-<random>    _usage/<day>/<tenant>/<writer>-<page>
 //! _scaling/rules    _scaling/states/<number>    _scaling/recordings/<start>-<bytes>
 //! _versions/<tenant>/<service>/<number>
 //! ```
@@ -15,27 +16,31 @@
 //! A note is data that a consumer stores while it processes a command.
 //!
 //! Most records are created once and never changed: the first writer wins, and a second writer gets an error or the
-//! first record. Only notes, logs, secrets, tenants, tokens, expired idempotency keys, `current`, `_compared` and
+//! first record. Only notes, logs, secrets, tenants, tokens, logins, usage, expired idempotency keys, `current`, `_compared` and
 //! `_scaling/rules` are replaced.
 
 mod access;
+mod audit_log;
 mod claims;
 mod contests;
 pub use contests::{ContestChanges, GateChangeError};
 mod keys;
 mod log_excerpts;
+mod logins;
 mod namespaces;
 mod organized;
 mod scaling;
 mod secrets;
 mod sweep;
 mod tasks;
+mod usage;
 mod version_histories;
 
 use std::sync::Arc;
 
 use bytes::Bytes;
 pub use claims::{IdempotencyClaim, NameClaim};
+pub use logins::Login;
 pub use namespaces::{CLAIM_TAKEOVER_AGE, NamespaceClaim};
 pub use organized::{OrganizedContest, OrganizedContests};
 pub use scaling::RecordingBlock;
@@ -44,6 +49,7 @@ use serde::{Serialize, de::DeserializeOwned};
 use serde_json::error::Category;
 pub use sweep::{IDEMPOTENCY_KEY_LIFETIME, SweepReport};
 pub use tasks::{ABANDONED_AFTER, DELETION_TIMEOUT, ExistingRecords, LOST_AFTER, find_lost, find_unprocessed};
+pub use usage::{PodEnd, PodUsage, USAGE_BACKFILL_DAYS};
 use uuid::Uuid;
 pub use version_histories::VERSION_HISTORIES;
 

@@ -84,7 +84,7 @@ impl Access {
     /// Lets requests without a token act for this tenant, with every scope. Requests with a token are authenticated.
     pub fn allow_local(records: Records, tenant: Tenant) -> Self {
         let scopes = [Scope::Read, Scope::Write, Scope::Ballots, Scope::Admin, Scope::Contests].into();
-        Self::new(records, Some(Caller { tenant: Arc::new(tenant), scopes, actor: "local".into() }), None)
+        Self::new(records, Some(Caller { tenant: Arc::new(tenant), scopes, actor: "local".into(), login: None }), None)
     }
 
     fn new(records: Records, local: Option<Caller>, admin: Option<Token>) -> Self {
@@ -112,7 +112,9 @@ impl Access {
         let token = token.filter(|t| matches && t.expires.is_none_or(|e| Timestamp::now() < e));
         let token = token.ok_or(AccessError::Unknown)?;
         let tenant = self.find_tenant(&token.tenant).await?.ok_or(AccessError::Unknown)?;
-        Ok(Caller { tenant, scopes: token.scopes.clone(), actor: token.id.clone() })
+        let actor = token.person.as_ref().unwrap_or(&token.id).clone();
+        let login = token.person.as_ref().map(|_| token.id.clone());
+        Ok(Caller { tenant, scopes: token.scopes.clone(), actor, login })
     }
 
     /// Checks again whether the sender of this header `Authorization` has a scope. Streams call this while they are

@@ -1,8 +1,12 @@
-//! Requests of administrators: tenants, tokens, dead letters. Also the server's readiness and OpenAPI document.
+//! Requests of administrators: tenants, tokens, the audit log, dead letters. Also the server's readiness and OpenAPI document.
 
 use std::time::Duration;
 
-use domain::{Tenant, access::Token};
+use domain::{
+    Tenant,
+    access::Token,
+    api::{AuditPage, TenantUse},
+};
 use reqwest::{Method, Url};
 use serde_json::Value;
 
@@ -24,6 +28,18 @@ impl Client {
     /// Returns one tenant.
     pub async fn tenant(&self, name: &str) -> Result<Tenant, Error> {
         self.get_json(self.build_url(&["tenants", name], &[])?).await
+    }
+
+    /// Returns how much of its limits a tenant uses.
+    pub async fn get_tenant_use(&self, name: &str) -> Result<TenantUse, Error> {
+        self.get_json(self.build_url(&["tenants", name, "use"], &[])?).await
+    }
+
+    /// Returns a page of the changes of tenants, tokens and contests, newest first.
+    pub async fn get_audit_log(&self, cursor: Option<&str>, limit: usize) -> Result<AuditPage, Error> {
+        let limit = limit.to_string();
+        let query: Vec<_> = cursor.map(|cursor| ("cursor", cursor)).into_iter().chain([("limit", &*limit)]).collect();
+        self.get_json(self.build_url(&["audit-log"], &query)?).await
     }
 
     /// Creates or changes a tenant. A new tenant can read the tasks of a deleted one of the same name only if

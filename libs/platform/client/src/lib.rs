@@ -14,10 +14,12 @@ mod runs;
 #[cfg(feature = "platform")]
 mod scaling_rules;
 mod send;
+mod sessions;
 mod tasks;
 #[cfg(test)]
 mod tests;
 mod types;
+mod usage;
 #[cfg(feature = "platform")]
 mod versions;
 
@@ -39,6 +41,7 @@ use reqwest::Url;
 pub use runs::{AttachedFile, RunOutput, SentRun};
 pub use tasks::{LogSelection, RevisionOptions, TaskFilter, Upload};
 pub use types::*;
+pub use usage::UsageSelection;
 #[cfg(feature = "platform")]
 pub use versions::{BoardSelection, TaggedBoard};
 

@@ -13,6 +13,8 @@ pub enum ServiceLease {
     /// For one of the replicas of cluster-applier, which all watch the clusters. Shows that at least one
     /// is watching.
     Watch,
+    /// For the replica of entrypoint that asks the provider about the people who are logged in.
+    Logins,
 }
 
 impl ServiceLease {
@@ -24,6 +26,7 @@ impl ServiceLease {
             Self::Sweep => 0,
             Self::LostStates => 1,
             Self::Watch => 2,
+            Self::Logins => 3,
         };
         let tenant = "marea-sweep".parse().expect("`marea-sweep` is a label");
         TaskKey { tenant, id: Uuid::from_u128(number).into() }

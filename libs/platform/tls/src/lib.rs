@@ -1,6 +1,8 @@
-//! TLS of all programs: its provider, and encrypted connections of clients that do not use HTTP.
+//! TLS of all programs: its provider, and encrypted connections of clients that do not use HTTP. Also encrypts
+//! stored secrets.
 
 mod certificates;
+mod seal;
 
 use std::{io, sync::Arc};
 
@@ -9,7 +11,10 @@ use tokio::io::{AsyncRead, AsyncWrite};
 pub use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-pub use self::certificates::{CertificateFiles, Certificates};
+pub use self::{
+    certificates::{CertificateFiles, Certificates},
+    seal::SealingKey,
+};
 
 /// Installs ring as the TLS provider of the process. Must be called before an HTTPS client is created; further calls do
 /// nothing.

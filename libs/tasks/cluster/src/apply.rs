@@ -17,6 +17,7 @@ use crate::{
     Session, StepError,
     api::{Accept, Call, Error, object_path},
     desired::{DesiredObject, ObjectPair, desired_objects},
+    fair_share,
     job_ttl::{PendingJobs, record_unused_intents},
     jobs,
     observation::{Observation, Pods, observe},
@@ -86,6 +87,10 @@ impl Session {
     /// Reads the live objects. Fails if the task may not write one of them.
     async fn read_allowed_objects(&self, rendered: &Rendered) -> Result<Vec<ObjectPair>, StepError> {
         let pairs = self.read_live_objects(desired_objects(rendered)).await?;
+        let own_labels = fair_share::find_own_labels(self.queue.as_deref(), &pairs);
+        if !own_labels.is_empty() {
+            return Err(StepError::Failed(own_labels));
+        }
         self.refuse_foreign(&pairs).await?;
         self.refuse_running_jobs(&pairs).await?;
         self.check_extra_objects(&pairs, rendered.pod_security).await?;

@@ -1,6 +1,6 @@
 //! Rules for revisions that are computations: a full cluster means waiting, and a failure stops all pods.
 
-use domain::Rendered;
+use domain::{Rendered, object::QUEUED};
 use manifests::annotations::{COMPUTATION, SCALING_RULES};
 use schema::kinds::{self, Kind};
 use serde_json::{Value, json};
@@ -41,6 +41,8 @@ pub(crate) fn allow_waiting(pairs: &[ObjectPair], assessments: &mut [Assessment]
     for ((desired, _), assessment) in pairs.iter().zip(assessments) {
         if is_complete && has_runners && (is_runner(desired) || is_rule(desired)) {
             *assessment = Assessment::new(Phase::Current, "", String::new());
+        } else if is_complete && assessment.reason == QUEUED {
+            assessment.phase = Phase::Current;
         } else if assessment.phase == Phase::InProgress {
             let lacks_room = assessment.reason == UNSCHEDULABLE || assessment.message.contains("exceeded quota");
             // The runner gives up on a piece that kills its container, and one worker is enough to finish.

@@ -67,6 +67,11 @@ impl ObjectWatch {
         self.version = Some(version);
     }
 
+    /// Lets the next update ask for a list.
+    pub(crate) fn list_again(&mut self) {
+        self.version = None;
+    }
+
     /// Waits for the next update. Opens a stream if there is none.
     ///
     /// # Errors

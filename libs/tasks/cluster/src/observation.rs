@@ -11,6 +11,7 @@ use crate::{
     computations::{allow_waiting, is_worker},
     dependencies::hold_back,
     desired::{DesiredObject, ObjectPair},
+    fair_share::allow_queueing,
     health::{self, Assessment, EndedContainer, MISSING, Phase, PodData, PodProblem, Severity, StableTime, WAITING},
     job_ttl::{DELETED, END_UNKNOWN, assess_deleted_job},
     jobs,
@@ -166,6 +167,7 @@ pub(crate) fn observe(
 ) -> Observation {
     let mut assessments: Vec<_> = pairs.iter().map(|pair| assess_with_pods(pair, task_namespaces, pods)).collect();
     let due = hold_back(pairs, task_namespaces, &mut assessments);
+    allow_queueing(pairs, &mut assessments);
     allow_waiting(pairs, &mut assessments);
     let (mut objects, mut overwritten, mut findings) = (vec![], vec![], Findings::default());
     for (pair @ (DesiredObject { object, .. }, live), assessment) in pairs.iter().zip(&assessments) {

@@ -12,6 +12,15 @@ use crate::{
     view::{list, text},
 };
 
+/// Annotations of a ResourceQuota that repeat the limits of the tenant's ClusterQueue, with their resources. The quota
+/// cannot have these limits itself, because it also counts the pods that wait for Kueue.
+const QUEUE_CAPS: [(&str, &str); 4] = [
+    ("marea.dev/cpu", "requests.cpu"),
+    ("marea.dev/memory", "requests.memory"),
+    ("marea.dev/gpu", "requests.nvidia.com/gpu"),
+    ("marea.dev/pods", "pods"),
+];
+
 impl Engine {
     /// Returns the limits of a namespace. Leaves out those that the account `run_as` may not read.
     ///
@@ -31,13 +40,24 @@ impl Engine {
     }
 }
 
+/// Returns the limits of a ResourceQuota, with those that Kueue enforces in its place.
+pub(crate) fn read_caps(quota: &Value) -> Value {
+    let mut caps = quota["spec"]["hard"].as_object().cloned().unwrap_or_default();
+    for (annotation, resource) in QUEUE_CAPS {
+        if let Some(amount) = quota["metadata"]["annotations"].get(annotation) {
+            caps.entry(resource).or_insert_with(|| amount.clone());
+        }
+    }
+    caps.into()
+}
+
 fn combine_limits(quotas: &[Value], ranges: &[Value]) -> PodLimits {
     let mut limits = PodLimits::default();
     // A quota with a scope may not apply to the pod.
     for quota in
         quotas.iter().filter(|quota| list(quota, "/spec/scopes").is_empty() && quota["spec"]["scopeSelector"].is_null())
     {
-        tighten(&mut limits.quota, &quota["spec"]["hard"], f64::lt);
+        tighten(&mut limits.quota, &read_caps(quota), f64::lt);
     }
     let items = ranges.iter().flat_map(|range| list(range, "/spec/limits"));
     for item in items.filter(|item| matches!(text(item, "/type"), "Container" | "Pod")) {
@@ -71,7 +91,7 @@ mod tests {
     fn the_strictest_bound_counts_unless_it_has_a_scope() {
         let quotas = [
             json!({"spec": {"hard": {"requests.cpu": "8", "limits.memory": "16Gi", "requests.memory": "20Gi"}}}),
-            json!({"spec": {"hard": {"cpu": "7500m"}}}),
+            json!({"metadata": {"annotations": {"marea.dev/cpu": "7500m"}}}),
             json!({"spec": {"hard": {"cpu": "1"}, "scopes": ["Terminating"]}}),
         ];
         let ranges = [json!({"spec": {"limits": [

@@ -1,6 +1,6 @@
 //! The engine and its sessions. A session works on one task, with one identity and one deadline.
 
-use std::time::Duration;
+use std::{sync::Arc, time::Duration};
 
 use domain::Problem;
 use jiff::SignedDuration;
@@ -11,6 +11,7 @@ use crate::{
     api::{Accept, Api, Call, Error, Limits, SendDeadline},
     credentials::Credentials,
     job_ttl::finished_jobs::FinishedJobs,
+    pod_times::PodTimes,
     task::Task,
 };
 
@@ -19,8 +20,11 @@ use crate::{
 pub struct Engine {
     pub(crate) api: Api,
     pub(crate) finished_jobs: FinishedJobs,
-    makes_namespaces: bool,
+    pub(crate) makes_namespaces: bool,
     stable_time: StableTime,
+    pub(crate) queue: Option<Arc<str>>,
+    /// Times of the pods that the watch has seen, if they are measured.
+    pub(crate) pod_times: Option<PodTimes>,
 }
 
 /// Work on one task.
@@ -42,6 +46,8 @@ pub struct Session {
     pub(crate) engine_stable_time: StableTime,
     /// Crashes that an earlier check has seen.
     pub(crate) crashes: Vec<Crash>,
+    /// Name of the LocalQueue of Kueue in each namespace, if pods go through one.
+    pub(crate) queue: Option<Arc<str>>,
 }
 
 /// Reason why a step did not succeed.
@@ -84,7 +90,21 @@ impl Engine {
             finished_jobs: FinishedJobs::default(),
             makes_namespaces: false,
             stable_time: StableTime::default(),
+            queue: None,
+            pod_times: None,
         }
+    }
+
+    /// Sends the pods of tasks through the LocalQueue of Kueue with this name. An empty name changes nothing.
+    #[must_use]
+    pub fn with_queue(self, name: &str) -> Self {
+        Self { queue: (!name.is_empty()).then(|| name.into()), ..self }
+    }
+
+    /// Lets the watch collect the times of pods, which the caller must [take](Self::take_pod_times) regularly.
+    #[must_use]
+    pub fn measuring_pods(self) -> Self {
+        Self { pod_times: Some(PodTimes::default()), ..self }
     }
 
     /// Requires new containers without a readiness probe to stay up for this time. For clusters that run containers.
@@ -123,6 +143,7 @@ impl Engine {
             stable_time: self.stable_time,
             engine_stable_time: self.stable_time,
             crashes: vec![],
+            queue: self.queue.clone(),
         }
     }
 }

@@ -2,6 +2,9 @@
 
 use domain::{TaskKey, TaskName};
 use manifests::annotations;
+use serde_json::Value;
+
+use crate::view;
 
 /// Label on every object of a task: the id of the task.
 pub const TASK_LABEL: &str = annotations::TASK;
@@ -45,4 +48,10 @@ impl Task {
     pub(crate) fn selector(&self) -> String {
         format!("{TASK_LABEL}={}", self.key.id)
     }
+}
+
+/// Returns the task that the labels of an object name. `None` if they name none; another writer may have changed them.
+pub(crate) fn read_task_key(object: &Value) -> Option<TaskKey> {
+    let tenant = view::label(object, TENANT_LABEL).parse().ok()?;
+    Some(TaskKey { tenant, id: view::label(object, TASK_LABEL).parse().ok()? })
 }

@@ -1,5 +1,6 @@
 //! Watches the objects of all tasks, with one watch per kind, in all namespaces or some. Reports tasks whose objects
-//! changed their health, so that these tasks are checked early. Records the ends of Jobs.
+//! changed their health, so that these tasks are checked early. Records the ends of Jobs, and the
+//! times of pods.
 
 mod index;
 #[cfg(test)]
@@ -11,7 +12,8 @@ use back_off::Backoff;
 use domain::{ExtraKind, TaskKey};
 use futures::future::join_all;
 use index::HealthIndex;
-use schema::kinds::{self, ALLOWED_KINDS, AllowedKind};
+use jiff::Timestamp;
+use schema::kinds::{self, ALLOWED_KINDS, AllowedKind, Kind};
 use tokio::sync::mpsc::Sender;
 use tokio_util::sync::CancellationToken;
 
@@ -19,6 +21,7 @@ use crate::{
     Engine,
     api::{Accept, Api, Call, Error, Refusal, SendDeadline, all_namespaces_path, collection_path},
     object_watch::{ObjectWatch, WatchLimits, WatchUpdate},
+    pod_times::{PodTimes, WatchedPods},
     task::TASK_LABEL,
     view,
 };
@@ -55,7 +58,8 @@ impl Engine {
         let watches = watch_paths(kind, namespaces).into_iter().map(|path| {
             let index = HealthIndex::new(kind, self.finished_jobs.clone());
             let objects = ObjectWatch::new(self.api.client().clone(), &path, Some(TASK_LABEL), limits);
-            let watch = HealthWatch { api: self.api.clone(), path, objects, index, changed: changed.clone() };
+            let pods = self.pod_times.as_ref().filter(|_| kind.id == Kind::Pod).map(PodTimes::add_watch);
+            let watch = HealthWatch { api: self.api.clone(), path, objects, index, pods, changed: changed.clone() };
             watch.run(kind.kind)
         });
         join_all(watches).await;
@@ -75,6 +79,8 @@ struct HealthWatch {
     path: String,
     objects: ObjectWatch,
     index: HealthIndex,
+    /// Only for pods that are measured.
+    pods: Option<WatchedPods>,
     changed: Sender<TaskKey>,
 }
 
@@ -86,6 +92,11 @@ impl HealthWatch {
                 backoff.reset();
                 continue;
             };
+            if let Some(pods) = &self.pods {
+                pods.mark_blind(Timestamp::now());
+                // After a list, the clock of running pods goes on even if nothing changes.
+                self.objects.list_again();
+            }
             if backoff.is_at_start() {
                 tracing::warn!(kind, %error, "watch failed; opening it again");
             }
@@ -98,6 +109,11 @@ impl HealthWatch {
     async fn follow_stream(&mut self, kind: &str) -> Result<(), Error> {
         loop {
             let update = self.objects.next_update().await?;
+            match (&self.pods, &update) {
+                (Some(pods), WatchUpdate::Set(pod)) => pods.set_pod(pod, Timestamp::now()),
+                (Some(pods), WatchUpdate::Removed(pod)) => pods.remove_pod(pod, Timestamp::now()),
+                _ => {}
+            }
             match update {
                 WatchUpdate::ListNeeded => self.list_objects().await?,
                 WatchUpdate::Set(object) => report_tasks(self.index.set_object(&object), &self.changed).await,
@@ -116,6 +132,9 @@ impl HealthWatch {
         let session = self.api.for_session(None, SendDeadline::unlimited(), Duration::from_secs(10));
         let call = Call::get(&self.path, &[("labelSelector", TASK_LABEL)], Accept::Object);
         let list = session.send(&call).await?.body;
+        if let Some(pods) = &self.pods {
+            pods.replace_pods(view::list(&list, "/items"), Timestamp::now());
+        }
         report_tasks(self.index.replace(view::list(&list, "/items")), &self.changed).await;
         self.objects.resume_from(view::text(&list, "/metadata/resourceVersion").to_owned());
         Ok(())

@@ -106,6 +106,9 @@ pub struct Tenant {
     /// Maximum total size of the uploads and outputs of the tenant's computations, in bytes.
     #[serde(default = "default_max_storage_bytes", skip_serializing_if = "is_default_max_storage_bytes")]
     pub max_storage_bytes: u64,
+    /// Cost in a calendar month from which new tasks and runs are refused, in the currency of the prices.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub monthly_budget: Option<u64>,
     /// Kinds that this tenant's tasks may contain in addition to those that every task may contain. Its namespaces must
     /// enforce its Pod Security Standard.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -163,6 +166,7 @@ impl Tenant {
             max_queues: default_max_queues(),
             max_queue_bytes: default_max_queue_bytes(),
             max_storage_bytes: default_max_storage_bytes(),
+            monthly_budget: None,
             extra_kinds: vec![],
         }
     }
@@ -195,6 +199,24 @@ pub enum Scope {
     Contests,
 }
 
+impl Scope {
+    /// Returns its name.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Read => "read",
+            Self::Write => "write",
+            Self::Ballots => "ballots",
+            Self::Admin => "admin",
+            Self::Contests => "contests",
+        }
+    }
+
+    /// Returns the names of scopes, separated by commas.
+    pub fn join(scopes: &BTreeSet<Self>) -> String {
+        scopes.iter().map(|scope| scope.as_str()).collect::<Vec<_>>().join(",")
+    }
+}
+
 /// A stored token: the hash of the secret, never the secret itself.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
@@ -218,4 +240,7 @@ pub struct Token {
     /// Free-text note by the creator.
     #[serde(default)]
     pub note: String,
+    /// The person whose login this is. Marea extends such a token while the provider confirms the person.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub person: Option<String>,
 }

@@ -7,15 +7,21 @@
 mod admin;
 mod explanation;
 mod plan;
+mod queue;
+mod session;
+mod usage;
 
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-pub use admin::{CreatedToken, DeadLetter, TokenRequest};
+pub use admin::{AuditEntry, AuditPage, CreatedToken, DeadLetter, NamespaceState, QuotaUse, TenantUse, TokenRequest};
 pub use explanation::{Explanation, ObjectPods, PodStatus};
 pub use plan::{Change, ChangeKind, FieldChange, Plan};
+pub use queue::{Priority, QueuedTask};
+pub use session::{BrowserLogin, DeviceLogin, LoginProof, LoginProvider, RedirectRequest, Session, SessionRequest};
+pub use usage::{Reserved, UsageColumn, UsageReport, UsageRow};
 
 use crate::{Action, Command, Problem, Revision, State, TaskId, TaskName, TaskStatus};
 

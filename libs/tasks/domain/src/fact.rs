@@ -67,6 +67,9 @@ pub enum FactBody {
         /// For a revert, the revision to return to.
         #[serde(flatten)]
         to: Option<RevertDetails>,
+        /// Sender of the command. Facts of earlier versions do not name it.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        actor: Option<String>,
     },
     /// yaml-manager accepted and rendered the revision.
     #[serde(rename = "task.validated")]
@@ -135,7 +138,11 @@ pub enum FactBody {
     },
     /// entrypoint stored a command to delete the task.
     #[serde(rename = "task.rollback_requested")]
-    RollbackRequested {},
+    RollbackRequested {
+        /// Sender of the command. Facts of earlier versions do not name it.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        actor: Option<String>,
+    },
     /// Some objects cannot be deleted. Each problem names the object's finalizers or owner.
     #[serde(rename = "task.rollback_blocked")]
     RollbackBlocked {
@@ -175,7 +182,7 @@ impl FactBody {
 
     /// Returns true for the first fact about each command, which entrypoint publishes.
     pub fn begins_command(&self) -> bool {
-        matches!(self, Self::Submitted { .. } | Self::RollbackRequested {})
+        matches!(self, Self::Submitted { .. } | Self::RollbackRequested { .. })
     }
 
     /// Returns true if a revision with this fact supersedes earlier revisions. A revision that is only submitted, or

@@ -13,6 +13,8 @@ pub use groups::group_unhealthy;
 
 /// Reason shown for an object whose new containers have not yet passed their probes, or stayed up for long enough.
 pub const STARTING: &str = "Starting";
+/// Reason shown for an object whose pods wait for Kueue.
+pub const QUEUED: &str = "Queued";
 
 /// Reference to one Kubernetes object. Sorts by namespace, API version, kind and name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize, ToSchema)]

@@ -123,7 +123,7 @@ pub struct Command {
     pub options: Options,
     /// Time at which entrypoint accepted the command.
     pub created: Timestamp,
-    /// Sender: the id of a token, or `local`.
+    /// Sender: a person, the id of a token, or `local`.
     pub actor: String,
     /// W3C trace context of the request, so that all steps join one trace.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -143,7 +143,8 @@ impl Command {
     /// Returns the first fact about this command: `task.submitted` or `task.rollback_requested`. Its message id is
     /// always the same, so it may be published repeatedly.
     pub fn to_fact(&self) -> Fact {
-        let submitted = |command, files, to| FactBody::Submitted { command, files, to };
+        let actor = || Some(self.actor.clone());
+        let submitted = |command, files, to| FactBody::Submitted { command, files, to, actor: actor() };
         let body = match &self.action {
             Action::Apply { sources } => {
                 submitted(CommandKind::Apply, u32::try_from(sources.len()).unwrap_or(u32::MAX), None)
@@ -152,7 +153,7 @@ impl Command {
                 let rotate_credentials = self.options.rotate_credentials;
                 submitted(CommandKind::Revert, 0, Some(RevertDetails { revision: *to, rotate_credentials }))
             }
-            Action::Delete => FactBody::RollbackRequested {},
+            Action::Delete => FactBody::RollbackRequested { actor: actor() },
         };
         let (tenant, task, name) = (self.tenant.clone(), self.task, self.name.clone());
         Fact { tenant, task, name, revision: self.revision, time: self.created, body }

@@ -119,6 +119,10 @@ pub struct RevisionStatus {
     pub added: Vec<String>,
     /// Number of submitted files.
     pub files: u32,
+    /// Who sent the revision: a person, the id of a token, or `local`. May be missing for old revisions.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub actor: Option<String>,
 }
 
 impl RevisionStatus {

@@ -113,7 +113,7 @@ async fn another_delete_resumes_an_abandoned_deletion() {
     world.wait_until_idle().await;
     assert!(world.get(path).await.unwrap()["metadata"]["deletionTimestamp"].is_string());
     // Entrypoint publishes the same command again for a second DELETE.
-    world.publish(2, FactBody::RollbackRequested {}).await;
+    world.publish(2, FactBody::RollbackRequested { actor: None }).await;
     world.wait_for_state(2, State::RollbackBlocked).await;
     world.patch(path, &json!({"metadata": {"finalizers": null}})).await;
     world.wait_for_state(2, State::RolledBack).await;
@@ -130,7 +130,7 @@ async fn a_deletion_stays_blocked_since_the_same_time_after_another_delete() {
     }
     world.delete_task(2).await;
     let first = world.wait_for_state(2, State::RollbackBlocked).await;
-    world.publish(2, FactBody::RollbackRequested {}).await;
+    world.publish(2, FactBody::RollbackRequested { actor: None }).await;
     world.patch(&path("a"), &json!({"metadata": {"finalizers": null}})).await;
     let second = world.wait_for_status(|status| status.objects.len() == 1).await;
     let blocked_since =

@@ -56,7 +56,7 @@ async fn a_delete_that_overtakes_an_apply_has_one_series_of_checks() {
     wait_for_checks(&world, 3, 1).await;
     for _ in 0..3 {
         world.publish(2, FactBody::Validated { objects: 1, warnings: vec![], added: vec![] }).await;
-        world.publish(3, FactBody::RollbackRequested {}).await;
+        world.publish(3, FactBody::RollbackRequested { actor: None }).await;
     }
     expect_one_series(&world, 3).await;
     assert_eq!(world.facts("task.applied").len(), 1);

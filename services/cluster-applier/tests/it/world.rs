@@ -148,7 +148,7 @@ impl World {
     /// Stores and publishes a revision that yaml-manager accepted.
     pub async fn submit_revision(&self, n: Revision, options: Options, objects: &[Value]) {
         self.store_revision(n, options, objects).await;
-        self.publish(n, FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None }).await;
+        self.publish(n, FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None }).await;
         self.publish(n, FactBody::Validated { objects: 1, warnings: vec![], added: vec![] }).await;
     }
 
@@ -169,7 +169,7 @@ impl World {
 
     pub async fn delete_task(&self, n: Revision) {
         self.store_command(n, Action::Delete, Options::default()).await;
-        self.publish(n, FactBody::RollbackRequested {}).await;
+        self.publish(n, FactBody::RollbackRequested { actor: None }).await;
     }
 
     /// Stores a command without publishing it.

@@ -1,4 +1,4 @@
-//! The frame of every page: head, navigation, footer. Also the error and login pages.
+//! The frame of every page: head, navigation, footer. Also the error page.
 
 use domain::Problem;
 use maud::{DOCTYPE, Markup, html};
@@ -12,6 +12,7 @@ pub(super) enum NavigationItem {
     Overview,
     Tasks,
     Upload,
+    Costs,
     Contests,
     Scaling,
     Versions,
@@ -77,6 +78,7 @@ impl<'a> Frame<'a> {
                             li { a href="/" aria-current=[current(NavigationItem::Overview)] { "Overview" } }
                             li { a href="/tasks" aria-current=[current(NavigationItem::Tasks)] { "Tasks" } }
                             li { a href="/upload" aria-current=[current(NavigationItem::Upload)] { "Send files" } }
+                            li { a href="/costs" aria-current=[current(NavigationItem::Costs)] { "Costs" } }
                             li { a href="/standings" aria-current=[current(NavigationItem::Contests)] { "Contests" } }
                             li { a href="/autoscaling" aria-current=[current(NavigationItem::Scaling)] { "Scaling" } }
                             li { a href="/releases" aria-current=[current(NavigationItem::Versions)] { "Versions" } }
@@ -116,31 +118,9 @@ pub fn failure(status: u16, text: &str, errors: &[Problem], retry: bool, signed_
 }
 
 /// Returns an error message of the API, which begins in lower case, as a sentence.
-fn format_sentence(text: &str) -> String {
+pub(super) fn format_sentence(text: &str) -> String {
     let mut letters = text.chars();
     let first = letters.next().into_iter().flat_map(char::to_uppercase);
     let end = if text.ends_with(['.', '!', '?']) { "" } else { "." };
     first.chain(letters).chain(end.chars()).collect()
-}
-
-/// Renders the login page; `why` is the reason if a token was rejected, and `next` the address to open afterwards.
-pub fn login(why: &str, next: &str) -> Markup {
-    let content = html! {
-        h1 { "Sign in" }
-        @if !why.is_empty() { p.bad role="alert" #why { (why) } }
-        form.stack method="post" action="/login" {
-            @if !next.is_empty() { input type="hidden" name="next" value=(next); }
-            div {
-                label for="token" { "Token" }
-                p.hint #token-hint {
-                    "Administrators create tokens with " code { "marea token create" }
-                    ". This browser keeps the token in a cookie that scripts cannot read."
-                }
-                input #token type="password" name="token" autocomplete="current-password" required
-                    aria-describedby="token-hint" aria-invalid=[(!why.is_empty()).then_some("true")];
-            }
-            div { button.primary type="submit" { "Sign in" } }
-        }
-    };
-    Frame::new("Sign in", NavigationItem::Elsewhere, false).around(&content)
 }

@@ -64,6 +64,7 @@ fn render_revision(task: &TaskStatus, revision: &RevisionStatus) -> Markup {
             "Revision " (revision.revision) ": " (what) " " (task_state_badge(revision.state))
             @if let Some(by) = revision.superseded_by { " by revision " (by) }
         }
+        @if let Some(actor) = revision.actor.as_ref().filter(|actor| *actor != "local") { p.hint { "Sent by " (actor) } }
         ol {
             @for step in &revision.transitions {
                 li {

@@ -137,6 +137,10 @@ pub fn run_live(view: &RunView) -> Markup {
             @if let Some(output) = &status.error_output { p.hint { (output.describe()) } }
             progress max=(status.total.max(1)) value=(status.done) aria-label="Pieces that are done" {}
             (render_facts(status))
+            @if let Some(cost) = &status.cost {
+                p.hint #cost { (cost.describe()) }
+                @for advice in &cost.advice { p.hint { (advice) } }
+            }
         }
         @if !status.running.is_empty() { (render_running(view)) }
         @if !status.failures.is_empty() || !status.conflicts.is_empty() { (render_failures(view)) }

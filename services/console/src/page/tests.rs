@@ -32,7 +32,7 @@ fn object(name: &str, health: Health, message: &str) -> ObjectStatus {
 
 fn status(message: &str) -> TaskStatus {
     let problem = Problem { file: message.into(), line: 3, ..Problem::warning("w", message) };
-    let submitted = |files| FactBody::Submitted { command: CommandKind::Apply, files, to: None };
+    let submitted = |files| FactBody::Submitted { command: CommandKind::Apply, files, to: None, actor: None };
     let objects = vec![object("worker", Health::Healthy, message), object("other", Health::Degraded, message)];
     let applied = FactBody::Applied { observed_version: 1, objects: objects.clone(), kept: vec![], warnings: vec![] };
     compute_status(&[
@@ -86,7 +86,16 @@ fn pages() -> Vec<(&'static str, String)> {
         ("delete", confirm_delete(&task, true).into_string()),
         ("revert", confirm_revert(&task, 1, true).into_string()),
         ("failure", failure(404, EVIL, &form.problems, true, true).into_string()),
-        ("login", login(EVIL, EVIL).into_string()),
+        (
+            "login",
+            render_login(&LoginPage {
+                next: EVIL,
+                provider: Some(EVIL.to_owned()),
+                token_problem: EVIL,
+                provider_problem: EVIL,
+            })
+            .into_string(),
+        ),
     ]
     .into_iter()
     .chain(contests::contest_pages())
@@ -209,9 +218,10 @@ fn a_task_shows_objects_history_problems_and_a_link_to_revert() {
 
 #[test]
 fn a_superseded_revision_names_its_successor_and_the_list_has_no_filter_for_its_state() {
-    let submitted = || FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None };
+    let submitted = || FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None };
     let started = FactBody::ApplyStarted { objects: 1 };
-    let facts = [fact(1, 0, submitted()), fact(1, 20, started), fact(2, 900, FactBody::RollbackRequested {})];
+    let facts =
+        [fact(1, 0, submitted()), fact(1, 20, started), fact(2, 900, FactBody::RollbackRequested { actor: None })];
     let task = compute_status(&facts).expect("facts");
     let page = super::task(&task, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, false)
         .into_string();

@@ -8,6 +8,7 @@ mod contests;
 mod driver;
 mod errors;
 mod events;
+mod keycloak;
 mod login;
 mod overview;
 mod page_sizes;

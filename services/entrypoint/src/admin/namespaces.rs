@@ -77,7 +77,7 @@ impl EntrypointService {
 
     async fn delete_tokens(&self, tokens: &[Token]) -> Result<(), blobs::Error> {
         for token in tokens {
-            self.context.records.delete_token(&token.id).await?;
+            self.context.records.revoke_token(&token.id).await?;
         }
         Ok(())
     }

@@ -17,6 +17,7 @@ use schema::quantity::Quantity;
 use serde::Deserialize;
 use utoipa::IntoParams;
 
+use super::audit_log::describe_differences;
 use crate::EntrypointService;
 
 /// Names that no other tenant may have: those of the tenants of `marea up` and of the configured administrator, and
@@ -103,11 +104,24 @@ pub async fn put_tenant(
 ) -> Result<(StatusCode, Json<Tenant>), HttpError> {
     caller.require_scope(Scope::Admin)?;
     check_tenant(&name, &tenant)?;
+    if tenant.monthly_budget.is_some_and(|budget| budget > 0) && service.prices.is_empty() {
+        let problem = problem_at("monthly_budget", "a budget needs prices; give entrypoint the setting `prices`");
+        return Err(invalid_tenant(vec![problem]));
+    }
     let tenant = service.complete_extra_kinds(tenant).await?;
+    let records = &service.context.records;
+    // An invalid record may be replaced.
+    let before = records.read_tenant(&name).await.ok().flatten();
     let existed = service.write_tenant(&tenant, query.inherit_tasks).await;
     service.context.access.refresh();
     let existed = existed?;
     tracing::info!(tenant = %name, actor = caller.actor, "tenant saved");
+    if before.as_ref() != Some(&tenant) {
+        let whole = || serde_json::to_string(&tenant).unwrap_or_default();
+        let detail = before.map_or_else(whole, |before| describe_differences(&before, &tenant));
+        let action = if existed { "tenant.changed" } else { "tenant.created" };
+        caller.record_change(records, action, name.as_str(), &detail).await;
+    }
     Ok((if existed { StatusCode::OK } else { StatusCode::CREATED }, Json(tenant)))
 }
 
@@ -139,10 +153,11 @@ pub async fn delete_tenant(
     service.delete_tenant(&name, &namespaces).await?;
     service.context.access.refresh();
     tracing::info!(tenant = %name, actor = caller.actor, "tenant deleted");
+    caller.record_change(&service.context.records, "tenant.deleted", name.as_str(), "").await;
     Ok(StatusCode::NO_CONTENT)
 }
 
-fn tenant_not_found(name: &TenantName) -> HttpError {
+pub(super) fn tenant_not_found(name: &TenantName) -> HttpError {
     HttpError::not_found(format!("tenant `{name}` not found"))
 }
 
@@ -157,7 +172,11 @@ fn check_tenant(name: &TenantName, tenant: &Tenant) -> Result<(), HttpError> {
     if problems.is_empty() {
         return Ok(());
     }
-    Err(HttpError::unprocessable("invalid-tenant", "the tenant is not valid").with_problems(problems))
+    Err(invalid_tenant(problems))
+}
+
+fn invalid_tenant(problems: Vec<Problem>) -> HttpError {
+    HttpError::unprocessable("invalid-tenant", "the tenant is not valid").with_problems(problems)
 }
 
 fn find_name_problems(name: &TenantName, tenant: &Tenant) -> Vec<Problem> {

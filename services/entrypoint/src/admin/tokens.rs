@@ -100,7 +100,8 @@ pub async fn create_token(
     service.context.records.put_token(&stored).await?;
     service.context.access.refresh();
     tracing::info!(token = stored.id, tenant = %stored.tenant, actor = caller.actor, "token created");
-    let Token { id, hash: _, tenant, scopes, expires, created, note } = stored;
+    caller.record_change(&service.context.records, "token.created", &stored.id, &describe_token(&stored)).await;
+    let Token { id, hash: _, person: _, tenant, scopes, expires, created, note } = stored;
     let token = token.expose().to_owned();
     Ok((StatusCode::CREATED, Json(CreatedToken { token, id, tenant, scopes, expires, created, note })))
 }
@@ -124,16 +125,24 @@ pub async fn revoke_token(
 ) -> Result<StatusCode, HttpError> {
     caller.require_scope(Scope::Admin)?;
     let records = &service.context.records;
-    let exists = match records.read_token(&id).await {
+    let detail = match records.read_token(&id).await {
         // An invalid record can be deleted, too.
-        Err(blobs::Error::Corrupt { .. }) => true,
-        token => token?.is_some(),
+        Err(blobs::Error::Corrupt { .. }) => String::new(),
+        token => {
+            describe_token(&token?.ok_or_else(|| HttpError::not_found("token not found; GET /tokens lists them"))?)
+        }
     };
-    if !exists {
-        return Err(HttpError::not_found("token not found; GET /tokens lists them"));
-    }
-    records.delete_token(&id).await?;
+    records.revoke_token(&id).await?;
     service.context.access.refresh();
     tracing::info!(token = id, actor = caller.actor, "token revoked");
+    caller.record_change(records, "token.revoked", &id, &detail).await;
     Ok(StatusCode::NO_CONTENT)
+}
+
+fn describe_token(token: &Token) -> String {
+    let rights = format!("{} for {}", Scope::join(&token.scopes), token.tenant);
+    match token.person.as_ref().unwrap_or(&token.note) {
+        note if note.is_empty() => rights,
+        note => format!("{rights}: {note}"),
+    }
 }

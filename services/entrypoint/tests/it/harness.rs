@@ -98,6 +98,8 @@ pub struct HarnessOptions {
     pub targets: Vec<String>,
     /// Address of the Redis for tasks; empty for none.
     pub task_redis: String,
+    /// Further settings of entrypoint.
+    pub config: entrypoint::Config,
 }
 
 pub struct Harness {
@@ -138,13 +140,15 @@ impl Harness {
         context.internal_token = "internal".into();
         context.platform = Arc::new(Platform { task_redis: options.task_redis, ..Platform::default() });
         let targets = options.targets.into_iter().map(|name| (name, String::new())).collect();
-        let config = entrypoint::Config { applier_url: options.applier_url, targets, ..Default::default() };
+        let config = entrypoint::Config { applier_url: options.applier_url, targets, ..options.config };
         let routes = entrypoint::routes(&context, &config);
         let router = App { bodies: options.bodies, ..App::default() }.build(&context, routes);
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
         let address = listener.local_addr().expect("bound");
         let stop = CancellationToken::new();
         tokio::spawn(Server::default().serve(listener, router, stop.clone()));
+        let background = entrypoint::Config { listen: None, sweep_seconds: 0, ..config };
+        tokio::spawn(entrypoint::run(context.clone(), background, stop.clone()));
         let http = Client::builder().no_proxy().tls_certs_only([]).build().expect("a client");
         Self { url: format!("http://{address}"), address, http, context, bus, blobs, stop }
     }

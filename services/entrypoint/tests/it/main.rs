@@ -2,6 +2,7 @@
 
 mod access;
 mod admin;
+mod audit_log;
 mod bad_input;
 mod computations;
 mod encodings;
@@ -9,6 +10,9 @@ mod faults;
 mod harness;
 mod id_ends;
 mod next_command;
+mod provider;
 mod quota;
 mod read;
+mod sessions;
 mod submit;
+mod usage;

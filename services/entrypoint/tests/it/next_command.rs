@@ -183,7 +183,7 @@ async fn a_delete_is_the_last_command_of_a_task() {
     next_fact(&mut facts).await;
     let (status, body) = send(harness.delete(&format!("/yaml/{id}"))).await;
     assert_eq!((status, &body["revision"], &body["state"]), (202, &2.into(), &"ROLLING_BACK".into()));
-    assert_eq!(next_fact(&mut facts).await.body, FactBody::RollbackRequested {});
+    assert_eq!(next_fact(&mut facts).await.body, FactBody::RollbackRequested { actor: Some("local".to_owned()) });
     // A repeated deletion publishes the same command again.
     let (status, body) = send(harness.delete(&format!("/yaml/{id}"))).await;
     assert_eq!((status, &body["revision"]), (202, &2.into()));

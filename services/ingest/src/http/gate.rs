@@ -66,6 +66,10 @@ pub(super) async fn put_gate(
     let changed =
         if changes_nothing { current.clone() } else { store_command(records, &name, step, &caller.actor).await? };
     contest.set_gate(&changed);
+    if !changes_nothing {
+        let action = if step.open { "contest.opened" } else { "contest.closed" };
+        caller.record_change(records, action, &name, &format!("from {:.0}", step.at)).await;
+    }
     // Responds only when every process knows the command, because the client may use any of them next.
     tokio::time::sleep(PROPAGATION_TIME).await;
     let planned = current.gate.steps.into_iter().filter(|earlier| earlier.at > now);

@@ -82,6 +82,9 @@ pub(super) async fn put_contest(
     let change = ContestChange { caller: &caller, is_dry_run: options.dry_run, must_be_new: options.create };
     let created = Box::pin(ingest.0.contests.organize(&name, Some(&definition), change)).await?;
     if !options.dry_run {
+        let action = if created { "contest.created" } else { "contest.changed" };
+        let detail = format!("revision {}", definition.revision());
+        caller.record_change(&ingest.0.context.records, action, &name, &detail).await;
         tokio::time::sleep(PROPAGATION_TIME).await;
     }
     Ok(Json(StoredContest { contest: name, revision: definition.revision().to_string(), created, warnings }))
@@ -136,6 +139,7 @@ pub(super) async fn withdraw_contest(
     caller.require_organizer()?;
     let change = ContestChange { caller: &caller, is_dry_run: false, must_be_new: false };
     Box::pin(ingest.0.contests.organize(&name, None, change)).await?;
+    caller.record_change(&ingest.0.context.records, "contest.withdrawn", &name, "").await;
     tokio::time::sleep(PROPAGATION_TIME).await;
     Ok(StatusCode::NO_CONTENT)
 }

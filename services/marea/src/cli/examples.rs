@@ -1,7 +1,7 @@
 //! Examples in the help of each command.
 
 /// Commands that have examples.
-pub const COMMANDS: [&str; 25] = [
+pub const COMMANDS: [&str; 30] = [
     "up",
     "apply",
     "run",
@@ -15,6 +15,11 @@ pub const COMMANDS: [&str; 25] = [
     "delete",
     "revert",
     "logs",
+    "queue",
+    "usage",
+    "login",
+    "logout",
+    "audit-log",
     "check",
     "contest",
     "vote",
@@ -45,6 +50,11 @@ pub fn examples_for(name: &str) -> &'static str {
         "delete" => DELETE,
         "revert" => REVERT,
         "logs" => LOGS,
+        "queue" => QUEUE,
+        "usage" => USAGE,
+        "login" => LOGIN,
+        "logout" => LOGOUT,
+        "audit-log" => AUDIT_LOG,
         "check" => CHECK,
         "contest" => CONTEST,
         "vote" => VOTE,
@@ -237,9 +247,35 @@ Examples:
   marea dead-letter list
   marea dead-letter requeue ID             once the cause is fixed";
 
+const QUEUE: &str = "\
+Examples:
+  marea queue
+  marea queue --tenant shop";
+
+const USAGE: &str = "\
+Examples:
+  marea usage --by person,task             this month
+  marea usage --by day,tenant --from 2026-11-01 --to 2026-11-30 --csv";
+
+const LOGIN: &str = "\
+Examples:
+  marea login --server https://marea.example.org
+  marea login --tenant shop                if you belong to several tenants";
+
+const LOGOUT: &str = "\
+Examples:
+  marea logout --server https://marea.example.org";
+
+const AUDIT_LOG: &str = "\
+Examples:
+  marea audit-log
+  marea audit-log --limit 0 -o json        all changes";
+
 const TENANT: &str = "\
 Examples:
   marea tenant set shop --namespace shop --policy restricted
+  marea tenant set shop --monthly-budget 500
+  marea tenant show shop
   marea tenant list";
 
 const TOKEN: &str = "\

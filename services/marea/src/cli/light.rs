@@ -3,7 +3,7 @@
 use clap::{Arg, Command};
 
 /// Commands that only the full program has.
-const MISSING_COMMANDS: [&str; 17] = [
+const MISSING_COMMANDS: [&str; 18] = [
     "up",
     "apply",
     "rotate",
@@ -20,6 +20,7 @@ const MISSING_COMMANDS: [&str; 17] = [
     "dead-letter",
     "tenant",
     "token",
+    "audit-log",
     "doctor",
 ];
 /// How to get the full program.
@@ -63,7 +64,24 @@ mod tests {
         let full = crate::cli::build_parser();
         let visible = full.get_subcommands().filter(|command| !command.is_hide_set()).map(Command::get_name);
         let light: Vec<&str> = visible.filter(|name| !is_missing(name)).collect();
-        assert_eq!(light, ["run", "result", "stop", "status", "list", "delete", "logs", "version", "completion"]);
+        assert_eq!(
+            light,
+            [
+                "run",
+                "result",
+                "stop",
+                "status",
+                "list",
+                "delete",
+                "logs",
+                "queue",
+                "usage",
+                "login",
+                "logout",
+                "version",
+                "completion"
+            ]
+        );
 
         let parser = add_missing_commands(Command::new("marea"));
         let parsed = parser.try_get_matches_from(["marea", "up", "--demo", "--help"]).expect("accepted");

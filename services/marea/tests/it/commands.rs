@@ -117,7 +117,7 @@ fn another_delete_waits_until_the_blocked_deletion_gets_further() {
     let blocked_by = |text: &str| {
         let problems = vec![Problem::error("rollback_blocked", text)];
         let blocked = FactBody::RollbackBlocked { problems, objects: vec![], since: None };
-        vec![fact(FactBody::RollbackRequested {}), fact(blocked)]
+        vec![fact(FactBody::RollbackRequested { actor: None }), fact(blocked)]
     };
     let write_status = |facts: &[Fact]| json!(compute_status(facts).expect("facts")).to_string();
     let delete = |result: Vec<Fact>| -> Ran {

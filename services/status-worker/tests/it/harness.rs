@@ -138,7 +138,7 @@ pub fn fact(key: &TaskKey, revision: Revision, body: FactBody) -> Fact {
 }
 
 pub fn submitted() -> FactBody {
-    FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None }
+    FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None }
 }
 
 pub fn applied() -> FactBody {

@@ -89,7 +89,7 @@ impl Harness {
     }
 
     async fn publish(&self, key: &TaskKey, revision: Revision) {
-        let body = FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None };
+        let body = FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None };
         let (tenant, task, name) = (key.tenant.clone(), key.id, TaskName::generated(key.id));
         let fact = Fact { tenant, task, name, revision, time: Timestamp::now(), body };
         let message = Message::fact(&fact).with_traceparent(Some(PARENT));
@@ -287,7 +287,7 @@ async fn an_unpublished_delete_command_is_published_when_an_earlier_revision_is_
     harness.store_command(&key, 2, Action::Delete).await;
     harness.publish(&key, 1).await;
     let (fact, message) = harness.next_fact().await;
-    assert!(matches!((fact.revision, &fact.body), (2, FactBody::RollbackRequested {})));
+    assert!(matches!((fact.revision, &fact.body), (2, FactBody::RollbackRequested { .. })));
     assert_eq!(message.id, fact.message_id());
     assert_eq!(harness.context.records.read_report(&key, 1).await.expect("read"), None);
 }

@@ -46,12 +46,24 @@ pub enum DeadLetterCommand {
     },
 }
 
+/// Options of `audit-log`.
+#[derive(Debug, Args)]
+pub struct AuditLogOptions {
+    /// Maximum number of changes to show; 0 for all.
+    #[arg(long, default_value_t = 50, value_parser = parse_limit)]
+    pub limit: usize,
+}
+
+/// Cost from which a tenant's new tasks are refused, if there is one.
+#[derive(Debug, Clone, Copy)]
+pub struct Budget(pub Option<u64>);
+
 /// Subcommands of `tenant`.
 #[derive(Debug, Subcommand)]
 pub enum TenantCommand {
     /// List tenants.
     List,
-    /// Show a tenant.
+    /// Show a tenant with its limits, and how much of them it uses.
     Show {
         /// Name of the tenant.
         name: TenantName,
@@ -123,12 +135,20 @@ pub struct TenantOptions {
     /// 107374182400].
     #[arg(long, value_name = "BYTES", value_parser = parse_number::<u64>)]
     pub max_storage_bytes: Option<u64>,
+    /// Cost in a calendar month from which new tasks and runs are refused, in the currency of the prices; `none` for no
+    /// limit.
+    #[arg(long, value_name = "AMOUNT", value_parser = parse_budget)]
+    pub monthly_budget: Option<Budget>,
     /// Let a new tenant read the tasks of a deleted tenant of the same name.
     ///
     /// Marea keeps the records of deleted tasks. Their manifests may contain secrets, so the name cannot be used again
     /// without this option.
     #[arg(long)]
     pub inherit_tasks: bool,
+}
+
+fn parse_budget(text: &str) -> Result<Budget, &'static str> {
+    Ok(Budget(if text == WITHDRAW_ALL { None } else { Some(parse_number(text)?) }))
 }
 
 /// Parses a feature. Returns `None` for [`WITHDRAW_ALL`].

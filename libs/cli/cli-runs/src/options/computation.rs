@@ -11,6 +11,7 @@ use cli_base::{
     time::parse_duration,
 };
 use computation::Workers;
+use domain::api::Priority;
 use domain::{RunName, TaskServer};
 use encoding_rs::Encoding;
 use pieces::{
@@ -141,7 +142,8 @@ pub const COMMON_RUN_OPTIONS: [&str; 21] = [
 ];
 
 /// Options that only a plain command has.
-const PLAIN_ONLY: [&str; 38] = [
+const PLAIN_ONLY: [&str; 39] = [
+    "priority",
     "secret",
     "requirements",
     "pull_secret",
@@ -331,6 +333,9 @@ pub struct PieceOptions {
     /// Keep the workers off spot nodes.
     #[arg(long, overrides_with = "spot", help_heading = CLUSTER)]
     pub no_spot: bool,
+    /// Order among the runs of your tenant, on a cluster with fair shares [default: normal].
+    #[arg(long, value_name = "low|normal|high", value_parser = parse_priority, help_heading = CLUSTER)]
+    pub priority: Option<Priority>,
 }
 
 /// Options for saving the files of a result.
@@ -395,4 +400,8 @@ pub struct ResultOptions {
     /// Use a run on this computer, without asking a server.
     #[arg(long)]
     pub local: bool,
+}
+
+fn parse_priority(name: &str) -> Result<Priority, &'static str> {
+    Priority::parse(name).ok_or("expected low, normal or high")
 }

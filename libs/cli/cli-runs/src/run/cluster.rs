@@ -227,6 +227,7 @@ fn create_run(image: &str, description: &RunDescription, options: &ComputationOp
         disk: pieces.disk.clone(),
         node: pieces.node.iter().cloned().collect(),
         spot: (pieces.spot || pieces.no_spot).then_some(pieces.spot),
+        priority: pieces.priority,
         overwrite: pieces.saving.overwrite && save.is_some(),
         save: save.map(|address| address.to_string()),
         ..run

@@ -211,6 +211,7 @@ fn warn_about_cluster_options(options: &ComputationOptions, global: &GlobalOptio
         ("--node", !options.pieces.node.is_empty()),
         ("--spot", options.pieces.spot),
         ("--no-spot", options.pieces.no_spot),
+        ("--priority", options.pieces.priority.is_some()),
         ("--needs", !options.needs.is_empty()),
         ("--split-image", options.split_image.is_some()),
         ("--join-image", options.join_image.is_some()),

@@ -27,6 +27,10 @@ pub fn describe_run(status: &RunStatus) -> Vec<String> {
     if status.total > 0 {
         lines.push(format!("{}; {}", status.describe_counts(), status.describe_usage()));
     }
+    if let Some(cost) = &status.cost {
+        lines.push(cost.describe());
+        lines.extend(cost.advice.iter().cloned());
+    }
     lines.extend(status.large_pieces.iter().map(LargePieces::describe));
     lines.extend(status.error_output.as_ref().map(ErrorOutput::describe));
     lines.iter().map(|line| escape_controls(line)).collect()

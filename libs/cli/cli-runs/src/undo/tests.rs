@@ -17,7 +17,7 @@ fn end_revision(revision: Revision, command: CommandKind, is_healthy: bool) -> [
         true => FactBody::Applied { observed_version: 1, objects: vec![], kept: vec![], warnings: vec![] },
         false => FactBody::Failed { problems: vec![], objects: vec![] },
     };
-    [fact(FactBody::Submitted { command, files: 1, to: None }), fact(end)]
+    [fact(FactBody::Submitted { command, files: 1, to: None, actor: None }), fact(end)]
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use domain::{SourceFile, TaskName};
 use manifests::{
-    annotations::{COMPUTATION, FROM, NEEDS, REPLACE, UPLOAD},
+    annotations::{COMPUTATION, FROM, NEEDS, PRIORITY, QUEUE_LABEL, REPLACE, UPLOAD},
     parse_objects, to_yaml,
 };
 use serde_json::{Value, json};
@@ -16,6 +16,8 @@ use crate::{Workers, manifest_files::NO_PROGRESS_DEADLINE, pod::encode_resources
 pub const SPEC_VARIABLE: &str = "MAREA_SPEC";
 /// Environment variable with the size of a worker, from 0.
 pub const SIZE_VARIABLE: &str = "MAREA_WORKER_SIZE";
+/// Environment variable with the name of a worker's queue in Kueue; empty without Kueue.
+pub const QUEUE_VARIABLE: &str = "MAREA_WORKER_QUEUE";
 /// Folder in which the runner writes: its programs and certificates in the init container, the files of the pieces
 /// in a worker.
 pub const RUNNER_FOLDER: &str = "/marea";
@@ -117,7 +119,7 @@ fn encode_workers(spec: &RunSpec, installation: &Installation, workers: Workers,
     // Idle workers end within seconds, so these protect only busy ones.
     let annotations =
         json!({"cluster-autoscaler.kubernetes.io/safe-to-evict": "false", "karpenter.sh/do-not-disrupt": "true"});
-    json!({
+    let mut deployment = json!({
         "apiVersion": "apps/v1",
         "kind": "Deployment",
         "metadata": {"name": name, "annotations": {NEEDS: "rabbitmq, storage", COMPUTATION: "command"}},
@@ -132,7 +134,11 @@ fn encode_workers(spec: &RunSpec, installation: &Installation, workers: Workers,
                 "spec": encode_worker_pod(spec, installation, size),
             },
         },
-    })
+    });
+    if let Some(priority) = spec.run.priority {
+        deployment["metadata"]["annotations"][PRIORITY] = priority.as_str().into();
+    }
+    deployment
 }
 
 fn encode_worker_pod(spec: &RunSpec, installation: &Installation, size: u8) -> Value {
@@ -170,7 +176,11 @@ fn encode_worker_pod(spec: &RunSpec, installation: &Installation, size: u8) -> V
         "name": "worker",
         "image": run.image,
         "command": [format!("{PROGRAM_FOLDER}/runner"), "work"],
-        "env": [encode_spec(spec), {"name": SIZE_VARIABLE, "value": size.to_string()}],
+        "env": [
+            encode_spec(spec),
+            {"name": SIZE_VARIABLE, "value": size.to_string()},
+            {"name": QUEUE_VARIABLE, "valueFrom": {"fieldRef": {"fieldPath": format!("metadata.labels['{QUEUE_LABEL}']")}}},
+        ],
         "resources": encode_worker_resources(spec, installation, size),
         "securityContext": encode_container_security(),
         "volumeMounts": mounts,

@@ -7,18 +7,11 @@ use std::{
 };
 
 use domain::Problem;
+use manifests::annotations::SPOT_LABELS;
 use serde_json::{Value, json};
 
 use super::{CommandRun, PROGRAM_FOLDER, RUNNER_FOLDER};
 
-/// Labels of spot nodes: those of Marea's Terraform, GKE, Karpenter, EKS and AKS. Their taints have the same keys.
-const SPOT_LABELS: [(&str, &str); 5] = [
-    ("marea.dev/spot", "true"),
-    ("cloud.google.com/gke-spot", "true"),
-    ("karpenter.sh/capacity-type", "spot"),
-    ("eks.amazonaws.com/capacityType", "SPOT"),
-    ("kubernetes.azure.com/scalesetpriority", "spot"),
-];
 /// Time for which a pod stays on a node that Kubernetes has given up. The default is five minutes.
 const LOST_NODE_SECONDS: u32 = 5;
 /// Maximum number of volumes, and of labels of nodes.

@@ -160,7 +160,7 @@ fn a_run_says_in_its_own_words_what_it_waits_for() {
             message: message.into(),
             since: None,
         };
-        spec.explain_waiting(&[status], has_workers).unwrap()
+        spec.explain_waiting(&[status], has_workers, None).unwrap()
     };
     assert_eq!(explain("primes-worker", "1 Insufficient cpu", false), "waiting for a node with 6 free CPUs");
     assert_eq!(
@@ -173,4 +173,20 @@ fn a_run_says_in_its_own_words_what_it_waits_for() {
 fn names_of_keys_and_passwords_look_secret() {
     assert!(["API_KEY", "hf_token", "DB_PASSWORD", "AWS_SECRET_ACCESS_KEY"].into_iter().all(looks_secret));
     assert!(!["SORT_KEY", "MAX_TOKENS", "TOKENIZERS_PARALLELISM", "KEY_FILE", "MONKEY"].into_iter().any(looks_secret));
+}
+
+#[test]
+fn a_run_says_when_it_has_reserved_far_more_than_it_used() {
+    let spec = create_spec(&json!({"cpu": "4", "memory": "8Gi"}), &PodLimits::default());
+    let advise = |cpu_seconds, memory_bytes, hours: f64| {
+        let status = pieces::RunStatus { done: 9, cpu_seconds, memory_bytes, ..Default::default() };
+        spec.find_waste(&status, domain::api::Reserved { cpu: hours * 4.0, gib: hours * 8.0, gpu: 0.0 })
+    };
+    let expected = [
+        "the run reserved 4 h 0 min of CPU time and used 50 min 0 s; a lower --cpu would cost less",
+        "each worker reserved 8Gi, and no piece used more than 300 MiB; a lower --memory would cost less",
+    ];
+    assert_eq!(advise(3_000.0, 300 << 20, 1.0), expected);
+    assert!(advise(9_000.0, 5 << 30, 1.0).is_empty());
+    assert!(advise(1.0, 300 << 20, 0.001).is_empty(), "the start of pods explains this");
 }

@@ -1,12 +1,13 @@
 //! Says in the words of a run what its pods wait for.
 
-use domain::{Health, ObjectStatus};
+use domain::{Health, ObjectStatus, object::QUEUED};
 
 use super::{RunSpec, manifests::name_workers};
 
 impl RunSpec {
-    /// Returns what the run, or some of its workers, wait for. `objects` are those of its revision.
-    pub fn explain_waiting(&self, objects: &[ObjectStatus], has_workers: bool) -> Option<String> {
+    /// Returns what the run, or some of its workers, wait for. `objects` are those of its revision, and `queued` is
+    /// what Kueue lets it wait for, if that is known.
+    pub fn explain_waiting(&self, objects: &[ObjectStatus], has_workers: bool, queued: Option<&str>) -> Option<String> {
         let unready = || objects.iter().filter(|status| status.health == Health::Progressing);
         if let Some(outage) = unready().find(|status| status.reason == "Unavailable") {
             return Some(format!("waiting, because {}", outage.message));
@@ -17,7 +18,8 @@ impl RunSpec {
         }
         let of_size = |size: u8| {
             let status = unready().find(|status| status.object.name == name_workers(&self.run.name, size))?;
-            let obstacle = self.name_obstacle(status, size)?;
+            let queued = queued.filter(|_| status.reason == QUEUED).map(str::to_owned);
+            let obstacle = queued.or_else(|| self.name_obstacle(status, size))?;
             Some(match self.find_memory(size) {
                 Some(memory) if size > 0 => format!("pieces that need {memory} are waiting for {obstacle}"),
                 _ if has_workers => format!("further workers are waiting for {obstacle}"),
@@ -45,6 +47,7 @@ impl RunSpec {
         let detail = status.message.split_once(": ").map_or(&*status.message, |(_, detail)| detail);
         Some(match status.reason.as_str() {
             _ if says("exceeded quota") => "room in the tenant's quota, which other pods use".to_owned(),
+            QUEUED => "admission by the cluster's queue".to_owned(),
             "Unschedulable" if !needs.is_empty() => format!("a node with {}", needs.join(" and ")),
             "Unschedulable" if says("scheduling gate") => "admission by the cluster's queue".to_owned(),
             "Unschedulable" if says("PersistentVolumeClaim") || says("volume") => "a volume of --mount".to_owned(),

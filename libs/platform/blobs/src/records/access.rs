@@ -19,9 +19,13 @@ fn tenant_key(name: &TenantName) -> String {
 
 /// Returns the key of a token. `None` if the text, which may come from any caller, is not a valid id.
 fn token_key(id: &str) -> Option<String> {
+    key_of_token(keys::TOKENS, id)
+}
+
+pub(super) fn key_of_token(prefix: &str, id: &str) -> Option<String> {
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || c == '-' || c == '_';
     let valid = !id.is_empty() && id.len() <= MAX_TOKEN_ID_BYTES && id.chars().all(is_allowed);
-    valid.then(|| format!("{}{id}", keys::TOKENS))
+    valid.then(|| format!("{prefix}{id}"))
 }
 
 impl Records {
@@ -104,7 +108,7 @@ impl Records {
         Ok(named.collect())
     }
 
-    async fn read_all_under<T: DeserializeOwned>(&self, prefix: &str) -> Result<Vec<T>, Error> {
+    pub(super) async fn read_all_under<T: DeserializeOwned>(&self, prefix: &str) -> Result<Vec<T>, Error> {
         let entries = self.blobs.list(prefix, None, usize::MAX).await?;
         let reads = entries.into_iter().map(|entry| async move {
             let read = self.read(&entry.key).await;

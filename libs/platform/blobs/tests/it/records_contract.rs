@@ -213,6 +213,7 @@ pub async fn a_contest_is_withdrawn_once_and_restored(store: Store) {
 
 fn token(id: &str) -> Token {
     Token {
+        person: None,
         id: id.into(),
         hash: "00".into(),
         tenant: Tenant::local().name,

@@ -6,7 +6,9 @@ use axum::{
     extract::FromRequestParts,
     http::{StatusCode, header, request::Parts},
 };
-use domain::{Problem, Tenant, TenantName, access::Scope};
+use blobs::Records;
+use domain::{Problem, Tenant, TenantName, access::Scope, api::AuditEntry};
+use jiff::Timestamp;
 
 use super::Access;
 use crate::{HttpError, http::single_header};
@@ -18,8 +20,10 @@ pub struct Caller {
     pub tenant: Arc<Tenant>,
     /// Permissions of the caller.
     pub scopes: BTreeSet<Scope>,
-    /// Id of the token, or `local`.
+    /// Name of the person who has logged in, id of the token, or `local`.
     pub actor: String,
+    /// Id of the token, if it is that of a person's login.
+    pub login: Option<String>,
 }
 
 impl Caller {
@@ -42,6 +46,22 @@ impl Caller {
     /// Returns a 403 unless the caller may read contests, their standings and their ballots.
     pub fn require_contest_reader(&self) -> Result<(), HttpError> {
         self.require_scope(Scope::Read).or_else(|refusal| self.require_organizer().map_err(|_| refusal))
+    }
+
+    /// Adds a change that the caller has made to the audit log. The change has happened, so a failure is only logged,
+    /// with the whole entry.
+    pub async fn record_change(&self, records: &Records, action: &str, subject: &str, detail: &str) {
+        let entry = AuditEntry {
+            time: Timestamp::now(),
+            actor: self.actor.clone(),
+            tenant: self.tenant.name.clone(),
+            action: action.to_owned(),
+            subject: subject.to_owned(),
+            detail: detail.to_owned(),
+        };
+        if let Err(error) = records.add_audit_entry(&entry).await {
+            tracing::error!(%error, actor = self.actor, action, subject, detail, "change missing in the audit log");
+        }
     }
 
     /// Returns true if the caller may manage a contest of this tenant. `None` stands for a contest from a file.

@@ -26,7 +26,19 @@ pub fn issue_token(
         (hex::encode(rand::random::<[u8; ID_BYTES]>()), hex::encode(rand::random::<[u8; SECRET_BYTES]>()));
     let value = Secret::from(format!("mrt_{id}_{secret}"));
     let scopes = scopes.into_iter().collect();
-    (Token { id, hash: hash_secret(&secret), tenant, scopes, expires, created: Timestamp::now(), note }, value)
+    (
+        Token {
+            id,
+            hash: hash_secret(&secret),
+            tenant,
+            scopes,
+            expires,
+            created: Timestamp::now(),
+            note,
+            person: None,
+        },
+        value,
+    )
 }
 
 /// Splits a token into its public and its secret part.
@@ -62,7 +74,16 @@ pub(super) fn configured_token(admin: &Secret) -> Option<Token> {
     let tenant = platform_tenant().name;
     let (id, hash) = (id.to_owned(), hash_secret(secret));
     let note = "from the configuration".to_owned();
-    Some(Token { id, hash, tenant, scopes: [Scope::Admin].into(), expires: None, created: Timestamp::UNIX_EPOCH, note })
+    Some(Token {
+        id,
+        hash,
+        tenant,
+        scopes: [Scope::Admin].into(),
+        expires: None,
+        created: Timestamp::UNIX_EPOCH,
+        note,
+        person: None,
+    })
 }
 
 /// Returns the tenant of the configured administrator. It has no namespace, and therefore no tasks.

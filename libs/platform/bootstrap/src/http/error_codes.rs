@@ -28,7 +28,9 @@ pub const ERROR_CODES: &[ErrorCode] = &[
     code(400, "repeated-header", "A header that may occur once is there twice."),
     code(400, "unexpected-body", "A request with `?revision=` must not have a body."),
     code(400, "wrong-digest", "The part of an upload does not have the SHA-256 in its path. Send the list again."),
+    code(401, "login-refused", "The provider or Marea has not accepted the login. `detail` says why. Log in again."),
     code(401, "unauthorized", "The token is missing, unknown or expired."),
+    code(403, "budget-exceeded", "The tenant has used its monthly budget. Ask an administrator."),
     code(403, "foreign-host", "Without tokens, only requests to this computer's own names are accepted."),
     code(403, "foreign-origin", "Without tokens, other web pages may not call. `--cors-origin` opens contests to one."),
     code(
@@ -51,6 +53,7 @@ pub const ERROR_CODES: &[ErrorCode] = &[
     code(409, "contended", "Other requests change the same task. Try again."),
     code(409, "contest-changed", "The contest's file changed while ballots were streamed. Send the rest again."),
     code(409, "contest-not-open", "The contest has not begun, or is closed."),
+    code(409, "login-pending", "The person has not confirmed the login yet. Ask again after the interval."),
     code(409, "name-taken", "Another task has this name, or the contest belongs to a file or to another tenant."),
     code(409, "namespace-taken", "The namespace belongs to another tenant."),
     code(409, "other-target", "The task has objects on another cluster. Delete it there first."),

@@ -54,7 +54,7 @@ pub async fn adding_facts_again_changes_nothing(store: Store) {
     let task = Task::new();
     let mut other_text = task.submitted();
     let to = Some(RevertDetails { revision: 1, rotate_credentials: false });
-    other_text.body = FactBody::Submitted { command: CommandKind::Revert, files: 7, to };
+    other_text.body = FactBody::Submitted { command: CommandKind::Revert, files: 7, to, actor: None };
     store.add_facts(&[task.submitted(), task.started()]).await.expect("an answer");
     let before = status(&store, &task).await;
     store.add_facts(&[task.started(), task.submitted(), other_text]).await.expect("an answer");
@@ -107,7 +107,7 @@ pub async fn facts_of_many_tasks_are_added_at_once(store: Store) {
 
 pub async fn many_facts_of_one_task_are_added_at_once(store: Store) {
     let task = Task::new();
-    let facts: Vec<_> = (1..=1_200).map(|n| task.fact(n, FactBody::RollbackRequested {})).collect();
+    let facts: Vec<_> = (1..=1_200).map(|n| task.fact(n, FactBody::RollbackRequested { actor: None })).collect();
     store.add_facts(&facts).await.expect("an answer");
     let status = status(&store, &task).await;
     assert_eq!((status.desired_revision, status.version), (1_200, 1_200));

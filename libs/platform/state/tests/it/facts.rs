@@ -40,7 +40,7 @@ impl Task {
     }
 
     pub fn submitted(&self) -> Fact {
-        self.fact(1, FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None })
+        self.fact(1, FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None })
     }
 
     pub fn started(&self) -> Fact {

@@ -27,7 +27,7 @@ fn bodies() -> Vec<FactBody> {
         FactBody::Applied { observed_version: 50, objects: objects.clone(), kept: vec![], warnings: vec![] },
         FactBody::Failed { problems: vec![], objects: objects.clone() },
         FactBody::Reverted { to: 1, observed_version: 11 },
-        FactBody::RollbackRequested {},
+        FactBody::RollbackRequested { actor: None },
         FactBody::RollbackBlocked { problems: vec![], objects, since: None },
         FactBody::RolledBack { kept: vec![] },
     ]

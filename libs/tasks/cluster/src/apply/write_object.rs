@@ -9,7 +9,7 @@ use crate::{
     Session, StepError,
     api::{Accept, ApiResponse, Call, Error, WriteMode},
     desired::{DesiredObject, ObjectPair},
-    jobs,
+    fair_share, jobs,
     ownership::{Owner, find_owner, other_writer},
     records::{JobRecord, TaskNamespace},
     replicas::{self, Replicas},
@@ -163,6 +163,9 @@ impl Session {
         let mut manifest = desired.build_manifest(parent, uid);
         replicas.write_to(&mut manifest);
         self.mark_template(desired, &mut manifest);
+        if let Some(queue) = &self.queue {
+            fair_share::add_labels(queue, desired, live, &mut manifest);
+        }
         let mut takeovers: Vec<_> = replicas.takeover_field().into_iter().collect();
         if let Some(live) = live.filter(|_| desired.is_secret()) {
             takeovers.extend(secrets::string_data_fields(live, &self.task.manager()));

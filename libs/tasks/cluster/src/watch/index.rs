@@ -12,7 +12,7 @@ use serde_json::Value;
 use crate::{
     health::{self, Phase},
     job_ttl::finished_jobs::FinishedJobs,
-    task::{TASK_LABEL, TENANT_LABEL},
+    task::read_task_key,
     view,
 };
 
@@ -81,8 +81,7 @@ impl HealthIndex {
 
     /// Returns the digest of an object. `None` if the labels do not name a task; another writer may have changed them.
     fn digest_object(&self, object: &Value) -> Option<ObjectDigest> {
-        let tenant = view::label(object, TENANT_LABEL).parse().ok()?;
-        let key = TaskKey { tenant, id: view::label(object, TASK_LABEL).parse().ok()? };
+        let key = read_task_key(object)?;
         let mut typed = object.clone();
         typed["kind"] = self.kind.kind.into();
         let assessment = health::assess(&typed, &[]);

@@ -6,6 +6,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::UsageReport;
 use crate::{TenantName, access::Scope};
 
 /// Request for a new token.
@@ -76,4 +77,66 @@ pub struct DeadLetter {
     #[serde(default)]
     #[schema(required = true)]
     pub body: String,
+}
+
+/// A change of a tenant, a token or a contest.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AuditEntry {
+    /// Time of the change.
+    #[schema(value_type = String, format = DateTime)]
+    pub time: Timestamp,
+    /// Who made it: a person, the id of a token, or `local`.
+    pub actor: String,
+    /// Tenant that they acted for.
+    pub tenant: TenantName,
+    /// What they did, such as `token.created`.
+    pub action: String,
+    /// Name of the tenant or contest, or id of the token.
+    pub subject: String,
+    /// What has changed; may be empty.
+    pub detail: String,
+}
+
+/// One page of the audit log, newest first.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct AuditPage {
+    /// The changes.
+    pub entries: Vec<AuditEntry>,
+    /// `cursor` of the next page. `null` on the last page.
+    pub next: Option<String>,
+}
+
+/// A namespace of a tenant, as the cluster has it.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct NamespaceState {
+    /// Its name.
+    pub name: String,
+    /// Why tasks cannot use it, for example because it does not exist.
+    pub problem: Option<String>,
+    /// Its quotas.
+    pub quotas: Vec<QuotaUse>,
+}
+
+/// A limit of a namespace, in Kubernetes quantities.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct QuotaUse {
+    /// What is limited, such as `requests.cpu`.
+    pub resource: String,
+    /// Amount in use.
+    pub used: String,
+    /// The limit.
+    pub limit: String,
+}
+
+/// What a tenant uses.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+pub struct TenantUse {
+    /// Number of its tasks that are not deleted.
+    pub tasks: u64,
+    /// Its usage in this month.
+    pub month: UsageReport,
+    /// Its namespaces in the default cluster.
+    pub namespaces: Vec<NamespaceState>,
+    /// Why the namespaces could not be read.
+    pub cluster_problem: Option<String>,
 }

@@ -25,6 +25,7 @@ pub(super) struct FlatFact {
     kind: FactType,
     command: Option<CommandKind>,
     files: Option<u32>,
+    actor: Option<String>,
     to: Option<Revision>,
     rotate_credentials: Option<bool>,
     observed: Option<u64>,
@@ -121,12 +122,12 @@ impl FlatFact {
         require_field("problems", self.problems.take())
     }
 
-    fn read_submitted(&self) -> Result<FactBody, MissingField> {
+    fn read_submitted(&mut self) -> Result<FactBody, MissingField> {
         let (command, files) = (require_field("command", self.command)?, require_field("files", self.files)?);
         // Only reverts for new credentials have this field.
         let rotate_credentials = self.rotate_credentials.unwrap_or_default();
         let to = self.to.map(|revision| RevertDetails { revision, rotate_credentials });
-        Ok(FactBody::Submitted { command, files, to })
+        Ok(FactBody::Submitted { command, files, to, actor: self.actor.take() })
     }
 
     fn read_validated(&mut self) -> Result<FactBody, MissingField> {
@@ -168,7 +169,7 @@ impl FlatFact {
             FactType::Applied => self.read_applied(),
             FactType::Failed => Ok(FactBody::Failed { problems: self.take_problems()?, objects: self.take_objects()? }),
             FactType::Reverted => self.read_reverted(),
-            FactType::RollbackRequested => Ok(FactBody::RollbackRequested {}),
+            FactType::RollbackRequested => Ok(FactBody::RollbackRequested { actor: self.actor.take() }),
             FactType::RollbackBlocked => {
                 let (problems, objects) = (self.take_problems()?, self.take_objects()?);
                 Ok(FactBody::RollbackBlocked { problems, objects, since: self.since })

@@ -34,9 +34,9 @@ fn every_body() -> Vec<FactBody> {
     let problems = || vec![Problem::error("already_exists", "another task's").at("metadata.name")];
     let kept = || vec![object_statuses()[0].object.clone()];
     vec![
-        FactBody::Submitted { command: CommandKind::Apply, files: 3, to: None },
-        FactBody::Submitted { command: CommandKind::Revert, files: 0, to: Some(revert_to(2, false)) },
-        FactBody::Submitted { command: CommandKind::Revert, files: 0, to: Some(revert_to(2, true)) },
+        FactBody::Submitted { command: CommandKind::Apply, files: 3, to: None, actor: None },
+        FactBody::Submitted { command: CommandKind::Revert, files: 0, to: Some(revert_to(2, false)), actor: None },
+        FactBody::Submitted { command: CommandKind::Revert, files: 0, to: Some(revert_to(2, true)), actor: None },
         FactBody::Validated { objects: 6, warnings: problems(), added: vec!["1 HPA".into()] },
         FactBody::Rejected { problems: problems() },
         FactBody::ApplyStarted { objects: 6 },
@@ -44,7 +44,7 @@ fn every_body() -> Vec<FactBody> {
         FactBody::Applied { observed_version: 9, objects: object_statuses(), kept: kept(), warnings: problems() },
         FactBody::Failed { problems: problems(), objects: object_statuses() },
         FactBody::Reverted { to: 1, observed_version: 7 },
-        FactBody::RollbackRequested {},
+        FactBody::RollbackRequested { actor: None },
         FactBody::RollbackBlocked { problems: problems(), objects: object_statuses(), since: None },
         FactBody::RollbackBlocked { problems: vec![], objects: vec![], since: Some(Timestamp::UNIX_EPOCH) },
         FactBody::RolledBack { kept: kept() },
@@ -89,7 +89,12 @@ fn facts_of_earlier_versions_are_accepted() {
     let reverted = parse_fact(r#""type":"task.reverted","to":2"#).unwrap();
     assert_eq!(reverted, fact(FactBody::Reverted { to: 2, observed_version: 0 }));
     let revert = r#""type":"task.submitted","command":"revert","files":0,"to":2"#;
-    let expected = fact(FactBody::Submitted { command: CommandKind::Revert, files: 0, to: Some(revert_to(2, false)) });
+    let expected = fact(FactBody::Submitted {
+        command: CommandKind::Revert,
+        files: 0,
+        to: Some(revert_to(2, false)),
+        actor: None,
+    });
     assert_eq!(parse_fact(revert).unwrap(), expected);
     assert_eq!(serde_json::to_string(&expected).unwrap(), format!("{{{HEAD},{revert}}}"), "earlier versions read it");
 }

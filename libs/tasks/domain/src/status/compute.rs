@@ -92,12 +92,14 @@ impl RevisionStatus {
             problems: vec![],
             added: vec![],
             files: 0,
+            actor: None,
         }
     }
 
     fn apply_fact(&mut self, fact: &Fact) {
         let state = match &fact.body {
-            FactBody::Submitted { command, files, to } => {
+            FactBody::Submitted { command, files, to, actor } => {
+                self.actor.clone_from(actor);
                 (self.command, self.files) = (*command, *files);
                 self.to = to.map(|revert| revert.revision);
                 self.rotate_credentials = to.is_some_and(|revert| revert.rotate_credentials);
@@ -123,7 +125,8 @@ impl RevisionStatus {
                 State::Failed
             }
             FactBody::Reverted { .. } => State::Failed,
-            FactBody::RollbackRequested {} => {
+            FactBody::RollbackRequested { actor } => {
+                self.actor.clone_from(actor);
                 self.command = CommandKind::Delete;
                 State::RollingBack
             }

@@ -16,7 +16,7 @@ fn fact(revision: Revision, body: FactBody) -> Fact {
 }
 
 fn submitted() -> FactBody {
-    FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None }
+    FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None }
 }
 
 fn applied() -> FactBody {
@@ -42,7 +42,7 @@ fn every_body() -> Vec<FactBody> {
         applied(),
         FactBody::Failed { problems: vec![], objects: vec![] },
         FactBody::Reverted { to: 1, observed_version: 11 },
-        FactBody::RollbackRequested {},
+        FactBody::RollbackRequested { actor: None },
         blocked(None),
         FactBody::RolledBack { kept: vec![] },
     ]
@@ -80,7 +80,7 @@ fn a_failed_revision_does_not_change_the_live_one() {
 
 #[test]
 fn a_rollback_wins_over_an_apply_that_ends_later() {
-    let status = compute_from(vec![(1, submitted()), (2, FactBody::RollbackRequested {}), (1, applied())]);
+    let status = compute_from(vec![(1, submitted()), (2, FactBody::RollbackRequested { actor: None }), (1, applied())]);
     assert_eq!(status.state, State::RollingBack);
     let status = compute_from(vec![(2, FactBody::RolledBack { kept: vec![] }), (1, applied())]);
     assert_eq!((status.state, status.live_revision), (State::RolledBack, None));
@@ -144,13 +144,14 @@ fn an_unfinished_revision_is_superseded_by_a_later_accepted_one() {
     assert_eq!(with(vec![(2, submitted()), (2, rejected)]), [State::ApplyingInCluster, State::Rejected]);
     assert_eq!(with(vec![(2, submitted()), (2, validated())]), [State::Superseded, State::Pending]);
     assert_eq!(with(vec![(2, applied())]), [State::Superseded, State::Done]);
-    assert_eq!(with(vec![(2, FactBody::RollbackRequested {})]), [State::Superseded, State::RollingBack]);
+    assert_eq!(with(vec![(2, FactBody::RollbackRequested { actor: None })]), [State::Superseded, State::RollingBack]);
     assert_eq!(with(vec![(1, applied()), (2, validated())]), [State::Done, State::Pending]);
 }
 
 #[test]
 fn a_superseded_revision_names_its_successor() {
-    let bodies = vec![(1, submitted()), (2, submitted()), (3, validated()), (4, FactBody::RollbackRequested {})];
+    let bodies =
+        vec![(1, submitted()), (2, submitted()), (3, validated()), (4, FactBody::RollbackRequested { actor: None })];
     let status = compute_from(bodies);
     let successors: Vec<_> = status.revisions.iter().map(|r| (r.revision, r.superseded_by)).collect();
     assert_eq!(successors, [(4, None), (3, Some(4)), (2, Some(3)), (1, Some(3))]);

@@ -37,6 +37,8 @@ pub const COMPUTATION: &str = "marea.dev/computation";
 pub const UPLOAD: &str = "marea.dev/upload";
 /// Id of another task of the tenant, whose outputs of pieces the task's pods may read.
 pub const FROM: &str = "marea.dev/from";
+/// Order of the object's pods among those of its tenant, where Kueue shares the cluster.
+pub const PRIORITY: &str = "marea.dev/priority";
 
 /// Label of a ConfigMap with scaling rules for workloads of its namespace. Its value does not matter.
 pub const SCALING_RULES: &str = "marea.dev/scaling-rules";
@@ -49,7 +51,20 @@ pub const TENANT: &str = "marea.dev/tenant";
 /// these labels.
 pub const NEEDS_LABEL_PREFIX: &str = "marea.dev/needs-";
 
-const KNOWN_KEYS: [&str; 13] = [
+/// Label by which Kueue finds the queue of a Job or a pod.
+pub const QUEUE_LABEL: &str = "kueue.x-k8s.io/queue-name";
+/// Scheduling gate with which Kueue holds a pod back.
+pub const QUEUE_GATE: &str = "kueue.x-k8s.io/admission";
+/// Labels of spot nodes: those of Marea's Terraform, GKE, Karpenter, EKS and AKS. Their taints have the same keys.
+pub const SPOT_LABELS: [(&str, &str); 5] = [
+    ("marea.dev/spot", "true"),
+    ("cloud.google.com/gke-spot", "true"),
+    ("karpenter.sh/capacity-type", "spot"),
+    ("eks.amazonaws.com/capacityType", "SPOT"),
+    ("kubernetes.azure.com/scalesetpriority", "spot"),
+];
+
+const KNOWN_KEYS: [&str; 14] = [
     AUTOSCALE,
     MIN_REPLICAS,
     MAX_REPLICAS,
@@ -63,6 +78,7 @@ const KNOWN_KEYS: [&str; 13] = [
     COMPUTATION,
     UPLOAD,
     FROM,
+    PRIORITY,
 ];
 const SCALING_KEYS: [&str; 5] = [AUTOSCALE, MIN_REPLICAS, MAX_REPLICAS, CPU_PERCENT, ROLE];
 
@@ -135,6 +151,7 @@ fn check_annotation(kind: &AllowedKind, key: &str, field: &Field<'_>, report: &m
         COMPUTATION => (!matches!(text, "programs" | "command")).then_some("programs or command"),
         UPLOAD => (text.len() != 64 || !text.bytes().all(|b| b.is_ascii_hexdigit())).then_some("the id of an upload"),
         FROM => text.parse::<domain::TaskId>().is_err().then_some("the id of a task"),
+        PRIORITY => domain::api::Priority::parse(text).is_none().then_some("low, normal or high"),
         _ => (text != "keep").then_some("keep"),
     };
     if let Some(expected) = expected {
@@ -144,6 +161,7 @@ fn check_annotation(kind: &AllowedKind, key: &str, field: &Field<'_>, report: &m
         WAIT if kind.id == Kind::Pod => text == "started",
         WAIT => kind.id != Kind::Job && !kind.is_extra,
         REPLACE => kind.id != Kind::Job,
+        PRIORITY => kind.template.is_none() && !kind.is_extra,
         COMPUTATION => kind.id != Kind::Deployment,
         _ => SCALING_KEYS.contains(&key) && !kind.id.is_scalable(),
     };

@@ -1,0 +1,44 @@
+//! What `entrypoint` needs to ask the provider about a person again. Each login belongs to one token.
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use super::{Records, access::key_of_token, keys::LOGINS};
+use crate::Error;
+
+/// Login of a person.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Login {
+    /// Id of its token.
+    pub token: String,
+    /// The provider's id of the person.
+    pub subject: String,
+    /// The provider's refresh token, encrypted; none if it has sent none.
+    pub sealed_refresh: Option<String>,
+    /// Time of the provider's last confirmation.
+    pub confirmed: Timestamp,
+    /// Time after which the token is not extended.
+    pub ends: Timestamp,
+}
+
+impl Records {
+    /// Writes a login, or replaces it.
+    pub async fn put_login(&self, login: &Login) -> Result<(), Error> {
+        self.put(&format!("{LOGINS}{}", login.token), login).await
+    }
+
+    /// Returns every login whose record is valid.
+    pub async fn list_logins(&self) -> Result<Vec<Login>, Error> {
+        self.read_all_under(LOGINS).await
+    }
+
+    /// Deletes a token, and its login if it has one.
+    pub async fn revoke_token(&self, id: &str) -> Result<(), Error> {
+        // In this order, a token that is being extended right now is not extended again.
+        self.delete_token(id).await?;
+        match key_of_token(LOGINS, id) {
+            Some(key) => self.blobs.delete(&key).await,
+            None => Ok(()),
+        }
+    }
+}

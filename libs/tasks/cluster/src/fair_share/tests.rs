@@ -1,0 +1,79 @@
+use serde_json::json;
+
+use super::*;
+
+fn desire(kind: Kind, manifest: &Value) -> DesiredObject {
+    DesiredObject::from_live(kind.definition(), manifest)
+}
+
+fn label(kind: Kind, mut manifest: Value, live: Option<&Value>) -> Value {
+    add_labels("marea", &desire(kind, &manifest), live, &mut manifest);
+    manifest
+}
+
+fn describe_coordinator(cpu: &str) -> Value {
+    let container = json!({"name": "coordinator", "args": ["coordinate"], "resources": {"requests": {"cpu": cpu}}});
+    json!({"metadata": {"annotations": {UPLOAD: "1"}}, "spec": {"template": {"spec": {"containers": [container]}}}})
+}
+
+#[test]
+fn every_kind_with_pods_is_queued_with_its_priority() {
+    let metadata = json!({"annotations": {PRIORITY: "high"}});
+    let places = [
+        (Kind::Deployment, "/spec/template"),
+        (Kind::StatefulSet, "/spec/template"),
+        (Kind::CronJob, "/spec/jobTemplate"),
+        (Kind::Job, ""),
+        (Kind::Pod, ""),
+    ];
+    for (kind, place) in places {
+        let written = label(kind, json!({"metadata": metadata, "spec": {"template": {}, "jobTemplate": {}}}), None);
+        let queued = written.pointer(place).expect("in the manifest");
+        assert_eq!(
+            queued["metadata"]["labels"],
+            json!({QUEUE_LABEL: "marea", PRIORITY_LABEL: "marea-high"}),
+            "{kind:?}"
+        );
+        assert_eq!(read_priority(queued), Priority::High);
+    }
+    assert_eq!(label(Kind::ConfigMap, json!({}), None), json!({}));
+}
+
+#[test]
+fn only_a_small_coordinator_passes_the_queue() {
+    let is_queued = |job| !view::label(&label(Kind::Job, job, None), QUEUE_LABEL).is_empty();
+    assert!(!is_queued(describe_coordinator("0")));
+    assert!(is_queued(describe_coordinator("4")));
+    let mut many = describe_coordinator("200m");
+    many["spec"]["parallelism"] = 50.into();
+    assert!(is_queued(many));
+}
+
+#[test]
+fn suspended_jobs_and_those_that_started_without_kueue_stay_as_they_are() {
+    let job = |suspend| json!({"spec": {"suspend": suspend}});
+    assert_eq!(label(Kind::Job, job(true), None), job(true));
+    assert_eq!(label(Kind::Job, job(false), Some(&job(false))), job(false));
+    assert_eq!(label(Kind::Job, job(false), None), json!({"metadata": {"labels": {QUEUE_LABEL: "marea"}}, "spec": {}}));
+}
+
+#[test]
+fn labels_of_users_are_refused_only_where_marea_chooses_the_queue() {
+    let template = json!({"metadata": {"annotations": {"kueue.x-k8s.io/pod-suspending-parent": "x"}}});
+    let pairs = [(desire(Kind::CronJob, &json!({"spec": {"jobTemplate": {"spec": {"template": template}}}})), None)];
+    assert!(find_own_labels(Some("marea"), &pairs)[0].message.contains("remove kueue.x-k8s.io/pod-suspending-parent"));
+    assert_eq!(find_own_labels(None, &pairs), []);
+}
+
+#[test]
+fn only_the_gate_of_kueue_removes_the_deadline() {
+    let pairs = [(desire(Kind::Deployment, &json!({})), None)];
+    let assess = |gate: &str| {
+        let message = format!("ready 1/3: held by the scheduling gate {gate}");
+        let mut found = [Assessment::new(Phase::InProgress, UNSCHEDULABLE, message)];
+        allow_queueing(&pairs, &mut found);
+        (found[0].phase, found[0].reason.clone())
+    };
+    assert_eq!(assess(QUEUE_GATE), (Phase::Unbounded, QUEUED.to_owned()));
+    assert_eq!(assess("example.org/other"), (Phase::InProgress, UNSCHEDULABLE.to_owned()));
+}

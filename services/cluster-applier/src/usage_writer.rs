@@ -1,0 +1,178 @@
+//! Stores for how long the pods of tasks reserve resources. Every replica does so for all pods; reading merges them.
+
+mod pages;
+
+use std::{collections::HashMap, time::Duration};
+
+use blobs::records::{PodEnd, PodUsage, USAGE_BACKFILL_DAYS};
+use bootstrap::Context;
+use cluster::{Engine, PodState, PodTime};
+use domain::{Action, Command, TaskKey};
+use futures::future::join_all;
+use jiff::{SignedDuration, Timestamp};
+use tasks::History;
+use tokio_util::sync::CancellationToken;
+
+use self::pages::UsagePages;
+use crate::clusters::Clusters;
+
+/// Time between two rounds, each of which stores the pods that have started or ended.
+const ROUND_INTERVAL: Duration = Duration::from_secs(1);
+/// Time limit of the last round, while the process stops.
+const LAST_ROUND_TIME: Duration = Duration::from_secs(3);
+/// Maximum number of ended pods that wait for blob storage, at some 300 bytes each. Further ones are not counted.
+const MAX_WAITING_PODS: usize = 100_000;
+
+/// Stores the usage of all clusters whose pods are measured, until `shutdown`.
+pub(crate) async fn record_usage(context: Context, clusters: &Clusters, shutdown: CancellationToken) {
+    join_all(clusters.engines().map(|engine| UsageWriter::new(&context, engine).run(&shutdown))).await;
+}
+
+struct UsageWriter<'a> {
+    context: &'a Context,
+    engine: &'a Engine,
+    /// Pods that no round has put into a page yet, by uid.
+    waiting: HashMap<String, PodTime>,
+    /// What is known about running pods, by uid; `None` for those of no task of this installation.
+    running: HashMap<String, Option<PodUsage>>,
+    pages: UsagePages,
+}
+
+/// Reads of one round.
+#[derive(Default)]
+struct LookUps {
+    commands: HashMap<TaskKey, Vec<Command>>,
+    spot_nodes: HashMap<String, bool>,
+}
+
+impl<'a> UsageWriter<'a> {
+    fn new(context: &'a Context, engine: &'a Engine) -> Self {
+        Self { context, engine, waiting: HashMap::new(), running: HashMap::new(), pages: UsagePages::default() }
+    }
+
+    async fn run(mut self, shutdown: &CancellationToken) {
+        let mut has_failed = false;
+        while self.take_pods() {
+            if shutdown.is_cancelled() {
+                // If this fails, the next process finds the pods that still exist.
+                let _ = tokio::time::timeout(LAST_ROUND_TIME, self.store_pods(true)).await;
+                return;
+            }
+            let Some(stored) = shutdown.run_until_cancelled(self.store_pods(false)).await else { continue };
+            if let (Err(error), false) = (&stored, has_failed) {
+                tracing::warn!(%error, "usage not stored; trying again");
+            }
+            has_failed = stored.is_err();
+            shutdown.run_until_cancelled(tokio::time::sleep(ROUND_INTERVAL)).await;
+        }
+    }
+
+    /// Returns false if the cluster's pods are not measured.
+    fn take_pods(&mut self) -> bool {
+        let now = Timestamp::now();
+        let Some(pods) = self.engine.take_pod_times(now) else { return false };
+        let oldest = now - SignedDuration::from_hours(24 * i64::from(USAGE_BACKFILL_DAYS + 1));
+        for pod in pods.into_iter().filter(|pod| pod.until > oldest) {
+            if self.waiting.len() >= MAX_WAITING_PODS && !self.waiting.contains_key(&pod.uid) {
+                tracing::error!("usage of pods lost, because too many wait for blob storage");
+                break;
+            }
+            self.waiting.insert(pod.uid.clone(), pod);
+        }
+        true
+    }
+
+    async fn store_pods(&mut self, is_last: bool) -> anyhow::Result<()> {
+        let mut look_ups = LookUps::default();
+        let mut failure = None;
+        for pod in self.waiting.values().cloned().collect::<Vec<_>>() {
+            let known = match self.running.get(&pod.uid) {
+                Some(known) => known.clone(),
+                // After a failure, the pods that are known already are still stored.
+                None if failure.is_some() => continue,
+                None => match self.identify_pod(&pod, &mut look_ups).await {
+                    Ok(known) => known,
+                    Err(error) => {
+                        failure = Some(error);
+                        continue;
+                    }
+                },
+            };
+            let end = match pod.state {
+                PodState::Running => PodEnd::Open,
+                PodState::Gone => PodEnd::Estimated,
+                PodState::Ended => PodEnd::Exact,
+            };
+            if let Some(known) = &known {
+                self.pages.set_pod(&PodUsage { until: pod.until, end, ..known.clone() }, Timestamp::now());
+            }
+            self.waiting.remove(&pod.uid);
+            match end {
+                PodEnd::Open => self.running.insert(pod.uid, known),
+                PodEnd::Estimated | PodEnd::Exact => self.running.remove(&pod.uid),
+            };
+        }
+        self.pages.write_due(&self.context.records, Timestamp::now(), is_last).await?;
+        failure.map_or(Ok(()), Err)
+    }
+
+    /// Finds the revision, the sender and the kind of node of a pod.
+    async fn identify_pod(&self, pod: &PodTime, look_ups: &mut LookUps) -> anyhow::Result<Option<PodUsage>> {
+        // A pod in one tenant's namespace may have the labels of another.
+        let tenant = self.context.access.find_tenant(&pod.task.tenant).await?;
+        if tenant.is_some_and(|tenant| !tenant.owns_namespace(&pod.namespace)) {
+            return Ok(None);
+        }
+        // Kubernetes rounds times down to seconds.
+        let latest = pod.created + SignedDuration::from_secs(1);
+        let is_known = |commands: &Vec<Command>| commands.last().is_none_or(|oldest| oldest.created < latest);
+        if !look_ups.commands.get(&pod.task).is_some_and(is_known) {
+            look_ups.commands.insert(pod.task.clone(), self.read_commands(&pod.task, latest).await?);
+        }
+        let commands = &look_ups.commands[&pod.task];
+        let Some(command) = commands.iter().find(|command| command.created < latest).or(commands.last()) else {
+            return Ok(None);
+        };
+        let is_spot = match look_ups.spot_nodes.get(&pod.node) {
+            Some(is_spot) => *is_spot,
+            None => self.engine.is_spot_node(&pod.node).await?,
+        };
+        look_ups.spot_nodes.insert(pod.node.clone(), is_spot);
+        Ok(Some(PodUsage {
+            uid: pod.uid.clone(),
+            tenant: command.tenant.clone(),
+            task: command.task,
+            name: command.name.clone(),
+            revision: command.revision,
+            person: command.actor.clone(),
+            reserved: pod.reserved,
+            is_spot,
+            from: pod.started,
+            until: pod.until,
+            end: PodEnd::Open,
+        }))
+    }
+
+    /// Returns the commands that may have created pods, from the newest to the first one before `time`.
+    async fn read_commands(&self, key: &TaskKey, time: Timestamp) -> Result<Vec<Command>, blobs::Error> {
+        let records = &self.context.records;
+        let history = History::read(records, key).await?;
+        let mut commands = vec![];
+        for (revision, existing) in history.existing_records_below(domain::Revision::MAX) {
+            let command = match records.read_command(key, revision).await {
+                Err(blobs::Error::Corrupt { .. }) => None,
+                read => read?,
+            };
+            let Some(command) = command else { continue };
+            // A revert is not rendered, and neither is a revision that was rejected.
+            if existing.rendered || matches!(command.action, Action::Revert { .. }) {
+                let is_early = command.created < time;
+                commands.push(command);
+                if is_early {
+                    break;
+                }
+            }
+        }
+        Ok(commands)
+    }
+}

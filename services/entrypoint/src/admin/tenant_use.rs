@@ -1,0 +1,48 @@
+//! `GET /tenants/{name}/use`: how much of its limits a tenant uses.
+
+use axum::{Json, extract::State};
+use bootstrap::{
+    Caller, HttpError,
+    http::{
+        NoParameters, Path, Query,
+        error_responses::{Absent, Denied, Invalid},
+    },
+};
+use domain::{
+    Tenant, TenantName,
+    access::Scope,
+    api::{NamespaceState, TenantUse},
+};
+
+use super::tenants::tenant_not_found;
+use crate::EntrypointService;
+
+/// Get what a tenant uses
+///
+/// Returns the number of its tasks, this month's usage, and its namespaces with their quotas.
+#[utoipa::path(
+    get, path = "/tenants/{name}/use", tag = "administration", operation_id = "read_tenant_use",
+    params(("name" = String, Path, description = "Name of the tenant.")),
+    responses((status = 200, description = "Its use.", body = TenantUse), Denied, Invalid, Absent),
+)]
+pub async fn read_use(
+    State(service): State<EntrypointService>,
+    caller: Caller,
+    Path(name): Path<TenantName>,
+    Query(NoParameters {}): Query<NoParameters>,
+) -> Result<Json<TenantUse>, HttpError> {
+    caller.require_scope(Scope::Admin)?;
+    let tenant = service.context.records.read_tenant(&name).await?.ok_or_else(|| tenant_not_found(&name))?;
+    let (tasks, month) = tokio::try_join!(service.count_tasks(&name), service.report_month(&name))?;
+    let (namespaces, cluster_problem) = match service.read_namespace_states(&tenant).await {
+        Ok(namespaces) => (namespaces, None),
+        Err(error) => (vec![], Some(error.detail().to_owned())),
+    };
+    Ok(Json(TenantUse { tasks: tasks as u64, month, namespaces, cluster_problem }))
+}
+
+impl EntrypointService {
+    async fn read_namespace_states(&self, tenant: &Tenant) -> Result<Vec<NamespaceState>, HttpError> {
+        bootstrap::read_answer(self.applier.post("/internal/namespaces", tenant).await?).await
+    }
+}

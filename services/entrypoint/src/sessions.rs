@@ -1,0 +1,213 @@
+//! Routes under `/sessions`, by which people log in with OpenID Connect.
+//!
+//! A login ends in an ordinary token that expires within minutes, and that [`renewal`] extends while the provider
+//! confirms the person. So no other service knows the provider, or needs it.
+
+mod groups;
+mod provider;
+mod renewal;
+mod transport;
+
+use std::time::Duration;
+
+use axum::{Json, extract::State, http::StatusCode};
+use blobs::records::Login;
+use bootstrap::{
+    Caller, Context, HttpError,
+    http::{
+        Json as Body, NoParameters, Query,
+        error_responses::{Denied, Invalid, RefusedBody},
+    },
+    issue_token,
+};
+use domain::{
+    TenantName,
+    access::Token,
+    api::{BrowserLogin, DeviceLogin, LoginProof, LoginProvider, RedirectRequest, Session, SessionRequest},
+};
+use jiff::Timestamp;
+use tls::SealingKey;
+use utoipa_axum::{router::OpenApiRouter, routes};
+
+use self::provider::{Person, Provider, refuse_login};
+pub use self::{groups::GroupRule, provider::Issuer, renewal::renew_regularly};
+use crate::{Config, EntrypointService, error_responses::LoginErrors};
+
+/// Longest session, and longest time between two checks.
+const MAX_TIME: Duration = Duration::from_hours(366 * 24);
+/// Shortest time between two checks.
+const MIN_CHECK_TIME: Duration = Duration::from_secs(4);
+
+/// The provider, and the rules for the people whom it confirms.
+pub struct Sessions {
+    context: Context,
+    provider: Provider,
+    rules: Vec<GroupRule>,
+    /// Time for which a confirmation is valid.
+    check_time: Duration,
+    /// Time after which a person has to log in again.
+    length: Duration,
+}
+
+/// Returns the routes.
+pub fn routes() -> OpenApiRouter<EntrypointService> {
+    OpenApiRouter::new()
+        .routes(routes!(read_provider))
+        .routes(routes!(begin_in_browser))
+        .routes(routes!(begin_on_device))
+        .routes(routes!(create_session))
+        .routes(routes!(end_session))
+}
+
+/// Get the login provider
+#[utoipa::path(
+    get, path = "/sessions/provider", tag = "login", operation_id = "login_provider", security(()),
+    responses(
+        (status = 200, description = "The provider.", body = LoginProvider),
+        (status = 404, description = "The installation has no provider."),
+        Invalid,
+    ),
+)]
+async fn read_provider(
+    State(service): State<EntrypointService>,
+    Query(NoParameters {}): Query<NoParameters>,
+) -> Result<Json<LoginProvider>, HttpError> {
+    Ok(Json(LoginProvider { issuer: service.sessions()?.provider.issuer().to_owned() }))
+}
+
+/// Begin a login in a browser
+#[utoipa::path(
+    post, path = "/sessions/redirect", tag = "login", operation_id = "begin_browser_login", security(()),
+    request_body(content = RedirectRequest, description = "Where the browser returns to."),
+    responses((status = 200, description = "Where to send the browser.", body = BrowserLogin), Invalid, RefusedBody, LoginErrors),
+)]
+async fn begin_in_browser(
+    State(service): State<EntrypointService>,
+    Query(NoParameters {}): Query<NoParameters>,
+    Body(request): Body<RedirectRequest>,
+) -> Result<Json<BrowserLogin>, HttpError> {
+    service.sessions()?.provider.connect().await?.begin_in_browser(request.redirect_uri).map(Json)
+}
+
+/// Begin a login on a device without a browser
+#[utoipa::path(
+    post, path = "/sessions/device", tag = "login", operation_id = "begin_device_login", security(()),
+    responses((status = 200, description = "What to show to the person.", body = DeviceLogin), Invalid, LoginErrors),
+)]
+async fn begin_on_device(
+    State(service): State<EntrypointService>,
+    Query(NoParameters {}): Query<NoParameters>,
+) -> Result<Json<DeviceLogin>, HttpError> {
+    service.sessions()?.provider.connect().await?.begin_on_device().await.map(Json)
+}
+
+/// Complete a login
+///
+/// Returns a token for a tenant that the person's groups allow.
+#[utoipa::path(
+    post, path = "/sessions", tag = "login", operation_id = "create_session", security(()),
+    request_body(content = SessionRequest, description = "What the provider has answered."),
+    responses(
+        (status = 201, description = "Logged in.", body = Session),
+        (status = 409, description = "The person has not confirmed the login yet."),
+        Invalid, RefusedBody, LoginErrors,
+    ),
+)]
+async fn create_session(
+    State(service): State<EntrypointService>,
+    Query(NoParameters {}): Query<NoParameters>,
+    Body(SessionRequest { proof, tenant }): Body<SessionRequest>,
+) -> Result<(StatusCode, Json<Session>), HttpError> {
+    let sessions = service.sessions()?;
+    let asked = Timestamp::now();
+    let connection = sessions.provider.connect().await?;
+    let (person, refresh) = match proof {
+        LoginProof::Browser { code, state, verifier, redirect_uri } => {
+            connection.complete_in_browser(code, &state, verifier, redirect_uri).await?
+        }
+        LoginProof::Device(code) => connection.complete_on_device(&code).await?,
+    };
+    Ok((StatusCode::CREATED, Json(sessions.open_session(person, refresh, tenant, asked).await?)))
+}
+
+/// Log out
+///
+/// Revokes the token of a person's login. Any other token stays valid.
+#[utoipa::path(
+    delete, path = "/sessions/current", tag = "login", operation_id = "end_session",
+    responses((status = 204, description = "Logged out."), Denied, Invalid),
+)]
+async fn end_session(
+    State(service): State<EntrypointService>,
+    caller: Caller,
+    Query(NoParameters {}): Query<NoParameters>,
+) -> Result<StatusCode, HttpError> {
+    if let Some(id) = &caller.login {
+        service.context.records.revoke_token(id).await?;
+        service.context.access.refresh();
+    }
+    Ok(StatusCode::NO_CONTENT)
+}
+
+impl EntrypointService {
+    fn sessions(&self) -> Result<&Sessions, HttpError> {
+        let absent =
+            || HttpError::not_found("this installation has no login provider; ask an administrator for a token");
+        self.sessions.as_ref().ok_or_else(absent)
+    }
+}
+
+impl Sessions {
+    /// Returns `None` if the settings name no provider.
+    pub fn new(context: &Context, config: &Config) -> Option<Self> {
+        Some(Self {
+            context: context.clone(),
+            provider: Provider::new(config)?,
+            rules: config.oidc_groups.clone(),
+            check_time: Duration::from_secs(config.oidc_check_seconds).clamp(MIN_CHECK_TIME, MAX_TIME),
+            length: Duration::from_secs(config.oidc_session_hours.max(1).saturating_mul(3_600)).min(MAX_TIME),
+        })
+    }
+
+    /// Stores a token and a login for a person whom the provider has confirmed after `confirmed`.
+    async fn open_session(
+        &self,
+        person: Person,
+        refresh: Option<String>,
+        wanted: Option<TenantName>,
+        confirmed: Timestamp,
+    ) -> Result<Session, HttpError> {
+        let mut tenants = vec![];
+        for name in groups::list_tenants(&self.rules, &person.groups) {
+            if self.context.access.find_tenant(name).await?.is_some() {
+                tenants.push(name.clone());
+            }
+        }
+        let Some(place) = tenants.iter().position(|name| wanted.as_ref().is_none_or(|wanted| wanted == name)) else {
+            return Err(refuse_login(groups::explain_refusal(&person, wanted.as_ref(), &tenants)));
+        };
+        let tenant = tenants.remove(place);
+        let scopes = groups::collect_scopes(&self.rules, &person.groups, &tenant);
+        let ends = confirmed + if refresh.is_some() { self.length } else { self.check_time };
+        let expires = Some(ends.min(confirmed + self.check_time));
+        let (token, secret) = issue_token(tenant.clone(), scopes.iter().copied(), expires, String::new());
+        let token = Token { person: Some(person.name.clone()), ..token };
+        let sealed_refresh = refresh.map(|refresh| self.derive_key(&token.id).seal(refresh.into_bytes()));
+        // The login comes first, because renewal deletes a token only with its login.
+        let login = Login { token: token.id.clone(), subject: person.subject, sealed_refresh, confirmed, ends };
+        self.context.records.put_login(&login).await?;
+        self.context.records.put_token(&token).await?;
+        self.context.access.refresh();
+        tracing::info!(token = token.id, %tenant, actor = person.name, "person logged in");
+        let token = secret.expose().to_owned();
+        Ok(Session { token, person: person.name, tenant, scopes, other_tenants: tenants, ends })
+    }
+
+    /// Returns the key for the refresh token of a login.
+    fn derive_key(&self, token: &str) -> SealingKey {
+        let admin = &self.context.platform.admin_token;
+        // `marea up` has another internal token after each start.
+        let secret = if admin.is_empty() { &self.context.internal_token } else { admin };
+        SealingKey::derive(secret.expose(), &format!("login {token}"))
+    }
+}

@@ -1,0 +1,128 @@
+//! Extends the tokens of people whom the provider still confirms, and deletes the others.
+
+use std::{
+    collections::HashMap,
+    time::{Duration, Instant},
+};
+
+use blobs::records::Login;
+use bootstrap::HttpError;
+use domain::access::Token;
+use futures::{StreamExt as _, stream};
+use jiff::Timestamp;
+use state::ServiceLease;
+use tokio_util::sync::CancellationToken;
+
+use super::{Sessions, groups::collect_scopes, provider::Connection};
+
+/// Number of logins that are confirmed at the same time.
+const CONCURRENT_LOGINS: usize = 8;
+/// Maximum number of logins of a person. Older ones end.
+const MAX_LOGINS: usize = 20;
+/// Time that a round may need for the logins that it has begun to confirm.
+const FINISH_TIME: Duration = Duration::from_secs(15);
+
+/// Renews logins until `shutdown`, in one replica at a time.
+pub async fn renew_regularly(sessions: Option<Sessions>, shutdown: CancellationToken) {
+    let Some(sessions) = sessions else { return };
+    let pause = (sessions.check_time / 10).min(Duration::from_mins(1));
+    let (states, service) = (&sessions.context.states, sessions.context.service);
+    loop {
+        let lease = states.acquire_lease(&ServiceLease::Logins.key(), service, pause + FINISH_TIME).await;
+        // Without the state store, replicas may renew a login twice, which is better than not at all.
+        if !matches!(lease, Ok(None)) {
+            // Not interrupted, because a new refresh token would be lost.
+            if let Err(error) = sessions.renew_logins(Instant::now() + pause, &shutdown).await {
+                tracing::warn!(
+                    error = error.detail(),
+                    "logins not renewed; they expire unless a later attempt succeeds"
+                );
+            }
+        }
+        if let Ok(Some(lease)) = lease {
+            // If this fails, the lease expires.
+            let _ = states.release_lease(&lease).await;
+        }
+        if shutdown.run_until_cancelled(tokio::time::sleep(pause)).await.is_none() {
+            return;
+        }
+    }
+}
+
+impl Sessions {
+    async fn renew_logins(&self, deadline: Instant, shutdown: &CancellationToken) -> Result<(), HttpError> {
+        let due = self.list_due_logins().await?;
+        if due.is_empty() {
+            return Ok(());
+        }
+        let Some(connection) = shutdown.run_until_cancelled(self.provider.connect()).await else { return Ok(()) };
+        let connection = connection?;
+        // The first ones are always confirmed, however slow the provider is.
+        let in_time = |(place, _): &(usize, Login)| {
+            *place < CONCURRENT_LOGINS || (Instant::now() < deadline && !shutdown.is_cancelled())
+        };
+        let due: Box<dyn Iterator<Item = (usize, Login)> + Send> =
+            Box::new(due.into_iter().enumerate().take_while(in_time));
+        let renewals = stream::iter(due).map(|(_, login)| self.renew_login(&connection, login));
+        let results: Vec<_> = renewals.buffer_unordered(CONCURRENT_LOGINS).collect().await;
+        self.context.access.refresh();
+        results.into_iter().collect()
+    }
+
+    /// Deletes the logins that have ended, and returns those whose confirmation is getting old, the oldest first.
+    async fn list_due_logins(&self) -> Result<Vec<Login>, HttpError> {
+        let now = Timestamp::now();
+        let mut logins = self.context.records.list_logins().await?;
+        logins.sort_by_key(|login| std::cmp::Reverse(login.ends));
+        let (mut counts, mut due) = (HashMap::<String, usize>::new(), vec![]);
+        for login in logins {
+            let count = counts.entry(login.subject.clone()).or_default();
+            *count += 1;
+            if login.ends <= now || *count > MAX_LOGINS {
+                self.end_login(&login, "it is too old").await?;
+            } else if login.sealed_refresh.is_some() && login.confirmed + self.check_time / 3 <= now {
+                due.push(login);
+            }
+        }
+        due.sort_by_key(|login| login.confirmed);
+        Ok(due)
+    }
+
+    async fn renew_login(&self, connection: &Connection<'_>, login: Login) -> Result<(), HttpError> {
+        let (records, key) = (&self.context.records, self.derive_key(&login.token));
+        let refresh = login.sealed_refresh.as_deref().and_then(|sealed| String::from_utf8(key.unseal(sealed)?).ok());
+        let Some(refresh) = refresh else {
+            return self.end_login(&login, "the administrator's token has changed").await;
+        };
+        let confirmed = Timestamp::now();
+        let (person, refresh) = match connection.confirm_person(refresh).await {
+            Err(error) if error.code() == "login-refused" => return self.end_login(&login, error.detail()).await,
+            answer => answer?,
+        };
+        let sealed_refresh = refresh.map(|refresh| key.seal(refresh.into_bytes())).or(login.sealed_refresh);
+        let login = Login { sealed_refresh, confirmed, ..login };
+        records.put_login(&login).await?;
+        // Read last, so that a token stays revoked.
+        let Some(token) = records.read_token(&login.token).await? else {
+            return self.end_login(&login, "it is revoked").await;
+        };
+        let scopes = match person {
+            Some(person) if person.subject != login.subject => {
+                return self.end_login(&login, "the person has changed").await;
+            }
+            Some(person) => collect_scopes(&self.rules, &person.groups, &token.tenant),
+            None => token.scopes.clone(),
+        };
+        if scopes.is_empty() {
+            return self.end_login(&login, "the person has left the tenant's groups").await;
+        }
+        let expires = Some(login.ends.min(confirmed + self.check_time));
+        Ok(records.put_token(&Token { scopes, expires, ..token }).await?)
+    }
+
+    async fn end_login(&self, login: &Login, reason: &str) -> Result<(), HttpError> {
+        self.context.records.revoke_token(&login.token).await?;
+        tracing::info!(token = login.token, reason, "login ended");
+        Ok(())
+    }
+}

@@ -1,0 +1,167 @@
+//! `GET /usage`: what the pods of tasks have reserved, and what that costs.
+
+mod budget;
+mod meter;
+mod prices;
+mod run_cost;
+
+use std::collections::BTreeMap;
+
+use axum::{
+    Json,
+    extract::State,
+    http::header,
+    response::{IntoResponse as _, Response},
+};
+use bootstrap::{
+    Caller, HttpError,
+    http::{
+        Query,
+        error_responses::{Denied, Invalid},
+    },
+};
+use document::csv::{csv_line, escape_formula};
+use domain::{
+    TenantName,
+    api::{UsageColumn, UsageReport, UsageRow},
+};
+use jiff::{Timestamp, civil::Date};
+use serde::Deserialize;
+use utoipa::{IntoParams, ToSchema};
+
+use self::meter::{Share, find_day};
+pub use self::{budget::KnownCosts, meter::Meter, prices::Prices};
+use crate::{EntrypointService, visible::choose_tenant};
+
+/// Maximum number of days in a report.
+const MAX_DAYS: i32 = 366;
+
+#[derive(Clone, Copy, Default, Deserialize, ToSchema)]
+#[serde(rename_all = "lowercase")]
+enum UsageFormat {
+    #[default]
+    Json,
+    Csv,
+}
+
+/// Query parameters of `GET /usage`.
+#[derive(Default, Deserialize, IntoParams)]
+#[serde(default, deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct UsageQuery {
+    /// First day, in UTC; by default the first of the last day's month.
+    #[param(value_type = Option<String>, format = Date, nullable = false)]
+    from: Option<Date>,
+    /// Last day; by default today. A report has at most 366 days.
+    #[param(value_type = Option<String>, format = Date, nullable = false)]
+    to: Option<Date>,
+    /// Some of `day`, `tenant`, `person` and `task`, separated by commas; by default `tenant`.
+    #[param(nullable = false)]
+    by: Option<String>,
+    /// Show only this tenant.
+    #[param(value_type = Option<String>, nullable = false, pattern = "^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$")]
+    tenant: Option<TenantName>,
+    /// Format; by default `json`.
+    #[param(inline, nullable = false)]
+    format: Option<UsageFormat>,
+}
+
+/// Get usage and cost
+///
+/// Returns the CPU hours, GiB hours and GPU hours that the pods of tasks have reserved, also of deleted tasks. An
+/// administrator sees all tenants.
+#[utoipa::path(
+    get, path = "/usage", tag = "tasks", operation_id = "usage",
+    params(UsageQuery),
+    responses(
+        (status = 200, description = "The report.", content((UsageReport = "application/json"), (String = "text/csv"))),
+        Denied, Invalid,
+    ),
+)]
+pub async fn read_usage(
+    State(service): State<EntrypointService>,
+    caller: Caller,
+    Query(query): Query<UsageQuery>,
+) -> Result<Response, HttpError> {
+    let tenant = choose_tenant(&caller, query.tenant)?;
+    let to = query.to.unwrap_or_else(|| find_day(Timestamp::now()));
+    let from = query.from.unwrap_or_else(|| to.first_of_month());
+    if !(0..MAX_DAYS).contains(&(to - from).get_days()) {
+        let message = format!("expected a day up to {to}, the last one, and at most {MAX_DAYS} days in all");
+        return Err(HttpError::invalid_parameter("from", message));
+    }
+    let by = parse_columns(query.by.as_deref().unwrap_or("tenant"))?;
+    let report = service.report_usage(tenant.as_ref(), from, to, by).await?;
+    Ok(match query.format.unwrap_or_default() {
+        UsageFormat::Json => Json(report).into_response(),
+        UsageFormat::Csv => ([(header::CONTENT_TYPE, "text/csv; charset=utf-8")], format_csv(&report)).into_response(),
+    })
+}
+
+fn parse_columns(text: &str) -> Result<Vec<UsageColumn>, HttpError> {
+    let named: Option<Vec<_>> = text.split(',').map(|name| UsageColumn::parse(name.trim())).collect();
+    let expected = "expected some of `day`, `tenant`, `person` and `task`, separated by commas";
+    let named = named.ok_or_else(|| HttpError::invalid_parameter("by", expected))?;
+    Ok(UsageColumn::ALL.into_iter().filter(|column| named.contains(column)).collect())
+}
+
+impl EntrypointService {
+    /// Returns the usage of one tenant, or of all.
+    pub(crate) async fn report_usage(
+        &self,
+        tenant: Option<&TenantName>,
+        from: Date,
+        to: Date,
+        by: Vec<UsageColumn>,
+    ) -> Result<UsageReport, HttpError> {
+        let (mut by_cells, mut total) = (BTreeMap::new(), UsageRow::default());
+        let add = |share: &Share| {
+            let row = create_row(share, &by);
+            let cells: Vec<_> = by.iter().map(|column| row.format_cell(*column)).collect();
+            share.add_to(by_cells.entry((cells, row.task_id)).or_insert(row));
+            share.add_to(&mut total);
+        };
+        self.meter.visit_shares(tenant, from, to, add).await?;
+        let price = |row: UsageRow| UsageRow { cost: self.prices.compute_cost(&row), ..row };
+        let monthly_budget = match tenant {
+            Some(name) => self.context.access.find_tenant(name).await?.and_then(|tenant| tenant.monthly_budget),
+            None => None,
+        };
+        let rows = by_cells.into_values().map(price).collect();
+        Ok(UsageReport { from, to, by, currency: self.currency.clone(), rows, total: price(total), monthly_budget })
+    }
+
+    /// Returns a tenant's usage in this month.
+    pub(crate) async fn report_month(&self, tenant: &TenantName) -> Result<UsageReport, HttpError> {
+        let today = find_day(Timestamp::now());
+        self.report_usage(Some(tenant), today.first_of_month(), today, vec![]).await
+    }
+}
+
+fn create_row(share: &Share, by: &[UsageColumn]) -> UsageRow {
+    let has = |column| by.contains(&column);
+    UsageRow {
+        day: has(UsageColumn::Day).then_some(share.day),
+        tenant: has(UsageColumn::Tenant).then(|| share.tenant.clone()),
+        person: has(UsageColumn::Person).then(|| share.person.clone()),
+        task: has(UsageColumn::Task).then(|| share.name.clone()),
+        task_id: has(UsageColumn::Task).then_some(share.task),
+        ..UsageRow::default()
+    }
+}
+
+fn format_csv(report: &UsageReport) -> String {
+    let has_tasks = report.by.contains(&UsageColumn::Task);
+    let amounts = ["cpu_hours", "gib_hours", "gpu_hours", "spot_cpu_hours", "spot_gib_hours", "spot_gpu_hours"];
+    let columns = report.by.iter().map(|column| column.as_str()).chain(has_tasks.then_some("task_id"));
+    let heading = csv_line(columns.chain(amounts).chain(["cost", "currency"]));
+    let lines = report.rows.iter().map(|row| {
+        let UsageRow { hours, spot_hours: spot, cost, .. } = row;
+        let texts = report.by.iter().map(|column| escape_formula(&row.format_cell(*column)).into_owned());
+        let numbers = [hours.cpu, hours.gib, hours.gpu, spot.cpu, spot.gib, spot.gpu].map(Some);
+        let numbers = numbers.into_iter().chain([*cost]).map(|n| n.map(|n| format!("{n:.6}")).unwrap_or_default());
+        let cells: Vec<_> = texts.chain(row.task_id.map(|id| id.to_string())).chain(numbers).collect();
+        csv_line(cells.iter().map(String::as_str).chain([&*escape_formula(&report.currency)]))
+    });
+    std::iter::once(heading).chain(lines).map(|line| line + "\n").collect()
+}

@@ -1,0 +1,13 @@
+//! Decides whose usage and queue a caller sees.
+
+use bootstrap::{Caller, HttpError};
+use domain::{TenantName, access::Scope};
+
+/// Returns the tenant to show; `None` for all. Only an administrator sees other tenants.
+pub fn choose_tenant(caller: &Caller, wanted: Option<TenantName>) -> Result<Option<TenantName>, HttpError> {
+    match caller.require_scope(Scope::Admin) {
+        Ok(()) => Ok(wanted),
+        Err(refusal) if wanted.is_some_and(|name| name != caller.tenant.name) => Err(refusal),
+        Err(_) => caller.require_scope(Scope::Read).map(|()| Some(caller.tenant.name.clone())),
+    }
+}

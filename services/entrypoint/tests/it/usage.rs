@@ -1,0 +1,123 @@
+//! Reports on usage, and budgets.
+
+use blobs::records::{PodEnd, PodUsage};
+use domain::{TaskId, Tenant, TenantName, access::Scope, api::Reserved};
+use jiff::{SignedDuration, Timestamp, civil::Date, tz::TimeZone};
+use serde_json::{Value, json};
+
+use crate::harness::{CONFIG_MAP, Harness, HarnessOptions, send};
+
+async fn start_with_prices() -> Harness {
+    let prices = json!({"prices": {"cpu": 2, "memory": "0.5", "gpu": 10, "spot_cpu": 1}, "currency": "EUR"});
+    let config = serde_json::from_value(prices).expect("valid");
+    Harness::start(HarnessOptions { tokens: true, config, ..HarnessOptions::default() }).await
+}
+
+/// Returns a pod with 2 cores and 4 GiB that has run for the first hour of a day.
+fn create_pod(uid: &str, tenant: &TenantName, person: &str, day: Date) -> PodUsage {
+    let from = TimeZone::UTC.to_timestamp(day.into()).expect("a day");
+    PodUsage {
+        uid: uid.to_owned(),
+        tenant: tenant.clone(),
+        task: TaskId::new(),
+        name: "sums".parse().expect("a name"),
+        revision: 1,
+        person: person.to_owned(),
+        reserved: Reserved { cpu: 2.0, gib: 4.0, gpu: 0.0 },
+        is_spot: false,
+        from,
+        until: from + SignedDuration::from_hours(1),
+        end: PodEnd::Exact,
+    }
+}
+
+async fn store_page(harness: &Harness, page: &str, pod: &PodUsage) {
+    let day = TimeZone::UTC.to_datetime(pod.from).date();
+    harness.context.records.put_usage(day, &pod.tenant, page, &[pod]).await.expect("stored");
+}
+
+fn list_cells(report: &Value, column: &str) -> Value {
+    report["rows"].as_array().expect("rows").iter().map(|row| json!([row[column], row["cost"]])).collect()
+}
+
+#[tokio::test]
+async fn each_pod_counts_once_at_its_price_and_a_tenant_sees_only_its_own() {
+    let harness = start_with_prices().await;
+    let (_, admin) = harness.create_tenant("operators", &[Scope::Admin]).await;
+    let (acme, token) = harness.create_tenant("acme", &[Scope::Read]).await;
+    let (bank, _) = harness.create_tenant("bank", &[Scope::Read]).await;
+    let (first, second) = (Date::constant(2026, 1, 30), Date::constant(2026, 1, 31));
+    let steady = create_pod("a", &acme, "=one", first);
+    store_page(&harness, "ended", &steady).await;
+    // A process that was killed has seen only its first half.
+    let half = PodUsage { until: steady.from + SignedDuration::from_mins(30), end: PodEnd::Open, ..steady.clone() };
+    store_page(&harness, "killed", &half).await;
+    store_page(&harness, "spot", &PodUsage { is_spot: true, ..create_pod("b", &acme, "two", second) }).await;
+    let reserved = Reserved { gpu: 1.0, ..steady.reserved };
+    store_page(&harness, "gpu", &PodUsage { reserved, ..create_pod("c", &bank, "three", second) }).await;
+
+    let ask = async |query: &str, token: &str| {
+        send(harness.get(&format!("/usage?to=2026-01-31{query}")).bearer_auth(token)).await
+    };
+    let (_, all) = ask("", &admin).await;
+    assert_eq!(list_cells(&all, "tenant"), json!([["acme", 10.0], ["bank", 16.0]]), "{all}");
+    assert_eq!(
+        (&all["from"], &all["total"]["hours"]),
+        (&json!("2026-01-01"), &json!({"cpu": 6.0, "gib": 12.0, "gpu": 1.0}))
+    );
+    assert_eq!(list_cells(&ask("&by=day", &admin).await.1, "day"), json!([["2026-01-30", 6.0], ["2026-01-31", 20.0]]));
+    assert_eq!(list_cells(&ask("&by=person", &token).await.1, "person"), json!([["=one", 6.0], ["two", 4.0]]));
+    assert_eq!(ask("&tenant=bank", &token).await.0, 403);
+
+    let (_, csv) = ask("&from=2026-01-30&by=task,person&format=csv", &token).await;
+    let lines: Vec<_> = csv.as_str().expect("text").lines().collect();
+    let amounts = "cpu_hours,gib_hours,gpu_hours,spot_cpu_hours,spot_gib_hours,spot_gpu_hours";
+    assert_eq!((lines[0], lines.len()), (&*format!("person,task,task_id,{amounts},cost,currency"), 3));
+    assert_eq!(
+        lines[1],
+        format!("'=one,sums,{},2.000000,4.000000,0.000000,0.000000,0.000000,0.000000,6.000000,EUR", steady.task)
+    );
+    for invalid in ["&from=2026-02-01", "&from=2025-01-30", "&by=color", "&from=yesterday"] {
+        assert_eq!(ask(invalid, &admin).await.0, 400, "{invalid}");
+    }
+}
+
+#[tokio::test]
+async fn beyond_its_budget_a_tenant_starts_nothing_but_can_change_and_delete_its_tasks() {
+    let harness = start_with_prices().await;
+    let (_, admin) = harness.create_tenant("operators", &[Scope::Admin]).await;
+    let (acme, token) = harness.create_tenant("acme", &[Scope::Read, Scope::Write]).await;
+    store_page(&harness, "page", &create_pod("a", &acme, "one", TimeZone::UTC.to_datetime(Timestamp::now()).date()))
+        .await;
+    let tenant = harness.context.records.read_tenant(&acme).await.expect("read").expect("stored");
+    let set_budget = async |budget| {
+        let request = harness.http.put(format!("{}/tenants/acme", harness.url)).bearer_auth(&admin);
+        assert_eq!(send(request.json(&Tenant { monthly_budget: Some(budget), ..tenant.clone() })).await.0, 200);
+    };
+    set_budget(7).await;
+    let (status, task) = send(harness.post("", CONFIG_MAP).bearer_auth(&token)).await;
+    assert_eq!(status, 202, "{task}");
+
+    set_budget(6).await;
+    let (status, refusal) = send(harness.post("", CONFIG_MAP).bearer_auth(&token)).await;
+    let detail = refusal["detail"].as_str().expect("a reason");
+    assert!(status == 403 && detail.contains("has used 6.00 EUR of its monthly budget of 6.00 EUR"), "{refusal}");
+    let id = task["id"].as_str().expect("an id");
+    let run = json!({"name": "sums", "image": "busybox", "work": ["true"]});
+    let (status, refusal) =
+        send(harness.http.put(format!("{}/swj/{id}", harness.url)).json(&run).bearer_auth(&token)).await;
+    assert!(status == 403 && refusal["type"].to_string().contains("budget-exceeded"), "{refusal}");
+    assert_eq!(send(harness.put(id, "", CONFIG_MAP.replace("k: v", "k: w")).bearer_auth(&token)).await.0, 202);
+    assert_eq!(send(harness.delete(&format!("/yaml/{id}")).bearer_auth(&token)).await.0, 202);
+}
+
+#[tokio::test]
+async fn a_budget_needs_prices_and_prices_need_known_names() {
+    let harness = Harness::new().await;
+    let tenant = json!({"name": "acme", "namespaces": ["acme"], "monthly_budget": 5});
+    let (status, refusal) = send(harness.http.put(format!("{}/tenants/acme", harness.url)).json(&tenant)).await;
+    assert!(status == 422 && refusal.to_string().contains("a budget needs prices"), "{refusal}");
+    for prices in [json!({"ram": 1}), json!({"cpu": -1}), json!({"cpu": "0,03"}), json!({"cpu": "NaN"})] {
+        assert!(serde_json::from_value::<entrypoint::Prices>(prices.clone()).is_err(), "{prices}");
+    }
+}

@@ -1,5 +1,5 @@
-# Applies tasks. `k8s/tenants` contains its permissions in the cluster: one RoleBinding per namespace, and none for the
-# whole cluster.
+# Applies tasks. `k8s/tenants` contains its permissions in the cluster: one RoleBinding per namespace. Outside of them,
+# it may only read nodes.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

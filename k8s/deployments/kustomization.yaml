@@ -1,13 +1,17 @@
-# The cluster that runs the tasks of tenants: accounts of the services, and the namespace of each tenant.
+# The cluster that runs the tasks of tenants: accounts of the services, fair shares, and the tenant `demo`. k8s/team adds
+# further tenants.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
-resources: [account.yaml, ../tenants/roles, ../tenants/demo]
-components: [../monitoring/dashboards/tenants, ../monitoring/operator-cluster]
+resources: [account.yaml, ../tenants/roles, ../tenants/demo, ../fair-share, ../fair-share/queues]
+components: [task-servers, ../monitoring/dashboards/tenants, ../monitoring/operator-cluster]
 patches:
-  # Addresses of the servers for tasks in DEV, PRE and PRO: load balancers of the resources clusters
-  # (`../resources/internal`). `../check` compares them.
+  # The ClusterQueue in `../fair-share/queues` enforces these limits, and the annotations show them to Marea.
   - patch: |-
-      - {op: add, path: /spec/egress/0/to/-, value: {ipBlock: {cidr: 10.6.31.227/32}}}
-      - {op: add, path: /spec/egress/0/to/-, value: {ipBlock: {cidr: 10.22.31.227/32}}}
-      - {op: add, path: /spec/egress/0/to/-, value: {ipBlock: {cidr: 10.38.31.227/32}}}
-    target: {kind: NetworkPolicy, name: tenant-(rabbitmq|redis|storage)}
+      apiVersion: v1
+      kind: ResourceQuota
+      metadata:
+        name: tenant
+        namespace: demo
+        annotations: {marea.dev/cpu: "8", marea.dev/memory: 16Gi, marea.dev/pods: "100", marea.dev/share: "1"}
+      spec:
+        hard: {requests.cpu: null, requests.memory: null, pods: null, count/pods: "1000"}

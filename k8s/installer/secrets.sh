@@ -8,7 +8,6 @@ OVERLAY_SECRETS='stores marea-platform marea-tally marea-ingest rabbitmq-definit
 PUBLIC_PASSWORD=single
 
 random() { od -An -N"$1" -tx1 /dev/urandom | tr -d ' \n'; }
-read_secret() { in_marea get secret "$1" -o "go-template={{index .data \"$2\" | base64decode}}"; }
 
 has_secret() {
   local found

@@ -4,6 +4,7 @@
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources: [versions.yaml]
+components: [../tenants/teams]
 patches:
   - target: {kind: Deployment, name: cluster-applier|autoscaler|versions}
     patch: |-
@@ -56,7 +57,8 @@ patches:
       metadata:
         name: any
 configMapGenerator:
-  # The namespaces of the tenants in `../deployments`. Add the namespaces of new tenants here, too.
-  - {name: cluster-applier, namespace: marea, literals: [MAREA_WATCH_NAMESPACES=demo]}
+  # The namespaces of the tenants in `../deployments`. k8s/team adds its own (`../tenants/teams`). The queue
+  # is optional, because PRE and PRO may run a version that does not know the setting.
+  - {name: cluster-applier, namespace: marea, literals: [MAREA_WATCH_NAMESPACES=demo, OPTIONAL_MAREA_QUEUE=marea]}
   # The scaling rules of computations read the queues on the servers for tasks.
   - {name: autoscaler, namespace: marea, literals: [MAREA_SCALING_NAMESPACES=demo, MAREA_SCALING_TENANT_HOSTS=task-servers.marea.internal]}

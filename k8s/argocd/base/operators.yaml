@@ -76,3 +76,19 @@ spec:
     managedNamespaceMetadata: {labels: {marea.dev/gateway: "true"}}
     syncOptions: [CreateNamespace=true, ServerSideApply=true]
     retry: {limit: 10, backoff: {duration: 10s, factor: 2, maxDuration: 5m}}
+---
+apiVersion: argoproj.io/v1alpha1
+kind: Application
+metadata:
+  name: kueue
+  namespace: argocd
+  annotations: {argocd.argoproj.io/sync-wave: "-1"}
+  finalizers: [resources-finalizer.argocd.argoproj.io/foreground]
+spec:
+  project: deployments
+  destination: {name: deployments, namespace: kueue-system}
+  source: {repoURL: https://github.com/marea/marea, targetRevision: main, path: k8s/fair-share/release}
+  syncPolicy:
+    automated: {prune: true, selfHeal: true}
+    syncOptions: [ServerSideApply=true]
+    retry: {limit: 10, backoff: {duration: 10s, factor: 2, maxDuration: 5m}}

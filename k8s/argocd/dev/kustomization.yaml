@@ -12,3 +12,20 @@ patches:
   # The environment in the titles of alerts.
   - patch: '- {op: replace, path: /spec/sources/0/helm/parameters/1/value, value: dev}'
     target: {kind: Application, name: prometheus-.*}
+  # The capacity that the tenants share (`../../fair-share/capacity.yaml`).
+  - target: {kind: Application, name: deployments}
+    patch: |-
+      - op: add
+        path: /spec/source/kustomize
+        value:
+          patches:
+            - target: {kind: Cohort}
+              patch: |-
+                - op: replace
+                  path: /spec/resourceGroups/0/flavors/0/resources
+                  value:
+                    - {name: cpu, nominalQuota: "51"}
+                    - {name: memory, nominalQuota: 204Gi}
+                    - {name: ephemeral-storage, nominalQuota: 125Gi}
+                    - {name: nvidia.com/gpu, nominalQuota: "0"}
+                    - {name: pods, nominalQuota: "500"}

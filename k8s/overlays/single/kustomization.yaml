@@ -15,7 +15,7 @@ resources:
   - prometheus.yaml
   - autoscaler-sources.yaml
   - ../../monitoring/adapter
-components: [../../front, ../../grafana, ../../monitoring/rules]
+components: [../../front, ../../grafana, ../../monitoring/rules, ../../tenants/teams]
 patches:
   # One pod per service when idle, and at most five, which fits on a laptop.
   - patch: |-

@@ -1,7 +1,7 @@
 # Pods of a tenant can reach each other and the Internet, but neither other tenants, nor Marea, nor private addresses
 # such as those of API servers and of a cloud's metadata server. Policies of tasks can only add to this: any ingress,
 # and the egress that `../roles/network.yaml` permits. Nobody but an administrator can change the policies in this file.
-# If a tenant's pods use the Kubernetes API, add a policy with the address of the API server to the tenant's folder.
+# If a tenant's pods use the Kubernetes API, allow the address of the API server with k8s/allow.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -34,6 +34,10 @@ rules:
   - apiGroups: [""]
     resources: [resourcequotas, limitranges]
     verbs: [list]
+  # Says why a run waits for its share.
+  - apiGroups: [kueue.x-k8s.io]
+    resources: [workloads]
+    verbs: [list]
   # Explanations and logs.
   - apiGroups: [""]
     resources: [pods/log, events]

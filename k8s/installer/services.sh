@@ -1,0 +1,62 @@
+# shellcheck shell=bash disable=SC2154 # k8s/install and k8s/team set the variables
+# Part of k8s/install and k8s/team: reaches the cluster, and Marea's services as their administrator.
+
+# Storage for the runs of a tenant on one cluster. Below the 4 GiB of the volume in task-servers/servers.yaml.
+# shellcheck disable=SC2034 # both scripts use it
+TENANT_STORAGE_BYTES=$((3 << 30))
+
+say() { printf '%s\n' "$*" >&2; }
+fail() { say "$script: $1"; exit "${2:-1}"; }
+cluster() { kubectl --context "$context" "$@"; }
+in_marea() { cluster --namespace marea "$@"; }
+read_secret() { in_marea get secret "$1" -o "go-template={{index .data \"$2\" | base64decode}}"; }
+
+# Sets `work`, a temporary folder.
+create_work_folder() {
+  work=$(mktemp -d) forwarder=''
+  trap '[[ -z $forwarder ]] || kill "$forwarder" 2>/dev/null || true; rm -rf "$work"' EXIT
+}
+
+find_programs() {
+  local target=${CARGO_TARGET_DIR:-$here/../target}
+  local advice='in this repository, run: cargo install --locked --path services/marea'
+  command -v kubectl >/dev/null || fail 'kubectl is not installed'
+  marea=$(PATH=$PATH:$target/release:$target/debug && command -v marea) ||
+    fail "the command marea is not installed; $advice"
+  "$marea" tenant --help >/dev/null 2>&1 || fail "$marea is the light program, which cannot create tenants; $advice"
+  [[ -n $context ]] || context=$(kubectl config current-context 2>/dev/null) ||
+    fail 'your kubeconfig has no current context; create a cluster, for example with: kind create cluster'
+}
+
+# Forwards a free port to `front`, and sets `server`.
+connect() {
+  local deadline=$((SECONDS + 60))
+  kubectl --context "$context" --namespace marea port-forward --address 127.0.0.1 service/front :8080 >"$work/forward" 2>&1 &
+  forwarder=$!
+  until server=$(grep -Eo -m 1 '127\.0\.0\.1:[0-9]+ ->' "$work/forward" 2>/dev/null); do
+    { ((SECONDS < deadline)) && kill -0 "$forwarder" 2>/dev/null; } || fail "cannot forward a port: $(cat "$work/forward")"
+    sleep 0.2
+  done
+  server=http://${server% ->}
+}
+
+# run_marea SECRET ARGUMENT…: runs the command line with the token in a Secret.
+run_marea() {
+  local token
+  token=$(read_secret "$1" token) || return
+  MAREA_SERVER=$server MAREA_TOKEN=$token NO_PROXY=127.0.0.1 no_proxy=127.0.0.1 "$marea" "${@:2}"
+}
+
+# ensure_tenant NAME OPTION…: creates a tenant. An existing one keeps its settings. Hides the warning
+# about a missing namespace, which the tenant `grafana` does not need.
+ensure_tenant() {
+  local tenants
+  tenants=$(run_marea marea-admin tenant list --output name)
+  grep -qx "$1" <<<"$tenants" || run_marea marea-admin tenant set "$@" >/dev/null 2>"$work/errors" ||
+    fail "$(cat "$work/errors")"
+}
+
+# Hides the advice to store the token, which the caller does.
+create_token() {
+  run_marea marea-admin token create --note "$script" "$@" 2>"$work/errors" || fail "$(cat "$work/errors")"
+}

@@ -1,0 +1,46 @@
+{{- /* Refuses values that values.schema.json could only refuse without saying what to do. Prints no object. */ -}}
+
+{{- if not .Values.stores.blobs -}}
+  {{- fail "stores.blobs is missing: name a folder in your object storage, such as s3://BUCKET/PREFIX" -}}
+{{- end -}}
+{{- range list "amqp" "redis" "mongo" -}}
+  {{- if not (or $.Values.stores.existingSecret (get $.Values.stores .)) -}}
+    {{- fail (printf "stores.%s is missing: set it to the server's URL, or name a Secret in stores.existingSecret" .) -}}
+  {{- end -}}
+{{- end -}}
+{{- $amqp := list "amqp" "amqps" -}}
+{{- $http := list "http" "https" -}}
+{{- $redis := list "redis" "rediss" "redis-cluster" "rediss-cluster" -}}
+{{- $schemes := dict "amqp" $amqp "rabbitmq" $amqp "redis" $redis "redis-admin" $redis "mongo" (list "mongodb")
+  "rabbitmq-admin" $http "storage-iam" $http "python-index" $http -}}
+{{- range $group := list "stores" "tasks" -}}
+  {{- $values := get $.Values $group -}}
+  {{- range $key, $value := omit $values "blobs" "existingSecret" -}}
+    {{- if and $value $values.existingSecret -}}
+      {{- fail (printf "%s.%s has no effect with %s.existingSecret: put it into that Secret" $group $key $group) -}}
+    {{- end -}}
+    {{- $expected := get $schemes $key -}}
+    {{- if and $value $expected (not (has (splitList "://" $value | first) $expected)) -}}
+      {{- fail (printf "%s.%s must begin with %s://" $group $key (join ":// or " $expected)) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- if and (values .Values.tasks | compact) (not (hasKey .Values.network.tasks "to")) -}}
+  {{- fail "network.tasks.to is missing: list the servers for tasks as peers of a NetworkPolicy, or set [] if their addresses are public" -}}
+{{- end -}}
+{{- if and .Values.tasks.existingSecret .Values.network.tasks.to -}}
+  {{- if not (hasKey (dig "autoscaler" "settings" dict .Values.services) "scaling_tenant_hosts") -}}
+    {{- fail "services.autoscaler.settings.scaling_tenant_hosts is missing: set it to the host in the key rabbitmq-admin of tasks.existingSecret, or workers cannot scale with their queue" -}}
+  {{- end -}}
+{{- end -}}
+{{- range list "settings" "secretSettings" "env" -}}
+  {{- if dig "front" . nil $.Values.services -}}
+    {{- fail (printf "services.front.%s has no effect: front is nginx, which reads no variables" .) -}}
+  {{- end -}}
+{{- end -}}
+{{- if not .Values.tenants -}}
+  {{- fail "tenants is empty: name at least one new namespace, such as tenants: {demo: {}}" -}}
+{{- end -}}
+{{- if hasKey .Values.tenants .Release.Namespace -}}
+  {{- fail (printf "the tenant %s could read Marea's Secrets: give it another namespace than the release" .Release.Namespace) -}}
+{{- end -}}

@@ -1,0 +1,75 @@
+{{- /* The objects of k8s/base and k8s/front, with the values applied. */ -}}
+
+{{- $ports := list -}}
+{{- range .Values.network.stores.ports }}{{ $ports = append $ports (int .) }}{{ end -}}
+{{- $urls := concat (omit .Values.stores "blobs-options" | values) (omit .Values.tasks "storage-options" | values) -}}
+{{- /* The other options are passwords, which may look like ports. */ -}}
+{{- range list (get .Values.stores "blobs-options") (get .Values.tasks "storage-options") -}}
+  {{- range regexFindAll "https?://[^,]*" . -1 }}{{ $urls = append $urls . }}{{ end -}}
+{{- end -}}
+{{- range $urls -}}
+  {{- range regexFindAll ":[0-9]{1,5}([/,?&]|$)" (regexReplaceAll "://[^/]*@" . "://") -1 -}}
+    {{- $ports = append $ports (regexFind "[0-9]+" . | atoi) -}}
+  {{- end -}}
+{{- end -}}
+{{- $toStores := dict "ports" list -}}
+{{- range uniq $ports | sortAlpha }}{{ $_ := append $toStores.ports (dict "port" (atoi .)) | set $toStores "ports" }}{{ end -}}
+{{- with .Values.network.stores.to }}{{ $_ := set $toStores "to" . }}{{ end -}}
+
+{{- range include "marea.read" (list . "services") | splitList "\n---\n" -}}
+  {{- $object := fromYaml . -}}
+  {{- $name := $object.metadata.name -}}
+  {{- $options := deepCopy $.Values.defaults -}}
+  {{- /* console refuses the other settings that all services share. */ -}}
+  {{- if eq $name "console" -}}
+    {{- $_ := pick ($options.settings | default dict) "log" "log_format" "otlp" "drain_seconds" | set $options "settings" -}}
+    {{- $_ := unset $options "secretSettings" -}}
+  {{- end -}}
+  {{- $own := get $.Values.services $name | default dict | deepCopy -}}
+  {{- range $key, $_ := $own.settings }}{{ $_ := unset ($options.secretSettings | default dict) $key }}{{ end -}}
+  {{- $options = mergeOverwrite $options $own -}}
+
+  {{- if eq $object.kind "Deployment" -}}
+    {{- include "marea.adjustDeployment" (list $ $object $options) -}}
+
+  {{- else if eq $object.kind "HorizontalPodAutoscaler" -}}
+    {{- $spec := $object.spec -}}
+    {{- $_ := $options.minReplicas | default (min $spec.minReplicas ($options.maxReplicas | default $spec.minReplicas)) | set $spec "minReplicas" -}}
+    {{- $_ := $options.maxReplicas | default (max $spec.minReplicas $spec.maxReplicas) | set $spec "maxReplicas" -}}
+    {{- if gt (int $spec.minReplicas) (int $spec.maxReplicas) -}}
+      {{- fail (printf "minReplicas of %s is more than its maxReplicas" $name) -}}
+    {{- end -}}
+    {{- if eq $options.autoscaling "none" -}}
+      {{- $object = dict -}}
+    {{- else if ne $options.autoscaling "adapter" -}}
+      {{- /* Half a core, because a share of the small requests would add pods that are nearly idle. */ -}}
+      {{- $target := dict "type" "AverageValue" "averageValue" "500m" -}}
+      {{- $_ := set $spec "metrics" (list (dict "type" "Resource" "resource" (dict "name" "cpu" "target" $target))) -}}
+    {{- end -}}
+
+  {{- else if and (eq $object.kind "NetworkPolicy") (not $object.spec.podSelector) -}}
+    {{- /* The namespace may have other pods, such as the operator's stores. */ -}}
+    {{- $_ := set $object.spec "podSelector" (dict "matchLabels" (dict "app.kubernetes.io/part-of" "marea")) -}}
+
+  {{- else if and (eq $object.kind "NetworkPolicy") $object.spec.ingress -}}
+    {{- $rules := list -}}
+    {{- range $object.spec.egress -}}
+      {{- $rules = append $rules (toJson . | contains `"marea.dev/part":"store"` | ternary $toStores .) -}}
+    {{- end -}}
+    {{- $_ := concat $rules ($options.egress | default list) | set $object.spec "egress" -}}
+
+  {{- else if eq $object.kind "ServiceAccount" -}}
+    {{- with $options.serviceAccountAnnotations }}{{ $_ := merge $object.metadata (dict "annotations" .) }}{{ end -}}
+
+  {{- else if and (eq $object.kind "Service") (eq $name "front") -}}
+    {{- $_ := set $object.spec "type" $.Values.front.serviceType -}}
+
+  {{- else if and (eq $object.kind "ConfigMap") (hasKey $object.data "MAREA_BLOBS") -}}
+    {{- $_ := set $object.data "MAREA_BLOBS" $.Values.stores.blobs -}}
+
+  {{- else if and (eq $name "marea-scaling-rules") $.Values.scalingRules -}}
+    {{- $_ := set $object.data "rules.yaml" (toYaml $.Values.scalingRules) -}}
+  {{- end -}}
+
+  {{- with $object }}{{ include "marea.print" . }}{{ end -}}
+{{- end }}

@@ -1,0 +1,90 @@
+# docs/guides/helm.md shows a complete example.
+
+image:
+  # Prefix of Marea's images. Pods of tenants pull the image `runner` from it without a login.
+  registry: ghcr.io/marea
+  # By default the chart's appVersion.
+  tag: ""
+
+# Marea's own servers. docs/reference/settings.md has the formats.
+stores:
+  # Folder in the object storage: s3://BUCKET/PREFIX or gs://BUCKET/PREFIX.
+  blobs: ""
+  # Secret with the following four keys, instead of their values here.
+  existingSecret: ""
+  amqp: ""
+  redis: ""
+  mongo: ""
+  # Not needed with workload identity.
+  blobs-options: ""
+
+# Servers for tasks (docs/guides/servers-for-tasks.md). Computations need RabbitMQ and storage.
+tasks:
+  # Secret with the following keys, instead of their values here.
+  existingSecret: ""
+  rabbitmq: ""
+  rabbitmq-admin: ""
+  redis: ""
+  redis-admin: ""
+  storage: ""
+  storage-options: ""
+  storage-iam: ""
+  python-index: ""
+
+keys:
+  # Secret with `token` (the administrator's), `internal-token`, `draw-key` and `task-secret`. Without it, the chart
+  # generates them once. `helm template`, and therefore Argo CD, needs it, because it would generate them each time.
+  existingSecret: ""
+
+network:
+  # Where the services reach `stores` and `tasks`.
+  stores:
+    # Peers, as in a NetworkPolicy. If empty, any address.
+    to: []
+    # The chart adds the ports in `stores` and `tasks`, but does not read those in an existing Secret.
+    ports: [80, 443, 5671, 5672, 6379, 7070, 7071, 9000, 15671, 15672, 27017]
+  # Where pods of tenants reach the servers that they ask for.
+  tasks:
+    # Required with `tasks`: peers, as in a NetworkPolicy, or [] if these servers have public addresses. Do not include
+    # Marea's own servers.
+    # to: [{ipBlock: {cidr: 10.20.0.7/32}}]
+    ports: {rabbitmq: 5672, redis: 6379, storage: 7070}
+  # ServiceAccounts that may change the network policies of tenants. If Helm runs in a pod, name its account:
+  # system:serviceaccount:flux-system:helm-controller.
+  administrators: []
+
+# New namespaces, one per tenant. `quota` changes entries of the ResourceQuota in k8s/tenants/base/quota.yaml,
+# and null removes one:
+#   demo: {quota: {requests.cpu: 32}}
+tenants: {}
+
+front:
+  serviceType: ClusterIP
+  # By default the nginx image in k8s/front.
+  image: ""
+
+# Rules of Marea's autoscaler, with the keys `sources` and `rules` (docs/reference/scaling-rules.md).
+scalingRules: {}
+
+# Options for all services and `front`. They are the same as under `services`, which takes precedence: its maps are
+# merged with these, and its lists replace these. `settings` here must be settings of every service.
+defaults:
+  # cpu: a HorizontalPodAutoscaler on CPU use; without metrics-server, it keeps minReplicas.
+  # adapter: on requests and queues; needs k8s/monitoring/adapter, which cannot run next to KEDA's adapter.
+  # none: no HorizontalPodAutoscaler. autoscaler, versions and front never have one.
+  autoscaling: cpu
+
+# Options per service, for example:
+#   entrypoint:
+#     settings: {spot_workers: true, cors_origin: [https://board.example]}   # docs/reference/settings.md
+#     secretSettings: {oidc_client_secret: {name: SECRET, key: KEY}}
+#     env: [{name: HTTPS_PROXY, value: "http://proxy:3128"}]
+#     egress: [{ports: [{port: 3128}]}]                                      # further rules of its NetworkPolicy
+#     minReplicas: 3                                                         # without autoscaling, the number of pods
+#     maxReplicas: 20
+#     resources: {limits: {memory: 512Mi}}
+#     pod: {nodeSelector: {pool: system}, imagePullSecrets: [{name: registry}]}   # fields of the pod's spec
+#     volumes: [{name: authority, configMap: {name: authority}}]
+#     volumeMounts: [{name: authority, mountPath: /etc/authority}]
+#     serviceAccountAnnotations: {iam.gke.io/gcp-service-account: ACCOUNT}
+services: {}

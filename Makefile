@@ -26,9 +26,11 @@ build: ## Build all programs and tests
 test: ## Install the test servers and run all tests, or those with matching names (TESTS=name)
 	@.ci/test $(TESTS)
 
-test-all: ## Run make test, and the long tests that CI leaves out: more real nodes, both installations, and all of make e2e
+test-all: ## Run make test, and the long tests that CI leaves out: more real nodes, Keycloak, OpenSearch, alerts, both installations, and all of make e2e
 	@.ci/test
-	@.ci/test --ignored real_node::
+	@libs/testing/testkit/servers/further.sh
+	@.ci/test --ignored real_node:: keycloak:: sources::opensearch::
+	@k8s/check-alerts
 	@.ci/install
 	@.ci/e2e
 

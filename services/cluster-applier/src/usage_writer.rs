@@ -119,7 +119,10 @@ impl<'a> UsageWriter<'a> {
     /// Finds the revision, the sender and the kind of node of a pod.
     async fn identify_pod(&self, pod: &PodTime, look_ups: &mut LookUps) -> anyhow::Result<Option<PodUsage>> {
         // A pod in one tenant's namespace may have the labels of another.
-        let tenant = self.context.access.find_tenant(&pod.task.tenant).await?;
+        let tenant = match self.context.access.find_tenant(&pod.task.tenant).await {
+            Err(blobs::Error::Corrupt { .. }) => None,
+            found => found?,
+        };
         if tenant.is_some_and(|tenant| !tenant.owns_namespace(&pod.namespace)) {
             return Ok(None);
         }

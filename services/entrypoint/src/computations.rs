@@ -147,7 +147,6 @@ pub async fn rerun_computation(
     let origin = Origin::new(caller, &headers);
     let sent = read_computation(request).await?;
     let (computation_hash, tenant) = (Some(hash_sent_computation(&sent)), &origin.caller.tenant);
-    service.check_budget(tenant).await?;
     let last = service.read_last_run(&key, &sent).await?;
     let mut secrets = None;
     let sources = match sent {
@@ -172,6 +171,7 @@ pub async fn rerun_computation(
     let action = Action::Apply { sources };
     let next = NextCommand { computation_hash, secrets, ..NextCommand::new(action, options, &headers)? };
     if query.dry_run {
+        service.check_budget(tenant).await?;
         return service.plan_command(&origin.caller, &key, next).await;
     }
     service.add_command(&origin, &key, next).await.map(respond_accepted)

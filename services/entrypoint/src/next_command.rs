@@ -92,6 +92,9 @@ impl EntrypointService {
                 return self.publish_and_wait(&stored).await;
             }
             check_conditions(&history, &next, &last)?;
+            if next.computation_hash.is_some() {
+                self.check_budget(&origin.caller.tenant).await?;
+            }
             if next.action == Action::Delete && last.action == Action::Delete {
                 return self.repeat_deletion(&history, &last).await;
             }

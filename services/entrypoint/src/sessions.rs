@@ -10,10 +10,14 @@ mod transport;
 
 use std::time::Duration;
 
-use axum::{Json, extract::State, http::StatusCode};
+use axum::{
+    Json,
+    extract::State,
+    http::{HeaderMap, StatusCode, header},
+};
 use blobs::records::Login;
 use bootstrap::{
-    Caller, Context, HttpError,
+    AccessError, Context, HttpError,
     http::{
         Json as Body, NoParameters, Query,
         error_responses::{Denied, Invalid, RefusedBody},
@@ -139,11 +143,15 @@ async fn create_session(
 )]
 async fn end_session(
     State(service): State<EntrypointService>,
-    caller: Caller,
+    headers: HeaderMap,
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<StatusCode, HttpError> {
-    if let Some(id) = &caller.login {
-        service.context.records.revoke_token(id).await?;
+    let header =
+        headers.get(header::AUTHORIZATION).and_then(|value| value.to_str().ok()).ok_or(AccessError::Missing)?;
+    // A token that has expired while the provider is down would become valid again.
+    let token = service.context.access.verify_token(header).await?;
+    if token.person.is_some() {
+        service.context.records.revoke_token(&token.id).await?;
         service.context.access.refresh();
     }
     Ok(StatusCode::NO_CONTENT)

@@ -84,7 +84,7 @@ impl Access {
     /// Lets requests without a token act for this tenant, with every scope. Requests with a token are authenticated.
     pub fn allow_local(records: Records, tenant: Tenant) -> Self {
         let scopes = [Scope::Read, Scope::Write, Scope::Ballots, Scope::Admin, Scope::Contests].into();
-        Self::new(records, Some(Caller { tenant: Arc::new(tenant), scopes, actor: "local".into(), login: None }), None)
+        Self::new(records, Some(Caller { tenant: Arc::new(tenant), scopes, actor: "local".into() }), None)
     }
 
     fn new(records: Records, local: Option<Caller>, admin: Option<Token>) -> Self {
@@ -102,19 +102,25 @@ impl Access {
         // Scripts send `Bearer` without a token if their variable for it is empty.
         let header = authorization.filter(|header| !header.trim().eq_ignore_ascii_case("bearer"));
         let Some(header) = header else { return self.0.local.clone().ok_or(AccessError::Missing) };
-        let (scheme, presented) = header.split_once(' ').ok_or(AccessError::Unknown)?;
+        let token = self.verify_token(header).await?;
+        if token.expires.is_some_and(|end| end <= Timestamp::now()) {
+            return Err(AccessError::Unknown);
+        }
+        let tenant = self.find_tenant(&token.tenant).await?.ok_or(AccessError::Unknown)?;
+        let actor = token.person.as_ref().unwrap_or(&token.id).clone();
+        Ok(Caller { tenant, scopes: token.scopes.clone(), actor })
+    }
+
+    /// Returns the token in this value of the header `Authorization`, even if it has expired.
+    pub async fn verify_token(&self, authorization: &str) -> Result<Arc<Token>, AccessError> {
+        let (scheme, presented) = authorization.split_once(' ').ok_or(AccessError::Unknown)?;
         if !scheme.eq_ignore_ascii_case("bearer") {
             return Err(AccessError::Unknown);
         }
         let (id, secret) = token::parse_token(presented.trim()).ok_or(AccessError::Unknown)?;
         let token = self.find_token(id).await?;
         let matches = token::verify_secret(token.as_deref(), secret);
-        let token = token.filter(|t| matches && t.expires.is_none_or(|e| Timestamp::now() < e));
-        let token = token.ok_or(AccessError::Unknown)?;
-        let tenant = self.find_tenant(&token.tenant).await?.ok_or(AccessError::Unknown)?;
-        let actor = token.person.as_ref().unwrap_or(&token.id).clone();
-        let login = token.person.as_ref().map(|_| token.id.clone());
-        Ok(Caller { tenant, scopes: token.scopes.clone(), actor, login })
+        token.filter(|_| matches).ok_or(AccessError::Unknown)
     }
 
     /// Checks again whether the sender of this header `Authorization` has a scope. Streams call this while they are

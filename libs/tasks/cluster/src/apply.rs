@@ -87,9 +87,9 @@ impl Session {
     /// Reads the live objects. Fails if the task may not write one of them.
     async fn read_allowed_objects(&self, rendered: &Rendered) -> Result<Vec<ObjectPair>, StepError> {
         let pairs = self.read_live_objects(desired_objects(rendered)).await?;
-        let own_labels = fair_share::find_own_labels(self.queue.as_deref(), &pairs);
-        if !own_labels.is_empty() {
-            return Err(StepError::Failed(own_labels));
+        let queue_problems = fair_share::find_queue_problems(self.queue.as_deref(), &pairs);
+        if !queue_problems.is_empty() {
+            return Err(StepError::Failed(queue_problems));
         }
         self.refuse_foreign(&pairs).await?;
         self.refuse_running_jobs(&pairs).await?;

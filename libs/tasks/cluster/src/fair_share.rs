@@ -5,7 +5,11 @@
 #[cfg(test)]
 mod tests;
 
-use domain::{Problem, api::Priority, object::QUEUED};
+use domain::{
+    Problem,
+    api::{Priority, Reserved},
+    object::QUEUED,
+};
 use manifests::annotations::{PRIORITY, QUEUE_GATE, QUEUE_LABEL, UPLOAD};
 use schema::kinds::Kind;
 use serde_json::Value;
@@ -23,10 +27,8 @@ const KUEUE_PREFIX: &str = "kueue.x-k8s.io/";
 const PRIORITY_LABEL: &str = "kueue.x-k8s.io/priority-class";
 /// Beginning of the names of Marea's classes. The normal priority has none.
 const CLASS_PREFIX: &str = "marea-";
-/// The most that a coordinator may reserve without a place in the queue. It asks for the least that its namespace
-/// allows, and a Job that only looks like one gains nothing.
-const MAX_COORDINATOR_CPU: f64 = 0.1;
-const MAX_COORDINATOR_GIB: f64 = 0.5;
+/// Longest grace period of a pod, which keeps its room for that long after Kueue has preempted it.
+const MAX_GRACE_SECONDS: i64 = 120;
 
 /// Adds the labels of Kueue to a manifest that is about to be written.
 pub(crate) fn add_labels(queue: &str, desired: &DesiredObject, live: Option<&Value>, manifest: &mut Value) {
@@ -60,16 +62,26 @@ pub(crate) fn read_priority(live: &Value) -> Priority {
     view::label(live, PRIORITY_LABEL).strip_prefix(CLASS_PREFIX).and_then(Priority::parse).unwrap_or_default()
 }
 
-/// Returns true for the Job of a run's coordinator, which must not hold the share that its workers need.
+/// Returns true for the Job of a run's coordinator, which must not hold the share that its workers need. It reserves
+/// nothing, so a Job that only looks like one gains nothing.
 fn is_coordinator(job: &Value) -> bool {
     let template = &job["spec"]["template"];
-    let reserved = read_reserved(template);
+    let containers =
+        view::list(template, "/spec/containers").iter().chain(view::list(template, "/spec/initContainers"));
+    let amounts =
+        containers.flat_map(|container| ["requests", "limits"].map(|bound| container["resources"][bound].as_object()));
     !view::annotation(job, UPLOAD).is_empty()
         && has_coordinator(template)
         && job["spec"]["parallelism"].is_null()
-        && reserved.cpu <= MAX_COORDINATOR_CPU
-        && reserved.gib <= MAX_COORDINATOR_GIB
-        && reserved.gpu == 0.0
+        && template["spec"]["resources"].is_null()
+        && amounts
+            .flatten()
+            .flat_map(|amounts| amounts.keys())
+            .all(|resource| resource == "cpu" || resource == "memory")
+        && ["cpu", "memory"]
+            .iter()
+            .all(|resource| !template["spec"]["containers"][0]["resources"]["requests"][resource].is_null())
+        && read_reserved(template) == Reserved::default()
 }
 
 /// Returns true for the pod of a run's coordinator.
@@ -78,26 +90,36 @@ pub(crate) fn has_coordinator(pod: &Value) -> bool {
         && view::text(pod, "/spec/containers/0/args/0") == "coordinate"
 }
 
-/// Returns a problem for each object that has a label or an annotation of Kueue, or suspends a Job, if pods go through a
-/// queue.
-pub(crate) fn find_own_labels(queue: Option<&str>, pairs: &[ObjectPair]) -> Vec<Problem> {
-    let with_pods = pairs
-        .iter()
-        .filter(|(desired, _)| queue.is_some() && (desired.kind.template.is_some() || desired.kind.is_extra));
-    let problems = with_pods.filter_map(|(desired, _)| {
-        let job =
-            if desired.kind.id == Kind::CronJob { &desired.manifest["spec"]["jobTemplate"] } else { &desired.manifest };
-        // Its pods would start without the queue when a later revision resumes it.
-        if job["spec"]["suspend"] == true {
-            let message = "the queue of this cluster suspends and resumes Jobs; remove `suspend`";
-            return Some(desired.locate_problem(Problem::error("reserved_annotation", message)));
-        }
-        let key = find_kueue_key(&desired.manifest)?;
+/// Returns a problem for each object that would get around the queue, if pods go through one.
+pub(crate) fn find_queue_problems(queue: Option<&str>, pairs: &[ObjectPair]) -> Vec<Problem> {
+    let has_pods = |desired: &&DesiredObject| desired.kind.template.is_some() || desired.kind.is_extra;
+    let checked = pairs.iter().map(|(desired, _)| desired).filter(|_| queue.is_some()).filter(has_pods);
+    checked.filter_map(|desired| Some(desired.locate_problem(find_queue_problem(desired)?))).collect()
+}
+
+fn find_queue_problem(desired: &DesiredObject) -> Option<Problem> {
+    let manifest = &desired.manifest;
+    if let Some(key) = find_kueue_key(manifest) {
         let message =
             format!("Marea chooses the queue on this cluster; remove {key}, and order your tasks with {PRIORITY}");
-        Some(desired.locate_problem(Problem::error("reserved_annotation", message)))
-    });
-    problems.collect()
+        return Some(Problem::error("reserved_annotation", message));
+    }
+    let owner = if desired.kind.id == Kind::CronJob { &manifest["spec"]["jobTemplate"] } else { manifest };
+    // Its pods would start without the queue when a later revision resumes it.
+    if owner["spec"]["suspend"] == true {
+        return Some(Problem::error(
+            "not_allowed",
+            "the queue of this cluster suspends and resumes Jobs; remove `suspend`",
+        ));
+    }
+    let pod = if desired.kind.id == Kind::Pod { owner } else { &owner["spec"]["template"] };
+    (view::int(pod, "/spec/terminationGracePeriodSeconds") > MAX_GRACE_SECONDS).then(|| {
+        let message = format!(
+            "on this cluster, a pod has to give way to other tenants within {MAX_GRACE_SECONDS} s; lower \
+             terminationGracePeriodSeconds"
+        );
+        Problem::error("not_allowed", message)
+    })
 }
 
 /// Searches the metadata of an object and of all templates in it.

@@ -72,7 +72,7 @@ impl Session {
             other => other?,
         }
         plan.problems.extend(self.find_unsafe_namespaces(&pairs, rendered.pod_security).await?);
-        plan.problems.extend(crate::fair_share::find_own_labels(self.queue.as_deref(), &pairs));
+        plan.problems.extend(crate::fair_share::find_queue_problems(self.queue.as_deref(), &pairs));
         let jobs = self.read_job_records(&pairs).await?;
         let make_namespaces = self.makes_namespaces || rendered.make_namespaces;
         for step in join_all(pairs.iter().map(|pair| self.plan_object(pair, &jobs, make_namespaces))).await {

@@ -40,6 +40,8 @@ pub struct PodTime {
     pub until: Timestamp,
     /// What `until` means.
     pub state: PodState,
+    /// End of its grace period, if it is being deleted.
+    deadline: Option<Timestamp>,
 }
 
 /// Whether a pod has ended.
@@ -114,6 +116,10 @@ impl WatchedPods {
         let mut times: Vec<_> =
             known.by_uid.extract_if(|_, time| time.state != PodState::Running).map(|(_, time)| time).collect();
         times.extend(known.by_uid.values().map(|time| PodTime { until: last_seen, ..time.clone() }));
+        // A pod on a lost node stays `Running` until somebody deletes the node.
+        for time in times.iter_mut().filter(|time| time.state != PodState::Ended) {
+            time.until = time.deadline.map_or(time.until, |deadline| time.until.min(deadline));
+        }
         times
     }
 }
@@ -143,6 +149,7 @@ fn read_pod_time(pod: &Value, now: Timestamp) -> Option<PodTime> {
         started,
         until,
         state,
+        deadline: view::time(pod, "/metadata/deletionTimestamp"),
     })
 }
 

@@ -31,7 +31,7 @@ pub fn render_login(page: &LoginPage) -> Markup {
     let LoginPage { next, provider, token_problem, provider_problem } = page;
     let content = html! {
         h1 { "Sign in" }
-        @if !provider_problem.is_empty() { p.bad role="alert" #why { (render_message(&format_sentence(provider_problem))) } }
+        @if !provider_problem.is_empty() { p.bad role="alert" #provider-why { (render_message(&format_sentence(provider_problem))) } }
         @if let Some(provider) = provider {
             // A link, because the policy of the page lets no form lead to another site.
             p { a.button.primary #provider href=(format_provider_path(next)) { "Sign in at " (provider) } }

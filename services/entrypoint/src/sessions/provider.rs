@@ -24,6 +24,8 @@ use crate::Config;
 const MAX_CONNECTIONS: usize = 32;
 /// Maximum length of a person's name in characters.
 const MAX_NAME_CHARS: usize = 200;
+/// The part of them for a user name.
+const MAX_USER_NAME_CHARS: usize = 64;
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct DeviceEndpoint {
@@ -81,9 +83,17 @@ impl From<Issuer> for String {
 pub struct Person {
     /// The provider's id, which never changes.
     pub subject: String,
-    /// Verified email address, or else user name, or else the id.
+    /// Verified email address, or else user name and id.
     pub name: String,
     pub groups: Vec<String>,
+}
+
+/// The provider's answer to a refresh token.
+pub struct Confirmation {
+    /// What its ID token says, if it has sent one.
+    pub person: Result<Option<Person>, HttpError>,
+    /// Refresh token that replaces the last one.
+    pub refresh: Option<String>,
 }
 
 /// The provider, and Marea's client there.
@@ -244,9 +254,8 @@ impl Connection<'_> {
         }
     }
 
-    /// Lets the provider confirm a person again. Returns what it says about them now, if anything, and a new refresh
-    /// token, if it has sent one. The error is `login-refused` if the login has ended.
-    pub async fn confirm_person(&self, refresh: String) -> Result<(Option<Person>, Option<String>), HttpError> {
+    /// Lets the provider confirm a person again. The error is `login-refused` if the login has ended.
+    pub async fn confirm_person(&self, refresh: String) -> Result<Confirmation, HttpError> {
         let refresh = RefreshToken::new(refresh);
         let tokens = self.client.exchange_refresh_token(&refresh).request_async(&self.provider.transport).await;
         let tokens = tokens.map_err(|error| match &error {
@@ -258,7 +267,10 @@ impl Connection<'_> {
             }
             _ => report_outage(&error),
         })?;
-        Ok((self.read_person(&tokens, None)?, tokens.refresh_token().map(|token| token.secret().clone())))
+        Ok(Confirmation {
+            person: self.read_person(&tokens, None),
+            refresh: tokens.refresh_token().map(|token| token.secret().clone()),
+        })
     }
 
     fn require_person(
@@ -284,7 +296,10 @@ impl Connection<'_> {
         let claims = claims.map_err(|error| refuse_login(format!("the provider's ID token is not valid: {error}")))?;
         let subject = claims.subject().to_string();
         let email = claims.email().filter(|_| claims.email_verified() == Some(true)).map(|email| email.as_str());
-        let name = email.or(claims.preferred_username().map(|name| name.as_str())).unwrap_or(&subject);
+        // People may choose their user names, so one alone could pass for somebody else.
+        let user = claims.preferred_username().map_or("user", |name| name.as_str());
+        let user: String = user.chars().take(MAX_USER_NAME_CHARS).collect();
+        let name = email.map_or_else(|| format!("{user} ({subject})"), str::to_owned);
         let name = name.chars().filter(|c| !c.is_control()).take(MAX_NAME_CHARS).collect();
         Ok(Some(Person { subject, name, groups: read_groups(&token.to_string(), &self.provider.groups_claim) }))
     }

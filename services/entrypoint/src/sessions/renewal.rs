@@ -13,7 +13,11 @@ use jiff::Timestamp;
 use state::ServiceLease;
 use tokio_util::sync::CancellationToken;
 
-use super::{Sessions, groups::collect_scopes, provider::Connection};
+use super::{
+    Sessions,
+    groups::collect_scopes,
+    provider::{Confirmation, Connection},
+};
 
 /// Number of logins that are confirmed at the same time.
 const CONCURRENT_LOGINS: usize = 8;
@@ -95,13 +99,16 @@ impl Sessions {
             return self.end_login(&login, "the administrator's token has changed").await;
         };
         let confirmed = Timestamp::now();
-        let (person, refresh) = match connection.confirm_person(refresh).await {
+        let Confirmation { person, refresh } = match connection.confirm_person(refresh).await {
             Err(error) if error.code() == "login-refused" => return self.end_login(&login, error.detail()).await,
             answer => answer?,
         };
         let sealed_refresh = refresh.map(|refresh| key.seal(refresh.into_bytes())).or(login.sealed_refresh);
-        let login = Login { sealed_refresh, confirmed, ..login };
+        let login =
+            Login { sealed_refresh, confirmed: if person.is_ok() { confirmed } else { login.confirmed }, ..login };
         records.put_login(&login).await?;
+        // The keys may have rotated during this round, so an invalid ID token only fails this attempt.
+        let person = person?;
         // Read last, so that a token stays revoked.
         let Some(token) = records.read_token(&login.token).await? else {
             return self.end_login(&login, "it is revoked").await;
@@ -117,7 +124,11 @@ impl Sessions {
             return self.end_login(&login, "the person has left the tenant's groups").await;
         }
         let expires = Some(login.ends.min(confirmed + self.check_time));
-        Ok(records.put_token(&Token { scopes, expires, ..token }).await?)
+        records.put_token(&Token { scopes, expires, ..token }).await?;
+        if !records.has_login(&login.token).await? {
+            return self.end_login(&login, "it was revoked meanwhile").await;
+        }
+        Ok(())
     }
 
     async fn end_login(&self, login: &Login, reason: &str) -> Result<(), HttpError> {

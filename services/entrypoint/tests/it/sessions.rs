@@ -54,17 +54,17 @@ async fn groups_give_tenants_and_scopes_and_a_task_records_its_person() {
     provider.0.lock().claims = json!({"groups": ["leads", "team-b", "team-a", "gone"]});
     let (_, session) = log_in(&harness, None).await;
     let shown = json!([session["person"], session["tenant"], session["scopes"], session["other_tenants"]]);
-    assert_eq!(shown, json!(["user-a", "acme", ["read", "write"], ["bank"]]));
+    assert_eq!(shown, json!(["user-a (1)", "acme", ["read", "write"], ["bank"]]));
     let (_, task) = send(harness.post("", CONFIG_MAP).bearer_auth(session["token"].as_str().expect("a token"))).await;
     let key = domain::TaskKey {
         tenant: "acme".parse().expect("a name"),
         id: serde_json::from_value(task["id"].clone()).expect("an id"),
     };
-    assert_eq!(harness.context.records.read_command(&key, 1).await.expect("read").expect("stored").actor, "user-a");
+    assert_eq!(harness.context.records.read_command(&key, 1).await.expect("read").expect("stored").actor, "user-a (1)");
     assert_eq!(log_in(&harness, Some("bank")).await.1["scopes"], json!(["read"]));
     assert_eq!(
         log_in(&harness, Some("shop")).await.1["detail"],
-        "user-a may not act for tenant `shop`, only for acme, bank"
+        "user-a (1) may not act for tenant `shop`, only for acme, bank"
     );
     provider.0.lock().claims = json!({"groups": "guests", "email_verified": true});
     let (status, refusal) = log_in(&harness, None).await;
@@ -120,11 +120,20 @@ async fn a_login_lasts_while_the_provider_confirms_it_and_tokens_do_not_need_the
     let (harness, provider) = start().await;
     let (_, plain) = harness.create_tenant("shop", &[Scope::Read]).await;
     let token = get_token(&harness).await;
+    let ended = get_token(&harness).await;
     provider.0.lock().error = Some((503, "invalid_grant"));
     await_status(&harness, &token, 401).await;
+    await_status(&harness, &ended, 401).await;
     await_status(&harness, &plain, 200).await;
-    assert_eq!(log_in(&harness, None).await.0, 503);
+    assert_eq!(send(harness.delete("/sessions/current").bearer_auth(&ended)).await.0, 204);
     provider.0.lock().error = None;
+    await_status(&harness, &token, 200).await;
+    assert_eq!(harness.context.records.list_logins().await.expect("listed").len(), 1, "a logout lasts");
+
+    // A new key that is published late.
+    provider.0.lock().signing_key = 1;
+    await_status(&harness, &token, 401).await;
+    provider.0.lock().published_key = 1;
     await_status(&harness, &token, 200).await;
 
     provider.0.lock().claims = json!({"groups": ["leads"]});

@@ -97,15 +97,23 @@ async fn beyond_its_budget_a_tenant_starts_nothing_but_can_change_and_delete_its
     set_budget(7).await;
     let (status, task) = send(harness.post("", CONFIG_MAP).bearer_auth(&token)).await;
     assert_eq!(status, 202, "{task}");
+    let run = json!({"name": "sums", "image": "busybox", "split": "true", "work": "true", "join": "true", "needs": ["rabbitmq"]});
+    let (status, accepted) =
+        send(harness.http.post(format!("{}/swj", harness.url)).json(&run).bearer_auth(&token)).await;
+    assert_eq!(status, 202, "{accepted}");
+    let rerun = async |key: &str| {
+        let request = harness.http.put(format!("{}/swj/sums", harness.url)).header("idempotency-key", key);
+        send(request.json(&run).bearer_auth(&token)).await
+    };
+    assert_eq!(rerun("first").await.0, 202);
 
     set_budget(6).await;
     let (status, refusal) = send(harness.post("", CONFIG_MAP).bearer_auth(&token)).await;
     let detail = refusal["detail"].as_str().expect("a reason");
     assert!(status == 403 && detail.contains("has used 6.00 EUR of its monthly budget of 6.00 EUR"), "{refusal}");
     let id = task["id"].as_str().expect("an id");
-    let run = json!({"name": "sums", "image": "busybox", "work": ["true"]});
-    let (status, refusal) =
-        send(harness.http.put(format!("{}/swj/{id}", harness.url)).json(&run).bearer_auth(&token)).await;
+    assert_eq!(rerun("first").await.0, 202, "this request was accepted before");
+    let (status, refusal) = rerun("second").await;
     assert!(status == 403 && refusal["type"].to_string().contains("budget-exceeded"), "{refusal}");
     assert_eq!(send(harness.put(id, "", CONFIG_MAP.replace("k: v", "k: w")).bearer_auth(&token)).await.0, 202);
     assert_eq!(send(harness.delete(&format!("/yaml/{id}")).bearer_auth(&token)).await.0, 202);

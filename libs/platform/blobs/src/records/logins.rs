@@ -32,13 +32,17 @@ impl Records {
         self.read_all_under(LOGINS).await
     }
 
+    /// Returns true if a token has a login.
+    pub async fn has_login(&self, token: &str) -> Result<bool, Error> {
+        Ok(self.blobs.get(&format!("{LOGINS}{token}")).await?.is_some())
+    }
+
     /// Deletes a token, and its login if it has one.
     pub async fn revoke_token(&self, id: &str) -> Result<(), Error> {
-        // In this order, a token that is being extended right now is not extended again.
+        let Some(login) = key_of_token(LOGINS, id) else { return Ok(()) };
+        // A renewal writes the login, then the token, and then deletes both if the login is gone.
+        self.blobs.delete(&login).await?;
         self.delete_token(id).await?;
-        match key_of_token(LOGINS, id) {
-            Some(key) => self.blobs.delete(&key).await,
-            None => Ok(()),
-        }
+        self.blobs.delete(&login).await
     }
 }

@@ -22,8 +22,6 @@ pub struct Caller {
     pub scopes: BTreeSet<Scope>,
     /// Name of the person who has logged in, id of the token, or `local`.
     pub actor: String,
-    /// Id of the token, if it is that of a person's login.
-    pub login: Option<String>,
 }
 
 impl Caller {

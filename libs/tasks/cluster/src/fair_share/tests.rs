@@ -12,7 +12,8 @@ fn label(kind: Kind, mut manifest: Value, live: Option<&Value>) -> Value {
 }
 
 fn describe_coordinator(cpu: &str) -> Value {
-    let container = json!({"name": "coordinator", "args": ["coordinate"], "resources": {"requests": {"cpu": cpu}}});
+    let container =
+        json!({"name": "coordinator", "args": ["coordinate"], "resources": {"requests": {"cpu": cpu, "memory": "0"}}});
     json!({"metadata": {"annotations": {UPLOAD: "1"}}, "spec": {"template": {"spec": {"containers": [container]}}}})
 }
 
@@ -40,13 +41,25 @@ fn every_kind_with_pods_is_queued_with_its_priority() {
 }
 
 #[test]
-fn only_a_small_coordinator_passes_the_queue() {
+fn only_a_coordinator_that_reserves_nothing_passes_the_queue() {
     let is_queued = |job| !view::label(&label(Kind::Job, job, None), QUEUE_LABEL).is_empty();
     assert!(!is_queued(describe_coordinator("0")));
-    assert!(is_queued(describe_coordinator("4")));
-    let mut many = describe_coordinator("200m");
+    assert!(is_queued(describe_coordinator("1m")));
+    let [mut many, mut large, mut with_disk] = ["0"; 3].map(describe_coordinator);
     many["spec"]["parallelism"] = 50.into();
-    assert!(is_queued(many));
+    large["spec"]["template"]["spec"]["resources"] = json!({"limits": {"cpu": "64"}});
+    with_disk["spec"]["template"]["spec"]["containers"][0]["resources"]["limits"] = json!({"ephemeral-storage": "1Ti"});
+    assert_eq!([many, large, with_disk].map(is_queued), [true; 3]);
+}
+
+#[test]
+fn pods_must_be_able_to_give_way() {
+    let count =
+        |kind, spec: Value| find_queue_problems(Some("marea"), &[(desire(kind, &json!({"spec": spec})), None)]).len();
+    let ending_after = |seconds: u32| json!({"template": {"spec": {"terminationGracePeriodSeconds": seconds}}});
+    assert_eq!([count(Kind::Deployment, ending_after(120)), count(Kind::Deployment, ending_after(121))], [0, 1]);
+    assert_eq!(count(Kind::Pod, json!({"terminationGracePeriodSeconds": 86_400})), 1);
+    assert_eq!([count(Kind::Job, json!({"suspend": true})), count(Kind::CronJob, json!({"suspend": true}))], [1, 0]);
 }
 
 #[test]
@@ -61,8 +74,10 @@ fn suspended_jobs_and_those_that_started_without_kueue_stay_as_they_are() {
 fn labels_of_users_are_refused_only_where_marea_chooses_the_queue() {
     let template = json!({"metadata": {"annotations": {"kueue.x-k8s.io/pod-suspending-parent": "x"}}});
     let pairs = [(desire(Kind::CronJob, &json!({"spec": {"jobTemplate": {"spec": {"template": template}}}})), None)];
-    assert!(find_own_labels(Some("marea"), &pairs)[0].message.contains("remove kueue.x-k8s.io/pod-suspending-parent"));
-    assert_eq!(find_own_labels(None, &pairs), []);
+    assert!(
+        find_queue_problems(Some("marea"), &pairs)[0].message.contains("remove kueue.x-k8s.io/pod-suspending-parent")
+    );
+    assert_eq!(find_queue_problems(None, &pairs), []);
 }
 
 #[test]

@@ -53,3 +53,12 @@ fn a_pod_that_disappears_during_an_outage_counts_until_the_outage() {
         [("gone".to_owned(), 10, PodState::Gone), ("stays".to_owned(), 600, PodState::Running)]
     );
 }
+
+#[test]
+fn a_pod_on_a_lost_node_counts_until_the_end_of_its_grace_period() {
+    let pods = WatchedPods::default();
+    let mut lost = describe_pod("a", None);
+    lost["metadata"]["deletionTimestamp"] = json!(at(40));
+    pods.set_pod(&lost, at(10));
+    assert_eq!(take(&pods, 3_600), [("a".to_owned(), 40, PodState::Running)]);
+}

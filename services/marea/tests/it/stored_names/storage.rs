@@ -19,7 +19,8 @@ pub fn collect_records(root: &Path, names: &mut BTreeSet<String>) {
                 folders.push(path);
             } else if !record.contains('#') {
                 // Names with `#` are files that are being written.
-                let name = format!("record {}", mask_ids(&record));
+                let record = if record.starts_with("_audit/") { "_audit/<time left>-<random>" } else { &record };
+                let name = format!("record {}", mask_ids(record));
                 let content = fs::read(&path).expect("a record");
                 collect_keys(&name, &serde_json::from_slice(&content).expect("JSON"), names);
                 names.insert(name);

@@ -167,6 +167,7 @@ pub fn routes(context: &Context, config: &Config) -> OpenApiRouter {
 
 /// Serves requests, sweeps abandoned records and renews logins until `shutdown`.
 pub async fn run(context: Context, config: Config, shutdown: CancellationToken) -> anyhow::Result<()> {
+    sessions::warn_about_settings(&context, &config);
     let sweeping = sweep::sweep_regularly(&context, Duration::from_secs(config.sweep_seconds), shutdown.clone());
     let renewing = Box::pin(sessions::renew_regularly(Sessions::new(&context, &config), shutdown.clone()));
     let serving = async {

@@ -7,7 +7,7 @@ use bootstrap::{
     Caller, HttpError,
     http::{
         Query,
-        error_responses::{Denied, Invalid},
+        error_responses::{Absent, Denied, Invalid},
     },
 };
 use domain::{TenantName, api::QueuedTask};
@@ -15,7 +15,11 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use crate::{EntrypointService, error_responses::Busy, visible::choose_tenant};
+use crate::{
+    EntrypointService,
+    error_responses::Busy,
+    visible::{choose_tenant, require_tenant},
+};
 
 /// Number of tenants whose queues are read at the same time.
 const CONCURRENT_TENANTS: usize = 4;
@@ -37,7 +41,7 @@ pub struct QueueQuery {
 #[utoipa::path(
     get, path = "/queue", tag = "tasks", operation_id = "queue",
     params(QueueQuery),
-    responses((status = 200, description = "The tasks.", body = Vec<QueuedTask>), Denied, Invalid, Busy),
+    responses((status = 200, description = "The tasks.", body = Vec<QueuedTask>), Denied, Invalid, Absent, Busy),
 )]
 pub async fn list_queue(
     State(service): State<EntrypointService>,
@@ -45,7 +49,10 @@ pub async fn list_queue(
     Query(query): Query<QueueQuery>,
 ) -> Result<Json<Vec<QueuedTask>>, HttpError> {
     let tenants = match choose_tenant(&caller, query.tenant)? {
-        Some(name) => BTreeSet::from([name]),
+        Some(name) => {
+            require_tenant(&service.context.access, &name).await?;
+            BTreeSet::from([name])
+        }
         None => {
             // The tenant of `marea up` has no record.
             let stored = service.context.records.list_tenants().await?.into_iter().map(|tenant| tenant.name);

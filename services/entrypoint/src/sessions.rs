@@ -157,6 +157,18 @@ async fn end_session(
     Ok(StatusCode::NO_CONTENT)
 }
 
+/// Warns about settings with which logins have no effect.
+pub fn warn_about_settings(context: &Context, config: &Config) {
+    match (config.oidc_issuer.is_set(), config.oidc_groups.is_empty()) {
+        (true, true) => tracing::warn!("nobody can log in, because the setting `oidc_groups` is empty"),
+        (false, false) => tracing::warn!("nobody can log in, because the setting `oidc_issuer` is empty"),
+        (true, false) if context.access.allows_missing_tokens() => {
+            tracing::warn!("nobody has to log in, because requests need no token; set `admin_token`");
+        }
+        _ => {}
+    }
+}
+
 impl EntrypointService {
     fn sessions(&self) -> Result<&Sessions, HttpError> {
         let absent =
@@ -186,10 +198,18 @@ impl Sessions {
         confirmed: Timestamp,
     ) -> Result<Session, HttpError> {
         let mut tenants = vec![];
+        let mut missing = None;
         for name in groups::list_tenants(&self.rules, &person.groups) {
             if self.context.access.find_tenant(name).await?.is_some() {
                 tenants.push(name.clone());
+            } else {
+                tracing::warn!(tenant = %name, "the setting `oidc_groups` names a tenant that does not exist");
+                missing = Some(name);
             }
+        }
+        if let Some(name) = missing.filter(|_| tenants.is_empty()) {
+            let reason = format!("your group belongs to tenant `{name}`, which does not exist; tell an administrator");
+            return Err(refuse_login(reason));
         }
         let Some(place) = tenants.iter().position(|name| wanted.as_ref().is_none_or(|wanted| wanted == name)) else {
             return Err(refuse_login(groups::explain_refusal(&person, wanted.as_ref(), &tenants)));

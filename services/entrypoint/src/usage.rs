@@ -17,7 +17,7 @@ use bootstrap::{
     Caller, HttpError,
     http::{
         Query,
-        error_responses::{Denied, Invalid},
+        error_responses::{Absent, Denied, Invalid},
     },
 };
 use document::csv::{csv_line, escape_formula};
@@ -31,7 +31,10 @@ use utoipa::{IntoParams, ToSchema};
 
 use self::meter::{Share, find_day};
 pub use self::{budget::KnownCosts, meter::Meter, prices::Prices};
-use crate::{EntrypointService, visible::choose_tenant};
+use crate::{
+    EntrypointService,
+    visible::{choose_tenant, require_tenant},
+};
 
 /// Maximum number of days in a report.
 const MAX_DAYS: i32 = 366;
@@ -75,7 +78,7 @@ pub struct UsageQuery {
     params(UsageQuery),
     responses(
         (status = 200, description = "The report.", content((UsageReport = "application/json"), (String = "text/csv"))),
-        Denied, Invalid,
+        Denied, Invalid, Absent,
     ),
 )]
 pub async fn read_usage(
@@ -86,12 +89,19 @@ pub async fn read_usage(
     let tenant = choose_tenant(&caller, query.tenant)?;
     let to = query.to.unwrap_or_else(|| find_day(Timestamp::now()));
     let from = query.from.unwrap_or_else(|| to.first_of_month());
-    if !(0..MAX_DAYS).contains(&(to - from).get_days()) {
-        let message = format!("expected a day up to {to}, the last one, and at most {MAX_DAYS} days in all");
-        return Err(HttpError::invalid_parameter("from", message));
+    match (to - from).get_days() {
+        ..0 => return Err(HttpError::invalid_parameter("from", format!("{from} is after the last day, {to}"))),
+        MAX_DAYS.. => {
+            return Err(HttpError::invalid_parameter("from", format!("a report covers at most {MAX_DAYS} days")));
+        }
+        _ => {}
     }
     let by = parse_columns(query.by.as_deref().unwrap_or("tenant"))?;
     let report = service.report_usage(tenant.as_ref(), from, to, by).await?;
+    // A deleted tenant keeps its usage.
+    if let Some(name) = tenant.filter(|_| report.rows.is_empty()) {
+        require_tenant(&service.context.access, &name).await?;
+    }
     Ok(match query.format.unwrap_or_default() {
         UsageFormat::Json => Json(report).into_response(),
         UsageFormat::Csv => ([(header::CONTENT_TYPE, "text/csv; charset=utf-8")], format_csv(&report)).into_response(),

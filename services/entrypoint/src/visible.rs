@@ -1,6 +1,6 @@
 //! Decides whose usage and queue a caller sees.
 
-use bootstrap::{Caller, HttpError};
+use bootstrap::{Access, Caller, HttpError};
 use domain::{TenantName, access::Scope};
 
 /// Returns the tenant to show; `None` for all. Only an administrator sees other tenants.
@@ -10,4 +10,10 @@ pub fn choose_tenant(caller: &Caller, wanted: Option<TenantName>) -> Result<Opti
         Err(refusal) if wanted.is_some_and(|name| name != caller.tenant.name) => Err(refusal),
         Err(_) => caller.require_scope(Scope::Read).map(|()| Some(caller.tenant.name.clone())),
     }
+}
+
+/// Returns 404 unless the tenant exists.
+pub async fn require_tenant(access: &Access, name: &TenantName) -> Result<(), HttpError> {
+    let tenant = access.find_tenant(name).await?;
+    tenant.map(drop).ok_or_else(|| HttpError::not_found(format!("tenant `{name}` not found")))
 }

@@ -76,7 +76,10 @@ async fn set_tenant(client: &Client, name: TenantName, fields: TenantOptions, ui
     let inherit_tasks = fields.inherit_tasks;
     apply_options(&mut tenant, fields);
     if tenant.namespaces.is_empty() {
-        return Err(Failure::usage("a tenant needs at least one namespace of its own: --namespace NAME"));
+        return Err(Failure::usage(format!(
+            "tenant `{}` does not exist yet, and a tenant needs at least one namespace of its own: --namespace NAME",
+            tenant.name
+        )));
     }
     client.put_tenant(&tenant, inherit_tasks).await?;
     if !tenant.extra_kinds.is_empty() {

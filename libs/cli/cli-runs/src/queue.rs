@@ -2,6 +2,7 @@
 
 use cli_base::{
     CommandResult,
+    failure::Failure,
     options::OutputFormat,
     table::{Table, cell},
     time::format_age,
@@ -16,7 +17,8 @@ use crate::options::QueueOptions;
 
 /// Runs the command `queue`.
 pub async fn run(client: &Client, options: &QueueOptions, ui: &mut Ui) -> CommandResult {
-    let tasks = client.list_queue(options.tenant.as_ref().map(TenantName::as_str)).await?;
+    let tasks = client.list_queue(options.tenant.as_ref().map(TenantName::as_str)).await;
+    let tasks = tasks.map_err(|error| Failure::with_list_hint(error, "tenant list"))?;
     if ui.print_json_or_yaml(&json!({ "tasks": tasks }))? {
         return Ok(());
     }

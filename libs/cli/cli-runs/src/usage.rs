@@ -25,14 +25,17 @@ pub async fn run(client: &Client, options: &UsageOptions, ui: &mut Ui) -> Comman
         if matches!(ui.format, OutputFormat::Json | OutputFormat::Yaml) {
             return Err(Failure::usage("--csv and --output both choose the format; give only one"));
         }
-        return Ok(ui.print_text(&client.get_usage_csv(&selection).await?)?);
+        return Ok(ui.print_text(&client.get_usage_csv(&selection).await.map_err(name_tenants)?)?);
     }
-    let report = client.get_usage(&selection).await?;
+    let report = client.get_usage(&selection).await.map_err(name_tenants)?;
     if ui.print_json_or_yaml(&report)? {
         return Ok(());
     }
     if report.rows.is_empty() {
-        return Ok(ui.print_line(format_args!("no usage from {} to {}", report.from, report.to))?);
+        return Ok(ui.print_line(format_args!(
+            "no usage from {} to {}; only pods on a real cluster count",
+            report.from, report.to
+        ))?);
     }
     create_table(&report).print(ui)?;
     let budget = report
@@ -41,6 +44,10 @@ pub async fn run(client: &Client, options: &UsageOptions, ui: &mut Ui) -> Comman
     let prices = if report.total.cost.is_none() { "; the operator has set no prices" } else { "" };
     let note = format!("reserved from {} to {} (UTC){}{prices}", report.from, report.to, budget.unwrap_or_default());
     Ok(ui.print_line(format_args!("\n{}", escape_controls(&note)))?)
+}
+
+fn name_tenants(error: client::Error) -> Failure {
+    Failure::with_list_hint(error, "tenant list")
 }
 
 fn create_table(report: &UsageReport) -> Table {

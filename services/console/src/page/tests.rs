@@ -86,6 +86,7 @@ fn pages() -> Vec<(&'static str, String)> {
         ("delete", confirm_delete(&task, true).into_string()),
         ("revert", confirm_revert(&task, 1, true).into_string()),
         ("failure", failure(404, EVIL, &form.problems, true, true).into_string()),
+        ("costs", render_costs(&create_usage(), EVIL, true).into_string()),
         (
             "login",
             render_login(&LoginPage {
@@ -278,4 +279,19 @@ fn a_task_with_many_objects_is_summarized_with_unhealthy_objects_first() {
     assert!(
         page("all").contains("data-events=\"/tasks/019a0000-0000-7000-8000-000000000001/events?objects=all&amp;after=")
     );
+}
+
+fn create_usage() -> domain::api::UsageReport {
+    let row = domain::api::UsageRow { person: Some(EVIL.to_owned()), cost: Some(1.5), ..Default::default() };
+    let day = jiff::civil::Date::constant(2026, 1, 31);
+    let (by, rows) = (vec![domain::api::UsageColumn::Person], vec![row.clone()]);
+    domain::api::UsageReport {
+        from: day,
+        to: day,
+        by,
+        currency: EVIL.to_owned(),
+        rows,
+        total: row,
+        monthly_budget: Some(5),
+    }
 }

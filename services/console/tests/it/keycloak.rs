@@ -11,7 +11,7 @@ use tokio::io::{AsyncBufReadExt as _, BufReader};
 
 use crate::{driver::Browser, pages::browserless};
 
-const ADMIN: &str = "mrt_0123456789abcdef_0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
+const ADMIN: &str = "mrt_0123456789ab_0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 const CHECK_TIME: Duration = Duration::from_secs(15);
 
 struct Installation {
@@ -34,6 +34,7 @@ impl Installation {
             .env("MAREA_OIDC_CHECK_SECONDS", CHECK_TIME.as_secs().to_string());
         up.env("MAREA_OIDC_GROUPS", "team-a=alpha:read+write,team-b=beta:read+write")
             .env("XDG_STATE_HOME", folder.path());
+        up.env_remove("MAREA_SCREENSHOTS");
         let process = Process::start("marea", up, &folder.path().join("log"));
         let ready = format!("{server}/readyz");
         process
@@ -117,7 +118,7 @@ async fn check_command_line(marea: &Installation) {
             "{said}"
         );
         marea
-            .succeed(user, &["apply", file.to_str().expect("UTF-8"), "--name", &format!("of-{tenant}"), "--wait"])
+            .succeed(user, &["apply", "-f", file.to_str().expect("UTF-8"), "--name", &format!("of-{tenant}"), "--wait"])
             .await;
     }
     assert_eq!(marea.succeed("user-a", &["list", "-o", "name"]).await, "of-alpha\n");

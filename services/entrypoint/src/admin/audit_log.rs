@@ -62,7 +62,7 @@ pub fn describe_differences(before: &Tenant, after: &Tenant) -> String {
     let [before, after] = [before, after].map(|tenant| serde_json::to_value(tenant).unwrap_or_default());
     let keys: BTreeSet<_> =
         [&before, &after].into_iter().filter_map(|t| t.as_object()).flat_map(|t| t.keys()).collect();
-    let show = |value: &serde_json::Value| if value.is_null() { "default".to_owned() } else { value.to_string() };
+    let show = |value: &serde_json::Value| if value.is_null() { "not set".to_owned() } else { value.to_string() };
     let changed = keys.into_iter().filter(|key| before[key] != after[key]);
     changed.map(|key| format!("{key}: {} → {}", show(&before[key]), show(&after[key]))).collect::<Vec<_>>().join("; ")
 }

@@ -73,6 +73,12 @@ impl TryFrom<String> for Issuer {
     }
 }
 
+impl Issuer {
+    pub(crate) fn is_set(&self) -> bool {
+        self.0.is_some()
+    }
+}
+
 impl From<Issuer> for String {
     fn from(issuer: Issuer) -> Self {
         issuer.0.map(|url| url.as_str().to_owned()).unwrap_or_default()
@@ -130,6 +136,7 @@ fn report_outage(error: &dyn Error) -> HttpError {
 fn convert_error<T: ErrorResponse + Display + 'static>(error: RequestTokenError<std::io::Error, T>) -> HttpError {
     match error {
         RequestTokenError::ServerResponse(answer) => {
+            tracing::warn!(%answer, "login refused by the provider");
             refuse_login(format!("the provider has refused the login: {answer}"))
         }
         other => report_outage(&other),
@@ -222,13 +229,17 @@ impl Connection<'_> {
             self.client.clone().set_device_authorization_url(self.device_endpoint.clone().ok_or_else(missing)?),
         );
         let request = client.exchange_device_code().add_scopes(self.provider.scopes.clone());
+        // Keycloak demands PKCE here, too, if the client has it. Other providers ignore these parameters.
+        let (challenge, verifier) = PkceCodeChallenge::new_random_sha256();
+        let request = request.add_extra_param("code_challenge", challenge.as_str());
+        let request = request.add_extra_param("code_challenge_method", "S256");
         let answer: oidc::CoreDeviceAuthorizationResponse =
             request.request_async(&self.provider.transport).await.map_err(convert_error)?;
         let complete = answer.verification_uri_complete().map(|url| url.secret().clone());
         Ok(DeviceLogin {
             url: complete.unwrap_or_else(|| answer.verification_uri().to_string()),
             user_code: answer.user_code().secret().clone(),
-            device_code: answer.device_code().secret().clone(),
+            device_code: format!("{}.{}", verifier.secret(), answer.device_code().secret()),
             interval: answer.interval().as_secs(),
             expires_in: answer.expires_in().as_secs(),
         })
@@ -236,6 +247,7 @@ impl Connection<'_> {
 
     /// Asks once whether the person has confirmed the login. Returns the person and their refresh token.
     pub async fn complete_on_device(&self, code: &str) -> Result<(Person, Option<String>), HttpError> {
+        let (verifier, code) = code.split_once('.').ok_or_else(|| refuse_login("this is not the code of a login"))?;
         // The library wants the provider's first answer, and uses only its code and its time limit.
         let begun =
             json!({"device_code": code, "user_code": "", "verification_uri": self.provider.issuer, "expires_in": 60});
@@ -245,7 +257,7 @@ impl Connection<'_> {
             would_wait.notify_one();
             std::future::pending()
         };
-        let request = self.client.exchange_device_access_token(&begun);
+        let request = self.client.exchange_device_access_token(&begun).add_extra_param("code_verifier", verifier);
         tokio::select! {
             tokens = request.request_async(&self.provider.transport, wait, None) => {
                 self.require_person(&tokens.map_err(convert_error)?, None)

@@ -30,7 +30,7 @@ async fn post(harness: &Harness, path: &str, body: Value) -> (u16, Value) {
 }
 
 async fn log_in(harness: &Harness, tenant: Option<&str>) -> (u16, Value) {
-    post(harness, "/sessions", json!({"proof": {"device": "code"}, "tenant": tenant})).await
+    post(harness, "/sessions", json!({"proof": {"device": "verifier.code"}, "tenant": tenant})).await
 }
 
 async fn get_token(harness: &Harness) -> String {
@@ -69,6 +69,8 @@ async fn groups_give_tenants_and_scopes_and_a_task_records_its_person() {
     provider.0.lock().claims = json!({"groups": "guests", "email_verified": true});
     let (status, refusal) = log_in(&harness, None).await;
     assert!(status == 401 && refusal.to_string().contains("no group of other@example.org (guests)"), "{refusal}");
+    provider.0.lock().claims = json!({"groups": ["gone"]});
+    assert!(log_in(&harness, None).await.1["detail"].to_string().contains("tenant `deleted`, which does not exist"));
     let logins = harness.context.records.list_logins().await.expect("listed");
     assert!(logins.len() == 2 && !format!("{logins:?}").contains("long-lived"), "{logins:?}");
 }

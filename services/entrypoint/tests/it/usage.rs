@@ -68,6 +68,7 @@ async fn each_pod_counts_once_at_its_price_and_a_tenant_sees_only_its_own() {
     assert_eq!(list_cells(&ask("&by=day", &admin).await.1, "day"), json!([["2026-01-30", 6.0], ["2026-01-31", 20.0]]));
     assert_eq!(list_cells(&ask("&by=person", &token).await.1, "person"), json!([["=one", 6.0], ["two", 4.0]]));
     assert_eq!(ask("&tenant=bank", &token).await.0, 403);
+    assert_eq!(ask("&tenant=bnak", &admin).await.0, 404);
 
     let (_, csv) = ask("&from=2026-01-30&by=task,person&format=csv", &token).await;
     let lines: Vec<_> = csv.as_str().expect("text").lines().collect();
@@ -97,7 +98,8 @@ async fn beyond_its_budget_a_tenant_starts_nothing_but_can_change_and_delete_its
     set_budget(7).await;
     let (status, task) = send(harness.post("", CONFIG_MAP).bearer_auth(&token)).await;
     assert_eq!(status, 202, "{task}");
-    let run = json!({"name": "sums", "image": "busybox", "split": "true", "work": "true", "join": "true", "needs": ["rabbitmq"]});
+    let run =
+        json!({"name": "sums", "image": "busybox", "split": "true", "work": "true", "join": "true", "workers": "2"});
     let (status, accepted) =
         send(harness.http.post(format!("{}/swj", harness.url)).json(&run).bearer_auth(&token)).await;
     assert_eq!(status, 202, "{accepted}");

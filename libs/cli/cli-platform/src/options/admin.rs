@@ -136,7 +136,7 @@ pub struct TenantOptions {
     #[arg(long, value_name = "BYTES", value_parser = parse_number::<u64>)]
     pub max_storage_bytes: Option<u64>,
     /// Cost in a calendar month from which new tasks and runs are refused, in the currency of the prices; `none` for no
-    /// limit.
+    /// limit. 0 refuses all.
     #[arg(long, value_name = "AMOUNT", value_parser = parse_budget)]
     pub monthly_budget: Option<Budget>,
     /// Let a new tenant read the tasks of a deleted tenant of the same name.

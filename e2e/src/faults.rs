@@ -25,26 +25,31 @@ const WORKLOADS: [&str; 14] = [
 /// Kills the pods of one workload after the other, without a chance to finish their work, and waits for new ones.
 pub async fn kill_each_pod(user: &User) {
     for workload in WORKLOADS {
-        let name = workload.split_once('/').expect("a kind and a name").1;
-        let (pods, node) = (user.list_pods(name).await, &user.cluster.node);
-        let mut processes = node.find_processes("");
-        // Not by their variables, which some servers overwrite to change their title.
-        processes.retain(|process| {
-            let host = fs::read_to_string(format!("/proc/{}/root/etc/hostname", process.pid)).unwrap_or_default();
-            pods.iter().any(|pod| pod == host.trim())
-        });
-        assert!(!processes.is_empty(), "no process of {pods:?}");
-        processes.iter().for_each(|process| node.kill_process(process.pid));
-        user.kubectl(&format!("delete pod {} --grace-period 1", pods.join(" "))).await;
-        await_ok(&format!("{name} has a new pod"), async || {
-            let ready = user.kubectl(&format!("get {workload} -o jsonpath={{.status.readyReplicas}}")).await;
-            (!ready.is_empty()).then_some(()).ok_or("none is ready".to_owned())
-        })
-        .await;
+        kill_pods(user, workload).await;
     }
     await_ok("marea doctor succeeds", async || {
         let ran = user.marea("doctor").await;
         (ran.code == Some(0)).then_some(()).ok_or(ran.out)
+    })
+    .await;
+}
+
+/// Kills the pods of a workload, such as `deployment/tally`, and waits for a new one.
+pub async fn kill_pods(user: &User, workload: &str) {
+    let name = workload.split_once('/').expect("a kind and a name").1;
+    let (pods, node) = (user.list_pods(name).await, &user.cluster.node);
+    let mut processes = node.find_processes("");
+    // Not by their variables, which some servers overwrite to change their title.
+    processes.retain(|process| {
+        let host = fs::read_to_string(format!("/proc/{}/root/etc/hostname", process.pid)).unwrap_or_default();
+        pods.iter().any(|pod| pod == host.trim())
+    });
+    assert!(!processes.is_empty(), "no process of {pods:?}");
+    processes.iter().for_each(|process| node.kill_process(process.pid));
+    user.kubectl(&format!("delete pod {} --grace-period 1", pods.join(" "))).await;
+    await_ok(&format!("{name} has a new pod"), async || {
+        let ready = user.kubectl(&format!("get {workload} -o jsonpath={{.status.readyReplicas}}")).await;
+        (!ready.is_empty()).then_some(()).ok_or("none is ready".to_owned())
     })
     .await;
 }

@@ -5,9 +5,11 @@
 
 mod contests;
 mod faults;
+mod helm;
 mod installer;
 mod load;
 mod tasks;
+mod teams;
 mod upgrades;
 mod user;
 
@@ -43,6 +45,10 @@ enum Part {
     Scaling,
     /// An installation that was made by hand, which k8s/install takes over and upgrades under load.
     Upgrade,
+    /// An installation with Kueue, which two teams share.
+    Teams,
+    /// An installation by the Helm chart, with stores that exist already.
+    Helm,
 }
 
 fn main() -> ExitCode {
@@ -62,6 +68,8 @@ fn main() -> ExitCode {
                 Part::New => Box::pin(check_new_installation(&user, &own, cli.short)).await,
                 Part::Scaling => Box::pin(check_scaling(&user, &own)).await,
                 Part::Upgrade => Box::pin(upgrades::check_upgrades(&user, &other, &own)).await,
+                Part::Teams => Box::pin(teams::check_teams(&user, &own)).await,
+                Part::Helm => Box::pin(helm::check_helm(&user, &own)).await,
             }
             Some(())
         });
@@ -85,6 +93,7 @@ async fn check_new_installation(user: &User, programs: &std::path::Path, is_shor
     if is_short {
         return;
     }
+    step("one command adds a team", teams::check_team_without_shares(user)).await;
     step("another run repairs a store", installer::check_repair(user)).await;
     step("a crashing program is never DONE", load::run_under_load(user, "busy", tasks::check_crashes(user))).await;
     step("killed pods lose nothing", load::run_under_load(user, "kills", faults::kill_each_pod(user))).await;

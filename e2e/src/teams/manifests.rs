@@ -1,0 +1,55 @@
+//! Checks that the pods of manifests go through Kueue.
+
+use serde_json::{Value, json};
+use testkit::BUSYBOX_IMAGE;
+
+use super::Person;
+use crate::user::{assert_says, await_ok};
+
+fn describe_pod(script: &str, restart_policy: &str) -> Value {
+    let container = json!({"name": "app", "image": BUSYBOX_IMAGE, "command": ["sh", "-c", script]});
+    json!({"restartPolicy": restart_policy, "terminationGracePeriodSeconds": 1, "containers": [container]})
+}
+
+fn describe_job(name: &str, labels: &Value) -> Value {
+    json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": name},
+        "spec": {"template": {"metadata": {"labels": labels}, "spec": describe_pod("sleep 2", "Never")}}})
+}
+
+/// A Job, a Deployment and a pod of `alpha` wait behind its urgent run. The same objects of `beta` displace its run,
+/// which has a low priority.
+pub(super) async fn check_admission(alpha: &Person<'_>, beta: &Person<'_>) {
+    let labels = json!({"app": "server"});
+    let template = json!({"metadata": {"labels": labels}, "spec": describe_pod("exec sleep 1000", "Always")});
+    let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "server"},
+        "spec": {"selector": {"matchLabels": labels}, "template": template}});
+    let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "single"},
+        "spec": describe_pod("sleep 2", "Never")});
+    let job = describe_job("batch", &json!({}));
+    alpha.user.write("mixed.yaml", &format!("{job}\n---\n{deployment}\n---\n{pod}\n"));
+
+    alpha.marea("apply -f mixed.yaml").await.expect_success();
+    beta.marea("apply -f mixed.yaml --wait --timeout 3m").await.expect_success();
+    await_ok("all three pods of alpha wait", async || {
+        let queue = alpha.ask_marea("queue").await;
+        let task = queue["tasks"].as_array().into_iter().flatten().find(|task| task["name"] == "mixed");
+        let waits = task.is_some_and(|task| task["running"] == 0 && task["waiting"] == 3);
+        if waits { Ok(()) } else { Err(queue.to_string()) }
+    })
+    .await;
+    assert_eq!(alpha.kubectl("get job batch -o jsonpath={.spec.suspend}").await, "true");
+    assert_says(&alpha.marea("status mixed").await.expect_success(), "share of the cluster");
+
+    let (own, other) = tokio::join!(alpha.marea("delete mixed --wait"), beta.marea("delete mixed --wait"));
+    own.expect_success();
+    other.expect_success();
+}
+
+pub(super) async fn check_own_labels(alpha: &Person<'_>) {
+    let job = describe_job("labelled", &json!({"kueue.x-k8s.io/priority-class": "marea-high"}));
+    alpha.user.write("labelled.yaml", &job.to_string());
+    let ran = alpha.marea("apply -f labelled.yaml --wait --timeout 1m").await;
+    assert_says(&format!("{}{}", ran.out, ran.err), "remove kueue.x-k8s.io/priority-class");
+    assert_ne!(ran.code, Some(0));
+    assert_eq!(alpha.kubectl("get job labelled --ignore-not-found").await, "");
+}

@@ -16,7 +16,7 @@ use tokio::{
 };
 
 use crate::{
-    queue::{Broker as _, Queue, limit_time},
+    queue::{Broker as _, Queue, limit_time, return_messages},
     task::Task,
 };
 
@@ -77,7 +77,8 @@ impl QueuePacer {
         };
         let mut consumer = queue.subscribe(TURN_QUEUE, 1).await?;
         let turn = consumer.next().await.context("the consumer was cancelled")??;
-        queue.unsubscribe(consumer).await?;
+        queue.cancel(&consumer).await?;
+        return_messages(consumer).await?;
         limit_time(turn.ack(BasicAckOptions::default())).await?;
         *place = Some(queue);
         Ok(())

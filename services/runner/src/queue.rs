@@ -205,15 +205,19 @@ impl Queue {
         limit_time(self.channel.basic_consume(queue.into(), "".into(), options, arguments)).await
     }
 
-    /// Ends a consumer, and returns the messages that wait in it to the queue.
-    pub async fn unsubscribe(&self, mut consumer: Consumer) -> Result<()> {
-        limit_time(async {
-            self.channel.basic_cancel(consumer.tag(), BasicCancelOptions::default()).await?;
-            while let Some(delivery) = consumer.next().await {
-                delivery?.nack(BasicNackOptions { requeue: true, multiple: false }).await?;
-            }
-            Ok(())
-        })
-        .await
+    /// Ends the deliveries to a consumer. Its stream ends after the messages that it has received.
+    pub async fn cancel(&self, consumer: &Consumer) -> Result<()> {
+        limit_time(self.channel.basic_cancel(consumer.tag(), BasicCancelOptions::default())).await
     }
+}
+
+/// Returns the messages that wait in a cancelled consumer to the queue.
+pub async fn return_messages(mut consumer: Consumer) -> Result<()> {
+    limit_time(async {
+        while let Some(delivery) = consumer.next().await {
+            delivery?.nack(BasicNackOptions { requeue: true, multiple: false }).await?;
+        }
+        Ok(())
+    })
+    .await
 }

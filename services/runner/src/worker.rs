@@ -30,7 +30,7 @@ use tokio::{
 pub use self::{marks::Marks, signs::HEARTBEAT_INTERVAL};
 use self::{outbox::Outbox, signs::SignSender, workspace::Workspace};
 use crate::{
-    queue::{Broker as _, Message, Queue, StepQueue as _, limit_time},
+    queue::{Broker as _, Message, Queue, StepQueue as _, limit_time, return_messages},
     task::{TERMINATION_LOG, Task, listen_for_termination},
 };
 
@@ -119,6 +119,18 @@ struct Worker<'t> {
 struct Subscription {
     consumer: Consumer,
     prefetch: u16,
+    /// True if the consumer only hands over the messages that it has received already.
+    is_cancelled: bool,
+}
+
+impl Subscription {
+    /// Ends the consumer, and returns the messages that wait in it to the queue.
+    async fn end(self, queue: &Queue) -> Result<()> {
+        if !self.is_cancelled {
+            queue.cancel(&self.consumer).await?;
+        }
+        return_messages(self.consumer).await
+    }
 }
 
 impl Worker<'_> {
@@ -182,15 +194,25 @@ impl Worker<'_> {
     /// Returns the next message; `None` at SIGTERM, and if results wait while there is none.
     async fn receive(&mut self, queue: &Queue, subscription: &mut Option<Subscription>) -> Result<Option<Delivery>> {
         let prefetch = choose_prefetch(self.message_time);
-        let is_unfit = |old: &mut Subscription| prefetch > 2 * old.prefetch || 2 * prefetch <= old.prefetch;
-        if let Some(old) = subscription.take_if(|old| self.outbox.is_empty() && is_unfit(old)) {
-            queue.unsubscribe(old.consumer).await?;
+        if let Some(old) = subscription.take_if(|old| self.outbox.is_empty() && 2 * prefetch <= old.prefetch) {
+            old.end(queue).await?;
+        }
+        let is_too_small = |old: &Subscription| self.outbox.is_empty() && prefetch > 2 * old.prefetch;
+        // Its messages run here, because the coordinator holds a returned message back for seconds.
+        if let Some(old) = subscription.as_mut().filter(|old| old.is_cancelled || is_too_small(old)) {
+            if !std::mem::replace(&mut old.is_cancelled, true) {
+                queue.cancel(&old.consumer).await?;
+            }
+            if let Some(delivery) = limit_time(async { old.consumer.next().await.transpose() }).await? {
+                return Ok(Some(delivery));
+            }
+            *subscription = None;
         }
         let subscription = match subscription {
             Some(subscription) => subscription,
             None => {
                 let consumer = queue.subscribe(&computation::name_work_queue(self.task.size), prefetch).await?;
-                subscription.insert(Subscription { consumer, prefetch })
+                subscription.insert(Subscription { consumer, prefetch, is_cancelled: false })
             }
         };
         let delivery = tokio::select! {
@@ -322,7 +344,7 @@ impl Worker<'_> {
                     is_long = true;
                     // First, because acknowledgements would bring further messages.
                     if let Some(old) = subscription.take_if(|old| old.prefetch > 1) {
-                        let _ = queue.unsubscribe(old.consumer).await;
+                        let _ = old.end(queue).await;
                     }
                     revoked = self.revoke_last_result();
                     self.outbox.flush().await?;

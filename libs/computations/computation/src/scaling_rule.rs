@@ -66,12 +66,14 @@ pub(crate) fn write_demand_rules(name: &TaskName, workers: Workers, sizes: u8) -
     let write_rule = |size: u8| {
         let (workload, queue, max) = (name_workers(name, size), name_demand_queue(size), workers.max());
         let rule = if size == 0 { name.as_str() } else { &workload };
+        // The first workers start together with the coordinator, and must stay until it has created their queue.
+        let missing = if size == 0 { "" } else { " when_empty: 0," };
         format!(
             "      - name: {rule}
         workload: {{name: {workload}}}
         replicas: {{min: 0, max: {max}}}
         metrics:
-          - {{strategy: backlog, source: marea-$(TASK_ID), vhost: marea-$(TASK_ID), queue: {queue}, when_empty: 0,
+          - {{strategy: backlog, source: marea-$(TASK_ID), vhost: marea-$(TASK_ID), queue: {queue},{missing}
              throughput: 1, empty_within: 1s}}
         scale_up: {{wait: 0s}}
         scale_down: {{wait: 1s}}

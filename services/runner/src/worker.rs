@@ -119,16 +119,12 @@ struct Worker<'t> {
 struct Subscription {
     consumer: Consumer,
     prefetch: u16,
-    /// True if the consumer only hands over the messages that it has received already.
-    is_cancelled: bool,
 }
 
 impl Subscription {
     /// Ends the consumer, and returns the messages that wait in it to the queue.
     async fn end(self, queue: &Queue) -> Result<()> {
-        if !self.is_cancelled {
-            queue.cancel(&self.consumer).await?;
-        }
+        queue.cancel(&self.consumer).await?;
         return_messages(self.consumer).await
     }
 }
@@ -162,11 +158,23 @@ impl Worker<'_> {
                 Ok(None) => self.store_results().await?,
                 Err(error) => return Ok(Err(error)),
             }
-            if self.outbox.is_due(subscription.as_ref().map_or(1, |subscription| subscription.prefetch)) {
+            let is_due = self.outbox.is_due(subscription.as_ref().map_or(1, |subscription| subscription.prefetch));
+            if let Some(old) = subscription.take_if(|old| self.can_outgrow(old))
+                && let Err(error) = old.end(queue).await
+            {
+                return Ok(Err(error));
+            }
+            if is_due {
                 self.store_results().await?;
             }
         }
         self.store_results().await.map(Ok)
+    }
+
+    /// Returns true if a consumer is too small, and can end now: all its messages wait for their acknowledgement, so none
+    /// is on its way. Such a message would return to the queue, and the coordinator would hold it back for seconds.
+    fn can_outgrow(&self, subscription: &Subscription) -> bool {
+        choose_prefetch(self.message_time) > 2 * subscription.prefetch && self.outbox.is_full(subscription.prefetch)
     }
 
     async fn call_workspace<T: Send + 'static>(&self, call: fn(&Workspace) -> T) -> Result<T> {
@@ -197,22 +205,11 @@ impl Worker<'_> {
         if let Some(old) = subscription.take_if(|old| self.outbox.is_empty() && 2 * prefetch <= old.prefetch) {
             old.end(queue).await?;
         }
-        let is_too_small = |old: &Subscription| self.outbox.is_empty() && prefetch > 2 * old.prefetch;
-        // Its messages run here, because the coordinator holds a returned message back for seconds.
-        if let Some(old) = subscription.as_mut().filter(|old| old.is_cancelled || is_too_small(old)) {
-            if !std::mem::replace(&mut old.is_cancelled, true) {
-                queue.cancel(&old.consumer).await?;
-            }
-            if let Some(delivery) = limit_time(async { old.consumer.next().await.transpose() }).await? {
-                return Ok(Some(delivery));
-            }
-            *subscription = None;
-        }
         let subscription = match subscription {
             Some(subscription) => subscription,
             None => {
                 let consumer = queue.subscribe(&computation::name_work_queue(self.task.size), prefetch).await?;
-                subscription.insert(Subscription { consumer, prefetch, is_cancelled: false })
+                subscription.insert(Subscription { consumer, prefetch })
             }
         };
         let delivery = tokio::select! {

@@ -60,9 +60,14 @@ impl<'t> Outbox<'t> {
         self.records.is_empty() && self.returned.is_empty() && self.ackers.is_empty()
     }
 
-    /// Returns true if the results should be stored now. With `prefetch` finished messages, the broker sends no more.
-    pub fn is_due(&self, prefetch: u16) -> bool {
+    /// Returns true if the broker sends no more messages until some are acknowledged.
+    pub fn is_full(&self, prefetch: u16) -> bool {
         self.ackers.len() >= prefetch.into()
+    }
+
+    /// Returns true if the results should be stored now.
+    pub fn is_due(&self, prefetch: u16) -> bool {
+        self.is_full(prefetch)
             || self.bundle.len() + self.name_bytes >= BUNDLE_BYTES
             || (!self.is_empty() && self.oldest.elapsed() > MAX_WAIT)
     }

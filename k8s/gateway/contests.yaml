@@ -15,7 +15,7 @@ spec:
         - method: POST
           path: {type: RegularExpression, value: "/contests/[^/]+/ballots"}
         - method: PUT
-          path: {type: RegularExpression, value: "/contests/[^/]+(/gate)?"}
+          path: {type: RegularExpression, value: "/contests/[^/]+(/gate|/round)?"}
         - method: DELETE
           path: {type: RegularExpression, value: "/contests/[^/]+"}
         - method: GET

@@ -32,6 +32,8 @@ const PHONES: u32 = 10_000;
 const DURATION: Duration = Duration::from_millis(9_700);
 /// Goal: 99th percentile of the time to load the form and have the vote received, in milliseconds.
 const MAX_P99: f64 = 200.0;
+/// Goal: 99th percentile of the time until the page says that the vote counts, in milliseconds.
+const MAX_COUNTED_P99: f64 = 3_000.0;
 /// Pauses of the page before it asks for the receipt, in milliseconds, as in `receipt.js`.
 const RECEIPT_PAUSES: [u64; 10] = [700, 1_000, 2_000, 4_000, 8_000, 10_000, 10_000, 10_000, 10_000, 10_000];
 /// Time in which the standings have to show all votes.
@@ -92,8 +94,8 @@ impl Hall {
             ),
             bare: NO_GOAL.into(),
             ratio: NO_GOAL.into(),
-            goal: "p99 < 200 ms",
-            met: p99 < MAX_P99,
+            goal: "p99 < 200 ms; `Counted` ≤ 3 s",
+            met: p99 < MAX_P99 && shown <= MAX_COUNTED_P99,
         })
     }
 }

@@ -60,9 +60,9 @@ pub struct ActiveContests {
     records: Records,
     commit: Arc<GroupCommit>,
     contests: ArcSwap<ContestsByName>,
-    /// Contests whose files were removed. Their last batches still need beats.
+    /// Earlier rounds, and contests whose files were removed, by log name. Their last batches still need beats.
     removed: Mutex<ContestsByName>,
-    /// Batch numbers by contest, which continue across revisions.
+    /// Batch numbers by log name, which continue across revisions.
     batch_numbers: Mutex<HashMap<String, Arc<BatchNumbers>>>,
     /// Errors by file.
     problems: Mutex<BTreeMap<String, String>>,
@@ -270,24 +270,27 @@ impl ActiveContests {
         self.records.read_definition(name, revision).await
     }
 
-    /// Returns the contest in force if it has this definition. Otherwise stores the definition and creates the contest.
+    /// Returns the contest in force if it has this definition and the round of its gate. Otherwise stores the definition and creates the contest.
     async fn activate_contest(
         &self,
         definition: &Definition,
         owner: Option<domain::TenantName>,
     ) -> Result<Arc<ActiveContest>, ContestProblem> {
         let in_force = self.find_contest(&definition.name);
-        if let Some(contest) = in_force.as_ref().filter(|c| c.definition.revision() == definition.revision()) {
+        let is_current = |contest: &&Arc<ActiveContest>| {
+            contest.definition.revision() == definition.revision() && contest.round == contest.known_gate().gate.round
+        };
+        if let Some(contest) = in_force.as_ref().filter(is_current) {
             return Ok(contest.clone());
         }
         self.check_settings(definition).map_err(ContestProblem::File)?;
         self.records.put_definition(definition).await?;
         let known = in_force.map_or_else(Default::default, |contest| contest.known_gate());
         let read_at = Timestamp::now();
-        let later = self.records.read_gate_after(&definition.name, known.number).await?;
-        let batch_numbers = self.batch_numbers.lock().entry(definition.name.clone()).or_default().clone();
-        let contest =
-            ActiveContest::new((definition.clone(), owner), later.unwrap_or(known), read_at, &batch_numbers, self);
+        let gate = self.records.read_gate_after(&definition.name, known.number).await?.unwrap_or(known);
+        let log_name = gate.gate.round.name_log(&definition.name);
+        let batch_numbers = self.batch_numbers.lock().entry(log_name).or_default().clone();
+        let contest = ActiveContest::new((definition.clone(), owner), gate, read_at, &batch_numbers, self);
         tracing::info!(contest = definition.name, revision = %definition.revision(), "contest loaded");
         Ok(Arc::new(contest))
     }
@@ -296,13 +299,13 @@ impl ActiveContests {
     fn check_settings(&self, definition: &Definition) -> Result<(), String> {
         match definition.lanes.iter().find(|lane| messaging::topology::find_group(&lane.group).is_none()) {
             Some(lane) => Err(format!("the queue group `{}` does not exist", lane.group)),
-            None if definition.is_secret() && self.draw_key.expose() == PUBLIC_DRAW_KEY => {
+            None if definition.needs_proof() && self.draw_key.expose() == PUBLIC_DRAW_KEY => {
                 Err("anybody could sign devices and codes with the public `draw_key` of the overlay; set a random one"
                     .to_owned())
             }
             None if !self.draw_key.is_empty() => Ok(()),
             None if definition.has_drawn_fields() => Err("the contest draws values; set `draw_key`".to_owned()),
-            None if definition.is_secret() => Err("devices and codes need a signature; set `draw_key`".to_owned()),
+            None if definition.needs_proof() => Err("devices and codes need a signature; set `draw_key`".to_owned()),
             None => Ok(()),
         }
     }
@@ -316,8 +319,8 @@ impl ActiveContests {
             }
         }
         let mut removed = self.removed.lock();
-        removed.extend(last.iter().map(|(name, contest)| (name.clone(), contest.clone())));
-        removed.retain(|name, _| !now.contains_key(name));
+        removed.extend(last.values().map(|contest| (contest.log_name(), contest.clone())));
+        removed.retain(|_, old| now.get(&old.definition.name).is_none_or(|next| next.round != old.round));
     }
 
     fn report_problems(&self, problems: BTreeMap<String, String>) {

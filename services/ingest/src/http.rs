@@ -10,6 +10,7 @@ mod cors;
 mod gate;
 mod organize;
 mod response;
+mod round;
 mod routes;
 mod stream;
 

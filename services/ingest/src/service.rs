@@ -3,13 +3,15 @@
 use std::{
     path::PathBuf,
     sync::{
-        Arc,
+        Arc, OnceLock,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
 };
 
 use bootstrap::{CoreContext, Secret};
+use contests::api::SharedAddress;
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
@@ -39,6 +41,7 @@ pub(crate) struct ServiceParts {
     pub(crate) votes_contest: String,
     /// Contest for scores if a path names none.
     pub(crate) scores_contest: String,
+    shared_address: OnceLock<watch::Receiver<SharedAddress>>,
     /// True once the queues exist.
     queues_exist: Arc<AtomicBool>,
 }
@@ -77,10 +80,22 @@ impl Ingest {
             requests: RequestCounters::default(),
             votes_contest: config.votes_contest.clone(),
             scores_contest: config.scores_contest.clone(),
+            shared_address: OnceLock::new(),
             queues_exist: Arc::default(),
         }));
         ingest.add_readiness_checks();
         ingest
+    }
+
+    /// Makes addresses for phones follow that of `marea up --share`.
+    pub fn share_at(&self, address: watch::Receiver<SharedAddress>) {
+        self.0.shared_address.get_or_init(|| address);
+    }
+
+    /// Returns the address at which phones reach Marea, if it is known.
+    pub(crate) fn find_public_url(&self) -> Option<String> {
+        let shared = self.0.shared_address.get().map(|address| address.borrow().url.clone());
+        shared.or_else(|| self.0.context.platform.find_public_url().map(str::to_owned))
     }
 
     /// Creates the queues, so that the first votes need not wait for them.

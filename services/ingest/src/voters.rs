@@ -9,7 +9,12 @@ use std::{
 };
 
 use audience::{Identity, name_voter};
-use contests::{Ballot, BallotFault, Definition, FieldValue, ballot::BallotResult, definition::VoterProof};
+use contests::{
+    Ballot, BallotFault, Definition, FieldValue,
+    ballot::BallotResult,
+    definition::VoterProof,
+    spelling::{fold_case, normalized},
+};
 use governor::{DefaultKeyedRateLimiter, Quota};
 use http::HeaderMap;
 use ipnet::IpNet;
@@ -79,7 +84,8 @@ impl<K: Clone + Eq + Hash> RateLimit<K> {
 
 /// Returns how many ballots without a token one device or code may send per minute.
 pub(crate) fn find_voter_limit(definition: &Definition) -> Option<u32> {
-    definition.address_limit().and(definition.voters.max_ballots).map(|counting| counting + VOTER_REPEATS)
+    let counting = definition.voters.max_ballots.or(definition.voters.corrections.then_some(1));
+    definition.address_limit().and(counting).map(|counting| counting + VOTER_REPEATS)
 }
 
 fn refuse_for_rate(message: &str) -> Vec<BallotFault> {
@@ -91,14 +97,14 @@ impl ActiveContest {
     /// use up the limit of their address, and each voter only a small part, so wrong and spent codes lock nobody out.
     pub(crate) fn admit_ballot<'a>(&self, sender: &Sender, mut ballot: Ballot<'a>) -> BallotResult<'a> {
         let definition = &self.definition;
-        if definition.is_secret() {
-            let voter = self.name_proven_voter(sender, &ballot)?;
-            if sender.tenant.is_empty() && !self.voter_limit.admit(&voter) {
+        if definition.needs_proof() {
+            let (voter, limit_key) = self.name_proven_voter(sender, &ballot)?;
+            if sender.tenant.is_empty() && !self.voter_limit.admit(&limit_key) {
                 return Err(refuse_for_rate("too many ballots from this voter; try again later"));
             }
             ballot.voter = Some(voter.into());
         } else if definition.voters.ignores_case {
-            ballot.voter = ballot.voter.map(|voter| contests::spelling::fold_case(&voter).into());
+            ballot.voter = ballot.voter.map(|voter| fold_case(&voter).into());
         }
         if sender.tenant.is_empty() && !self.ballot_limit.admit(&sender.client) {
             let message =
@@ -108,25 +114,31 @@ impl ActiveContest {
         Ok(ballot)
     }
 
-    fn name_proven_voter(&self, sender: &Sender, ballot: &Ballot<'_>) -> Result<String, Vec<BallotFault>> {
+    /// Returns the voter's name in the log, and the key of the voter's rate limit, which differs for each choice.
+    fn name_proven_voter(&self, sender: &Sender, ballot: &Ballot<'_>) -> Result<(String, String), Vec<BallotFault>> {
         let (definition, voter) = (&self.definition, ballot.voter.as_deref().unwrap_or_default());
-        let (proven, expected) = match definition.audience.map(|audience| audience.voters) {
-            Some(VoterProof::Code) => (self.signer.verify_code(voter), "a code of this contest"),
-            _ => (self.signer.verify_device(voter), "a vote from the contest's page"),
-        };
-        let identity = match proven {
-            Some(identity) => identity,
-            None if sender.tenant.is_empty() => {
-                let message = format!("expected {expected}; other voters need a token with the scope `ballots`");
-                return Err(vec![BallotFault { field: "voter".into(), code: UNKNOWN_VOTER, message }]);
-            }
-            None if definition.voters.ignores_case => Identity::of_name(&contests::spelling::fold_case(voter)),
-            None => Identity::of_name(&contests::spelling::normalized(voter)),
-        };
-        let choice = definition.voters.per.and_then(|field| match ballot.values.get(field) {
+        let rules = definition.voters;
+        let proof = definition.audience.map(|audience| audience.voters).unwrap_or_default();
+        let proven = self.signer.verify(proof, voter);
+        if proven.is_none() && sender.tenant.is_empty() {
+            let expected =
+                if proof == VoterProof::Code { "a code of this contest" } else { "a vote from the contest's page" };
+            let message = format!("expected {expected}; other voters need a token with the scope `ballots`");
+            return Err(vec![BallotFault { field: "voter".into(), code: UNKNOWN_VOTER, message }]);
+        }
+        let given_name = || if rules.ignores_case { fold_case(voter) } else { normalized(voter).into_owned() };
+        let identity = proven.map_or_else(|| Identity::of_name(&given_name()), |key| key.identity);
+        let choice = rules.per.and_then(|field| match ballot.values.get(field) {
             Some(FieldValue::Text(choice)) => Some(definition.fields[field].original_name(choice)),
             _ => None,
         });
-        Ok(name_voter(identity, choice))
+        let limit_key = name_voter(identity, choice);
+        let name = match proven {
+            _ if !rules.corrections => limit_key.clone(),
+            Some(key) => key.name_voter(rules.is_jury),
+            None if rules.is_jury => given_name(),
+            None => name_voter(identity, None),
+        };
+        Ok((name, limit_key))
     }
 }

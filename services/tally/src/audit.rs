@@ -13,7 +13,7 @@ use std::{
 };
 
 use ballots::BallotLog;
-use contests::{Audit, Definition, Gate, audit::AuditContext};
+use contests::{Audit, Definition, Gate, audit::AuditContext, round::strip_round};
 use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
 use tokio::sync::watch;
@@ -187,13 +187,13 @@ impl Auditor {
             Evidence::FinalWithBatches(_) => (now, true, None),
         };
         let context = AuditContext { now: at, complete };
-        let audit = Audit::from_summaries(contest, &ledger.producers, ledger.totals, context);
+        let audit = Audit::from_summaries(strip_round(contest), &ledger.producers, ledger.totals, context);
         Ok(TimedAudit { audit, at, stale_gates, asked, began, ended: Instant::now() })
     }
 
     async fn find_evidence(&self, contest: &str, asked: Instant, now: Timestamp) -> Evidence {
         // A contest that is final and still closed needs no new proof.
-        if let Ok(Some(CurrentContest { definition, gate })) = self.definitions.read_current(contest).await
+        if let Ok(Some(CurrentContest { definition, gate })) = self.definitions.read_round(contest).await
             && let Some(close) = ContestClose::find(&self.definitions, &definition, &gate, now).await
             && let Some(batches) = self.find_final_batches(contest, close)
         {
@@ -211,11 +211,12 @@ impl Auditor {
     /// Returns true if the contest is closed and was found to be final.
     pub(crate) async fn is_known_final(&self, definition: &Definition, gate: &Gate) -> bool {
         // Saves reading the times of changes, for which object storage charges.
-        if self.contest_audits(&definition.name).final_ledger.lock().is_none() {
+        let log_name = gate.round.name_log(&definition.name);
+        if self.contest_audits(&log_name).final_ledger.lock().is_none() {
             return false;
         }
         let close = ContestClose::find(&self.definitions, definition, gate, Timestamp::now()).await;
-        close.is_some_and(|close| self.find_final_batches(&definition.name, close).is_some())
+        close.is_some_and(|close| self.find_final_batches(&log_name, close).is_some())
     }
 
     /// Stores that the contest became final after this close.

@@ -10,7 +10,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ballots::{IncomingBatch, StoredEntry};
 use bytes::Bytes;
-use contests::{BallotVerdict, Batch, LedgerEntry};
+use contests::{BallotVerdict, Batch, LedgerEntry, round::strip_round};
 use futures::future::try_join_all;
 use jiff::Timestamp;
 use messaging::{Bus, PublishError, topology::QueueSet};
@@ -239,7 +239,7 @@ fn record_verdicts(entry: &LedgerEntry) {
     ];
     for (outcome, ballots) in ballots_by_outcome {
         if ballots > 0 {
-            metrics::counter!("tally_ballots_total", "contest" => entry.contest.clone(), "outcome" => outcome)
+            metrics::counter!("tally_ballots_total", "contest" => strip_round(&entry.contest).to_owned(), "outcome" => outcome)
                 .increment(ballots);
         }
     }
@@ -251,5 +251,5 @@ fn record_verdicts(entry: &LedgerEntry) {
 pub fn record_lag(entry: &LedgerEntry) {
     let lag = Timestamp::now().duration_since(entry.time);
     let lag = Duration::try_from(lag).unwrap_or_default();
-    metrics::histogram!("tally_lag_seconds", "contest" => entry.contest.clone()).record(lag);
+    metrics::histogram!("tally_lag_seconds", "contest" => strip_round(&entry.contest).to_owned()).record(lag);
 }

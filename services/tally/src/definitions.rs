@@ -7,8 +7,13 @@ use std::{
 };
 
 use blobs::{ContestChanges, OrganizedContests, Records};
-use contests::{ContestRevision, Definition, Gate};
+use contests::{
+    ContestRevision, Definition, Gate, Round,
+    round::{parse_log_name, strip_round},
+};
+use futures::future::OptionFuture;
 use parking_lot::Mutex;
+use tokio::time::timeout;
 
 const MAX_DEFINITIONS: usize = 1_000;
 /// Maximum delay until a new revision or a gate change is visible.
@@ -22,6 +27,18 @@ const UNREADABLE_TIME: Duration = Duration::from_secs(5);
 pub(crate) struct CurrentContest {
     pub(crate) definition: Arc<Definition>,
     pub(crate) gate: Gate,
+}
+
+impl CurrentContest {
+    /// Returns the name of the gate's round in log, ledger and counters.
+    pub(crate) fn log_name(&self) -> String {
+        self.gate.round.name_log(&self.definition.name)
+    }
+
+    /// Returns the contest as it is in a round: closed if that has ended. `None` if it has not begun.
+    pub(crate) fn select_round(self, round: Round) -> Option<Self> {
+        Some(Self { gate: self.gate.select_round(round, &self.definition.open)?, definition: self.definition })
+    }
 }
 
 /// A cached value.
@@ -51,6 +68,8 @@ pub struct DefinitionCache {
     revisions: Mutex<HashMap<(String, ContestRevision), Arc<Definition>>>,
     unreadable: Mutex<HashMap<(String, ContestRevision), UnreadableRecord>>,
     current: Mutex<HashMap<String, Cached<CurrentContest>>>,
+    /// Locked while a contest is read.
+    reads: Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>,
     changes: Mutex<HashMap<String, Cached<ContestChanges>>>,
     /// Contests of organizers, and the names of the contests that existed when they were last read.
     owners: tokio::sync::Mutex<(Arc<OrganizedContests>, HashSet<String>)>,
@@ -63,6 +82,7 @@ impl DefinitionCache {
             revisions: Mutex::default(),
             unreadable: Mutex::default(),
             current: Mutex::default(),
+            reads: Mutex::default(),
             changes: Mutex::default(),
             owners: tokio::sync::Mutex::default(),
         }
@@ -85,12 +105,13 @@ impl DefinitionCache {
         unreadable.insert(revision, record);
     }
 
-    /// Returns a contest's definition at a revision, or `None` if ingest never stored it.
+    /// Returns a contest's definition at a revision, or `None` if ingest never stored it. Takes log names, too.
     pub(crate) async fn read_definition(
         &self,
         contest: &str,
         revision: ContestRevision,
     ) -> Result<Option<Arc<Definition>>, blobs::Error> {
+        let contest = strip_round(contest);
         let key = (contest.to_owned(), revision);
         if let Some(kept) = self.revisions.lock().get(&key) {
             return Ok(Some(kept.clone()));
@@ -143,19 +164,48 @@ impl DefinitionCache {
         Ok(changes)
     }
 
+    /// Returns the contest in the round of a log name.
+    pub(crate) async fn read_round(&self, log_name: &str) -> Result<Option<CurrentContest>, blobs::Error> {
+        let Some((contest, round)) = parse_log_name(log_name) else { return Ok(None) };
+        Ok(self.read_current(contest).await?.and_then(|current| current.select_round(round)))
+    }
+
+    /// Makes the next call read the contest again.
+    pub(crate) fn forget_current(&self, contest: &str) {
+        self.current.lock().remove(contest);
+    }
+
     /// Returns a contest's current definition and gate, or `None` if there is no such contest.
     pub(crate) async fn read_current(&self, contest: &str) -> Result<Option<CurrentContest>, blobs::Error> {
         if !contests::definition::is_contest_name(contest) {
             return Ok(None);
         }
-        if let Some(current) = self.current.lock().get(contest).and_then(Cached::recent_value) {
-            return Ok(Some(current.clone()));
+        let find_recent = || self.current.lock().get(contest).and_then(Cached::recent_value).cloned();
+        if let Some(current) = find_recent() {
+            return Ok(Some(current));
+        }
+        // One caller reads a known contest, or else each waiting phone would. The others wait only briefly, so that they
+        // do not fail one after the other during an outage.
+        let reading = self
+            .current
+            .lock()
+            .contains_key(contest)
+            .then(|| self.reads.lock().entry(contest.to_owned()).or_default().clone());
+        let _turn = OptionFuture::from(reading.as_ref().map(|lock| timeout(MAX_CACHE_AGE, lock.lock()))).await;
+        if let Some(current) = find_recent() {
+            return Ok(Some(current));
         }
         let read_at = Instant::now();
         let records = &self.records;
         let Some(revision) = records.read_current_revision(contest).await? else { return Ok(None) };
         let Some(definition) = self.read_definition(contest, revision).await? else { return Ok(None) };
-        let (gate, withdrawn) = tokio::try_join!(records.read_gate(contest), records.read_withdrawal(contest))?;
+        let read_gate = async {
+            match definition.has_reveal() {
+                true => Ok(records.read_revealed_gate(contest).await?.gate),
+                false => records.read_gate(contest).await,
+            }
+        };
+        let (gate, withdrawn) = tokio::try_join!(read_gate, records.read_withdrawal(contest))?;
         let current = CurrentContest { definition, gate: Gate { withdrawn, ..gate } };
         self.current.lock().insert(contest.to_owned(), Cached { read_at, value: current.clone() });
         Ok(Some(current))

@@ -138,12 +138,12 @@ impl Histories {
             return Ok(false);
         }
         // Read only after a change, because object storage charges for requests.
-        let Ok(current) = self.definitions.read_current(name).await else { return Ok(true) };
+        let Ok(current) = self.definitions.read_round(name).await else { return Ok(true) };
         let Some(CurrentContest { definition, .. }) = current else { return Ok(false) };
         let board = definition.tallies.get(definition.board).map(|tally| tally.name.clone()).unwrap_or_default();
         let contest = match contests.remove(name).filter(|last| last.board == board) {
             Some(last) => last.add_sample(&definition, counts),
-            None => self.start_history(board, &definition, counts).await?,
+            None => self.start_history(name, board, &definition, counts).await?,
         };
         self.publish_history(name, &contest);
         let is_rising = contest.per_second > 0.0;
@@ -160,6 +160,7 @@ impl Histories {
     /// Makes the history of earlier ballots from the ledger. If the ledger is long, the history begins now.
     async fn start_history(
         &self,
+        log_name: &str,
         board: String,
         definition: &Definition,
         counts: Arc<Counts>,
@@ -168,14 +169,19 @@ impl Histories {
         if counts.totals.batches > MAX_REPLAYED_ENTRIES {
             add_board(&mut recorder, Timestamp::now(), definition, &counts);
         } else {
-            self.replay_ledger(&mut recorder, definition).await?;
+            self.replay_ledger(&mut recorder, log_name, definition).await?;
         }
         Ok(RecordedContest { recorder, counts, board, sampled: Instant::now(), per_second: 0.0 })
     }
 
-    async fn replay_ledger(&self, recorder: &mut HistoryRecorder, definition: &Definition) -> Result<(), StoreError> {
+    async fn replay_ledger(
+        &self,
+        recorder: &mut HistoryRecorder,
+        log_name: &str,
+        definition: &Definition,
+    ) -> Result<(), StoreError> {
         let (mut sum, mut latest) = (Counts::default(), Timestamp::MIN);
-        let mut entries = self.ballots.stream_entries(&definition.name, None);
+        let mut entries = self.ballots.stream_entries(log_name, None);
         while let Some(stored) = entries.try_next().await? {
             // An entry may have an earlier time than the previous one, because the clocks of ingest processes differ.
             latest = latest.max(stored.entry.time);
@@ -209,9 +215,9 @@ impl RecordedContest {
 fn add_board(recorder: &mut HistoryRecorder, time: Timestamp, definition: &Definition, counts: &Counts) {
     let board = definition.tallies.get(definition.board).map(|tally| tally.name.as_str());
     // A sample shows neither state nor version.
-    let status = StandingsStatus { state: ContestState::Open, settled: false, version: 0 };
+    let status = StandingsStatus::new(ContestState::Open);
     let filter = StandingsFilter { tally: board, top: Some(MAX_HISTORY_ROWS) };
     let standings = Standings::rank(definition, counts, status, filter);
     let rows = standings.tallies.get(&standings.board).map(|ranking| ranking.rows.as_slice()).unwrap_or_default();
-    recorder.add(time, counts.totals.counted, rows);
+    recorder.add(time, standings.totals.counted, rows);
 }

@@ -4,9 +4,14 @@ pub mod admin;
 pub mod audience;
 pub mod contests;
 pub mod log;
+pub mod organizers;
+pub mod receipts;
 pub mod standings;
 
+use ::contests::Round;
 use bootstrap::HttpError;
+use serde::Deserialize;
+use utoipa::IntoParams;
 
 use crate::{
     StoreError,
@@ -20,6 +25,28 @@ async fn find_contest(definitions: &DefinitionCache, name: &str) -> Result<Curre
         let shown: String = name.chars().take(40).collect();
         HttpError::not_found(format!("there is no contest `{shown}`; GET /contests lists all"))
     })
+}
+
+/// Selects a round.
+#[derive(Debug, Default, Deserialize, IntoParams)]
+#[serde(default, deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct RoundQuery {
+    /// Number of a round, from 1. Default: the current one.
+    #[param(value_type = Option<u32>, nullable = false, minimum = 1)]
+    round: Option<Round>,
+}
+
+/// Returns a contest in one of its rounds, by default the current one, or status 404.
+async fn find_round(
+    definitions: &DefinitionCache,
+    name: &str,
+    round: Option<Round>,
+) -> Result<CurrentContest, HttpError> {
+    let contest = find_contest(definitions, name).await?;
+    let current = contest.gate.round;
+    let selected = contest.select_round(round.unwrap_or(current));
+    selected.ok_or_else(|| HttpError::not_found(format!("`{name}` has no such round; the current one is {current}")))
 }
 
 /// Converts an error to status 503 and logs its cause.

@@ -18,7 +18,11 @@ use std::{
 };
 
 use ballots::{BallotLog, Error, KeyDigest};
-use contests::{Definition, LedgerEntry, definition, spelling::stored_spellings};
+use contests::{
+    Definition, LedgerEntry,
+    ledger::{MAX_VERSIONS, VERSIONS},
+    spelling::stored_spellings,
+};
 use parking_lot::Mutex;
 
 /// Minimum time between two reads of the keys of a full tally.
@@ -78,33 +82,41 @@ impl KeyLimits {
 
     /// Registers new keys. Moves the increments of keys that do not fit to the "others" of their tally.
     pub(crate) async fn limit_keys(&self, definition: &Definition, entry: &mut LedgerEntry) -> Result<(), Error> {
+        if definition.voters.corrections {
+            return self.limit_tally(VERSIONS, Some(MAX_VERSIONS), entry).await;
+        }
         // A tally without fields has a single key, so no limit is too low for it.
         for tally in definition.tallies.iter().filter(|tally| !tally.by.is_empty()) {
-            let name = (definition.name.clone(), tally.name.clone());
-            let registered = self.by_tally.lock().entry(name).or_default().clone();
-            let mut registered = registered.lock().await;
-            let increments = entry.increments.iter().filter(|increment| increment.tally == tally.name);
-            let texts = increments.map(|increment| increment.key.as_str());
-            if !definition.can_overflow(tally) {
-                let new: Vec<Key<'_>> = texts.filter(|text| !registered.texts.contains(*text)).map(Key::new).collect();
-                self.register_keys(definition, tally, usize::MAX, &new, &mut registered).await?;
-                registered.texts.extend(new.iter().map(|key| key.text.to_owned()));
-                continue;
-            }
-            let keys: Vec<Key<'_>> = texts.map(Key::new).collect();
-            self.register_keys(definition, tally, tally.max_keys, &keys, &mut registered).await?;
-            let has_counter: Vec<bool> = keys.iter().map(|key| registered.contains(key)).collect();
-            let mut has_counter = has_counter.into_iter();
-            entry.merge_excess_keys(&tally.name, |_| has_counter.next().unwrap_or_default());
+            self.limit_tally(&tally.name, definition.can_overflow(tally).then_some(tally.max_keys), entry).await?;
         }
+        Ok(())
+    }
+
+    /// `max_keys` is `None` if the tally cannot become full.
+    async fn limit_tally(&self, tally: &str, max_keys: Option<usize>, entry: &mut LedgerEntry) -> Result<(), Error> {
+        let registered = self.by_tally.lock().entry((entry.contest.clone(), tally.to_owned())).or_default().clone();
+        let mut registered = registered.lock().await;
+        let increments = entry.increments.iter().filter(|increment| increment.tally == tally);
+        let texts = increments.map(|increment| increment.key.as_str());
+        let Some(max_keys) = max_keys else {
+            let new: Vec<Key<'_>> = texts.filter(|text| !registered.texts.contains(*text)).map(Key::new).collect();
+            self.register_keys(&entry.contest, tally, usize::MAX, &new, &mut registered).await?;
+            registered.texts.extend(new.iter().map(|key| key.text.to_owned()));
+            return Ok(());
+        };
+        let keys: Vec<Key<'_>> = texts.map(Key::new).collect();
+        self.register_keys(&entry.contest, tally, max_keys, &keys, &mut registered).await?;
+        let has_counter: Vec<bool> = keys.iter().map(|key| registered.contains(key)).collect();
+        let mut has_counter = has_counter.into_iter();
+        entry.merge_excess_keys(tally, |_| has_counter.next().unwrap_or_default());
         Ok(())
     }
 
     /// Registers those of `keys` that are new, until the tally has `max_keys`.
     async fn register_keys(
         &self,
-        definition: &Definition,
-        tally: &definition::Tally,
+        contest: &str,
+        tally: &str,
         max_keys: usize,
         keys: &[Key<'_>],
         registered: &mut RegisteredKeys,
@@ -120,12 +132,12 @@ impl KeyLimits {
             // Empty if the tally is full. The call then returns the keys that other processes have registered under a
             // revision with a higher limit.
             let candidates: Vec<KeyDigest> = new.iter().take(free).map(|key| key.digest).collect();
-            let added = self.ballots.register_keys(&definition.name, &tally.name, next, &candidates).await?;
+            let added = self.ballots.register_keys(contest, tally, next, &candidates).await?;
             // If another process registered keys first, these are in `added` too, and the loop tries the rest again.
             registered.digests.extend(added);
             if free == 0 {
                 registered.read_at = Some(Instant::now());
-                log_full_tally(definition, tally, registered);
+                log_full_tally(contest, tally, max_keys, registered);
             } else if registered.digests.len() == next {
                 return Err(Error("a newly registered key cannot be read yet".to_owned()));
             }
@@ -134,10 +146,9 @@ impl KeyLimits {
 }
 
 /// Logs once that a tally is full, because many ballots may follow.
-fn log_full_tally(definition: &Definition, tally: &definition::Tally, registered: &mut RegisteredKeys) {
+fn log_full_tally(contest: &str, tally: &str, keys: usize, registered: &mut RegisteredKeys) {
     if !std::mem::replace(&mut registered.is_full_logged, true) {
-        let (contest, keys) = (&definition.name, tally.max_keys);
         let message = "tally has reached its limit of keys; ballots with new keys count as others";
-        tracing::warn!(contest, contest.tally = tally.name, contest.keys = keys, "{message}");
+        tracing::warn!(contest, contest.tally = tally, contest.keys = keys, "{message}");
     }
 }

@@ -8,6 +8,8 @@
 //! hold them permanently. `audit` sums up the ledger, and `completeness` proves that it has every accepted ballot.
 //! `standings` combines the audits with `counter_cache`, and `history` records how standings change.
 //!
+//! Below the HTTP handlers, a `contest` is the [log name](contests::round) of one of its rounds.
+//!
 //! Each part owns its state, and holds only the stores and parts that it uses. [`TallyService::new`] connects them.
 
 mod audit;
@@ -31,16 +33,24 @@ mod sweep;
 mod tests;
 mod verify;
 
-use std::{net::SocketAddr, sync::Arc, time::Duration};
+use std::{
+    net::SocketAddr,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
 
 use anyhow::Context as _;
 use ballots::BallotLog;
 use bootstrap::{CoreContext, Secret, app, listen, serve};
-use contests::{Audit, Definition, Gate, api::VerifyResult};
+use contests::{
+    Audit, Definition, Gate,
+    api::{SharedAddress, VerifyResult},
+};
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use messaging::topology::ballot_groups;
 use state::counters::CounterStore;
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
@@ -109,6 +119,7 @@ struct ServiceParts {
     in_flight: Arc<InFlightTracker>,
     report_publisher: ReportPublisher,
     definitions: Arc<DefinitionCache>,
+    counter_cache: Arc<CounterCache>,
     batch_counter: BatchCounter,
     sweeper: Sweeper,
     rebuilder: Arc<Rebuilder>,
@@ -119,6 +130,7 @@ struct ServiceParts {
     histories: Arc<Histories>,
     standings_cache: Arc<StandingsCache>,
     shared_streams: Arc<SharedStreams>,
+    shared_address: OnceLock<watch::Receiver<SharedAddress>>,
 }
 
 impl TallyService {
@@ -139,8 +151,11 @@ impl TallyService {
         let auditor = Arc::new(Auditor::new(ballots, &definitions, prover));
 
         let histories = Arc::new(Histories::new(ballots, &definitions, &counter_cache, &processes));
-        let standings =
-            Arc::new(StandingsReader { definitions: definitions.clone(), counter_cache, auditor: auditor.clone() });
+        let standings = Arc::new(StandingsReader {
+            definitions: definitions.clone(),
+            counter_cache: counter_cache.clone(),
+            auditor: auditor.clone(),
+        });
         let standings_cache = Arc::new(StandingsCache::new(&definitions, &standings, &histories));
 
         Self(Arc::new(ServiceParts {
@@ -169,7 +184,9 @@ impl TallyService {
                 standings: standings.clone(),
             },
             shared_streams: Arc::new(SharedStreams::new(&standings_cache, &context.access, &context.stopping)),
+            shared_address: OnceLock::new(),
             stores,
+            counter_cache,
             in_flight,
             definitions,
             rebuilder,
@@ -192,6 +209,21 @@ impl TallyService {
             let counters = counters.clone();
             async move { counters.check_ready().await.map_err(|e| e.to_string()) }
         });
+    }
+
+    /// Makes addresses for phones follow that of `marea up --share`.
+    pub fn share_at(&self, address: watch::Receiver<SharedAddress>) {
+        self.0.shared_address.get_or_init(|| address);
+    }
+
+    fn find_shared_address(&self) -> Option<SharedAddress> {
+        self.0.shared_address.get().map(|address| address.borrow().clone())
+    }
+
+    /// Returns the address at which phones reach Marea, if it is known.
+    fn find_public_url(&self) -> Option<String> {
+        let shared = self.find_shared_address().map(|address| address.url);
+        shared.or_else(|| self.0.context.platform.find_public_url().map(str::to_owned))
     }
 
     /// Returns a counter that uses the stores and caches of this service.
@@ -254,6 +286,8 @@ pub fn routes(tally: &TallyService) -> OpenApiRouter {
         .routes(routes!(http::standings::show_standings))
         .routes(routes!(http::log::list_ballots))
         .routes(routes!(http::contests::audit_contest))
+        .routes(routes!(http::organizers::show_jury))
+        .routes(routes!(http::organizers::put_reveal))
         .routes(routes!(http::admin::verify_contest))
         .routes(routes!(http::admin::rebuild_contest))
         .with_state(tally.clone())

@@ -67,8 +67,9 @@ impl RegularAudits {
         // A contest without ballots is not in the ledger, but becomes final too. One that is already final is checked
         // again: a new definition or a command may have opened it or changed its close, and only its records show that.
         for name in self.records.list_contests().await.unwrap_or_default() {
-            if !counted.contains(name.as_str()) {
-                self.check_final(&name, asked).await;
+            let Ok(Some(current)) = self.definitions.read_current(&name).await else { continue };
+            if !counted.contains(current.log_name().as_str()) {
+                self.check_final(&current.log_name(), asked).await;
             }
         }
         result
@@ -77,7 +78,7 @@ impl RegularAudits {
     /// Finds out whether a closed contest is final, so that lists show it even if nobody reads its standings. Reuses an
     /// audit that was asked for at `asked` or later.
     async fn check_final(&self, contest: &str, asked: Instant) {
-        let Ok(Some(CurrentContest { definition, gate })) = self.definitions.read_current(contest).await else {
+        let Ok(Some(CurrentContest { definition, gate })) = self.definitions.read_round(contest).await else {
             return;
         };
         if gate.closed_since(&definition.open, Timestamp::now()).is_none() {

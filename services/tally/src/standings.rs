@@ -6,8 +6,8 @@
 use std::{sync::Arc, time::Duration};
 
 use contests::{
-    Definition, Gate,
-    standings::{Counts, StandingsHistory, StandingsStatus},
+    Definition, Gate, Standings,
+    standings::{Counts, StandingsFilter, StandingsHistory, StandingsStatus},
 };
 use jiff::Timestamp;
 
@@ -48,6 +48,13 @@ pub struct StandingsData {
 }
 
 impl StandingsData {
+    /// Ranks the counts.
+    pub(crate) fn rank(&self, filter: StandingsFilter<'_>) -> Standings {
+        let ranked = Standings::rank(&self.definition, &self.counts, self.status, filter);
+        // `rank` takes every closed and settled contest for final, but a late ballot may still arrive.
+        Standings { r#final: ranked.r#final && self.is_final, ..ranked }
+    }
+
     /// Returns true if both lead to the same standings.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.counts, &other.counts)
@@ -71,12 +78,19 @@ impl StandingsReader {
         definition: Arc<Definition>,
         gate: &Gate,
     ) -> Result<StandingsData, StoreError> {
-        let CountsSum { counts, took } = self.counter_cache.read_counts(&definition.name).await?;
+        let log_name = gate.round.name_log(&definition.name);
+        let CountsSum { counts, took } = self.counter_cache.read_counts(&log_name).await?;
         let (batches, now) = (counts.totals.batches, Timestamp::now());
         let close = ContestClose::find(&self.definitions, &definition, gate, now).await;
-        let finality = self.find_finality(&definition.name, batches, close, now).await;
+        let finality = self.find_finality(&log_name, batches, close, now).await;
         let (settled, is_final) = (finality != Finality::Provisional, finality == Finality::Final);
-        let status = StandingsStatus { state: gate.state_at(&definition.open, now), settled, version: batches };
+        let status = StandingsStatus {
+            state: gate.state_at(&definition.open, now),
+            settled,
+            version: batches,
+            round: gate.round,
+            revealed_from: gate.revealed_from,
+        };
         Ok(StandingsData { definition, counts, status, is_final, took, history: None })
     }
 

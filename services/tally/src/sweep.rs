@@ -285,7 +285,7 @@ impl Sweeper {
     /// Deletes ballots that are older than the contest's retention.
     async fn delete_old_ballots(&self, contest: &str) -> Result<(), StoreError> {
         // If the records do not answer, this is done at a later sweep.
-        let Ok(Some(current)) = self.definitions.read_current(contest).await else { return Ok(()) };
+        let Ok(Some(current)) = self.definitions.read_round(contest).await else { return Ok(()) };
         let Some(before) = current.definition.retention.and_then(|kept| Timestamp::now().checked_sub(kept).ok()) else {
             return Ok(());
         };

@@ -5,6 +5,7 @@ mod codes;
 mod counters;
 mod csv;
 mod dashboard;
+mod evening;
 mod files;
 mod gate;
 mod log;
@@ -29,6 +30,11 @@ pub async fn run(command: ContestCommand, global: &GlobalOptions, ui: &mut Ui) -
         ContestCommand::Create(options) => organize::create(&create_client(global)?, &options, ui).await,
         ContestCommand::Apply(options) => organize::apply(&create_client(global)?, &options, ui).await,
         ContestCommand::Rename(options) => organize::rename(&create_client(global)?, &options, ui).await,
+        ContestCommand::RemoveChoice(options) => organize::remove_choice(&create_client(global)?, &options, ui).await,
+        ContestCommand::Copy(options) => organize::copy(&create_client(global)?, &options, ui).await,
+        ContestCommand::Clear(options) => evening::clear(&create_client(global)?, &options, ui).await,
+        ContestCommand::Jury { contest } => evening::show_jury(&create_client(global)?, &contest, ui).await,
+        ContestCommand::Reveal(options) => evening::reveal(&create_client(global)?, &options, ui).await,
         ContestCommand::Codes(options) => codes::run(&create_client(global)?, &options, ui).await,
         ContestCommand::Withdraw { contest } => organize::withdraw(&create_client(global)?, &contest, ui).await,
         ContestCommand::Init(options) => files::init(&options, ui),
@@ -37,11 +43,11 @@ pub async fn run(command: ContestCommand, global: &GlobalOptions, ui: &mut Ui) -
         ContestCommand::List => show::list(&create_client(global)?, ui).await,
         ContestCommand::Show { contest } => show::show(&create_client(global)?, &contest, ui).await,
         ContestCommand::Open(when) => gate::set_gate(&create_client(global)?, &when, true, ui).await,
-        ContestCommand::Close(when) => gate::set_gate(&create_client(global)?, &when, false, ui).await,
+        ContestCommand::Close { when, yes } => evening::close(&create_client(global)?, &when, yes, ui).await,
         ContestCommand::Standings(options) => standings::run(&create_client(global)?, &options, ui).await,
         ContestCommand::Dashboard { contest } => dashboard::run(&create_client(global)?, &contest, ui).await,
         ContestCommand::Log(options) => log::log(&create_client(global)?, &options, ui).await,
-        ContestCommand::Audit { contest } => show::audit(&create_client(global)?, &contest, ui).await,
+        ContestCommand::Audit { contest, round } => show::audit(&create_client(global)?, &contest, round, ui).await,
         ContestCommand::Verify { contest } => counters::verify(&create_client(global)?, &contest, ui).await,
         ContestCommand::Rebuild { contest } => counters::rebuild(&create_client(global)?, &contest, ui).await,
         ContestCommand::Export(options) => log::export(&create_client(global)?, &options, ui).await,
@@ -52,8 +58,8 @@ pub async fn run(command: ContestCommand, global: &GlobalOptions, ui: &mut Ui) -
 fn refuse_deletion(contests: &[String]) -> Failure {
     let name = escape_controls(contests.first().map_or("NAME", String::as_str));
     Failure::usage("contests cannot be deleted, because their ballots are kept for audits").hint(format_args!(
-        "to take no more ballots, run `{{marea}} contest close {name}`. To delete all data, stop `{{marea}} up` and \
-         start it with --reset"
+        "to take no more ballots, run `{{marea}} contest close {name}`; to begin again, `{{marea}} contest clear \
+         {name}`. To delete all data, stop `{{marea}} up` and start it with --reset"
     ))
 }
 

@@ -7,4 +7,7 @@ pub use contest::{
     BallotLogOptions, BallotOptions, CastOptions, ContestCommand, ExportOptions, FileFormat, GateOptions,
     GenerateOptions, InitOptions, KindName, RowSelection, StandingsOptions, parse_pair,
 };
-pub use organizer::{ApplyContestOptions, CodesOptions, CreateContestOptions, RenameOptions};
+pub use organizer::{
+    ApplyContestOptions, ClearOptions, CodesOptions, CopyOptions, CreateContestOptions, RemoveChoiceOptions,
+    RenameOptions, RevealOptions,
+};

@@ -9,9 +9,11 @@ use axum::{
     routing::get,
 };
 use bootstrap::{Context, http::public_app};
+use contests::api::SharedAddress;
 use ingest::{FrontService, Ingest};
 use messaging::{Bus, topology::ballot_groups};
 use tally::{Stores, TallyService};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use utoipa_axum::router::OpenApiRouter;
 
@@ -57,6 +59,12 @@ impl Contests {
             async |headers: HeaderMap| show_message(Texts::for_request(&headers), None, StatusCode::NOT_FOUND);
         let pages = ingest::audience_routes(&self.ingest).merge(tally::audience_routes(&self.tally));
         FrontService::for_public_pages(self.ingest.clone(), public_app(pages.route("/", start).fallback(missing)))
+    }
+
+    /// Makes addresses for phones follow that of `--share`.
+    pub fn share_at(&self, address: watch::Receiver<SharedAddress>) {
+        self.ingest.share_at(address.clone());
+        self.tally.share_at(address);
     }
 
     /// Returns the names of the contests that have an audience.

@@ -29,7 +29,7 @@ use cli_base::{
 };
 use embedded::Database;
 use pieces::local::LocalRuns;
-use tokio::net::TcpListener;
+use tokio::{net::TcpListener, sync::watch, task::JoinHandle};
 use versions::Versions;
 
 pub use self::demo::render_fractal;
@@ -39,8 +39,10 @@ use self::{
     demo::DemoState,
     services::{PreparedServices, RunningServices},
     settings::Settings,
+    share::AddressKeeper,
 };
 use crate::options::UpOptions;
+use ::contests::api::SharedAddress;
 
 /// Runs until a signal arrives.
 pub fn run(options: UpOptions, ui: &mut Ui) -> CommandResult {
@@ -85,7 +87,12 @@ async fn run_services(
     let signals = Signals::listen()?;
     let listener = listen(settings.own.listen)?;
     let address = listener.local_addr()?;
-    let listeners = (listener, share::listen(options.share, &mut settings)?);
+    let shared = options.share.map(share::listen).transpose()?;
+    let keeper = match shared.as_ref().filter(|_| settings.platform.public_url.is_empty()) {
+        Some(shared) => Some(AddressKeeper::start(shared.local_addr()?, data).await?),
+        None => None,
+    };
+    let listeners = Listeners { own: listener, shared, shared_address: keeper.as_ref().map(AddressKeeper::subscribe) };
     let demo_state = DemoState::choose(options)?;
     let starting = Box::pin(start(options, &mut settings, data, listeners, &signals, demo_state.list_folders()));
     // The start may wait for servers for any length of time.
@@ -104,19 +111,32 @@ async fn run_services(
         ui,
     )?;
     if options.share.is_some() {
-        share::print_address(&public_contests, &settings.platform.public_url, ui)?;
+        let url = keeper.as_ref().map(|keeper| keeper.subscribe().borrow().url.clone());
+        share::print_address(&public_contests, url.as_ref().unwrap_or(&settings.platform.public_url), ui)?;
+        keeper.iter().for_each(AddressKeeper::warn_about_move);
     }
     if let Some(file) = &options.ready_file {
         write_ready_file(file, address)?;
     }
+    let following = keeper.map(|keeper| tokio::spawn(async move { keeper.follow_network().await }));
     let next_steps = Box::pin(show_next_steps(options, &settings, address, &demo_state, ui));
     if let Some(shown) = signals.drain.run_until_cancelled(next_steps).await {
         shown?;
         signals.drain.cancelled().await;
     }
+    following.iter().for_each(JoinHandle::abort);
     let stopped = stop::drain(running, &signals, settings.platform.drain_seconds).await;
     telemetry::flush().await;
     stopped
+}
+
+/// Sockets of this process.
+struct Listeners {
+    own: TcpListener,
+    /// Listener of `--share`.
+    shared: Option<TcpListener>,
+    /// Its address for phones, unless the setting `public_url` names one.
+    shared_address: Option<watch::Receiver<SharedAddress>>,
 }
 
 /// Connects to all parts, and starts every service. Also returns the names of the contests that have an audience.
@@ -124,7 +144,7 @@ async fn start(
     options: &UpOptions,
     settings: &mut Settings,
     data: &Database,
-    (listener, shared): (TcpListener, Option<TcpListener>),
+    Listeners { own: listener, shared, shared_address }: Listeners,
     signals: &Signals,
     local_runs: Vec<LocalRuns>,
 ) -> Result<(RunningServices, Cluster, Vec<String>), Failure> {
@@ -135,6 +155,7 @@ async fn start(
     let task_servers = cluster.connect_task_servers(&mut context, settings).await?;
     Arc::make_mut(&mut context.platform).public_url.clone_from(&settings.platform.public_url);
     let contests = Contests::start(&context, settings, stores).await;
+    shared_address.into_iter().for_each(|address| contests.share_at(address));
     let public_contests = contests.list_public_names();
     let environments = cluster.list_environments(&settings.versions).map_err(|e| Failure::usage(format!("{e:#}")))?;
     let versions = Versions::new(&context, environments, &settings.versions);

@@ -3,7 +3,7 @@
 use std::sync::LazyLock;
 
 use axum::{
-    http::{HeaderValue, StatusCode, header},
+    http::{HeaderMap, HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
@@ -14,8 +14,8 @@ use crate::Texts;
 
 /// Colours and fonts of all pages.
 const BASE_STYLES: &str = include_str!("assets/base.css");
-pub(crate) const PHONE_STYLES: &str = include_str!("assets/phone.css");
-pub(crate) const SCREEN_STYLES: &str = include_str!("assets/screen.css");
+pub(crate) static PHONE_STYLES: LazyLock<String> = LazyLock::new(|| join_styles(include_str!("assets/phone.css")));
+pub(crate) static SCREEN_STYLES: LazyLock<String> = LazyLock::new(|| join_styles(include_str!("assets/screen.css")));
 pub(crate) const RECEIPT_SCRIPT: &str = include_str!("assets/receipt.js");
 pub(crate) const SCREEN_SCRIPT: &str = include_str!("assets/screen.js");
 
@@ -29,6 +29,17 @@ static POLICY: LazyLock<HeaderValue> = LazyLock::new(|| {
     );
     policy.parse().expect("it is ASCII")
 });
+
+/// Leaves out indentation and lines with a comment, because every response contains its styles.
+fn join_styles(own: &str) -> String {
+    BASE_STYLES.lines().chain(own.lines()).map(str::trim).filter(|line| !line.starts_with("/*")).collect()
+}
+
+/// Returns the values of a request's cookies with this name.
+pub fn list_cookies<'h>(headers: &'h HeaderMap, name: &'static str) -> impl Iterator<Item = &'h str> {
+    let lines = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
+    lines.flat_map(|all| all.split(';')).filter_map(move |one| one.trim().strip_prefix(name)?.strip_prefix('='))
+}
 
 /// HTML for an audience, with its status.
 #[derive(Debug)]
@@ -51,7 +62,7 @@ impl Page {
                     // Saves each phone a request.
                     link rel="icon" href="data:,";
                     title { (title) }
-                    style { (PreEscaped(BASE_STYLES)) (PreEscaped(styles)) }
+                    style { (PreEscaped(styles)) }
                     (head)
                 }
                 body { (body) }

@@ -1,10 +1,10 @@
 //! The form for phones, and the answers that it sends.
 
 use contests::{
-    Definition, FieldValue,
+    Definition, FieldValue, Round,
     ballot::BallotResult,
     decimal,
-    definition::{BallotField, CHOICE_SEPARATOR, FieldType, MAX_INTEGER, VoterProof},
+    definition::{BallotField, CHOICE_SEPARATOR, FieldType, JUDGE_FIELD, MAX_INTEGER, VoterProof},
 };
 use maud::{Markup, html};
 
@@ -15,12 +15,14 @@ mod tests;
 
 /// Name of the form's random value. No field begins with an underscore.
 const NONCE: &str = "_n";
+/// Name of the round in which the form was opened.
+const ROUND: &str = "_r";
 /// Highest `max` of an integer field from 1 that is shown as stars.
 const MAX_STARS: i64 = 10;
 
 /// What a person has entered.
 #[derive(Debug, Clone, Default)]
-pub struct Answers(Vec<(String, String)>);
+pub struct Answers(pub(crate) Vec<(String, String)>);
 
 impl Answers {
     /// Parses the body of a sent form.
@@ -42,19 +44,38 @@ impl Answers {
         self.list(name).next().unwrap_or_default()
     }
 
+    /// Returns true if the form was opened in another round, for example in a rehearsal.
+    pub fn is_from_other_round(&self, round: Round) -> bool {
+        self.get(ROUND).parse().is_ok_and(|own: Round| own != round)
+    }
+
+    /// Renders the hidden inputs of every form.
+    pub(crate) fn render_hidden(&self, round: Round) -> Markup {
+        // A form that comes back keeps its value, so that sending it again makes no second ballot.
+        let nonce = self.list(NONCE).next().map_or_else(|| hex::encode(rand::random::<[u8; 16]>()), str::to_owned);
+        html! {
+            input type="hidden" name=(NONCE) value=(nonce);
+            input type="hidden" name=(ROUND) value=(round);
+        }
+    }
+
     /// Checks the answers as a ballot.
     ///
     /// # Errors
     /// All faults of the ballot.
     pub fn to_ballot<'a>(&'a self, definition: &Definition, id: &'a str, voter: &'a str) -> BallotResult<'a> {
         let read = |field: &BallotField| {
-            let text = self.list(&field.name).collect::<Vec<_>>().join(&CHOICE_SEPARATOR.to_string());
-            match (&field.field_type, field.decimals, text.trim().parse()) {
-                (FieldType::Integer { .. }, 0, Ok(number)) => FieldValue::Integer(number),
-                _ => FieldValue::Text(text.into()),
-            }
+            read_value(field, self.list(&field.name).collect::<Vec<_>>().join(&CHOICE_SEPARATOR.to_string()))
         };
         definition.check_values(id, voter, definition.fields.iter().map(read).collect())
+    }
+}
+
+/// Converts what was typed into a field.
+pub(crate) fn read_value(field: &BallotField, text: String) -> FieldValue<'static> {
+    match (&field.field_type, field.decimals, text.trim().parse()) {
+        (FieldType::Integer { .. }, 0, Ok(number)) => FieldValue::Integer(number),
+        _ => FieldValue::Text(text.into()),
     }
 }
 
@@ -71,6 +92,37 @@ pub enum Notice {
     NotSent,
     /// The form cannot be sent.
     Preview,
+    /// The votes were cleared after the form was opened.
+    Restarted,
+    /// This browser has sent a ballot before.
+    VotedHere,
+    /// The scores of a sheet count.
+    Saved,
+    /// A sheet lacks the earlier scores, because a store does not answer.
+    SheetUnavailable,
+    /// The sheet belongs to another judge than the cookie.
+    OtherJudge,
+    /// An answer on a sheet is wrong.
+    WrongAnswer,
+}
+
+impl Notice {
+    pub(crate) fn render(self, texts: &Texts) -> Markup {
+        let message = match self {
+            Self::WrongCode => &texts.wrong_code,
+            Self::NeedsCookie => &texts.needs_cookie,
+            Self::TooMany => &texts.too_many,
+            Self::NotSent => &texts.not_sent,
+            Self::Preview => &texts.preview,
+            Self::Restarted => &texts.restarted_detail,
+            Self::VotedHere => &texts.voted_here,
+            Self::Saved => &texts.saved,
+            Self::SheetUnavailable => &texts.sheet_unavailable,
+            Self::OtherJudge => &texts.other_judge,
+            Self::WrongAnswer => &texts.not_saved,
+        };
+        html! { p.notice.good[self == Self::Saved].wait[self == Self::VotedHere] role="alert" { (message) } }
+    }
 }
 
 /// A form for phones.
@@ -84,34 +136,34 @@ pub struct Form<'a> {
     pub notice: Option<Notice>,
     /// Names of the fields with a wrong answer.
     pub wrong_fields: &'a [String],
+    /// Current round.
+    pub round: Round,
+    /// Choices that the voter has rated, and cannot rate again.
+    pub rated: &'a [&'a str],
 }
 
-impl Form<'_> {
+impl<'a> Form<'a> {
+    /// Returns a form of the first round without any message.
+    pub fn new(definition: &'a Definition, answers: &'a Answers) -> Self {
+        Self { definition, answers, notice: None, wrong_fields: &[], round: Round::FIRST, rated: &[] }
+    }
+
     /// Returns the page. Choices have the order of the file, which says nothing about the standings.
     pub fn render(&self, texts: &Texts) -> Page {
         let Self { definition, answers, notice, .. } = *self;
-        // A form that comes back keeps its value, so that sending it again makes no second ballot.
-        let nonce = answers.list(NONCE).next().map_or_else(|| hex::encode(rand::random::<[u8; 16]>()), str::to_owned);
-        let message = notice.map(|notice| match notice {
-            Notice::WrongCode => &texts.wrong_code,
-            Notice::NeedsCookie => &texts.needs_cookie,
-            Notice::TooMany => &texts.too_many,
-            Notice::NotSent => &texts.not_sent,
-            Notice::Preview => &texts.preview,
-        });
         let body = html! {
             main {
                 h1 dir="auto" { (definition.title) }
-                @if let Some(message) = message { p.notice role="alert" { (message) } }
+                @if let Some(notice) = notice { (notice.render(texts)) }
                 form method="post" action=(vote_path(&definition.name)) autocomplete="off" {
-                    input type="hidden" name=(NONCE) value=(nonce);
+                    (answers.render_hidden(self.round))
                     @for field in &definition.fields { (self.render_field(texts, field)) }
                     (self.render_voter(texts))
                     button disabled[notice == Some(Notice::Preview)] { (texts.vote) }
                 }
             }
         };
-        Page::new(texts, &definition.title, PHONE_STYLES, &html! {}, &body)
+        Page::new(texts, &definition.title, &PHONE_STYLES, &html! {}, &body)
     }
 
     fn render_voter(&self, texts: &Texts) -> Markup {
@@ -137,8 +189,8 @@ impl Form<'_> {
         let is_rated = self.definition.voters.per.is_some_and(|per| self.definition.fields[per].name == *name);
         let is_chosen = |value: &str| self.answers.list(name).any(|answer| answer == value);
         let heading = html! {
-            @if let Some(title) = self.find_title(texts, field) { b dir="auto" { (title) } }
-            small { (if is_rated { texts.pick_to_rate.clone() } else { describe_limits(texts, field) }) @if !is_required { " (" (texts.optional) ")" } }
+            @if let Some(title) = find_title(self.definition, texts, field) { b dir="auto" { (title) } }
+            small { (if is_rated { texts.pick_to_rate.clone() } else if has_stars(field) { String::new() } else { describe_limits(texts, field) }) @if !is_required { " (" (texts.optional) ")" } }
             (self.render_fault(texts, name))
         };
         match &field.field_type {
@@ -146,10 +198,13 @@ impl Form<'_> {
                 fieldset { legend { (heading) }
                     @for (position, value) in values.iter().enumerate() {
                         @let is_single = field.max_choices.is_none();
+                        @let was_rated = is_rated && self.rated.contains(&value.as_str());
                         label {
                             input type=(if is_single { "radio" } else { "checkbox" }) name=(name) value=(value)
-                                checked[is_chosen(value)] required[is_single && is_required && position == 0];
+                                checked[is_chosen(value)] required[is_single && is_required && position == 0]
+                                disabled[was_rated];
                             bdi { (value) }
+                            @if was_rated { small { "✓ " (texts.rated) } }
                         }
                     }
                 }
@@ -161,12 +216,8 @@ impl Form<'_> {
                     }
                 }
             },
-            field_type => {
-                let (mode, length) = match field_type {
-                    FieldType::Text { max_length, .. } => ("text", *max_length),
-                    // The numeric keyboards of some phones have no minus.
-                    FieldType::Integer { min, .. } => (if *min < 0 { "text" } else { "decimal" }, 20),
-                };
+            _ => {
+                let (mode, length) = choose_input(field);
                 html! {
                     label.text { (heading)
                         input name=(name) value=(self.answers.get(name)) inputmode=(mode) maxlength=(length) required[is_required];
@@ -175,16 +226,38 @@ impl Form<'_> {
             }
         }
     }
+}
 
-    /// Returns the heading of a field, unless the question says enough.
-    fn find_title<'t>(&self, texts: &'t Texts, field: &'t BallotField) -> Option<&'t str> {
-        match (&field.title, field.name.as_str()) {
-            (Some(title), _) => Some(title),
-            (None, "stars") => Some(&texts.stars),
-            (None, "score") => Some(&texts.score),
-            (None, contests::templates::CHOICE_FIELD) => None,
-            (None, name) => (self.definition.fields.len() > 1).then_some(name),
+/// Returns the heading of a field, unless the question says enough.
+pub(crate) fn find_title<'t>(definition: &Definition, texts: &'t Texts, field: &'t BallotField) -> Option<&'t str> {
+    match (&field.title, field.name.as_str()) {
+        (Some(title), _) => Some(title),
+        (None, "stars") => Some(&texts.stars),
+        (None, "score") => Some(&texts.score),
+        (None, JUDGE_FIELD) if definition.voters.is_jury => Some(&texts.name),
+        (None, contests::templates::CHOICE_FIELD) => None,
+        (None, name) => (definition.fields.len() > 1).then_some(name),
+    }
+}
+
+/// Returns the keyboard for a field, and the highest number of characters.
+pub(crate) fn choose_input(field: &BallotField) -> (&'static str, usize) {
+    match field.field_type {
+        FieldType::Text { max_length, .. } => ("text", max_length),
+        // The numeric keyboards of some phones have no minus.
+        FieldType::Integer { min, .. } => (if min < 0 { "text" } else { "decimal" }, 20),
+    }
+}
+
+/// Returns a value as a person would type it; empty if it is missing.
+pub(crate) fn format_value(texts: &Texts, field: &BallotField, value: &FieldValue<'_>) -> String {
+    match value {
+        FieldValue::Missing => String::new(),
+        FieldValue::Text(text) if field.max_choices.is_some() => {
+            field.rename_choices(text).replace(CHOICE_SEPARATOR, " · ")
         }
+        FieldValue::Text(text) => field.rename_choices(text),
+        FieldValue::Integer(units) => texts.localize(&decimal::format(*units, field.decimals)),
     }
 }
 
@@ -192,12 +265,12 @@ fn has_stars(field: &BallotField) -> bool {
     field.decimals == 0 && matches!(field.field_type, FieldType::Integer { min: 1, max: 2..=MAX_STARS })
 }
 
-fn describe_limits(texts: &Texts, field: &BallotField) -> String {
+pub(crate) fn describe_limits(texts: &Texts, field: &BallotField) -> String {
     let format = |units| texts.localize(&decimal::format(units, field.decimals));
     match (&field.field_type, field.max_choices) {
         (_, Some(max)) => texts.pick_several.replace("{max}", &max.min(field.field_type.values().len()).to_string()),
         (FieldType::Text { values, .. }, None) if !values.is_empty() => texts.pick_one.clone(),
-        (FieldType::Integer { min, max }, None) if !has_stars(field) && *min > -MAX_INTEGER && *max < MAX_INTEGER => {
+        (FieldType::Integer { min, max }, None) if *min > -MAX_INTEGER && *max < MAX_INTEGER => {
             let range = if field.decimals == 0 { &texts.number_range } else { &texts.decimal_range };
             range.replace("{min}", &format(*min)).replace("{max}", &format(*max)).replace("{step}", &format(1))
         }

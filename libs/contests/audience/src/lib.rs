@@ -1,26 +1,32 @@
 //! What an audience sees and holds: the page for phones, receipts, the big screen, and signed identities and codes. No
 //! I/O.
 //!
-//! `ingest` serves the form at [`vote_path`], so that a vote waits for no store. `tally` serves receipts and the big
-//! screen. None of these pages looks at a token, and each is one response without further files.
+//! `ingest` serves the form at [`vote_path`], so that a vote waits for no store. `tally` serves receipts, score sheets
+//! and the big screen. None of these pages looks at a token, and each is one response without further files.
 
+mod codes;
 mod document;
 mod form;
 mod proof;
 mod qr;
 mod receipt;
 mod screen;
+mod sheet;
 mod status;
 mod texts;
+mod voted;
 
-pub use document::Page;
+pub use codes::format_codes;
+pub use document::{Page, list_cookies};
 pub use form::{Answers, Form, Notice};
-pub use proof::{Identity, MAX_CODES, Signer, name_voter};
+pub use proof::{Identity, MAX_CODES, SheetKey, Signer, name_voter};
 pub use qr::{draw_qr_code, print_qr_code};
-pub use receipt::Receipt;
+pub use receipt::{Receipt, ReceiptLink};
 pub use screen::Screen;
+pub use sheet::{SHEET_COOKIE, Sheet, has_sheet, show_code_entry, show_sheet_link};
 pub use status::{Outcome, show_choice_of_contests, show_message, show_outcome};
 pub use texts::Texts;
+pub use voted::{SentBallots, VOTED_COOKIE};
 
 /// Returns the path of a contest's form.
 pub fn vote_path(contest: &str) -> String {
@@ -30,6 +36,17 @@ pub fn vote_path(contest: &str) -> String {
 /// Returns the path of the form with a code filled in.
 pub fn code_path(contest: &str, code: &str) -> String {
     format!("{}?code={code}", vote_path(contest))
+}
+
+/// Returns the path of a judge's score sheet. A cookie says whose it is.
+pub fn sheet_path(contest: &str) -> String {
+    format!("/voted/{contest}")
+}
+
+/// Returns what people type to vote. `is_shared` says that the start page at `base_url` leads to the contest.
+pub fn shorten_address(base_url: &str, contest: &str, is_shared: bool) -> String {
+    let host = base_url.split_once("://").map_or(base_url, |(_, rest)| rest);
+    if is_shared { host.to_owned() } else { format!("{host}{}", vote_path(contest)) }
 }
 
 /// Returns the path of a contest's big screen.

@@ -2,6 +2,10 @@
 
 use std::sync::LazyLock;
 
+use contests::{
+    definition::VoterProof,
+    jury::{CODE_PREFIX, DEVICE_PREFIX},
+};
 use data_encoding::{Encoding, Specification};
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use sha2::{Digest as _, Sha256};
@@ -29,13 +33,18 @@ static CODE_ALPHABET: LazyLock<Encoding> = LazyLock::new(|| {
 });
 
 /// A voter whose proof is valid. It cannot be traced back to the proof without the key.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct Identity([u8; 16]);
 
 impl Identity {
     /// Returns the identity of a voter whom a caller with a token names.
     pub fn of_name(name: &str) -> Self {
         Self::from_hash(&Sha256::digest(format!("name\0{name}")).into())
+    }
+
+    /// Returns a digest for one purpose, from which the identity cannot be computed.
+    pub(crate) fn derive(self, purpose: &str) -> String {
+        hex::encode(&Sha256::new_with_prefix(self.0).chain_update([0]).chain_update(purpose).finalize()[..16])
     }
 
     fn from_hash(hash: &[u8; 32]) -> Self {
@@ -48,6 +57,40 @@ pub fn name_voter(identity: Identity, choice: Option<&str>) -> String {
     let of_choice =
         |choice: &str| Identity::from_hash(&Sha256::new_with_prefix(identity.0).chain_update(choice).finalize().into());
     hex::encode(choice.map_or(identity, of_choice).0)
+}
+
+/// Secret with which a browser reads its own ballots in a contest with corrections. It cannot cast any.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct SheetKey {
+    /// Number of the voter's code; 0 for a device.
+    pub(crate) number: u32,
+    /// The voter.
+    pub identity: Identity,
+}
+
+impl SheetKey {
+    /// Returns the voter's name in the ballot log. Only in a jury does it contain the number of the code.
+    pub fn name_voter(self, is_jury: bool) -> String {
+        let pseudonym = self.identity.derive("voter");
+        match (is_jury, self.number) {
+            (false, _) => pseudonym,
+            (true, 0) => format!("{DEVICE_PREFIX}{}", &pseudonym[..16]),
+            (true, number) => format!("{CODE_PREFIX}{number}-{}", &pseudonym[..16]),
+        }
+    }
+
+    /// Returns the value of the cookie.
+    pub fn to_cookie(self) -> String {
+        format!("{}.{}", self.number, hex::encode(self.identity.0))
+    }
+
+    /// Parses the value of the cookie.
+    pub fn parse(text: &str) -> Option<Self> {
+        let (number, digits) = text.split_once('.')?;
+        let mut identity = [0; 16];
+        hex::decode_to_slice(digits, &mut identity).ok()?;
+        Some(Self { number: number.parse().ok()?, identity: Identity(identity) })
+    }
 }
 
 /// Signs and checks the proofs of one contest.
@@ -97,9 +140,23 @@ impl Signer {
 
     /// Checks a code as people type it: in any letter case, with any spaces and dashes.
     pub fn verify_code(&self, text: &str) -> Option<Identity> {
+        self.read_code(text).map(|key| key.identity)
+    }
+
+    /// Checks the proof that a contest expects.
+    pub fn verify(&self, proof: VoterProof, text: &str) -> Option<SheetKey> {
+        match proof {
+            VoterProof::Code => self.read_code(text),
+            VoterProof::Device => self.verify_device(text).map(|identity| SheetKey { number: 0, identity }),
+            VoterProof::Anyone => None,
+        }
+    }
+
+    fn read_code(&self, text: &str) -> Option<SheetKey> {
         let symbols: String = text.chars().filter(|c| c.is_alphanumeric()).map(|c| c.to_ascii_uppercase()).collect();
         let code: [u8; CODE_BYTES] = CODE_ALPHABET.decode(symbols.as_bytes()).ok()?.try_into().ok()?;
-        let (expected, identity) = self.sign_code(u32::from_be_bytes([0, code[0], code[1], code[2]]) >> 4);
-        bool::from(expected.ct_eq(&code)).then_some(identity)
+        let number = u32::from_be_bytes([0, code[0], code[1], code[2]]) >> 4;
+        let (expected, identity) = self.sign_code(number);
+        bool::from(expected.ct_eq(&code)).then_some(SheetKey { number, identity })
     }
 }

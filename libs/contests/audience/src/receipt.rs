@@ -1,5 +1,6 @@
 //! Receipts, with which a phone asks whether its ballot counts.
 
+use contests::Round;
 use sha2::{Digest as _, Sha256};
 
 /// Bytes of a receipt, and of the ballot id that follows from it.
@@ -21,7 +22,7 @@ impl Receipt {
         Self(hash(&[device.as_bytes(), b"\0", body].concat()))
     }
 
-    /// Parses the last part of [`Receipt::path`].
+    /// Parses the last part of [`ReceiptLink::path`].
     pub fn parse(text: &str) -> Option<Self> {
         let mut bytes = [0; BYTES];
         hex::decode_to_slice(text, &mut bytes).ok().map(|()| Self(bytes))
@@ -31,9 +32,33 @@ impl Receipt {
     pub fn ballot_id(&self) -> String {
         hex::encode(hash(&self.0))
     }
+}
 
-    /// Returns the path of the page that shows whether the ballot counts.
+/// Everything that `tally` needs to find the ballots of a sent form.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ReceiptLink {
+    /// Secret of the form.
+    pub receipt: Receipt,
+    /// Round that has accepted it.
+    pub round: Round,
+    /// Number of ballots from a score sheet; 0 for any other form.
+    pub scores: u16,
+}
+
+impl ReceiptLink {
+    /// Returns the ids of the ballots.
+    pub fn list_ids(&self) -> Vec<String> {
+        let id = self.receipt.ballot_id();
+        if self.scores == 0 { vec![id] } else { (0..self.scores).map(|number| format!("{id}-{number}")).collect() }
+    }
+
+    /// Returns the path of the page that shows whether the ballots count.
     pub fn path(&self, contest: &str) -> String {
-        format!("/voted/{contest}/{}", hex::encode(self.0))
+        let query = match (self.scores, self.round) {
+            (0, Round::FIRST) => String::new(),
+            (0, round) => format!("?round={round}"),
+            (scores, round) => format!("?round={round}&scores={scores}"),
+        };
+        format!("{}/{}{query}", crate::sheet_path(contest), hex::encode(self.receipt.0))
     }
 }

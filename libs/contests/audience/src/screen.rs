@@ -1,32 +1,30 @@
-//! The big screen of a hall.
+//! The big screen of a hall, which phones show as a list.
 
-use std::{ops::RangeInclusive, time::Duration};
+mod rows;
+#[cfg(test)]
+mod tests;
+
+use std::time::Duration;
 
 use axum::http::StatusCode;
 use contests::{
-    Definition, Standings,
-    definition::{Audience, Measure, Order, Visibility, VoterProof},
+    ContestKind, Definition, Standings,
+    definition::{Audience, Visibility, VoterProof},
     gate::ContestState,
 };
 use maud::{Markup, PreEscaped, html};
 
+use self::rows::{Board, Row};
 use crate::{
     Page, Texts,
     document::{SCREEN_SCRIPT, SCREEN_STYLES},
-    draw_qr_code, is_local_url, screen_path, vote_path,
+    draw_qr_code, is_local_url, screen_path, shorten_address, vote_path,
 };
 
-/// Number of rows of a tally by free text or several fields that can be read from the back of a hall.
-const MAX_OPEN_ROWS: usize = 24;
 /// Number of rows in one column. More rows get further columns.
 const COLUMN_ROWS: usize = 12;
-/// Width of a row in letters. The font shrinks to fit the longest name; beyond this range, the name is cut off.
-const ROW_LETTERS: RangeInclusive<usize> = 23..=60;
-/// Letters of a row that its value and margins take.
-const VALUE_LETTERS: usize = 8;
-/// Number of winners that the headline names.
-const MAX_NAMED_WINNERS: usize = 4;
-
+/// Letters of several names that fit into the headline. Beyond it, only the bars show who shares a place.
+const MAX_HEADLINE_LETTERS: usize = 60;
 /// Longest time that the clock shows. An opening that is further away means that the contest waits for its organizer.
 const MAX_SHOWN_TIME: Duration = Duration::from_secs(10 * 365 * 86_400);
 
@@ -39,25 +37,21 @@ pub struct Screen<'a> {
     pub standings: &'a Standings,
     /// Time until the contest opens or closes, if that is planned.
     pub next_change: Option<Duration>,
-}
-
-/// One candidate.
-struct Row {
-    label: String,
-    value: String,
-    /// Length of the bar, from 0 to 1.
-    share: f64,
-    is_first: bool,
+    /// Address at which phones reach Marea.
+    pub base_url: &'a str,
+    /// True if the start page at that address leads to the contest.
+    pub is_shared: bool,
 }
 
 impl Screen<'_> {
-    /// Returns the whole page. `base_url` is the address at which phones reach Marea.
-    pub fn render(&self, texts: &Texts, base_url: &str) -> Page {
-        let (definition, url) = (self.definition, format!("{base_url}{}", vote_path(&self.definition.name)));
-        let short = url.split_once("://").map_or(url.as_str(), |(_, rest)| rest);
+    /// Returns the whole page.
+    pub fn render(&self, texts: &Texts) -> Page {
+        let definition = self.definition;
+        let url = format!("{}{}", self.base_url, vote_path(&definition.name));
+        let short = shorten_address(self.base_url, &definition.name, self.is_shared);
         let head = html! { noscript { meta http-equiv="refresh" content="3"; } };
         let body = html! {
-            h1 dir="auto" { (definition.title) }
+            h1 dir="auto" style=(count_letters(&definition.title)) { (definition.title) }
             aside {
                 h2 { (texts.scan) }
                 (draw_qr_code(&url))
@@ -69,28 +63,25 @@ impl Screen<'_> {
             p #offline.warning hidden { (texts.offline) }
             script data-live={ (screen_path(&definition.name)) "/live" } { (PreEscaped(SCREEN_SCRIPT)) }
         };
-        Page::new(texts, &definition.title, SCREEN_STYLES, &head, &body)
+        Page::new(texts, &definition.title, &SCREEN_STYLES, &head, &body)
     }
 
-    /// Returns the part that changes.
+    /// Returns the part that changes. If `data-frame` changes, the script loads the whole page again.
     pub fn render_live(&self, texts: &Texts) -> Page {
-        let (standings, (rows, omitted)) = (self.standings, self.list_rows(texts));
+        let standings = self.standings;
+        let Board { rows, omitted } = Board::new(self.definition, standings, texts);
         let columns = rows.len().div_ceil(COLUMN_ROWS).clamp(1, 4);
         let height = rows.len().div_ceil(columns).max(1);
-        let longest = rows.iter().map(|row| row.label.chars().count()).max().unwrap_or(0);
-        let letters = (longest + VALUE_LETTERS).clamp(*ROW_LETTERS.start(), *ROW_LETTERS.end());
         let has_ended = matches!(standings.state, ContestState::Closed | ContestState::Withdrawn);
+        let ballots = if standings.kind == ContestKind::Scores { &texts.scores } else { &texts.ballots };
         let markup = html! {
-            main.ended[has_ended] {
+            main.ended[has_ended] data-frame={ (self.base_url) " " (self.definition.title) } {
                 div #headline { (self.render_headline(texts, &rows)) }
-                ol style=(format!("--rows:{height};--columns:{columns};--letters:{letters}")) {
-                    @for (position, row) in rows.iter().enumerate() {
-                        @let place = format!("--x:{};--y:{};--share:{:.3}", position / height, position % height, row.share);
-                        li.first[row.is_first && standings.r#final] data-key=(row.label) style=(place) { bdi { (row.label) } b { (row.value) } }
-                    }
+                ol style=(format!("--rows:{height};--columns:{columns}")) {
+                    @for (position, row) in rows.iter().enumerate() { (self.render_row(row, position)) }
                 }
                 footer {
-                    span { (texts.ballots) " " b { (standings.totals.counted) } }
+                    span { (ballots) " " b { (standings.totals.counted) } }
                     @if omitted > 0 { span { (texts.more_rows.replace("{count}", &omitted.to_string())) } }
                     @if let Some(time) = self.next_change.filter(|time| !has_ended && *time < MAX_SHOWN_TIME) {
                         @let label = if standings.state == ContestState::Open { &texts.time_left } else { &texts.starts_in };
@@ -102,59 +93,66 @@ impl Screen<'_> {
         Page { status: StatusCode::OK, markup }
     }
 
-    fn render_headline(&self, texts: &Texts, rows: &[Row]) -> Markup {
-        let (state, is_hidden) = (self.standings.state, self.definition.hides_standings(self.standings.state));
-        let is_never = matches!(self.definition.audience, Some(Audience { standings: Visibility::Never, .. }));
-        let winners: Vec<&str> = rows.iter().filter(|row| row.is_first).map(|row| row.label.as_str()).collect();
+    fn render_row(&self, row: &Row, position: usize) -> Markup {
+        // No text of a ballot begins with a space.
+        let Some(label) = &row.label else { return html! { li.covered data-key={ " " (position) } { "?" } } };
+        let is_winner = row.place == Some(1) && self.standings.r#final && self.standings.totals.counted > 0;
         html! {
-            @match state {
-                ContestState::Open => {},
-                ContestState::Upcoming => h2 { (texts.upcoming) },
-                ContestState::Withdrawn => h2 { (texts.closed) },
-                ContestState::Closed if is_hidden => h2 { (texts.closed) },
-                // Ballots from just before the close may still change the winner.
-                ContestState::Closed if !self.standings.r#final => h2 { (texts.closed) ". " (texts.waiting) },
-                ContestState::Closed if winners.is_empty() || self.standings.totals.counted == 0 => h2 { (texts.no_votes) },
-                ContestState::Closed => h2.winner {
-                    small { (if winners.len() == 1 { &texts.winner } else { &texts.tie }) } " "
-                    bdi { (winners[..winners.len().min(MAX_NAMED_WINNERS)].join(" · ")) @if winners.len() > MAX_NAMED_WINNERS { " …" } }
-                },
+            li.first[is_winner] data-key=(label) style=(format!("--share:{:.3};{}", row.share, count_letters(label))) {
+                @if let Some(place) = row.place { span.place { (place) "." } " " }
+                span.name { bdi { (label) } }
+                @if !row.value.is_empty() {
+                    " " span.value { b { (row.value) } @if !row.detail.is_empty() { " " small { (row.detail) } } }
+                }
             }
-            @if is_hidden && state != ContestState::Withdrawn { p { (if is_never { &texts.hidden } else { &texts.hidden_until_close }) } }
         }
     }
 
-    /// Returns the ranked rows, then the listed candidates without ballots, and the number of rows left out. If the
-    /// standings are hidden, returns only the listed candidates, in the order of the file.
-    fn list_rows(&self, texts: &Texts) -> (Vec<Row>, usize) {
-        let (definition, tally) = (self.definition, &self.definition.tallies[self.definition.board]);
-        let listed = if let [field] = tally.by[..] { definition.fields[field].field_type.values() } else { &[] };
-        let is_hidden = definition.hides_standings(self.standings.state);
-        let ranking = self.standings.tallies.get(&tally.name).filter(|_| !is_hidden);
-        let all = ranking.map_or(&[][..], |ranking| &ranking.rows);
-        let ranked = &all[..all.len().min(MAX_OPEN_ROWS.max(listed.len()))];
-        let best = ranked.first().map_or(0, |row| row.value.max(0)) as f64;
-        // The winner has the longest bar in either order.
-        let measure_bar = |value: f64| match tally.order {
-            Order::Descending => value / best.max(1.0),
-            Order::Ascending => (best + 1.0) / (value + 1.0),
-        };
-        let rows = ranked.iter().map(|row| Row {
-            label: row.key.join(" · "),
-            value: texts.localize(&row.format_value()),
-            share: measure_bar(row.value.max(0) as f64),
-            is_first: row.rank == 1,
-        });
-        let nothing = match (is_hidden, tally.measure) {
-            (true, _) => "",
-            (false, Measure::Count) => "0",
-            (false, _) => "–",
-        };
-        let others = listed.iter().filter(|value| ranked.iter().all(|row| row.key.first() != Some(*value)));
-        let others =
-            others.map(|value| Row { label: value.clone(), value: nothing.into(), share: 0.0, is_first: false });
-        (rows.chain(others).collect(), ranking.map_or(0, |ranking| ranking.size) - ranked.len())
+    fn render_headline(&self, texts: &Texts, rows: &[Row]) -> Markup {
+        let Standings { state, hidden, reveal, .. } = *self.standings;
+        let is_never = matches!(self.definition.audience, Some(Audience { standings: Visibility::Never, .. }));
+        let shown_from = reveal.and_then(|reveal| reveal.shown_from);
+        let best = rows.iter().filter_map(|row| row.place).min().filter(|_| self.standings.totals.counted > 0);
+        let at_best = rows.iter().filter(|row| best.is_some() && row.place == best);
+        let names: Vec<&str> = at_best.filter_map(|row| row.label.as_deref()).collect();
+        html! {
+            @match (state, best) {
+                (ContestState::Open, _) => {},
+                (ContestState::Upcoming, _) => h2 { (texts.upcoming) },
+                (ContestState::Withdrawn, _) => h2 { (texts.closed) },
+                (ContestState::Closed, Some(place)) if hidden => {
+                    (render_names("revealed", &texts.place.replace("{place}", &place.to_string()), &names))
+                },
+                (ContestState::Closed, None) if hidden => h2 { (texts.closed) },
+                // Ballots from just before the close may still change the winner.
+                (ContestState::Closed, _) if !self.standings.r#final => h2 { (texts.closed) ". " (texts.waiting) },
+                (ContestState::Closed, None) => h2 { (texts.no_votes) },
+                (ContestState::Closed, Some(_)) => {
+                    (render_names("winner", if names.len() == 1 { &texts.winner } else { &texts.tie }, &names))
+                },
+            }
+            @if hidden && shown_from.is_none() && state != ContestState::Withdrawn {
+                p { (if reveal.is_some() { &texts.reveal_follows } else if is_never { &texts.hidden } else { &texts.hidden_until_close }) }
+            }
+        }
     }
+}
+
+/// Renders who has a place.
+fn render_names(class: &str, place: &str, names: &[&str]) -> Markup {
+    let joined = names.join(" · ");
+    html! {
+        @if names.len() == 1 || joined.chars().count() <= MAX_HEADLINE_LETTERS {
+            h2 class=(class) style=(count_letters(&joined)) { small { (place) } " " bdi { (joined) } }
+        } @else {
+            h2 class=(class) style=(count_letters(place)) { (place) }
+        }
+    }
+}
+
+/// Returns the style from which the style sheet computes a size at which the whole text fits.
+fn count_letters(text: &str) -> String {
+    format!("--letters:{}", text.chars().count().max(1))
 }
 
 fn format_clock(time: Duration) -> String {

@@ -1,12 +1,13 @@
 //! Pages with one message: what became of a ballot, or why nobody can vote.
 
 use axum::http::StatusCode;
-use contests::{Definition, gate::ContestState};
+use contests::{Definition, FieldValue, gate::ContestState};
 use maud::{PreEscaped, html};
 
 use crate::{
-    Page, Receipt, Texts,
+    Page, ReceiptLink, Texts,
     document::{PHONE_STYLES, RECEIPT_SCRIPT},
+    form::{find_title, format_value},
     screen_path, vote_path,
 };
 
@@ -17,24 +18,51 @@ const RELOAD_SECONDS: u32 = 5;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
     /// The broker has stored it.
-    Received(Receipt),
+    Received(ReceiptLink),
     /// Tally has not decided yet, or has never seen it.
-    Undecided(Receipt),
+    Undecided(ReceiptLink),
     /// It counts.
     Counted,
     /// Its voter has reached the limit.
     AlreadyVoted,
+    /// Its voter has sent one before, and gets no form.
+    VotedBefore,
+    /// A later one of its voter counts.
+    Replaced,
+    /// The round has reached its limit of ballots.
+    Full,
+    /// The votes were cleared afterwards.
+    Cleared,
 }
 
-/// Returns the page about a ballot. It never shows the choice. Its status is 202 until the ballot is decided.
-pub fn show_outcome(texts: &Texts, definition: &Definition, state: ContestState, outcome: Outcome) -> Page {
-    let (class, mark, heading, detail, awaited) = match outcome {
-        Outcome::Received(receipt) => ("wait", "✓", &texts.received, &texts.received_detail, Some(receipt)),
-        Outcome::Undecided(receipt) => ("wait", "…", &texts.waiting, &texts.waiting_detail, Some(receipt)),
-        Outcome::Counted => ("good", "✓", &texts.counted, &texts.counted_detail, None),
-        Outcome::AlreadyVoted => ("bad", "!", &texts.already_voted, &texts.already_voted_detail, None),
+/// Returns the page about a ballot, which repeats its `values`. Its status is 202 until the ballot is decided.
+pub fn show_outcome(
+    texts: &Texts,
+    definition: &Definition,
+    state: ContestState,
+    outcome: Outcome,
+    values: &[FieldValue<'_>],
+) -> Page {
+    let (class, mark, heading, detail) = match outcome {
+        // No tick yet, because the ballot may be over its voter's limit.
+        Outcome::Received(_) => ("wait", "…", &texts.received, &texts.received_detail),
+        Outcome::Undecided(_) => ("wait", "…", &texts.waiting, &texts.waiting_detail),
+        Outcome::Counted => ("good", "✓", &texts.counted, &texts.counted_detail),
+        Outcome::AlreadyVoted => ("bad", "!", &texts.already_voted, &texts.already_voted_detail),
+        Outcome::VotedBefore => ("wait", "✓", &texts.already_voted, &texts.voted_before_detail),
+        Outcome::Replaced => ("wait", "!", &texts.replaced, &texts.replaced_detail),
+        Outcome::Full => ("bad", "!", &texts.full, &texts.full_detail),
+        Outcome::Cleared => ("bad", "!", &texts.restarted, &texts.restarted_detail),
     };
-    let awaited = awaited.map(|receipt| receipt.path(&definition.name));
+    let awaited = match outcome {
+        Outcome::Received(link) | Outcome::Undecided(link) => Some(link.path(&definition.name)),
+        _ => None,
+    };
+    let again = match outcome {
+        Outcome::Cleared => Some(&texts.vote),
+        Outcome::VotedBefore => None,
+        _ => (definition.voters.per.is_some() && state == ContestState::Open).then_some(&texts.rate_another),
+    };
     let head =
         html! { @if let Some(path) = &awaited { noscript { meta http-equiv="refresh" content={ "2;url=" (path) }; } } };
     let body = html! {
@@ -42,21 +70,30 @@ pub fn show_outcome(texts: &Texts, definition: &Definition, state: ContestState,
             p.question dir="auto" { (definition.title) }
             div.mark.(class) aria-hidden="true" { (mark) }
             h1 { (heading) }
+            @for (field, value) in definition.fields.iter().zip(values).filter(|(_, value)| **value != FieldValue::Missing) {
+                p.answer {
+                    @if let Some(title) = find_title(definition, texts, field) { small { (title) ": " } }
+                    bdi { (format_value(texts, field, value)) }
+                }
+            }
             p { (detail) }
             @if let Some(path) = &awaited {
                 script data-next=(path) { (PreEscaped(RECEIPT_SCRIPT)) }
             } @else {
-                @if definition.voters.per.is_some() && state == ContestState::Open {
-                    a.button href=(vote_path(&definition.name)) { (texts.rate_another) }
-                }
-                @if !definition.hides_standings(state) {
+                @if let Some(label) = again { a.button href=(vote_path(&definition.name)) { (label) } }
+                @if has_results(definition, state) {
                     p { a href=(screen_path(&definition.name)) { (texts.see_standings) } }
                 }
             }
         }
     };
     let status = if awaited.is_some() { StatusCode::ACCEPTED } else { StatusCode::OK };
-    Page::new(texts, heading, PHONE_STYLES, &head, &body).with_status(status)
+    Page::new(texts, heading, &PHONE_STYLES, &head, &body).with_status(status)
+}
+
+/// Returns true if the big screen shows results, or will when the organizer reveals them.
+fn has_results(definition: &Definition, state: ContestState) -> bool {
+    !definition.hides_standings(state, Some(1))
 }
 
 /// Returns the page for a contest that takes no ballots in its state. Without a contest, the status says why: 404 if
@@ -74,13 +111,13 @@ pub fn show_message(texts: &Texts, contest: Option<(&Definition, ContestState)>,
             @if let Some((definition, _)) = contest { p.question dir="auto" { (definition.title) } }
             h1 { (heading) }
             @if let Some((definition, state @ ContestState::Closed)) = contest {
-                @if !definition.hides_standings(state) {
+                @if has_results(definition, state) {
                     a.button href=(screen_path(&definition.name)) { (texts.see_standings) }
                 }
             }
         }
     };
-    Page::new(texts, heading, PHONE_STYLES, &head, &body).with_status(status)
+    Page::new(texts, heading, &PHONE_STYLES, &head, &body).with_status(status)
 }
 
 /// Returns links to the forms of contests. Without any, the page waits for one.
@@ -93,5 +130,5 @@ pub fn show_choice_of_contests(texts: &Texts, contests: &[&Definition]) -> Page 
             @for contest in contests { p { a.button href=(vote_path(&contest.name)) dir="auto" { (contest.title) } } }
         }
     };
-    Page::new(texts, heading, PHONE_STYLES, &head, &body)
+    Page::new(texts, heading, &PHONE_STYLES, &head, &body)
 }

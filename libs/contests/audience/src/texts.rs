@@ -32,7 +32,9 @@ texts! {
     needs_cookie too_many not_sent preview received received_detail waiting waiting_detail counted counted_detail
     already_voted already_voted_detail rate_another see_standings upcoming closed unknown unavailable scan needs_code
     ballots time_left starts_in hidden_until_close hidden winner tie no_votes more_rows offline local_address
-    pick_to_rate decimal_range
+    pick_to_rate decimal_range voted_before_detail voted_here rated restarted restarted_detail replaced replaced_detail
+    full full_detail next save saved sheet_hint unscored open_sheet sheet_needs_cookie sheet_unavailable other_judge
+    other_code not_saved keep_score scores one_score score_count place reveal_follows
 }
 
 impl Texts {
@@ -47,6 +49,11 @@ impl Texts {
         });
         let best = known.reduce(|best, next| if next.0 > best.0 { next } else { best });
         best.map(|(_, texts)| texts).or_else(|| find(DEFAULT_LANGUAGE)).expect("the default language has a file")
+    }
+
+    /// Returns the words next to a QR code.
+    pub fn invite_to_scan(&self) -> &str {
+        &self.scan
     }
 
     /// Replaces the decimal point of a number.

@@ -23,7 +23,7 @@ use uuid::Uuid;
 
 use crate::{
     BallotCounts, BallotLog, Error, IncomingBatch, KeyDigest, LedgerContest, LedgerSums, LogPage, LogQuery,
-    StoredEntry,
+    LoggedBallot, StoredEntry,
     measure::measure_operation,
     read_permits::{PERMIT_TIMEOUT, ReadPermits},
 };
@@ -226,13 +226,13 @@ impl BallotLog for EmbeddedBallots {
         self.scan("query", move |db| log::query_log(db, &contest, &query, &start)).await
     }
 
-    async fn find_verdict(&self, contest: &str, id: &str) -> Result<Option<bool>, Error> {
+    async fn find_decided(&self, contest: &str, id: &str) -> Result<Option<LoggedBallot>, Error> {
         // One transaction logs a ballot and decides on it. An id has one row per tenant.
         let query = LogQuery { id: Some(id.to_owned()), limit: usize::MAX, ..LogQuery::default() };
         let (contest, start) = (contest.to_owned(), log::LogPosition::from_query(&query)?);
         let _permit = self.receipts.acquire(PERMIT_TIMEOUT).await?;
         let page = self.scan("query", move |db| log::query_log(db, &contest, &query, &start)).await?;
-        Ok(page.rows.iter().find(|row| row.tenant.is_empty()).map(|row| row.counted))
+        Ok(page.rows.into_iter().find(|row| row.tenant.is_empty()))
     }
 
     async fn count_ballots(&self, contest: &str) -> Result<BallotCounts, Error> {

@@ -4,6 +4,8 @@
 //! The log's unique key (contest, tenant of the sender's token, id) reveals duplicates. The ledger holds one immutable
 //! entry per counted batch. Counters are derived from the ledger and live in `state::counters`.
 //!
+//! A `contest` is the [log name](contests::round) of one of its rounds.
+//!
 //! If a contest limits the ballots per voter, each voter has that many numbered *places* in a period. A ballot counts
 //! only if it claims a free one.
 
@@ -136,9 +138,8 @@ pub trait BallotLog: Send + Sync + 'static {
     /// Returns one page of a contest's log, newest first.
     async fn query_log(&self, contest: &str, query: &LogQuery) -> Result<LogPage, Error>;
 
-    /// Returns true if the ballot with this id and without a token counts, and false if it is over its voter's limit.
-    /// `None` until that is decided.
-    async fn find_verdict(&self, contest: &str, id: &str) -> Result<Option<bool>, Error>;
+    /// Returns the ballot with this id and without a token. `None` until it is decided whether it counts.
+    async fn find_decided(&self, contest: &str, id: &str) -> Result<Option<LoggedBallot>, Error>;
 
     /// Counts the rows of a contest's log.
     async fn count_ballots(&self, contest: &str) -> Result<BallotCounts, Error>;

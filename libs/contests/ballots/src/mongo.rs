@@ -11,6 +11,7 @@ mod connect_error;
 mod insert;
 mod ledger;
 mod log;
+mod receipts;
 mod reports;
 mod sharding;
 mod sums;
@@ -46,7 +47,7 @@ use uuid::Uuid;
 
 use crate::{
     BallotCounts, BallotLog, Error, InFlightReport, IncomingBatch, KeyDigest, LedgerContest, LedgerSums, LogPage,
-    LogQuery, StoredEntry,
+    LogQuery, LoggedBallot, StoredEntry,
     measure::measure_operation,
     read_permits::{PERMIT_TIMEOUT, ReadPermits},
 };
@@ -89,8 +90,8 @@ struct Store {
     down: AtomicBool,
     /// Permits for searches of the log.
     searches: ReadPermits,
-    /// Permits for receipts, which anybody may ask for.
-    receipts: ReadPermits,
+    /// Questions of phones, which anybody may ask.
+    receipts: receipts::Questions,
     /// Permits for audits and verifications.
     audits: ReadPermits,
 }
@@ -248,9 +249,8 @@ impl BallotLog for MongoBallots {
         self.run_operation("query", log::query_log(&self.0, contest, query, start)).await
     }
 
-    async fn find_verdict(&self, contest: &str, id: &str) -> Result<Option<bool>, Error> {
-        let _permit = self.0.receipts.acquire(PERMIT_TIMEOUT).await?;
-        self.run_operation("query", log::find_verdict(&self.0, contest, id)).await
+    async fn find_decided(&self, contest: &str, id: &str) -> Result<Option<LoggedBallot>, Error> {
+        self.0.receipts.find(self, format!("{contest}//{id}")).await
     }
 
     async fn count_ballots(&self, contest: &str) -> Result<BallotCounts, Error> {

@@ -9,8 +9,11 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+pub(crate) use ballots::is_zero;
 pub use ballots::{CastAnswer, Ids, Rejected};
-pub use organizers::{Codes, ContestFiles, GateChange, GateCommand, StoredContest};
+pub use organizers::{
+    Codes, ContestFiles, GateChange, GateCommand, RevealCommand, RoundCommand, SharedAddress, StoredContest,
+};
 
 use crate::standings::Totals;
 
@@ -33,7 +36,7 @@ pub struct BallotRow {
     /// Time at which it was cast.
     #[schema(value_type = String, format = DateTime)]
     pub time: Timestamp,
-    /// `counted` or `over_limit`.
+    /// `counted`, `over_limit` or `replaced`.
     pub verdict: &'static str,
     /// Voter.
     #[serde(skip_serializing_if = "Option::is_none")]

@@ -27,7 +27,7 @@ pub use wire::DecodeError;
 
 /// CloudEvents type of a batch.
 pub const EVENT_TYPE: &str = "dev.marea.ballots.v1";
-/// Start of the subject of a batch's message. The name of the contest follows.
+/// Start of the subject of a batch's message. The [log name](crate::round) follows.
 pub const SUBJECT_PREFIX: &str = "contests/";
 /// Largest body of a batch, in bytes.
 pub const MAX_BYTES: usize = 256 * 1024;
@@ -39,7 +39,7 @@ pub const MAX_HEADER_BYTES: usize = 2 * 1024;
 pub struct BatchHeader {
     /// Id of the batch: a UUID v7, or a v5 if it was extracted for the dead letters. So ids do not always sort by time.
     pub batch: Uuid,
-    /// Name of the contest.
+    /// [Log name](crate::round) of the contest's round.
     pub contest: String,
     /// Votes or scores.
     pub kind: ContestKind,

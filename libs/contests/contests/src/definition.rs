@@ -36,6 +36,10 @@ pub const MAX_INTEGER: i64 = 1_000_000_000_000;
 pub const MAX_TALLY_KEYS: usize = 100_000;
 /// Default `max_keys` of a tally.
 pub const DEFAULT_TALLY_KEYS: usize = 10_000;
+/// Highest `voters.judges`.
+pub const MAX_JUDGES: u32 = 1_000;
+/// Field with the name of a judge, if a jury has one.
+pub const JUDGE_FIELD: &str = "judge";
 /// Maximum number of lanes of a contest, because each may buffer a batch.
 pub const MAX_LANES: usize = 256;
 
@@ -127,6 +131,8 @@ pub struct BallotField {
     pub max_choices: Option<usize>,
     /// Earlier names of listed values, oldest first, each with the current name.
     pub renamed: Vec<(String, String)>,
+    /// Values that were listed, and that rankings now leave out.
+    pub removed: Vec<String>,
 }
 
 impl BallotField {
@@ -203,6 +209,8 @@ pub struct Tally {
     pub measure: Measure,
     /// Which value comes first.
     pub order: Order,
+    /// True if an average of three or more values leaves out the highest and the lowest one.
+    pub drops_extremes: bool,
     /// Conditions that a ballot must meet to be included.
     pub conditions: Vec<Condition>,
     /// Maximum number of keys. Ballots with any further key are added to one counter for all others.
@@ -281,8 +289,14 @@ pub struct VoterRules {
     pub every: Option<Duration>,
     /// True if names that differ only in letter case are one voter.
     pub ignores_case: bool,
-    /// Position of a field. `max_ballots` then applies to each of its values.
+    /// Position of a field. `max_ballots` and corrections then apply to each of its values.
     pub per: Option<usize>,
+    /// True if only a voter's last ballot counts.
+    pub corrections: bool,
+    /// True if the voters are judges, whose ballots are not secret.
+    pub is_jury: bool,
+    /// Number of judges, if the organizer has named it.
+    pub judges: Option<u32>,
 }
 
 /// Period in which a contest accepts ballots.
@@ -330,11 +344,13 @@ impl Definition {
     /// Returns the first key that differs from `earlier` and must not change after the first ballot, because voters could
     /// vote again or logged numbers would change their meaning.
     pub fn find_changed_rule(&self, earlier: &Self) -> Option<String> {
-        let proof = |contest: &Self| contest.audience.filter(|_| contest.is_secret()).map(|audience| audience.voters);
+        let proof = |contest: &Self| contest.audience.filter(|_| contest.needs_proof()).map(|audience| audience.voters);
         let per = |contest: &Self| contest.voters.per.map(|field| contest.fields[field].name.clone());
         let rules = [
             ("voters.ignore_case", self.voters.ignores_case != earlier.voters.ignores_case),
             ("voters.per", per(self) != per(earlier)),
+            ("voters.corrections", self.voters.corrections != earlier.voters.corrections),
+            ("voters.jury", self.voters.is_jury != earlier.voters.is_jury),
             ("audience.voters", proof(self) != proof(earlier)),
             ("voters.every", self.is_secret() && self.voters.every != earlier.voters.every),
         ];

@@ -32,13 +32,18 @@ impl CsvWriter {
         if self.escapes_formulas { escaped.into_owned() } else { text.to_owned() }
     }
 
-    /// Returns a ranking with a heading: the rank, the fields of the key, and the value.
+    /// Returns a ranking with a heading: the rank, the fields of the key, the value, and the number of scores of an
+    /// average. Choices without ballots come last.
     pub fn format_ranking(&mut self, ranking: &Ranking) -> String {
         let heading = iter::once("place").chain(ranking.by.iter().map(String::as_str)).chain([ranking.measure_name()]);
-        let mut table = csv_line(heading) + "\n";
-        for row in &ranking.rows {
-            let key: Vec<String> = row.key.iter().map(|text| self.format_text(text)).collect();
-            table += &join_cells(&[vec![row.rank.to_string()], key, vec![row.format_value()]].concat());
+        let mut table = csv_line(heading.chain(ranking.average.as_ref().map(|_| "scores"))) + "\n";
+        for row in ranking.list_all_rows() {
+            let mut cells = vec![row.format_rank()];
+            cells.extend(row.key.iter().map(|text| self.format_text(text)));
+            cells.push(row.format_value());
+            cells
+                .extend(ranking.average.as_ref().map(|_| row.count.map(|count| count.to_string()).unwrap_or_default()));
+            table += &join_cells(&cells);
         }
         table
     }

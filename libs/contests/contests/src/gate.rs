@@ -1,16 +1,19 @@
 //! Gates: open and close a contest by its schedule and by commands.
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::definition::OpenPeriod;
+use crate::{Round, definition::OpenPeriod};
 
 #[cfg(test)]
 mod tests;
 
 /// Maximum number of commands that a gate keeps: the current one and future ones.
 const MAX_STEPS: usize = 16;
+/// Time until a contest opens if it waits for its organizer: a century. A closed contest would announce a result,
+/// whereas one with a planned opening is upcoming. The next command replaces the plan.
+pub const POSTPONEMENT: SignedDuration = SignedDuration::from_hours(100 * 365 * 24);
 
 /// State of a contest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -59,6 +62,14 @@ pub struct Gate {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, format = DateTime, nullable = false)]
     pub withdrawn: Option<Timestamp>,
+    /// Round that accepts the ballots; absent for the first.
+    #[serde(default, skip_serializing_if = "Round::is_first")]
+    pub round: Round,
+    /// Best place that the organizer has revealed since the last command.
+    // A record of its own, too, because final standings stop being final for some seconds after each change of the gate.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub revealed_from: Option<u64>,
 }
 
 /// A gate with the number of its last change, which tells a newer gate from an older one.
@@ -88,6 +99,24 @@ impl Gate {
         }
         self.steps = steps;
         Ok(())
+    }
+
+    /// Starts a round. A closed contest then waits for its organizer.
+    pub fn start_round(&mut self, round: Round, period: &OpenPeriod, now: Timestamp) {
+        self.round = round;
+        if self.state_at(period, now) == ContestState::Closed {
+            self.steps = vec![GateStep { open: false, at: now }, GateStep { open: true, at: now + POSTPONEMENT }];
+        }
+    }
+
+    /// Returns the gate of the current round or an earlier one, which is closed. `None` for a later round.
+    pub fn select_round(self, round: Round, period: &OpenPeriod) -> Option<Self> {
+        if round >= self.round {
+            return (round == self.round).then_some(self);
+        }
+        // A command at the start of the schedule overrides that start.
+        let times = [Timestamp::UNIX_EPOCH].into_iter().chain(period.from);
+        Some(Self { steps: times.map(|at| GateStep { open: false, at }).collect(), round, ..Self::default() })
     }
 
     /// Returns the state at `now`. The latest step decides: the schedule's start or end, or a command. If a command has

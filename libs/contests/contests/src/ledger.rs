@@ -11,8 +11,11 @@ use crate::definition::{ContestRevision, Measure, Tally};
 mod from_verdicts;
 #[cfg(test)]
 mod tests;
+pub(crate) mod versions;
 
 pub use from_verdicts::BatchMismatch;
+pub(crate) use from_verdicts::count_tally;
+pub use versions::{MAX_VERSIONS, VERSIONS};
 
 /// Separates the parts of a counter's key. In the counter's name, it also separates the tally from the key. No text of
 /// a ballot contains it.
@@ -26,13 +29,31 @@ const SUM_PREFIX: char = '+';
 /// Begins the names of the counters with a tally's best values. Such a counter keeps the highest amount instead of the
 /// sum, so a lowest value is stored negated.
 pub const MAXIMUM_PREFIX: char = '^';
+/// Follows [`MAXIMUM_PREFIX`] in the names of the counters with the lowest value of an average.
+const LOWEST_PREFIX: char = '-';
 
-/// Returns the name under which a tally of averages or best values has a second counter per key.
-pub(crate) fn name_value_counters(tally: &Tally) -> Option<String> {
+/// Highest number of [`ValueCounter`]s of a tally.
+const MAX_VALUE_COUNTERS: usize = 3;
+
+/// Counter that a tally has for each key, in addition to its own one.
+pub(crate) struct ValueCounter {
+    pub(crate) name: String,
+    /// -1 if the counter keeps the lowest value, else 1.
+    pub(crate) sign: i64,
+}
+
+/// Returns the further counters of a tally: the best value, or the sum of an average and then its highest and its lowest
+/// value.
+pub(crate) fn list_value_counters(tally: &Tally) -> Vec<ValueCounter> {
+    let counter = |prefix: &str, sign| ValueCounter { name: format!("{prefix}{}", tally.name), sign };
+    let [sum, highest] = [SUM_PREFIX, MAXIMUM_PREFIX].map(String::from);
     match tally.measure {
-        Measure::Count | Measure::Sum(_) => None,
-        Measure::Average(_) => Some(format!("{SUM_PREFIX}{}", tally.name)),
-        Measure::Best(_) => Some(format!("{MAXIMUM_PREFIX}{}", tally.name)),
+        Measure::Count | Measure::Sum(_) => vec![],
+        Measure::Best(_) => vec![counter(&highest, if tally.order.is_descending() { 1 } else { -1 })],
+        Measure::Average(_) if tally.drops_extremes => {
+            vec![counter(&sum, 1), counter(&highest, 1), counter(&format!("{highest}{LOWEST_PREFIX}"), -1)]
+        }
+        Measure::Average(_) => vec![counter(&sum, 1)],
     }
 }
 
@@ -60,7 +81,7 @@ pub enum BallotVerdict {
 /// Amount that a batch adds to one counter.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Increment {
-    /// Name of the tally. It has a prefix in the second counters of averages and best values.
+    /// Name of the tally. It has a prefix in the further counters of averages and best values.
     pub tally: String,
     /// Values of the tally's `by` fields, joined by [`KEY_SEPARATOR`]; a missing value is empty.
     pub key: String,
@@ -73,7 +94,7 @@ pub struct Increment {
 pub struct LedgerEntry {
     /// Id of the batch.
     pub batch: Uuid,
-    /// Name of the contest.
+    /// [Log name](crate::round) of the contest's round.
     pub contest: String,
     /// Revision of the definition that ingest checked the ballots against.
     pub revision: ContestRevision,
@@ -128,7 +149,9 @@ impl LedgerEntry {
             stays
         });
         if !excess.is_empty() {
-            let is_value = |name: &str| name.strip_prefix([SUM_PREFIX, MAXIMUM_PREFIX]) == Some(tally);
+            let is_value = |name: &str| {
+                name != tally && name.trim_start_matches([SUM_PREFIX, MAXIMUM_PREFIX, LOWEST_PREFIX]) == tally
+            };
             self.increments.retain(|increment| !(is_value(&increment.tally) && excess.contains(&increment.key)));
             self.increments.push(Increment { tally: tally.to_owned(), key: OTHERS_KEY.to_owned(), amount: others });
             self.increments.sort();

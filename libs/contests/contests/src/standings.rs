@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::{
-    decimal,
+    Round, decimal,
     definition::{ContestKind, ContestRevision, Order},
     gate::ContestState,
 };
@@ -48,6 +48,9 @@ pub struct Totals {
     pub over_limit: u64,
     /// Ballots that did not fit the definition.
     pub dead: u64,
+    /// Ballots that a later one of the same voter has replaced; absent if there are none.
+    #[serde(default, skip_serializing_if = "crate::api::is_zero")]
+    pub replaced: u64,
 }
 
 /// Standings of one contest.
@@ -75,6 +78,25 @@ pub struct Standings {
     pub board: String,
     /// Tallies by name.
     pub tallies: BTreeMap<String, Ranking>,
+    /// Round whose ballots these are; absent for the first.
+    #[serde(default, skip_serializing_if = "Round::is_first")]
+    pub round: Round,
+    /// True if pages that the public may see must not show the leader now; absent otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub hidden: bool,
+    /// Progress of the reveal; absent unless the contest is closed and has `audience.reveal`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub reveal: Option<Reveal>,
+}
+
+/// Progress of a reveal, which goes from the last place of the board to the first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct Reveal {
+    /// Best place that the big screen shows; null before the first step.
+    pub shown_from: Option<u64>,
+    /// Place of the next step; null after the winner.
+    pub next: Option<u64>,
 }
 
 /// A ranked tally, best value first. Equal values share a rank (1, 2, 2, 4) and are sorted by key.
@@ -103,6 +125,12 @@ pub struct Ranking {
     /// Rows by rank.
     #[schema(value_type = Vec<RowJson>)]
     pub rows: Vec<RankingRow>,
+    /// Listed values that have no ballot, and therefore no row. They follow the last row, as far as `top` allows.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub without_ballots: Vec<String>,
+    /// True if averages of three or more values leave out the highest and the lowest one; absent otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub drop_extremes: bool,
 }
 
 impl Ranking {
@@ -110,6 +138,24 @@ impl Ranking {
     pub fn measure_name(&self) -> &'static str {
         let measures = [("sum", &self.sum), ("average", &self.average), ("best", &self.best)];
         measures.into_iter().find(|(_, field)| field.is_some()).map_or("count", |(name, _)| name)
+    }
+
+    /// Returns rows for the values without ballots. Only in a count do they have a rank: the last one.
+    pub fn list_empty_rows(&self) -> impl Iterator<Item = RankingRow> {
+        let has_value = self.average.is_none() && self.best.is_none();
+        let empty = RankingRow {
+            decimals: self.rows.first().map_or(0, |row| row.decimals),
+            rank: if has_value && self.sum.is_none() { self.size as u64 + 1 } else { 0 },
+            count: self.average.as_ref().map(|_| 0),
+            text: (!has_value).then(String::new),
+            ..RankingRow::default()
+        };
+        self.without_ballots.iter().map(move |value| RankingRow { key: vec![value.clone()], ..empty.clone() })
+    }
+
+    /// Returns the rows, and then those for the values without ballots.
+    pub fn list_all_rows(&self) -> Vec<RankingRow> {
+        self.rows.iter().cloned().chain(self.list_empty_rows()).collect()
     }
 }
 
@@ -123,14 +169,23 @@ pub struct RankingRow {
     pub value: i64,
     /// Number of decimals of the value.
     pub decimals: u8,
-    /// Rank, from 1; equal values share one.
+    /// Rank, from 1; equal values share one. 0 in a row without a value.
     pub rank: u64,
+    /// Number of values of an average, including dropped ones.
+    pub count: Option<u64>,
+    /// An average as people should see it.
+    pub text: Option<String>,
 }
 
 impl RankingRow {
-    /// Returns the value with all its decimals, such as `4.50`.
+    /// Returns the value for people, such as `4.50`; empty if the row has none.
     pub fn format_value(&self) -> String {
-        decimal::format(self.value, self.decimals)
+        self.text.clone().unwrap_or_else(|| decimal::format(self.value, self.decimals))
+    }
+
+    /// Returns the rank; empty if the row has none.
+    pub fn format_rank(&self) -> String {
+        if self.rank == 0 { String::new() } else { self.rank.to_string() }
     }
 }
 
@@ -149,24 +204,30 @@ struct RowJson {
     decimals: Option<u8>,
     /// Rank, from 1; equal values share one. Averages are compared before they are rounded.
     rank: u64,
+    /// Number of values of an average, including dropped ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    count: Option<u64>,
+    /// An average for people: with two decimals, or with more if different ranks would look equal.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    text: Option<String>,
 }
 
 impl From<RankingRow> for RowJson {
-    fn from(RankingRow { key, value, decimals, rank }: RankingRow) -> Self {
+    fn from(RankingRow { key, value, decimals, rank, count, text }: RankingRow) -> Self {
         let value = if decimals == 0 { value.into() } else { decimal::to_json(value, decimals) };
-        Self { key, value, decimals: Some(decimals).filter(|decimals| *decimals > 0), rank }
+        Self { key, value, decimals: Some(decimals).filter(|decimals| *decimals > 0), rank, count, text }
     }
 }
 
 impl TryFrom<RowJson> for RankingRow {
     type Error = &'static str;
 
-    fn try_from(RowJson { key, value, decimals, rank }: RowJson) -> Result<Self, Self::Error> {
+    fn try_from(RowJson { key, value, decimals, rank, count, text }: RowJson) -> Result<Self, Self::Error> {
         let units = match decimals {
             None => value.as_i64(),
             Some(decimals) => value.as_f64().and_then(|number| decimal::from_float(number, decimals)),
         };
         let value = units.ok_or("the value of a row does not have the stated decimals")?;
-        Ok(Self { key, value, decimals: decimals.unwrap_or(0), rank })
+        Ok(Self { key, value, decimals: decimals.unwrap_or(0), rank, count, text })
     }
 }

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
-use crate::definition::{CHOICE_SEPARATOR, Definition, Visibility, VoterProof};
+use crate::definition::{Definition, JUDGE_FIELD, Visibility, VoterProof};
 
 #[cfg(test)]
 mod tests;
@@ -24,7 +24,7 @@ pub enum Template {
     SeveralChoices,
     /// Each voter gives each choice 1 to 5 stars. The best average wins.
     Stars,
-    /// Each judge gives each choice a score from 0 to 10, with one decimal. The best average wins.
+    /// Each judge gives each choice a score from 0 to 10, with one decimal, and may correct it. The best average wins.
     Judges,
 }
 
@@ -47,6 +47,18 @@ pub struct TemplateAnswers {
     /// When people without a token see the standings.
     #[serde(default)]
     pub standings: Visibility,
+    /// False to show the result at the close, instead of when the organizer reveals it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reveal: Option<bool>,
+    /// For `judges`: false for a secret ballot in which the first score counts, instead of a jury with score sheets.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub jury: Option<bool>,
+    /// For a jury: the number of judges, so that the organizer is warned if one has sent nothing.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub judges: Option<u32>,
+    /// For `judges` and `stars`: true to leave out the highest and the lowest score of each choice.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub drop_extremes: bool,
 }
 
 impl TemplateAnswers {
@@ -55,81 +67,78 @@ impl TemplateAnswers {
     /// # Errors
     /// All problems. Their fields are `name` and those of the answers; they have no lines.
     pub fn to_definition(&self, name: &str) -> Result<Definition, Vec<Problem>> {
-        if self.max_choices.is_some() && self.template != Template::SeveralChoices {
-            return Err(vec![Problem::error("contradiction", "only for several choices").at("max_choices")]);
+        let has_average = matches!(self.template, Template::Stars | Template::Judges);
+        let misplaced = [
+            ("max_choices", self.max_choices.is_some() && self.template != Template::SeveralChoices, "several choices"),
+            ("judges", self.judges.is_some() && !self.has_jury(), "judges with devices or codes"),
+            ("jury", self.jury == Some(true) && !self.has_jury(), "judges with devices or codes"),
+            ("drop_extremes", self.drop_extremes && !has_average, "judges and stars"),
+        ];
+        if let Some((field, _, place)) = misplaced.into_iter().find(|(_, is_wrong, _)| *is_wrong) {
+            return Err(vec![Problem::error("contradiction", format!("only for {place}")).at(field)]);
         }
         Definition::parse(&self.to_file(name)).map_err(|problems| problems.into_iter().map(name_answer).collect())
+    }
+
+    /// Answers the open questions as an existing contest does, so that sending the same answers again changes nothing.
+    pub fn keep_rules_of(&mut self, existing: &Definition) {
+        self.reveal = self.reveal.or(Some(existing.has_reveal()));
+        let was_secret_rating = existing.voters.per.is_some() && !existing.voters.is_jury;
+        self.jury = self.jury.or(was_secret_rating.then_some(false));
+    }
+
+    fn has_jury(&self) -> bool {
+        self.template == Template::Judges && self.voters != VoterProof::Anyone && self.jury != Some(false)
     }
 
     /// Returns the contest's file. Users' texts are JSON, so they stay texts.
     pub fn to_file(&self, name: &str) -> String {
         let choices: Vec<&str> = self.choices.iter().map(|choice| choice.trim()).collect();
-        let max_choices = format!(", max_choices: {}", self.max_choices.unwrap_or(choices.len().max(1)));
-        let (kind, several, rating, tally) = match self.template {
-            Template::OneChoice => ("votes", "", "", "votes: {by: [choice]}"),
-            Template::SeveralChoices => ("votes", max_choices.as_str(), "", "votes: {by: [choice]}"),
-            Template::Stars => {
-                ("votes", "", "  stars: {type: integer, min: 1, max: 5}\n", "average: {by: [choice], average: stars}")
-            }
-            Template::Judges => {
-                let score = "  score: {type: decimal, decimals: 1, min: 0, max: 10}\n";
-                ("scores", "", score, "average: {by: [choice], average: score}")
-            }
+        let several = match self.template {
+            Template::SeveralChoices => format!(", max_choices: {}", self.max_choices.unwrap_or(choices.len().max(1))),
+            _ => String::new(),
         };
-        let per = if rating.is_empty() || self.voters == VoterProof::Anyone { "" } else { ", per: choice" };
-        let [name, title, choices, voters, standings] =
-            [json!(name), json!(self.title), json!(choices), json!(self.voters), json!(self.standings)];
-        format!(
-            "name: {name}\ntitle: {title}\nkind: {kind}\nfields:\n  {CHOICE_FIELD}: {{type: string, values: {choices}{several}}}\n\
-             {rating}tallies:\n  {tally}\nvoters: {{ignore_case: true{per}}}\n\
-             audience: {{voters: {voters}, standings: {standings}}}\n"
-        )
+        let kind = if self.template == Template::Judges { "scores" } else { "votes" };
+        let mut lines = vec![
+            format!("name: {}\ntitle: {}\nkind: {kind}\nfields:", json!(name), json!(self.title)),
+            format!("  {CHOICE_FIELD}: {{type: string, values: {}{several}}}", json!(choices)),
+        ];
+        let rating = match self.template {
+            Template::OneChoice | Template::SeveralChoices => None,
+            Template::Stars => Some(("stars", "{type: integer, min: 1, max: 5}")),
+            Template::Judges => Some(("score", "{type: decimal, decimals: 1, min: 0, max: 10}")),
+        };
+        lines.extend(rating.map(|(field, limits)| format!("  {field}: {limits}")));
+        let mut voters = "ignore_case: true".to_owned();
+        if rating.is_some() && self.voters != VoterProof::Anyone {
+            voters += ", per: choice";
+        }
+        if self.has_jury() {
+            lines.push(format!("  {JUDGE_FIELD}: {{type: string, max_length: 60, optional: true}}"));
+            voters += ", corrections: true, jury: true";
+            voters.extend(self.judges.map(|judges| format!(", judges: {judges}")));
+        }
+        let drop_extremes = if self.drop_extremes { ", drop_extremes: true" } else { "" };
+        lines.push(match rating {
+            Some((field, _)) => format!("tallies:\n  average: {{by: [choice], average: {field}{drop_extremes}}}"),
+            None => "tallies:\n  votes: {by: [choice]}".to_owned(),
+        });
+        let reveal = if self.reveal == Some(false) { "" } else { ", reveal: true" };
+        lines.push(format!("voters: {{{voters}}}"));
+        lines.push(format!(
+            "audience: {{voters: {}, standings: {}{reveal}}}",
+            json!(self.voters),
+            json!(self.standings)
+        ));
+        lines.join("\n") + "\n"
     }
 }
 
 /// Points a problem of the generated file at the answer that caused it.
-fn name_answer(problem: Problem) -> Problem {
+pub(crate) fn name_answer(problem: Problem) -> Problem {
     let field = match problem.field.strip_prefix("fields.choice.") {
         Some(rest) => rest.replace("values", "choices"),
-        None => problem.field.clone(),
+        None => problem.field.replace("voters.judges", "judges"),
     };
     Problem { field, line: 0, column: 0, ..problem }
-}
-
-impl Definition {
-    /// Returns this contest with another title, and with new names for the values of one field, in their order. Names
-    /// beyond the old values are added. Ballots for an earlier name keep counting.
-    ///
-    /// # Errors
-    /// If the field has more values than `names`, or the result is no valid contest.
-    pub fn rename(&self, title: &str, field: &str, names: &[String]) -> Result<Self, Vec<Problem>> {
-        let refuse = |message: &str| vec![Problem::error("not_a_value", message).at("choices")];
-        let mut changed = self.clone();
-        title.clone_into(&mut changed.title);
-        let position = self.field_position(field).ok_or_else(|| refuse("the contest has no such field"))?;
-        let field = &mut changed.fields[position];
-        let crate::definition::FieldType::Text { values, .. } = &mut field.field_type else {
-            return Err(refuse("the field has no choices"));
-        };
-        let names: Vec<String> = names.iter().map(|name| name.trim().to_owned()).collect();
-        if names.len() < values.len() {
-            return Err(refuse("a choice cannot be removed here"));
-        }
-        let old_names = std::mem::replace(values, names.clone());
-        for (old, new) in old_names.iter().zip(&names).filter(|(old, new)| old != new) {
-            let belongs_to_other = self.fields[position].find_choice(new).is_some_and(|known| known != old);
-            if belongs_to_other || (field.max_choices.is_some() && new.contains(CHOICE_SEPARATOR)) {
-                return Err(refuse(&format!("`{new}` is or was the name of another choice, or contains `;`")));
-            }
-            field
-                .renamed
-                .iter_mut()
-                .filter(|(_, current)| current == old)
-                .for_each(|(_, current)| current.clone_from(new));
-            if field.renamed.iter().all(|(known, _)| known != old) {
-                field.renamed.push((old.clone(), new.clone()));
-            }
-        }
-        changed.reparse().map_err(|problems| problems.into_iter().map(name_answer).collect())
-    }
 }

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use contests::{
-    Audit, ContestKind, Definition, Standings,
-    api::{ContestFiles, GateCommand},
+    Audit, ContestKind, Definition, Gate, Round, Standings,
+    api::{ContestFiles, GateCommand, RevealCommand, RoundCommand, SharedAddress},
     definition::FieldType,
     gate,
-    standings::StandingsWithHistory,
+    jury::Jury,
+    standings::{Reveal, StandingsWithHistory},
     templates::TemplateAnswers,
 };
 use jiff::Timestamp;
@@ -55,6 +56,16 @@ impl Contest {
         self.more.get("public_url")?.as_str()
     }
 
+    /// Returns details of that address if it is that of `marea up --share`.
+    pub fn shared_address(&self) -> Option<SharedAddress> {
+        SharedAddress::deserialize(self.more.get("shared")?).ok()
+    }
+
+    /// Returns the commands that open and close the contest, and its round. Only [`Client::contest`] has them.
+    pub fn gate(&self) -> Gate {
+        self.more.get("gate").and_then(|gate| Gate::deserialize(gate).ok()).unwrap_or_default()
+    }
+
     /// Returns the names of the fields in alphabetical order; empty if the server does not send them.
     pub fn fields(&self) -> Vec<&str> {
         self.definition_fields().map(|fields| fields.keys().map(String::as_str).collect()).unwrap_or_default()
@@ -74,6 +85,9 @@ impl Contest {
 struct DefinedContest {
     definition: Box<RawValue>,
 }
+
+/// Parameter of [`Client::ballots`] that selects a round, even if the contest has a field `round`.
+pub const ROUND_PARAMETER: &str = "of.round";
 
 /// Returns the parameter of [`Client::ballots`] that filters by a field. Servers would take `limit` for the size of a
 /// page, and `outcome`, the earlier name of `verdict`, for a verdict. Only these get a prefix, because servers of the first
@@ -220,7 +234,31 @@ impl Client {
 
     /// Returns the audit, which accounts for every accepted ballot.
     pub async fn audit(&self, contest: &str) -> Result<Audit, Error> {
-        self.get_json(self.build_url(&["contests", contest, "audit"], &[])?).await
+        self.audit_round(contest, None).await
+    }
+
+    /// Returns the audit of a round, by default of the current one.
+    pub async fn audit_round(&self, contest: &str, round: Option<Round>) -> Result<Audit, Error> {
+        let round = round.map(|round| round.to_string());
+        let query = Vec::from_iter(round.as_deref().map(|round| ("round", round)));
+        self.get_json(self.build_url(&["contests", contest, "audit"], &query)?).await
+    }
+
+    /// Returns which judge has not scored which choice.
+    pub async fn jury(&self, contest: &str) -> Result<Jury, Error> {
+        self.get_json(self.build_url(&["contests", contest, "jury"], &[])?).await
+    }
+
+    /// Clears the votes by starting the round after the current one.
+    pub async fn start_round(&self, contest: &str, round: Round) -> Result<GateChange, Error> {
+        let url = self.build_url(&["contests", contest, "round"], &[])?;
+        self.request_json(Method::PUT, url, |r| r.json(&RoundCommand { round })).await
+    }
+
+    /// Reveals a place and all worse ones.
+    pub async fn reveal(&self, contest: &str, place: u64) -> Result<Reveal, Error> {
+        let url = self.build_url(&["contests", contest, "reveal"], &[])?;
+        self.request_json(Method::PUT, url, |r| r.json(&RevealCommand { place: Some(place) })).await
     }
 
     /// Opens or closes a contest at the given time, or now by the server's clock.

@@ -4,6 +4,7 @@ mod codes;
 mod create;
 mod downloads;
 mod edit;
+mod evening;
 mod file;
 mod manage;
 mod short_name;
@@ -29,6 +30,9 @@ pub fn routes() -> Router<ConsoleService> {
         .route("/organize/contests/{contest}", get(manage::show_page))
         .route("/organize/contests/{contest}/changes", get(manage::show_changes))
         .route("/organize/contests/{contest}/gate", post(manage::set_gate))
+        .route("/organize/contests/{contest}/clear", get(evening::show_clear_form).post(evening::clear_votes))
+        .route("/organize/contests/{contest}/copy", post(evening::copy_contest))
+        .route("/organize/contests/{contest}/reveal", post(evening::reveal_place))
         .route("/organize/contests/{contest}/withdraw", post(manage::withdraw_contest))
         .route("/organize/contests/{contest}/edit", get(edit::show_form).post(edit::rename_choices))
         .route("/organize/contests/{contest}/codes", get(codes::show_sheet))

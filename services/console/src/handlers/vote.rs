@@ -100,6 +100,7 @@ async fn find_outcome(client: &Client, definition: &Definition, ballot: &OwnBall
     let age = Duration::try_from(Timestamp::now().duration_since(sent.at)).unwrap_or_default();
     match verdict.as_deref() {
         Some("counted") => BallotState::Counted,
+        Some("replaced") => BallotState::Replaced,
         Some(_) => BallotState::OverLimit,
         None if definition.retention.is_some_and(|kept| age >= kept) => BallotState::NotShown,
         None => BallotState::Waiting,

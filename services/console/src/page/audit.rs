@@ -59,6 +59,7 @@ fn render_totals(audit: &Audit) -> Markup {
             div { dt { "Duplicate" } dd { (format_number(totals.duplicate)) } }
             div { dt { "of which conflicting" } dd { (format_number(totals.conflicting)) } }
             div { dt { "Over limit" } dd { (format_number(totals.over_limit)) } }
+            @if totals.replaced > 0 { div { dt { "Replaced" } dd { (format_number(totals.replaced)) } } }
             div { dt { "Dead letters" } dd { (format_number(totals.dead)) } }
             div { dt { "In flight" } dd { (format_interval(audit.in_flight)) } }
             div { dt { "Lost" } dd { @if audit.lost > 0 { strong.bad { (format_number(audit.lost)) } } @else { "0" } } }
@@ -66,7 +67,8 @@ fn render_totals(audit: &Audit) -> Markup {
         }
         p.hint {
             "Always: received " (format_number(audit.received)) " = counted " (format_number(totals.counted)) " + duplicate "
-            (format_number(totals.duplicate)) " + over limit " (format_number(totals.over_limit)) ". Once settled: accepted = received + dead letters."
+            (format_number(totals.duplicate)) " + over limit " (format_number(totals.over_limit))
+            @if totals.replaced > 0 { " + replaced " (format_number(totals.replaced)) } ". Once settled: accepted = received + dead letters."
         }
     }
 }

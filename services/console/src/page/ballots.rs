@@ -108,7 +108,8 @@ fn render_search(log: &BallotLog) -> Markup {
             @if log.shows_voters() { (render_text_filter(log, "voter", "Voter")) }
             div {
                 label for="q-verdict" { "Verdict" }
-                (render_select("verdict", &[("counted", "counted"), ("over_limit", "over limit")], log.filter_value("verdict")))
+                @let other = if log.definition.voters.corrections { ("replaced", "replaced") } else { ("over_limit", "over limit") };
+                (render_select("verdict", &[("counted", "counted"), other], log.filter_value("verdict")))
             }
             (render_time_filter(log, "since", "Since (UTC)"))
             (render_time_filter(log, "until", "Until (UTC)"))

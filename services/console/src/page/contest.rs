@@ -5,7 +5,7 @@ use maud::{Markup, html};
 
 use super::{
     TablePage,
-    contest_content::{ContestLayout, ContestPage},
+    contest_content::ContestPage,
     format_number,
     frame::{Frame, NavigationItem},
     medals::MedalTable,
@@ -66,7 +66,7 @@ pub fn contest(page: &ContestPage, version: &str, signed_in: bool) -> Markup {
         }
     };
     let refresh = (!standings.r#final).then_some(REFRESH);
-    if page.layout != ContestLayout::Page {
+    if page.layout.is_bare() {
         return screen::render_bare_page(page, refresh, &live);
     }
     let frame = Frame::new(&standings.title, NavigationItem::Contests, signed_in);
@@ -84,7 +84,7 @@ pub fn announce_contest(page: &ContestPage) -> String {
         (false, ContestState::Closed) => "; closed",
         (false, ContestState::Withdrawn) => "; withdrawn",
     };
-    if page.hides_standings() {
+    if page.hides_standings() || standings.hidden {
         return format!("{}: the standings are hidden{state}", standings.title);
     }
     match find_leader(standings) {
@@ -96,7 +96,7 @@ pub fn announce_contest(page: &ContestPage) -> String {
 
 /// Renders the live part of the page. The title is in it, because it may be corrected during the contest.
 pub fn contest_live(page: &ContestPage) -> Markup {
-    if page.layout != ContestLayout::Page {
+    if page.layout.is_bare() {
         return screen::render_live(page);
     }
     let standings = &page.standings;
@@ -112,6 +112,10 @@ pub fn contest_live(page: &ContestPage) -> Markup {
                     div.pair { (render_rows_chart(board, history)) (render_rate_chart(history)) }
                 }
             }
+            None if page.hides_standings() => p.soft {
+                "Hidden until you reveal them, in case this page is on a projector. "
+                a href={ "/standings/" (standings.contest) "?view=private" } { "Show them only here" }
+            },
             None => p.soft { "No ballots counted yet." }
         }
         @for tally in page.tallies() { (render_tally(&standings.contest, tally)) }
@@ -131,6 +135,7 @@ fn render_totals(page: &ContestPage) -> Markup {
                 dd { (format_number(totals.duplicate)) @if totals.conflicting > 0 { " (" (format_number(totals.conflicting)) " conflicting)" } }
             }
             div { dt { "Over limit" } dd { (format_number(totals.over_limit)) } }
+            @if totals.replaced > 0 { div { dt { "Replaced" } dd { (format_number(totals.replaced)) } } }
             div { dt { "Dead letters" } dd { (format_number(totals.dead)) } }
             div { dt { "Still being counted" } dd { (waiting) } }
         }

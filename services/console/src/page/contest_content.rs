@@ -13,6 +13,8 @@ pub enum ContestLayout {
     /// The page with all tallies.
     #[default]
     Page,
+    /// The same, with standings that wait for their reveal.
+    Private,
     /// Large, for a hall.
     Screen,
     /// Read-only and without navigation, for frames of other sites.
@@ -23,16 +25,23 @@ impl ContestLayout {
     /// Returns the layout of a query's `view`. Unknown ones are the page.
     pub fn parse(view: Option<&str>) -> Self {
         match view {
+            Some("private") => Self::Private,
             Some("screen") => Self::Screen,
             Some("embed") => Self::Embedded,
             _ => Self::Page,
         }
     }
 
+    /// Returns true for the layouts without navigation.
+    pub(super) fn is_bare(self) -> bool {
+        matches!(self, Self::Screen | Self::Embedded)
+    }
+
     /// Returns the query that selects the layout for the script's requests.
     pub(super) fn query(self) -> &'static str {
         match self {
             Self::Page => "",
+            Self::Private => "view=private&",
             Self::Screen => "view=screen&",
             Self::Embedded => "view=embed&",
         }
@@ -53,10 +62,13 @@ pub struct ContestPage {
 }
 
 impl ContestPage {
-    /// Returns true if the page is for the public, and the contest hides its standings in their state. The reader's token
-    /// does not matter.
+    /// Returns true if the public may see the page, and must not see the standings now. The reader's token does not
+    /// matter. Before a reveal, that includes the ordinary page, because the organizer's laptop may feed the projector.
     pub(super) fn hides_standings(&self) -> bool {
-        self.layout != ContestLayout::Page && self.definition.hides_standings(self.standings.state)
+        let may_be_public =
+            self.layout.is_bare() || (self.layout == ContestLayout::Page && self.definition.has_reveal());
+        // An older server does not say that they are hidden.
+        may_be_public && (self.standings.hidden || self.definition.hides_standings(self.standings.state, Some(1)))
     }
 
     fn find_tally<'a>(&'a self, name: &'a str) -> Option<TitledTally<'a>> {

@@ -1,17 +1,20 @@
 //! The organizer's pages.
 
 mod code_sheet;
+mod confirm;
 mod edit_form;
 mod fields;
 mod file_form;
 mod gate;
+mod jury;
 mod manage;
 mod new_form;
 
 pub use code_sheet::{CodeSheet, MAX_EXPORTED_CODES, MAX_PRINTED_CODES, render_code_sheet};
+pub use confirm::{confirm_clear, confirm_close};
 pub use edit_form::{EditForm, find_choice_field, render_edit_form};
 pub use file_form::{ContestFileForm, render_file_form, render_warnings};
-pub use gate::{MAX_MINUTES, ManagedContest, POSTPONEMENT, manage_live};
+pub use gate::{MAX_MINUTES, ManagedContest, manage_live};
 pub use manage::render_manage_page;
 use maud::{Markup, html};
 pub use new_form::{NewContestForm, render_new_form};

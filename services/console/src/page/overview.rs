@@ -146,6 +146,7 @@ fn render_contests(contests: &[OpenContest]) -> Markup {
                                     strong { (leader.name) } (if leader.is_tied { " shares the lead" } else { " leads" })
                                     span.soft { " · " (format_number(standings.totals.counted)) " counted" }
                                 }
+                                None if standings.hidden => span.soft { (format_number(standings.totals.counted)) " counted" },
                                 None => span.soft { "No ballots yet" },
                             }
                         }

@@ -49,7 +49,9 @@ pub(super) fn render_bare_page(page: &ContestPage, refresh: Option<u32>, live: &
 }
 
 fn describe_hiding(page: &ContestPage) -> &'static str {
-    if page.definition.hides_standings(ContestState::Closed) {
+    if page.definition.has_reveal() {
+        "The standings appear when they are revealed."
+    } else if page.definition.hides_standings(ContestState::Closed, None) {
         "The standings are not public."
     } else {
         "The standings appear when the contest closes."

@@ -7,7 +7,7 @@ use contests::{
 };
 use maud::{Markup, html};
 
-use super::{TablePage, format_decimal, format_number, titles};
+use super::{TablePage, format_count, format_decimal, format_number, titles};
 
 /// Maximum number of bars in the chart.
 const MAX_BARS: usize = 10;
@@ -44,15 +44,18 @@ pub(super) struct Leader {
     pub is_tied: bool,
 }
 
-/// Returns the first row of the board; `None` before the first ballot.
+/// Returns the first row of the board; `None` before the first ballot, and while the public must not see it.
 pub(super) fn find_leader(standings: &Standings) -> Option<Leader> {
-    let rows = &standings.tallies.get(&standings.board)?.rows;
+    let rows = &standings.tallies.get(&standings.board).filter(|_| !standings.hidden)?.rows;
     let mut first = rows.iter().filter(|row| row.rank == 1);
     Some(Leader { name: row_label(&first.next()?.key), is_tied: first.next().is_some() })
 }
 
-/// Returns the label of the first place; `None` before the first ballot.
+/// Returns the label of the first place, or says that it is hidden; `None` before the first ballot.
 pub(super) fn leader_label(standings: &Standings) -> Option<String> {
+    if standings.hidden {
+        return Some("hidden".to_owned());
+    }
     find_leader(standings).map(|Leader { name, is_tied }| if is_tied { format!("{name} (tied)") } else { name })
 }
 
@@ -77,7 +80,9 @@ impl TitledTally<'_> {
         let (measure, field) = self.find_measure();
         let field = field.map(|field| format!(" of {}", title(field))).unwrap_or_default();
         let order = if self.ranking.order.is_descending() { "" } else { ", lowest first" };
-        format!("{measure}{field}{by}{order}{}", titles::describe_conditions(self.definition, self.name))
+        let dropped =
+            if self.ranking.drop_extremes { ", without the highest and the lowest of three or more" } else { "" };
+        format!("{measure}{field}{by}{dropped}{order}{}", titles::describe_conditions(self.definition, self.name))
     }
 
     /// Returns the word for the tally's values, and the field that they come from.
@@ -109,7 +114,7 @@ pub(super) fn render_chart(tally: TitledTally<'_>) -> Markup {
     html! {
         figure.chart {
             ol.bars role="list" {
-                @for row in ranking.rows.iter().take(MAX_BARS) { (render_bar(row, longest)) }
+                @for row in ranking.list_all_rows().iter().take(MAX_BARS) { (render_bar(row, longest)) }
             }
             figcaption.hint {
                 (tally.describe())
@@ -124,13 +129,24 @@ fn render_bar(row: &RankingRow, longest: u64) -> Markup {
     let name = row_label(&row.key);
     html! {
         li data-key=(name) {
-            span.rank { (row.rank) "." } " "
+            span.rank { @if row.rank > 0 { (row.rank) "." } } " "
             span.name { (name) } " "
             svg class=[(row.rank == 1).then_some("first")] aria-hidden="true" focusable="false" {
                 rect width=(percentage(row.value.unsigned_abs(), longest)) height="100%" rx="3" {}
             }
-            " " span.value { (format_decimal(row.value, row.decimals)) }
+            " " span.value {
+                (format_value(row))
+                @if let Some(count) = row.count { " " small.soft { (format_count(count.try_into().unwrap_or(usize::MAX), "score")) } }
+            }
         }
+    }
+}
+
+fn format_value(row: &RankingRow) -> String {
+    match row.text.as_deref() {
+        Some("") => "–".to_owned(),
+        Some(text) => text.replace('-', "−"),
+        None => format_decimal(row.value, row.decimals),
     }
 }
 
@@ -144,6 +160,7 @@ fn percentage(part: u64, whole: u64) -> String {
 /// screen readers on phones, where CSS shows several fields below each other.
 pub(super) fn render_table(tally: TitledTally<'_>, id: &str, page: TablePage) -> Markup {
     let ranking = tally.ranking;
+    let shown = page.select(&ranking.rows);
     html! {
         div.scroll tabindex="0" role="region" aria-labelledby=(id) #{ "table-" (id) } {
             table.ranking[ranking.by.len() > 1] role="table" {
@@ -159,9 +176,13 @@ pub(super) fn render_table(tally: TitledTally<'_>, id: &str, page: TablePage) ->
                             th scope="col" role="columnheader" { (titles::field_title(tally.definition, field)) }
                         }
                         th.number scope="col" role="columnheader" { (tally.find_measure().0) }
+                        @if ranking.average.is_some() { th.number scope="col" role="columnheader" { "Scores" } }
                     }
                 }
-                tbody role="rowgroup" { @for row in page.select(&ranking.rows) { (render_row(row)) } }
+                tbody role="rowgroup" {
+                    @for row in shown { (render_row(row)) }
+                    @if shown.last() == ranking.rows.last() { @for row in ranking.list_empty_rows() { (render_row(&row)) } }
+                }
             }
         }
     }
@@ -170,12 +191,13 @@ pub(super) fn render_table(tally: TitledTally<'_>, id: &str, page: TablePage) ->
 fn render_row(row: &RankingRow) -> Markup {
     html! {
         tr data-key=(row_label(&row.key)) role="row" {
-            td.number role="cell" { (row.rank) }
+            td.number role="cell" { (row.format_rank()) }
             @for (position, value) in row.key.iter().enumerate() {
                 @if position == 0 { th.message scope="row" role="rowheader" { (name_value(value)) } }
                 @else { td.message role="cell" { (name_value(value)) } }
             }
-            td.number role="cell" { (format_decimal(row.value, row.decimals)) }
+            td.number role="cell" { (format_value(row)) }
+            @if let Some(count) = row.count { td.number.scores role="cell" { (format_number(count)) } }
         }
     }
 }

@@ -1,6 +1,7 @@
 //! Contests: the page with ingest and tally in one process, on embedded stores.
 
 mod browser;
+mod evening;
 mod hall;
 mod hidden;
 mod live;
@@ -9,5 +10,6 @@ mod organize;
 mod organizer;
 mod pages;
 mod rankings;
+mod screens;
 mod vote;
 mod world;

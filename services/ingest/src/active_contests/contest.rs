@@ -1,6 +1,7 @@
 //! A contest whose definition is in force, whether it is open or not: one revision of the definition, with its lanes.
 
 use std::{
+    collections::HashSet,
     net::IpAddr,
     sync::{
         Arc,
@@ -9,11 +10,12 @@ use std::{
 };
 
 use arc_swap::ArcSwap;
-use audience::Signer;
-use contests::{Definition, NumberedGate, batch::BatchHeader, gate::ContestState};
+use audience::{Identity, Signer};
+use contests::{Definition, NumberedGate, Round, batch::BatchHeader, gate::ContestState};
 use domain::TenantName;
 use jiff::Timestamp;
 use messaging::topology;
+use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
@@ -23,10 +25,14 @@ use crate::{
     voters::{RateLimit, find_voter_limit},
 };
 
-/// One revision of a contest.
+/// One revision of a contest, in one round.
 pub struct ActiveContest {
     /// Definition that ballots are checked against.
     pub definition: Definition,
+    /// Round that its ballots enter. If the gate names another one, the contest is replaced within a second.
+    pub round: Round,
+    /// Codes that have voted in this round through this process's form.
+    pub(crate) spent_codes: Arc<Mutex<HashSet<Identity>>>,
     /// One for each [`LaneDefinition`](contests::definition::LaneDefinition) of the definition, in the same order.
     pub lanes: Vec<Arc<Lane>>,
     /// Tenant that created the contest through the API; `None` for a file.
@@ -62,19 +68,23 @@ impl KnownGate {
 }
 
 impl ActiveContest {
-    /// Creates a contest with new lanes. `batch_numbers` are those of the last revision, if any, and `read_at` is the
+    /// Creates a contest with new lanes. `batch_numbers` are those of the gate's round, and `read_at` is the
     /// time when the gate was read. The queue groups of the definition must exist.
     pub(super) fn new(
         (definition, owner): OwnedDefinition,
         gate: NumberedGate,
         read_at: Timestamp,
         batch_numbers: &Arc<BatchNumbers>,
-        ActiveContests { commit, draw_key, .. }: &ActiveContests,
+        contests: &ActiveContests,
     ) -> Self {
+        let ActiveContests { commit, draw_key, .. } = contests;
+        let round = gate.gate.round;
+        let earlier = contests.find_contest(&definition.name).filter(|earlier| earlier.round == round);
+        let spent_codes = earlier.map(|earlier| earlier.spent_codes.clone()).unwrap_or_default();
         let lanes_ended = CancellationToken::new();
         let lane = |lane: &contests::definition::LaneDefinition| {
             let group = topology::find_group(&lane.group).expect("`check_settings` has found it");
-            let header = batch_header(&definition, lane.words.clone());
+            let header = batch_header(&definition, round, lane.words.clone());
             Lane::new(commit, batch_numbers, &lane.key, group, header, &lanes_ended)
         };
         let lanes = definition.lanes.iter().map(lane).collect();
@@ -85,6 +95,8 @@ impl ActiveContest {
         let gate_read_at = read_at.as_millisecond().into();
         Self {
             definition,
+            round,
+            spent_codes,
             lanes,
             owner,
             signer,
@@ -95,6 +107,11 @@ impl ActiveContest {
             gate_read_at,
             lanes_ended,
         }
+    }
+
+    /// Returns the name of its round in batches.
+    pub fn log_name(&self) -> String {
+        self.round.name_log(&self.definition.name)
     }
 
     /// Returns the current state by this process's clock.
@@ -135,17 +152,17 @@ impl ActiveContest {
         self.gate_read_at.store(began.as_millisecond(), Ordering::Relaxed);
     }
 
-    /// Ends the lanes once they are empty, because the contest was removed or has a new revision.
+    /// Ends the lanes once they are empty, because the contest was removed, or has a new revision or round.
     pub fn end_lanes(&self) {
         self.lanes_ended.cancel();
     }
 }
 
 /// Returns the header fields that all batches of a lane share; the rest is set per batch.
-fn batch_header(definition: &Definition, words: Vec<String>) -> BatchHeader {
+fn batch_header(definition: &Definition, round: Round, words: Vec<String>) -> BatchHeader {
     BatchHeader {
         batch: Uuid::nil(),
-        contest: definition.name.clone(),
+        contest: round.name_log(&definition.name),
         kind: definition.kind,
         revision: definition.revision(),
         words,

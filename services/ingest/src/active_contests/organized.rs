@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use blobs::{OrganizedContest, OrganizedContests};
 use bootstrap::{Caller, HttpError};
-use contests::{Definition, definition::is_contest_name};
+use contests::{Definition, definition::is_contest_name, round::strip_round};
 use domain::{Problem, TenantName};
 use futures::{StreamExt as _, stream};
 use http::StatusCode;
@@ -183,7 +183,7 @@ impl ActiveContests {
             new.map(|(name, _)| name.clone()).collect()
         };
         for name in voted {
-            self.records.note_first_ballot(&name).await?;
+            self.records.note_first_ballot(strip_round(&name)).await?;
             self.with_noted_ballots.lock().insert(name);
         }
         Ok(())

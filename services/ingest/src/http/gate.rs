@@ -112,7 +112,7 @@ fn gate_not_changed(contest: &str, error: blobs::Error) -> HttpError {
 }
 
 /// Returns the error for a store that failed while the change was written.
-fn gate_change_unknown(contest: &str, error: blobs::Error) -> HttpError {
+pub(super) fn gate_change_unknown(contest: &str, error: blobs::Error) -> HttpError {
     let blobs::Error::Unavailable(reason) = error else { return error.into() };
     tracing::warn!(contest, reason, "contest gate may or may not have changed");
     let detail = format!(

@@ -78,7 +78,7 @@ pub(super) async fn put_contest(
     request: Request,
 ) -> Result<Json<StoredContest>, HttpError> {
     caller.require_organizer()?;
-    let (definition, warnings) = read_definition(&name, request).await?;
+    let (definition, warnings) = read_definition(&ingest, &name, options.create, request).await?;
     let change = ContestChange { caller: &caller, is_dry_run: options.dry_run, must_be_new: options.create };
     let created = Box::pin(ingest.0.contests.organize(&name, Some(&definition), change)).await?;
     if !options.dry_run {
@@ -90,7 +90,12 @@ pub(super) async fn put_contest(
     Ok(Json(StoredContest { contest: name, revision: definition.revision().to_string(), created, warnings }))
 }
 
-async fn read_definition(name: &str, request: Request) -> Result<(Definition, Vec<Problem>), HttpError> {
+async fn read_definition(
+    ingest: &Ingest,
+    name: &str,
+    must_be_new: bool,
+    request: Request,
+) -> Result<(Definition, Vec<Problem>), HttpError> {
     let is_template = has_media_type(request.headers(), &["application/json"]);
     if !is_template && !has_media_type(request.headers(), &["application/yaml", "application/x-yaml", "text/yaml"]) {
         let detail = "expected a file as application/yaml, or the answers for a template as application/json";
@@ -102,7 +107,10 @@ async fn read_definition(name: &str, request: Request) -> Result<(Definition, Ve
     let text = encoding::strip_byte_order_mark(&text);
     let parsed = if is_template {
         let answers = serde_json::from_str::<TemplateAnswers>(text);
-        let answers = answers.map_err(|error| HttpError::bad_request("invalid-json", error.to_string()))?;
+        let mut answers = answers.map_err(|error| HttpError::bad_request("invalid-json", error.to_string()))?;
+        if let Some(existing) = ingest.0.contests.find_contest(name).filter(|_| !must_be_new) {
+            answers.keep_rules_of(&existing.definition);
+        }
         answers.to_definition(name).map(|definition| (definition, vec![]))
     } else {
         Definition::parse_with_warnings(text)
@@ -188,7 +196,7 @@ pub(super) async fn list_codes(
     }
     tracing::info!(contest = name, from, count, actor = caller.actor, "codes listed");
     let codes = (from..from + count).map(|number| contest.signer.create_code(number)).collect();
-    let public_url = ingest.0.context.platform.find_public_url().map(str::to_owned);
+    let public_url = ingest.find_public_url();
     Ok(([("cache-control", "no-store")], Json(Codes { from, codes, public_url })))
 }
 

@@ -11,7 +11,7 @@ use contests::api::{CastAnswer, Ids, Rejected};
 use utoipa::OpenApi;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::{audience_routes, gate, organize, response::BallotProblem};
+use super::{audience_routes, gate, organize, response::BallotProblem, round};
 use crate::{refusal::Refusal, service::Ingest, voters::Peer};
 
 /// Schemas of response bodies that `IntoResponses` does not add.
@@ -28,6 +28,7 @@ pub fn routes(ingest: &Ingest) -> OpenApiRouter {
         .routes(routes!(scores))
         .routes(routes!(scores_in))
         .routes(routes!(gate::put_gate))
+        .routes(routes!(round::put_round))
         .routes(routes!(organize::put_contest, organize::withdraw_contest))
         .routes(routes!(organize::list_codes))
         .routes(routes!(organize::list_file_problems))

@@ -11,6 +11,7 @@
 mod clients;
 mod codes;
 mod faults;
+mod jury;
 mod platform;
 mod poison;
 mod records;

@@ -313,7 +313,7 @@ const SCALING_EXAMPLES: [(&str, &str); 6] = [
     ("replay", "  marea scaling replay new-rules.yaml --since 7d --start-up 2m"),
 ];
 
-const CONTEST_EXAMPLES: [(&str, &str); 19] = [
+const CONTEST_EXAMPLES: [(&str, &str); 24] = [
     (
         "create",
         "  marea contest create lunch --title 'Where do we eat?' --choice Tacos --choice Pizza
@@ -324,6 +324,15 @@ const CONTEST_EXAMPLES: [(&str, &str); 19] = [
     (
         "codes",
         "  marea contest codes gala --count 200 > codes.csv\n  marea contest codes gala --count 50 --from 201 -o json",
+    ),
+    ("remove-choice", "  marea contest remove-choice lunch Tacos"),
+    ("copy", "  marea contest copy gala final --title 'The final'"),
+    ("clear", "  marea contest clear gala --yes"),
+    ("jury", "  marea contest jury gala"),
+    (
+        "reveal",
+        "  marea contest reveal gala            the next place
+  marea contest reveal gala --place 1  everything, with the winner",
     ),
     ("withdraw", "  marea contest withdraw lunch"),
     ("init", "  marea contest init songs\n  marea contest init gala --kind scores --print"),

@@ -1,10 +1,10 @@
 //! Phones that vote through `marea up --share`.
 
-use std::time::Duration;
+use std::{process::Command, time::Duration};
 
 use reqwest::{Method, Response};
 use serde_json::json;
-use testkit::{Folder, free_port, http, until};
+use testkit::{Folder, free_port, http, in_own_network, until};
 
 use crate::program::{Up, ok};
 
@@ -31,7 +31,7 @@ impl Hall {
 
     async fn create(&self, voters: &str, standings: &str) {
         let choices = ["Luna", "Sol", "Mar"];
-        let answers = json!({"template": "one-choice", "title": "Best?", "choices": choices, "voters": voters, "standings": standings});
+        let answers = json!({"template": "one-choice", "title": "Best?", "choices": choices, "voters": voters, "standings": standings, "reveal": false});
         let put = http().put(format!("{}/contests/songs", self.up.server)).json(&answers);
         assert_eq!(put.send().await.expect("a response").status(), 200);
     }
@@ -127,7 +127,8 @@ async fn only_a_ballot_that_counts_spends_a_code() {
     assert_eq!(phone.send(&hall, &form, "Nobody").await.status(), 422);
     assert!(hall.read("/vote/songs?code=0000-0000-0000-0000").await.contains("This code is not valid"));
     assert_eq!(phone.vote(&hall, &first, "Sol").await, "Counted");
-    assert_eq!(Phone::default().vote(&hall, &first.to_lowercase(), "Mar").await, "Already voted");
+    assert!(hall.read(&format!("/vote/songs{}", first.to_lowercase())).await.contains("<h1>Already voted"));
+    assert_eq!(hall.await_verdict(phone.send(&hall, &form, "Mar").await).await, "Already voted");
     assert_eq!(phone.vote(&hall, &second, "Sol").await, "Counted");
 
     let log = format!("{}/contests/songs/ballots", hall.up.server);
@@ -189,4 +190,48 @@ async fn a_renamed_choice_wins_within_seconds() {
     ok(hall.up.run(&["contest", "rename", "songs", "Sol", "Sun"]));
     ok(hall.up.run(&["contest", "close", "songs"]));
     hall.await_text("/screen/songs", "Winner</small> <bdi>Sun").await;
+}
+
+#[test]
+fn the_address_for_phones_follows_the_laptop_into_another_network() {
+    in_own_network(async || {
+        let ip = |arguments: &str| assert!(Command::new("ip").args(arguments.split(' ')).status().unwrap().success());
+        let move_to = |network: u8| {
+            ip(&format!("address add 10.9.{network}.2/24 dev wifi"));
+            ip(&format!("route replace default via 10.9.{network}.1 dev wifi onlink"));
+        };
+        ip("link add wifi type bridge");
+        ip("link set wifi up");
+        move_to(1);
+        let folder = Folder::new("hall");
+        let start = || Hall {
+            up: Up::start(&folder.path().join("data"), &["--share"]),
+            shared: "http://127.0.0.1:8081".into(),
+        };
+        let read_page = async |hall: &Hall, path: &str| {
+            let url = format!("{}/organize/contests/songs{path}", hall.up.server);
+            http().get(url).send().await.unwrap().text().await.unwrap()
+        };
+        let hall = start();
+        hall.create("code", "live").await;
+        assert!(hall.read("/screen/songs").await.contains(">10.9.1.2:8081<"), "the address to type has no path");
+        let sheet = read_page(&hall, "/codes?from=1&count=1").await;
+        assert!(sheet.contains("stop working in another") && sheet.contains(">10.9.1.2:8081<"), "{sheet}");
+        assert!(!read_page(&hall, "").await.contains("has changed"));
+
+        move_to(2);
+        hall.await_text("/screen/songs/live", "data-frame=\"http://10.9.2.2:8081 ").await;
+        assert!(hall.read("/screen/songs").await.contains("http://10.9.2.2:8081/vote/songs"));
+        let page = read_page(&hall, "").await;
+        assert!(
+            page.contains("from http://10.9.1.2:8081 to http://10.9.2.2:8081") && page.contains("vote again"),
+            "{page}"
+        );
+        assert!(ok(hall.up.run(&["contest", "codes", "songs", "-n", "1"])).contains(",http://10.9.2.2:8081/vote/"));
+
+        assert_eq!(hall.up.interrupt(), 0);
+        move_to(3);
+        assert!(read_page(&start(), "").await.contains("from http://10.9.2.2:8081 to http://10.9.3.2:8081"));
+        Some(())
+    });
 }

@@ -121,9 +121,7 @@ impl InFlightTracker {
             return None;
         }
         let contest = message.subject()?.strip_prefix(SUBJECT_PREFIX)?;
-        if !contests::definition::is_contest_name(contest) {
-            return None;
-        }
+        contests::round::parse_log_name(contest)?;
         let mut state = self.state.lock();
         let next_check = state.check + 1;
         let activity = state.contests.entry(contest.to_owned()).or_insert_with(|| ContestActivity::new(next_check));

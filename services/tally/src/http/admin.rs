@@ -4,14 +4,14 @@ use axum::{Json, extract::State};
 use bootstrap::{
     Caller, HttpError,
     http::{
-        NoParameters, Path, Query,
+        Path, Query,
         error_responses::{Absent, Denied, Invalid},
     },
 };
 use contests::api::VerifyResult;
 use domain::access::Scope;
 
-use super::{find_contest, store_unavailable};
+use super::{RoundQuery, find_round, store_unavailable};
 use crate::{RebuildResult, TallyService};
 
 /// Verify a contest
@@ -19,7 +19,7 @@ use crate::{RebuildResult, TallyService};
 /// Compares ledger, log and counters. Reads the whole ledger of the contest.
 #[utoipa::path(
     post, path = "/contests/{contest}/verify", tag = "contests", operation_id = "verify",
-    params(("contest" = String, Path, description = "Name of the contest.")),
+    params(("contest" = String, Path, description = "Name of the contest."), RoundQuery),
     responses(
         (status = 200, description = "Result of the comparison.", body = VerifyResult),
         Invalid,
@@ -31,13 +31,13 @@ pub async fn verify_contest(
     State(tally): State<TallyService>,
     caller: Caller,
     Path(name): Path<String>,
-    Query(NoParameters {}): Query<NoParameters>,
+    Query(asked): Query<RoundQuery>,
 ) -> Result<Json<VerifyResult>, HttpError> {
     caller.require_scope(Scope::Admin)?;
-    let definition = find_contest(&tally.0.definitions, &name).await?.definition;
+    let log_name = find_round(&tally.0.definitions, &name, asked.round).await?.log_name();
     // Ballots deleted under an earlier revision remain missing.
-    let expires = tally.0.definitions.deletes_old_ballots(&definition.name).await?;
-    Ok(Json(tally.verify(&definition.name, expires).await.map_err(store_unavailable)?))
+    let expires = tally.0.definitions.deletes_old_ballots(&name).await?;
+    Ok(Json(tally.verify(&log_name, expires).await.map_err(store_unavailable)?))
 }
 
 /// Rebuild a contest's counters
@@ -45,7 +45,7 @@ pub async fn verify_contest(
 /// Creates a new generation of counters from the whole ledger and switches to it. Can be repeated at any time.
 #[utoipa::path(
     post, path = "/contests/{contest}/rebuild", tag = "contests", operation_id = "rebuild",
-    params(("contest" = String, Path, description = "Name of the contest.")),
+    params(("contest" = String, Path, description = "Name of the contest."), RoundQuery),
     responses(
         (status = 200, description = "The new generation is in use.", body = RebuildResult),
         Invalid,
@@ -57,9 +57,9 @@ pub async fn rebuild_contest(
     State(tally): State<TallyService>,
     caller: Caller,
     Path(name): Path<String>,
-    Query(NoParameters {}): Query<NoParameters>,
+    Query(asked): Query<RoundQuery>,
 ) -> Result<Json<RebuildResult>, HttpError> {
     caller.require_scope(Scope::Admin)?;
-    let definition = find_contest(&tally.0.definitions, &name).await?.definition;
-    Ok(Json(tally.rebuild(&definition.name).await.map_err(store_unavailable)?))
+    let log_name = find_round(&tally.0.definitions, &name, asked.round).await?.log_name();
+    Ok(Json(tally.rebuild(&log_name).await.map_err(store_unavailable)?))
 }

@@ -9,7 +9,7 @@ use bootstrap::{
         error_responses::{Absent, Denied, Invalid},
     },
 };
-use contests::{Audit, ContestKind, Gate, gate};
+use contests::{Audit, ContestKind, Gate, api::SharedAddress, corrections::Corrections, gate};
 use domain::{TenantName, access::Scope};
 use futures::future::{join_all, try_join_all};
 use jiff::Timestamp;
@@ -18,7 +18,7 @@ use serde_json::value::RawValue;
 use utoipa::ToSchema;
 use uuid::Uuid;
 
-use super::{find_contest, store_unavailable};
+use super::{RoundQuery, find_contest, find_round, store_unavailable};
 use crate::{
     TallyService,
     audit::Auditor,
@@ -69,6 +69,10 @@ pub struct ContestDetails {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     public_url: Option<String>,
+    /// Details of that address if it is that of `marea up --share`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    shared: Option<SharedAddress>,
     /// Definition with the fields in the order of its file.
     #[schema(value_type = Object)]
     definition: Box<RawValue>,
@@ -143,7 +147,8 @@ pub async fn show_contest(
     let CurrentContest { definition, gate } = contest;
     Ok(Json(ContestDetails {
         manageable: caller.may_manage(summary.owner.as_ref()),
-        public_url: tally.0.context.platform.find_public_url().map(str::to_owned),
+        public_url: tally.find_public_url(),
+        shared: tally.find_shared_address(),
         summary,
         next_change: gate.next_change(&definition.open, Timestamp::now()),
         gate,
@@ -155,11 +160,11 @@ pub async fn show_contest(
 /// Audit a contest
 ///
 /// Accounts for every accepted ballot, from one snapshot of the ledger: `received` is always counted + duplicate + over
-/// limit, and once `settled`, `accepted` is `received` + dead. With several instances, it may take a second or two to
+/// limit + replaced, and once `settled`, `accepted` is `received` + dead. With several instances, it may take a second or two to
 /// prove that no ballots are in flight.
 #[utoipa::path(
     get, path = "/contests/{contest}/audit", tag = "contests", operation_id = "audit",
-    params(("contest" = String, Path, description = "Name of the contest.")),
+    params(("contest" = String, Path, description = "Name of the contest."), RoundQuery),
     responses(
         (status = 200, description = "The audit.", body = Audit),
         Invalid,
@@ -171,9 +176,16 @@ pub async fn audit_contest(
     State(tally): State<TallyService>,
     caller: Caller,
     Path(name): Path<String>,
-    Query(NoParameters {}): Query<NoParameters>,
+    Query(asked): Query<RoundQuery>,
 ) -> Result<Json<Audit>, HttpError> {
     caller.require_contest_reader()?;
-    let definition = find_contest(&tally.0.definitions, &name).await?.definition;
-    Ok(Json(tally.audit(&definition.name).await.map_err(store_unavailable)?))
+    let contest = find_round(&tally.0.definitions, &name, asked.round).await?;
+    let mut audit = tally.audit(&contest.log_name()).await.map_err(store_unavailable)?;
+    if contest.definition.voters.corrections {
+        let counts = tally.0.counter_cache.read_counts(&contest.log_name()).await.map_err(store_unavailable)?.counts;
+        // Otherwise a ballot that is replaced already may be among the counted ones.
+        audit.settled &= counts.totals.batches == audit.totals.batches;
+        audit.totals.apply_corrections(&Corrections::read(&contest.definition, &counts.counters));
+    }
+    Ok(Json(audit))
 }

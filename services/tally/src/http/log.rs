@@ -1,5 +1,7 @@
 //! `GET /contests/{contest}/ballots`: the ballot log, newest first.
 
+use std::sync::Arc;
+
 use axum::{Json, extract::State};
 use bootstrap::{
     Caller, HttpError,
@@ -9,15 +11,16 @@ use bootstrap::{
     },
 };
 use contests::{
-    Definition, FieldValue,
+    Definition, FieldValue, Round,
     api::{BallotRow, LogPage},
+    corrections::{Corrections, LogVerdict},
     decimal,
     definition::{ExpectedValue, FieldType},
     spelling::{fold_case, normalized},
 };
 use jiff::Timestamp;
 
-use super::find_contest;
+use super::{find_round, store_unavailable};
 use crate::TallyService;
 
 const DEFAULT_LIMIT: usize = 50;
@@ -29,16 +32,17 @@ const FIELD_PREFIX: &str = "fields.";
 ///
 /// Lists ballots, newest first, in pages. Each visible field of the contest is also a filter, for example
 /// `?faculty=agronomy`. If a field is named like a parameter, add `fields.`, for example `?fields.limit=3`. Every
-/// logged ballot appears once, whether it was counted or exceeded its voter's limit. Duplicates are not listed.
+/// logged ballot appears once, whether it counts, exceeded its voter's limit or was replaced. Duplicates are not listed.
 #[utoipa::path(
     get, path = "/contests/{contest}/ballots", tag = "contests", operation_id = "ballots",
     params(
         ("contest" = String, Path, description = "Name of the contest."),
         ("id" = Option<String>, Query, description = "Only the ballot with this id.", nullable = false),
         ("voter" = Option<String>, Query, description = "Only ballots of this voter. Not available if voters are hidden.", nullable = false),
-        ("verdict" = Option<String>, Query, description = "Only ballots with this verdict: `counted` or `over_limit`. `outcome=counted` has the same effect, unless the contest has a field `outcome` that lists this value. `fields.outcome=counted` always filters by the field.", nullable = false),
+        ("verdict" = Option<String>, Query, description = "Only ballots with this verdict: `counted`, `over_limit` or `replaced`. `outcome=counted` has the same effect, unless the contest has a field `outcome` that lists this value. `fields.outcome=counted` always filters by the field.", nullable = false),
         ("since" = Option<String>, Query, description = "Only ballots cast at or after this time (RFC 3339).", nullable = false),
         ("until" = Option<String>, Query, description = "Only ballots cast before this time (RFC 3339).", nullable = false),
+        ("of.round" = Option<u32>, Query, description = "Number of a round, from 1. Default: the current one. `round` has the same effect, unless the contest has a field of that name.", nullable = false),
         ("cursor" = Option<String>, Query, description = "Value of `next` from the previous page.", nullable = false),
         ("limit" = Option<u16>, Query, description = "Rows per page, 1 to 1000. Default: 50.", nullable = false),
     ),
@@ -56,9 +60,11 @@ pub async fn list_ballots(
     Query(parameters): Query<Vec<(String, String)>>,
 ) -> Result<Json<LogPage>, HttpError> {
     caller.require_contest_reader()?;
-    let definition = find_contest(&tally.0.definitions, &name).await?.definition;
-    let query = parse_query(&definition, parameters)?;
-    let page = tally.0.stores.ballots.query_log(&definition.name, &query).await.map_err(|error| {
+    let current = find_round(&tally.0.definitions, &name, None).await?;
+    let LogRequest { query, round, verdict } = parse_query(&current.definition, parameters)?;
+    let contest = find_round(&tally.0.definitions, &name, round).await?;
+    let definition = &contest.definition;
+    let page = tally.0.stores.ballots.query_log(&contest.log_name(), &query).await.map_err(|error| {
         if error.is_invalid_cursor() {
             return HttpError::invalid_parameter("cursor", "expected the value of `next` from the previous page");
         }
@@ -71,12 +77,31 @@ pub async fn list_ballots(
             "the ballot log did not answer in time; try again, or limit the search with `since` and `until`",
         )
     })?;
-    let ballots = page.rows.into_iter().map(|row| show_ballot(&definition, row)).collect();
-    Ok(Json(LogPage { ballots, next: page.next }))
+    let counts = match definition.voters.corrections {
+        true => tally.0.counter_cache.read_counts(&contest.log_name()).await.map_err(store_unavailable)?.counts,
+        false => Arc::default(),
+    };
+    let corrections = Corrections::read(definition, &counts.counters);
+    let judge = |row: ballots::LoggedBallot| {
+        let logged = if row.counted { LogVerdict::Counted } else { LogVerdict::OverLimit };
+        let found = corrections.find_verdict(&row.tenant, &row.id).unwrap_or(logged);
+        verdict.is_none_or(|wanted| wanted == found).then(|| show_ballot(definition, row, found))
+    };
+    Ok(Json(LogPage { ballots: page.rows.into_iter().filter_map(judge).collect(), next: page.next }))
 }
 
-fn parse_query(definition: &Definition, parameters: Vec<(String, String)>) -> Result<ballots::LogQuery, HttpError> {
+/// Parameters of a request.
+struct LogRequest {
+    query: ballots::LogQuery,
+    round: Option<Round>,
+    verdict: Option<LogVerdict>,
+}
+
+fn parse_query(definition: &Definition, parameters: Vec<(String, String)>) -> Result<LogRequest, HttpError> {
     let mut query = ballots::LogQuery { limit: DEFAULT_LIMIT, ..ballots::LogQuery::default() };
+    let mut round = None;
+    let mut verdict = None;
+    let parse_round = |name: &str, value: &str| value.parse().map_err(|why| HttpError::invalid_parameter(name, why));
     for (name, value) in parameters {
         match name.as_str() {
             "id" => query.id = Some(value),
@@ -88,8 +113,10 @@ fn parse_query(definition: &Definition, parameters: Vec<(String, String)>) -> Re
                 let limit = value.parse().ok().filter(|limit| (1..=MAX_LIMIT).contains(limit));
                 query.limit = limit.ok_or_else(|| HttpError::invalid_parameter(&name, "expected 1 to 1000"))?;
             }
-            "verdict" => query.counted = Some(parse_verdict(&name, &value)?),
-            "outcome" if is_verdict(definition, &value) => query.counted = Some(parse_verdict(&name, &value)?),
+            "verdict" => verdict = Some(parse_verdict(&name, &value)?),
+            "outcome" if is_verdict(definition, &value) => verdict = Some(parse_verdict(&name, &value)?),
+            "of.round" => round = Some(parse_round(&name, &value)?),
+            "round" if !definition.shows_field("round") => round = Some(parse_round(&name, &value)?),
             // Hidden voters must not be revealed by filtering.
             "voter" if !definition.is_hidden("voter") => {
                 query.voter = Some(if definition.voters.ignores_case { fold_case(&value) } else { value });
@@ -97,7 +124,9 @@ fn parse_query(definition: &Definition, parameters: Vec<(String, String)>) -> Re
             _ => query.fields.push(parse_field_filter(definition, &name, value)?),
         }
     }
-    Ok(query)
+    // With corrections, only the counters know the verdicts.
+    query.counted = verdict.filter(|_| !definition.voters.corrections).map(|verdict| verdict == LogVerdict::Counted);
+    Ok(LogRequest { query, round, verdict })
 }
 
 /// Returns true if `outcome`, the earlier name of the parameter `verdict`, filters by verdict with this value, and not by
@@ -112,12 +141,9 @@ fn parse_time(name: &str, value: &str) -> Result<Timestamp, HttpError> {
     value.parse().map_err(|_| HttpError::invalid_parameter(name, "expected a time, for example 2026-11-01T00:00:00Z"))
 }
 
-fn parse_verdict(name: &str, value: &str) -> Result<bool, HttpError> {
-    match value {
-        "counted" => Ok(true),
-        "over_limit" => Ok(false),
-        _ => Err(HttpError::invalid_parameter(name, "expected counted or over_limit")),
-    }
+fn parse_verdict(name: &str, value: &str) -> Result<LogVerdict, HttpError> {
+    let found = LogVerdict::ALL.into_iter().find(|verdict| verdict.as_str() == value);
+    found.ok_or_else(|| HttpError::invalid_parameter(name, "expected counted, over_limit or replaced"))
 }
 
 /// Returns the name of a field and the value that it must have.
@@ -130,7 +156,7 @@ fn parse_field_filter(
     let field = definition.fields.iter().find(|field| field.name == name && definition.shows_field(name));
     let unknown = || {
         let voter = if definition.is_hidden("voter") { "" } else { "voter, " };
-        let expected = format!("expected id, {voter}since, until, verdict, cursor, limit, or a visible field");
+        let expected = format!("expected id, {voter}since, until, verdict, round, cursor, limit, or a visible field");
         HttpError::invalid_parameter(parameter, expected)
     };
     let field = field.ok_or_else(unknown)?;
@@ -148,7 +174,7 @@ fn parse_field_filter(
     Ok((name.to_owned(), expected))
 }
 
-fn show_ballot(definition: &Definition, row: ballots::LoggedBallot) -> BallotRow {
+fn show_ballot(definition: &Definition, row: ballots::LoggedBallot, verdict: LogVerdict) -> BallotRow {
     // Rows keep the fields of their own revision. A field that the contest no longer has may have been hidden, so it is
     // not shown.
     let visible = row.values.into_iter().filter(|(name, _)| definition.shows_field(name));
@@ -166,7 +192,7 @@ fn show_ballot(definition: &Definition, row: ballots::LoggedBallot) -> BallotRow
     BallotRow {
         id: row.id,
         time: row.time,
-        verdict: if row.counted { "counted" } else { "over_limit" },
+        verdict: verdict.as_str(),
         voter: row.voter.filter(|_| !definition.is_hidden("voter")).map(|voter| normalized(&voter).into_owned()),
         fields: fields.collect(),
     }

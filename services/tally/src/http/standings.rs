@@ -22,7 +22,7 @@ use bootstrap::{
 };
 use bytes::Bytes;
 use contests::{
-    Standings,
+    Round,
     standings::{MAX_REQUESTED_ROWS, StandingsFilter, StandingsWithHistory},
 };
 use parking_lot::Mutex;
@@ -32,7 +32,7 @@ pub use stream::SharedStreams;
 use stream::stream_standings;
 use utoipa::IntoParams;
 
-use super::{find_contest, store_unavailable};
+use super::{find_round, store_unavailable};
 use crate::{
     TallyService,
     definitions::{CurrentContest, DefinitionCache},
@@ -67,6 +67,9 @@ pub struct StandingsQuery {
     /// True to include how the first rows of the board changed over time.
     #[param(value_type = Option<bool>, nullable = false)]
     history: bool,
+    /// Number of a round, from 1. Default: the current one.
+    #[param(value_type = Option<u32>, nullable = false, minimum = 1)]
+    round: Option<Round>,
 }
 
 /// Show standings
@@ -88,7 +91,7 @@ pub struct StandingsQuery {
         (status = 304, description = "The client's copy is current."),
         Invalid,
         Denied,
-        (status = 404, description = "The contest or the tally does not exist."),
+        (status = 404, description = "The contest, the round or the tally does not exist."),
     ),
 )]
 pub async fn show_standings(
@@ -171,12 +174,12 @@ impl StandingsCache {
 
     async fn encode_standings(&self, request: &StandingsRequest) -> Result<Arc<EncodedStandings>, HttpError> {
         let StandingsRequest { contest, part } = request;
-        let CurrentContest { definition, gate } = find_contest(&self.definitions, contest).await?;
+        let CurrentContest { definition, gate } = find_round(&self.definitions, contest, part.round).await?;
         if let Some(tally) = part.tally.as_deref().filter(|tally| definition.find_tally(tally).is_none()) {
             return Err(HttpError::not_found(format!("the contest has no tally `{tally}`")));
         }
         let mut data = self.reader.read_standings_data(definition, &gate).await.map_err(store_unavailable)?;
-        data.history = if part.history { self.histories.find_history(contest) } else { None };
+        data.history = if part.history { self.histories.find_history(&gate.round.name_log(contest)) } else { None };
         let cache = &self.by_request;
         if let Some(cached) = cache.lock().get(request)
             && cached.data.is_same(&data)
@@ -199,10 +202,8 @@ impl EncodedStandings {
     fn new(data: &StandingsData, part: &StandingsQuery) -> Self {
         let began = Instant::now();
         let filter = StandingsFilter { tally: part.tally.as_deref(), top: part.top };
-        let ranked = Standings::rank(&data.definition, &data.counts, data.status, filter);
-        // `rank` takes every closed and settled contest for final, but a late ballot may still arrive.
-        let standings = Standings { r#final: ranked.r#final && data.is_final, ..ranked };
-        let standings = StandingsWithHistory { standings, history: data.history.as_deref().cloned() };
+        let standings =
+            StandingsWithHistory { standings: data.rank(filter), history: data.history.as_deref().cloned() };
         let json = serde_json::to_vec(&standings).expect("standings have string keys only");
         let tag = hex::encode(&Sha256::digest(&json)[..12]);
         // serde_json writes UTF-8 on one line, as events need it.

@@ -140,8 +140,8 @@ impl BallotLog for FlakyLog {
         self.inner.query_log(contest, query).await
     }
 
-    async fn find_verdict(&self, contest: &str, id: &str) -> Result<Option<bool>, Error> {
-        self.inner.find_verdict(contest, id).await
+    async fn find_decided(&self, contest: &str, id: &str) -> Result<Option<ballots::LoggedBallot>, Error> {
+        self.inner.find_decided(contest, id).await
     }
 
     async fn count_ballots(&self, contest: &str) -> Result<BallotCounts, Error> {

@@ -3,6 +3,7 @@
 mod audit_totals;
 mod backlog;
 mod broker_harness;
+mod cleared_votes;
 mod final_standings;
 mod flaky_log;
 mod harness;

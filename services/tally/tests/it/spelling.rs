@@ -54,7 +54,11 @@ async fn both_spellings_count_towards_the_row_of_an_earlier_version(harness: Har
     let standings = contests::Standings::rank(
         &harness.contest,
         &harness.read_counts().await,
-        contests::standings::StandingsStatus { state: contests::gate::ContestState::Open, settled: false, version: 0 },
+        contests::standings::StandingsStatus {
+            settled: false,
+            version: 0,
+            ..contests::standings::StandingsStatus::new(contests::gate::ContestState::Open)
+        },
         StandingsFilter::default(),
     );
     let rows: Vec<_> = standings.tallies["names"].rows.iter().map(|row| (row.key.concat(), row.value)).collect();

@@ -15,7 +15,10 @@ const MAX_REMEMBERED_VOTERS: usize = 1_000_000;
 /// Prints one warning for the whole file. It names lines instead of voters, who may be hidden.
 pub fn warn_about_letter_case(file: &TextFile, format: FileFormat, expected: &ExpectedColumns<'_>) -> CommandResult {
     let Some(definition) = expected.definition() else { return Ok(()) };
-    if definition.voters.max_ballots.is_none() || definition.voters.ignores_case || definition.is_secret() {
+    if (definition.voters.max_ballots.is_none() && !definition.voters.corrections)
+        || definition.voters.ignores_case
+        || definition.needs_proof()
+    {
         return Ok(());
     }
     let mut records = Records::open(file, format, expected)?;

@@ -21,7 +21,14 @@ impl PublicPages {
         // The contest is stored already, so a failure here must not fail the command.
         let contest = client.contest(name).await.ok();
         let base = choose_base_url(client, contest.as_ref().and_then(|contest| contest.public_url()), ui);
-        Self { vote_url: format!("{base}{}", vote_path(name)), screen_url: format!("{base}{}", screen_path(name)) }
+        let shared = contest.and_then(|contest| contest.shared_address());
+        // A screen at this computer's own address keeps working in another network.
+        let is_moving = shared.is_some_and(|shared| shared.follows_network) && is_local_url(&client.server());
+        let screen_base = if is_moving { client.server().trim_end_matches('/').to_owned() } else { base.clone() };
+        Self {
+            vote_url: format!("{base}{}", vote_path(name)),
+            screen_url: format!("{screen_base}{}", screen_path(name)),
+        }
     }
 
     /// Returns one line per page.

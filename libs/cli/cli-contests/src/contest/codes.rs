@@ -1,10 +1,8 @@
 //! `contest codes`: prints the single-use codes of a contest.
 
-use audience::{MAX_CODES, code_path};
-use cli_base::{CommandResult, failure::Failure, options::OutputFormat, ui::Ui};
+use audience::{MAX_CODES, code_path, format_codes};
+use cli_base::{CommandResult, failure::Failure, options::OutputFormat, report, ui::Ui};
 use client::Client;
-use document::csv::csv_line;
-use serde::Serialize;
 use serde_json::json;
 
 use super::{addresses::choose_base_url, check_answer};
@@ -13,29 +11,26 @@ use crate::options::CodesOptions;
 /// Maximum number of codes that the server returns at once.
 const CODES_PER_REQUEST: u32 = 10_000;
 
-/// A code with the address that fills it in.
-#[derive(Serialize)]
-struct NumberedCode {
-    number: u32,
-    code: String,
-    address: String,
-}
-
 pub async fn run(client: &Client, options: &CodesOptions, ui: &mut Ui) -> CommandResult {
-    let codes = read_codes(client, options, ui).await?;
+    let contest = options.contest.as_str();
+    let (codes, base_url) = read_codes(client, options, ui).await?;
+    let shared = client.contest(contest).await.ok().and_then(|contest| contest.shared_address());
+    if shared.is_some_and(|shared| shared.follows_network) {
+        report!("note: these addresses work only in this network; the codes themselves work in any");
+    }
     if matches!(ui.format, OutputFormat::Json | OutputFormat::Yaml) {
-        return Ok(ui.print_json_or_yaml(&json!({ "contest": options.contest, "codes": codes })).map(drop)?);
+        let describe = |(number, code): (u32, &String)| json!({ "number": number, "code": code, "address": format!("{base_url}{}", code_path(contest, code)) });
+        let codes: Vec<_> = (options.from..).zip(&codes).map(describe).collect();
+        return Ok(ui.print_json_or_yaml(&json!({ "contest": contest, "codes": codes })).map(drop)?);
     }
-    let is_csv = options.output.is_csv() || ui.format != OutputFormat::Name;
-    let mut text = if is_csv { "number,code,address\n".to_owned() } else { String::new() };
-    for NumberedCode { number, code, address } in codes {
-        text += &if is_csv { csv_line([number.to_string().as_str(), code.as_str(), address.as_str()]) } else { code };
-        text.push('\n');
+    if ui.format == OutputFormat::Name && !options.output.is_csv() {
+        return Ok(ui.print_line(codes.join("\n"))?);
     }
-    Ok(ui.print_text(&text)?)
+    Ok(ui.print_text(&format_codes("address", &base_url, contest, options.from, &codes))?)
 }
 
-async fn read_codes(client: &Client, options: &CodesOptions, ui: &Ui) -> Result<Vec<NumberedCode>, Failure> {
+/// Returns the codes, and the address at which phones reach Marea.
+async fn read_codes(client: &Client, options: &CodesOptions, ui: &Ui) -> Result<(Vec<String>, String), Failure> {
     let (contest, end) = (options.contest.as_str(), options.from.saturating_add(options.count));
     if end > MAX_CODES + 1 {
         return Err(Failure::usage(format!("codes have the numbers 1 to {MAX_CODES}")).hint("lower --count or --from"));
@@ -49,10 +44,8 @@ async fn read_codes(client: &Client, options: &CodesOptions, ui: &Ui) -> Result<
             }
             answer => check_answer(client, contest, answer).await?,
         };
-        let base = base_url.get_or_insert_with(|| choose_base_url(client, page.public_url.as_deref(), ui));
-        for (number, code) in (page.from..).zip(page.codes) {
-            codes.push(NumberedCode { number, address: format!("{base}{}", code_path(contest, &code)), code });
-        }
+        base_url.get_or_insert_with(|| choose_base_url(client, page.public_url.as_deref(), ui));
+        codes.extend(page.codes);
     }
-    Ok(codes)
+    Ok((codes, base_url.unwrap_or_default()))
 }

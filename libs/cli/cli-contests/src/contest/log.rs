@@ -4,9 +4,9 @@ mod pages;
 mod printer;
 
 use cli_base::{CommandResult, connect::RETRY_TIME, failure::Failure, options::OutputFormat, ui::Ui};
-use client::{Client, name_field_filter};
+use client::{Client, ROUND_PARAMETER, name_field_filter};
 use contests::{
-    Definition,
+    Definition, Round,
     export::{BallotTable, CsvWriter},
 };
 use document::csv::csv_line;
@@ -74,7 +74,12 @@ fn list_filters(options: &BallotLogOptions, definition: Option<&Definition>) -> 
     let times = [("since", options.since), ("until", options.until)];
     filters.extend(times.into_iter().filter_map(|(key, at)| Some((key.to_owned(), at?.to_string()))));
     filters.extend(options.verdict.iter().map(|verdict| ("verdict".to_owned(), verdict.clone())));
+    filters.extend(select_round(options.round));
     filters
+}
+
+fn select_round(round: Option<Round>) -> Vec<(String, String)> {
+    round.map(|round| (ROUND_PARAMETER.to_owned(), round.to_string())).into_iter().collect()
 }
 
 /// Creates the printer. Tables show fields in the order of the contest file, which only the definition has; without it,
@@ -88,7 +93,7 @@ pub async fn export(client: &Client, options: &ExportOptions, ui: &mut Ui) -> Co
     check_escape_option(options.escape_formulas, options.format == FileFormat::Csv)?;
     let definition = read_definition(client, &options.contest).await?;
     let is_secret = definition.as_ref().is_some_and(Definition::is_secret);
-    let mut pages = Pages::new(client, &options.contest, vec![], usize::MAX, is_secret);
+    let mut pages = Pages::new(client, &options.contest, select_round(options.round), usize::MAX, is_secret);
     match options.format {
         FileFormat::Csv => print_csv(pages, definition.as_ref().map(shown_columns), options.escape_formulas, ui).await,
         FileFormat::Json => print_array(pages, ui).await,

@@ -1,4 +1,4 @@
-//! `contest create`, `apply`, `rename` and `withdraw`: change contests on a server.
+//! `contest create`, `apply`, `copy`, `rename`, `remove-choice` and `withdraw`: change contests on a server.
 
 use std::slice;
 
@@ -11,7 +11,7 @@ use cli_base::{
 };
 use cli_platform::{check::print_verdict, sources::Sources};
 use cli_runs::problems::format_problem;
-use client::{Client, ContestSource, Error, PutContestOptions, StoredContest};
+use client::{Client, Contest, ContestSource, Error, PutContestOptions, StoredContest};
 use contests::{
     Definition,
     definition::{BallotField, VoterProof},
@@ -22,7 +22,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::{addresses::PublicPages, check_answer, contest_failure};
-use crate::options::{ApplyContestOptions, CreateContestOptions, RenameOptions};
+use crate::options::{ApplyContestOptions, CopyOptions, CreateContestOptions, RemoveChoiceOptions, RenameOptions};
 
 /// Result of storing a contest, as JSON and YAML show it.
 #[derive(Serialize)]
@@ -115,13 +115,8 @@ async fn print_stored(
 pub async fn rename(client: &Client, options: &RenameOptions, ui: &mut Ui) -> CommandResult {
     let RenameOptions { contest: name, old, new, .. } = options;
     let (contest, definition) = check_answer(client, name, client.contest_defined(name).await).await?;
-    let field = find_field(&definition, options)?;
-    if contest.owner().is_none() {
-        return Err(Failure::failed(format!(
-            "`{name}` comes from a file on the server, and can only be changed there"
-        ))
-        .hint("in that file, change the choice in `values`, and add `renamed: {OLD: NEW}` to its field"));
-    }
+    let field = find_field(&definition, old, options.field.as_ref())?;
+    refuse_file_contest(&contest, "change the choice in `values`, and add `renamed: {OLD: NEW}` to its field")?;
     let replace = |value: &String| if is_same_text(value, old) { new.clone() } else { value.clone() };
     let names: Vec<String> = field.field_type.values().iter().map(replace).collect();
     let renamed = definition.rename(&definition.title, &field.name, &names);
@@ -132,16 +127,51 @@ pub async fn rename(client: &Client, options: &RenameOptions, ui: &mut Ui) -> Co
     Ok(ui.print_result(&report, name, format_args!("renamed `{old}` to `{new}` in {name}; it keeps its votes"))?)
 }
 
-/// Returns the only field that lists the choice to rename.
-fn find_field<'d>(definition: &'d Definition, options: &RenameOptions) -> Result<&'d BallotField, Failure> {
-    let RenameOptions { contest, old, field: named, .. } = options;
-    let fields = definition.fields.iter().filter(|field| named.as_ref().is_none_or(|name| *name == field.name));
+pub async fn remove_choice(client: &Client, options: &RemoveChoiceOptions, ui: &mut Ui) -> CommandResult {
+    let RemoveChoiceOptions { contest: name, choice, .. } = options;
+    let (contest, definition) = check_answer(client, name, client.contest_defined(name).await).await?;
+    let field = find_field(&definition, choice, options.field.as_ref())?;
+    refuse_file_contest(&contest, "move the choice from `values` to a list `removed` of its field")?;
+    let changed = definition.remove_choice(&field.name, choice);
+    let changed = changed.map_err(|problems| Failure::failed(describe_problems(&problems)))?;
+    let source = ContestSource::File(changed.canonical_json());
+    check_answer(client, name, client.put_contest(name, source, PutContestOptions::default()).await).await?;
+    let report = json!({ "contest": name, "field": field.name, "removed": choice });
+    Ok(ui.print_result(&report, name, format_args!("removed `{choice}` from {name}; its ballots stay in the log"))?)
+}
+
+pub async fn copy(client: &Client, options: &CopyOptions, ui: &mut Ui) -> CommandResult {
+    let CopyOptions { contest, name, title } = options;
+    let (_, original) = check_answer(client, contest, client.contest_defined(contest).await).await?;
+    let copy = original.copy(name, title.as_ref().unwrap_or(&original.title));
+    let copy = copy.map_err(|problems| Failure::usage(describe_problems(&problems)))?;
+    let put_options = PutContestOptions { must_be_new: true, ..PutContestOptions::default() };
+    match client.put_contest(name, ContestSource::File(copy.canonical_json()), put_options).await {
+        Ok(stored) => print_stored(client, &stored, &copy, false, ui).await,
+        Err(error) if error.has_code("name-taken") => Err(Failure::from(error).hint("choose another name")),
+        Err(error) => Err(contest_failure(client, name, error).await),
+    }
+}
+
+/// Fails if a file on the server owns the contest. `change` says what to do in that file.
+fn refuse_file_contest(contest: &Contest, change: &str) -> CommandResult {
+    if contest.owner().is_some() {
+        return Ok(());
+    }
+    let message = format!("`{}` comes from a file on the server, and can only be changed there", contest.name);
+    Err(Failure::failed(message).hint(format_args!("in that file, {change}")))
+}
+
+/// Returns the only field that lists a choice, among all fields or the `named` one.
+fn find_field<'d>(definition: &'d Definition, old: &str, named: Option<&String>) -> Result<&'d BallotField, Failure> {
+    let contest = &definition.name;
+    let fields = definition.fields.iter().filter(|field| named.is_none_or(|name| *name == field.name));
     let found: Vec<&BallotField> =
         fields.filter(|field| field.field_type.values().iter().any(|value| is_same_text(value, old))).collect();
     match found.as_slice() {
         [field] => Ok(*field),
         [] => {
-            let place = named.as_ref().map(|name| format!(" in a field `{name}`")).unwrap_or_default();
+            let place = named.map(|name| format!(" in a field `{name}`")).unwrap_or_default();
             Err(Failure::failed(format!("`{contest}` has no choice `{old}`{place}"))
                 .hint(format_args!("list its choices with `{{marea}} contest show {contest}`")))
         }

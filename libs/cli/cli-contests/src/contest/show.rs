@@ -7,7 +7,7 @@ use cli_base::{
     ui::{Tone, Ui, escape_controls},
 };
 use client::{Client, Contest};
-use contests::{Audit, gate::ContestState};
+use contests::{Audit, Round, gate::ContestState};
 use serde_json::{Value, json};
 
 use super::check_answer;
@@ -68,8 +68,8 @@ pub async fn show(client: &Client, name: &str, ui: &mut Ui) -> CommandResult {
     Ok(ui.print_text(&manifests::to_yaml(&contest.more.into()))?)
 }
 
-pub async fn audit(client: &Client, name: &str, ui: &mut Ui) -> CommandResult {
-    let audit = check_answer(client, name, client.audit(name).await).await?;
+pub async fn audit(client: &Client, name: &str, round: Option<Round>, ui: &mut Ui) -> CommandResult {
+    let audit = check_answer(client, name, client.audit_round(name, round).await).await?;
     if ui.print_json_or_yaml(&audit)? {
         return Ok(());
     }
@@ -77,6 +77,7 @@ pub async fn audit(client: &Client, name: &str, ui: &mut Ui) -> CommandResult {
     ui.print_line(format_args!("{}: {settled}", escape_controls(&audit.contest)))?;
     audit_rows(&audit)
         .into_iter()
+        .filter(|(what, _)| *what != "replaced" || audit.totals.replaced > 0)
         .try_for_each(|(what, number)| ui.print_line(format_args!("  {what:<12} {number:>12}")))?;
     if audit.lost > 0 {
         ui.print_line(
@@ -86,7 +87,7 @@ pub async fn audit(client: &Client, name: &str, ui: &mut Ui) -> CommandResult {
     Ok(())
 }
 
-fn audit_rows(audit: &Audit) -> [(&'static str, String); 9] {
+fn audit_rows(audit: &Audit) -> [(&'static str, String); 10] {
     let totals = &audit.totals;
     let at_least = audit.in_flight.at_least;
     let in_flight = match audit.in_flight.at_most {
@@ -101,6 +102,7 @@ fn audit_rows(audit: &Audit) -> [(&'static str, String); 9] {
         ("duplicate", totals.duplicate.to_string()),
         ("conflicting", totals.conflicting.to_string()),
         ("over limit", totals.over_limit.to_string()),
+        ("replaced", totals.replaced.to_string()),
         ("dead", totals.dead.to_string()),
         ("in flight", in_flight),
         ("abandoned", audit.abandoned.to_string()),

@@ -49,7 +49,9 @@ pub async fn run(client: &Client, options: &StandingsOptions, ui: &mut Ui) -> Co
     let top = options.top().to_string();
     let top = (options.top() <= MAX_REQUESTED_ROWS).then_some(("top", top.as_str()));
     let tally = options.tally.as_deref().map(|tally| ("tally", tally));
-    let query: Vec<(&str, &str)> = top.into_iter().chain(tally).collect();
+    let round = options.round.map(|round| round.to_string());
+    let query: Vec<(&str, &str)> =
+        top.into_iter().chain(tally).chain(round.as_deref().map(|round| ("round", round))).collect();
     if !options.watch {
         return match client.standings(&options.contest, &query).await {
             Ok(standings) => print_standings(standings, options, None, ui),
@@ -67,7 +69,11 @@ pub async fn run(client: &Client, options: &StandingsOptions, ui: &mut Ui) -> Co
 /// contest's tallies.
 async fn explain_failure(client: &Client, error: client::Error, options: &StandingsOptions) -> Failure {
     let contest = &options.contest;
-    if options.tally.is_some() && error.status() == Some(404) && client.contest(contest).await.is_ok() {
+    if options.tally.is_some()
+        && options.round.is_none()
+        && error.status() == Some(404)
+        && client.contest(contest).await.is_ok()
+    {
         return Failure::from(error).hint(format_args!("list its tallies with `{{marea}} contest show {contest}`"));
     }
     contest_failure(client, contest, error).await
@@ -151,13 +157,18 @@ fn format_heading(standings: &Standings, tally: &str, ui: &Ui) -> (String, usize
         true => (Tone::Good, "final"),
         false => (state_tone(standings.state), standings.state.as_str()),
     };
-    let aside: Vec<String> =
-        [(totals.duplicate, "duplicate"), (totals.over_limit, "over limit"), (totals.dead, "dead")]
-            .into_iter()
-            .filter(|(count, _)| *count > 0)
-            .map(|(count, what)| format!(", {count} {what}"))
-            .collect();
+    let aside: Vec<String> = [
+        (totals.duplicate, "duplicate"),
+        (totals.over_limit, "over limit"),
+        (totals.replaced, "replaced"),
+        (totals.dead, "dead"),
+    ]
+    .into_iter()
+    .filter(|(count, _)| *count > 0)
+    .map(|(count, what)| format!(", {count} {what}"))
+    .collect();
     let (name, title) = (escape_controls(&standings.contest), escape_controls(&standings.title));
+    let name = if standings.round.is_first() { name } else { format!("{name}, round {}", standings.round) };
     let kind = standings.kind.as_str();
     let ballots = if totals.counted == 1 { kind.trim_end_matches('s') } else { kind };
     let fill_in =
@@ -169,15 +180,20 @@ fn ranking_table(ranking: &Ranking) -> Table {
     let mut titles = vec!["RANK".to_owned()];
     titles.extend(ranking.by.iter().map(|field| field.to_uppercase()));
     titles.push(describe_values(ranking).to_uppercase());
+    titles.extend(ranking.average.as_ref().map(|_| "SCORES".to_owned()));
     titles.push(String::new());
     let mut table = Table::new(&titles.iter().map(String::as_str).collect::<Vec<_>>());
     let most = ranking.rows.iter().map(|r| r.value).max().unwrap_or_default();
-    for row in &ranking.rows {
-        let mut cells = vec![row.rank.to_string().into()];
+    for row in ranking.list_all_rows() {
+        let mut cells = vec![row.format_rank().into()];
         cells.extend(row.key.iter().map(Into::into));
         // If the lowest value wins, the longest bar would mark the loser.
         let bar = if ranking.order.is_descending() { draw_bar(row.value, most) } else { String::new() };
-        cells.extend([row.format_value().into(), cell(Tone::Good, bar)]);
+        cells.push(row.format_value().into());
+        cells.extend(
+            ranking.average.as_ref().map(|_| row.count.map(|count| count.to_string()).unwrap_or_default().into()),
+        );
+        cells.push(cell(Tone::Good, bar));
         table.row(cells);
     }
     table
@@ -188,7 +204,8 @@ fn describe_values(ranking: &Ranking) -> String {
     let field = ranking.sum.as_ref().or(ranking.average.as_ref()).or(ranking.best.as_ref());
     let field = field.map(|field| format!(" of {field}")).unwrap_or_default();
     let order = if ranking.order.is_descending() { "" } else { " (lowest wins)" };
-    format!("{}{field}{order}", ranking.measure_name())
+    let dropped = if ranking.drop_extremes { " (without highest and lowest)" } else { "" };
+    format!("{}{field}{dropped}{order}", ranking.measure_name())
 }
 
 /// Describes the ballots that have no row, because the tally has reached its limit.

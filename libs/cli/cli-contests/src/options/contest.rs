@@ -7,10 +7,14 @@ use cli_base::{
     options::{CsvOutput, parse_encoding, parse_limit, parse_number},
     time::parse_time,
 };
+use contests::Round;
 use encoding_rs::Encoding;
 use jiff::Timestamp;
 
-use super::{ApplyContestOptions, CodesOptions, CreateContestOptions, RenameOptions};
+use super::{
+    ApplyContestOptions, ClearOptions, CodesOptions, CopyOptions, CreateContestOptions, RemoveChoiceOptions,
+    RenameOptions, RevealOptions,
+};
 
 /// Default of `--top`.
 const DEFAULT_ROWS: usize = 20;
@@ -32,6 +36,22 @@ pub enum ContestCommand {
     Apply(ApplyContestOptions),
     /// Rename a choice. It keeps its votes, and ballots with the old name still count for it.
     Rename(RenameOptions),
+    /// Remove a choice, such as a band that has cancelled. Its ballots stay in the log, but rankings leave it out.
+    RemoveChoice(RemoveChoiceOptions),
+    /// Create a contest with the rules and choices of another one. It has no votes, and codes of its own.
+    Copy(CopyOptions),
+    /// Clear the votes, for example after a rehearsal: start a new round at the same address, with the same codes.
+    ///
+    /// Everybody can vote again. The old round stays in the log; read it with `--round`. A closed contest then waits
+    /// until you open it.
+    Clear(ClearOptions),
+    /// Show which judge has not scored which choice.
+    Jury {
+        /// Name of the contest.
+        contest: String,
+    },
+    /// Reveal the next place of a closed contest on the big screen, from the last one to the winner.
+    Reveal(RevealOptions),
     /// Print single-use codes for a contest with `voters: code`, as CSV: number, code and address.
     ///
     /// A number always has the same code, so printing it again makes no new one. For further codes, use `--from`.
@@ -71,7 +91,16 @@ pub enum ContestCommand {
     ///
     /// This removes commands that were planned with `--at` for the same time or later. The times in the contest's file
     /// still apply: if `open.from` is later, the contest opens then, unless you close it `--at` exactly that time.
-    Close(GateOptions),
+    ///
+    /// If a jury lacks scores, the command says which. In a terminal, it then asks whether to close.
+    Close {
+        /// Contest and time.
+        #[command(flatten)]
+        when: GateOptions,
+        /// Close without asking, even if a jury lacks scores.
+        #[arg(long, short)]
+        yes: bool,
+    },
     /// Show the ranking of a contest.
     Standings(StandingsOptions),
     /// Print a Grafana dashboard with the standings of a contest, as JSON.
@@ -87,10 +116,13 @@ pub enum ContestCommand {
     /// If voters are devices or codes, ballots have no id and no time and are sorted by their content, so that nobody
     /// can link a voter to a choice.
     Log(BallotLogOptions),
-    /// Show what became of every accepted ballot: counted, duplicate, over the limit, or still queued.
+    /// Show what became of every accepted ballot: counted, duplicate, over the limit, replaced, or still queued.
     Audit {
         /// Name of the contest.
         contest: String,
+        /// Round to show, from 1; `contest clear` starts the next one [default: the current one].
+        #[arg(long, value_name = "N")]
+        round: Option<Round>,
     },
     /// Compare the ledger, the log and the counters of a contest (administrators only).
     Verify {
@@ -182,6 +214,9 @@ pub struct GateOptions {
 pub struct StandingsOptions {
     /// Name of the contest.
     pub contest: String,
+    /// Round to show, from 1; `contest clear` starts the next one [default: the current one].
+    #[arg(long, value_name = "N")]
+    pub round: Option<Round>,
     /// Show every change as it happens, until Ctrl-C.
     #[arg(long, short)]
     pub watch: bool,
@@ -214,6 +249,9 @@ pub struct BallotLogOptions {
     /// Only ballots with these field values.
     #[arg(value_name = "FIELD=VALUE", value_parser = parse_pair)]
     pub filters: Vec<(String, String)>,
+    /// Round to show, from 1; `contest clear` starts the next one [default: the current one].
+    #[arg(long, value_name = "N")]
+    pub round: Option<Round>,
     /// Only ballots cast at or after this time, for example 2026-12-01T00:00:00Z.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub since: Option<Timestamp>,
@@ -221,7 +259,7 @@ pub struct BallotLogOptions {
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub until: Option<Timestamp>,
     /// Only ballots with this verdict.
-    #[arg(long, value_parser = ["counted", "over_limit"])]
+    #[arg(long, value_parser = ["counted", "over_limit", "replaced"])]
     pub verdict: Option<String>,
     /// Maximum number of ballots, 0 for all [default: 50; in CSV, all].
     #[arg(long, value_parser = parse_limit)]
@@ -246,6 +284,9 @@ impl BallotLogOptions {
 pub struct ExportOptions {
     /// Name of the contest.
     pub contest: String,
+    /// Round to show, from 1; `contest clear` starts the next one [default: the current one].
+    #[arg(long, value_name = "N")]
+    pub round: Option<Round>,
     /// Format of the ballots.
     #[arg(long, value_enum, default_value_t)]
     pub format: FileFormat,

@@ -32,6 +32,15 @@ pub struct CreateContestOptions {
     /// When the audience sees the standings.
     #[arg(long, value_enum, default_value_t, value_name = "WHEN")]
     standings: VisibilityName,
+    /// Show the result at the close, instead of place by place with `contest reveal`.
+    #[arg(long)]
+    no_reveal: bool,
+    /// Number of judges, so that you are warned if one has sent nothing.
+    #[arg(long, value_name = "N", value_parser = parse_positive)]
+    judges: Option<u32>,
+    /// Leave out the highest and the lowest score of each choice that has three or more.
+    #[arg(long)]
+    drop_extremes: bool,
     /// Check everything and print the contest's file, but create nothing.
     #[arg(long)]
     pub dry_run: bool,
@@ -60,6 +69,10 @@ impl CreateContestOptions {
                 VisibilityName::AfterClose => Visibility::AfterClose,
                 VisibilityName::Never => Visibility::Never,
             },
+            reveal: self.no_reveal.then_some(false),
+            jury: None,
+            judges: self.judges,
+            drop_extremes: self.drop_extremes,
         }
     }
 }
@@ -74,7 +87,7 @@ enum TemplateName {
     SeveralChoices,
     /// Each voter gives each choice 1 to 5 stars; the best average wins.
     Stars,
-    /// Each judge gives each choice 0 to 10 points, with one decimal; the best average wins.
+    /// Each judge gives each choice 0 to 10 points, with one decimal, and may correct them; the best average wins.
     Judges,
 }
 
@@ -93,13 +106,13 @@ enum VoterProofName {
 /// When the audience sees the standings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, ValueEnum)]
 enum VisibilityName {
-    /// At all times.
+    /// While people vote.
     #[default]
     Live,
-    /// While the contest is closed.
+    /// After the close, when you reveal them.
     #[value(alias = "after_close")]
     AfterClose,
-    /// Never.
+    /// Only if you reveal them.
     Never,
 }
 
@@ -126,6 +139,50 @@ pub struct RenameOptions {
     /// Field with the choice [default: the only one that has it].
     #[arg(long)]
     pub field: Option<String>,
+}
+
+/// Options of `contest remove-choice`.
+#[derive(Debug, Args)]
+pub struct RemoveChoiceOptions {
+    /// Name of the contest.
+    pub contest: String,
+    /// Name of the choice.
+    pub choice: String,
+    /// Field with the choice [default: the only one that has it].
+    #[arg(long)]
+    pub field: Option<String>,
+}
+
+/// Options of `contest copy`.
+#[derive(Debug, Args)]
+pub struct CopyOptions {
+    /// Name of the contest.
+    pub contest: String,
+    /// Name of the copy.
+    pub name: String,
+    /// Question of the copy [default: the same].
+    #[arg(long)]
+    pub title: Option<String>,
+}
+
+/// Options of `contest clear`.
+#[derive(Debug, Args)]
+pub struct ClearOptions {
+    /// Name of the contest.
+    pub contest: String,
+    /// Do not ask for a confirmation.
+    #[arg(long, short)]
+    pub yes: bool,
+}
+
+/// Options of `contest reveal`.
+#[derive(Debug, Args)]
+pub struct RevealOptions {
+    /// Name of the contest.
+    pub contest: String,
+    /// Reveal this place and all worse ones; 1 is the winner [default: the next place].
+    #[arg(long, value_name = "N", value_parser = parse_positive)]
+    pub place: Option<u32>,
 }
 
 /// Options of `contest codes`.

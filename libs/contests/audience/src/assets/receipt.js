@@ -1,9 +1,20 @@
-// Opens the receipt once the ballot is decided. Until then, the page says that it is stored.
+// Shows the receipt once the ballot is decided. Until then, the page says that it is stored.
 const next = document.currentScript?.dataset.next ?? "";
 /** @param {number} pause */
 async function ask(pause) {
-  const response = await fetch(next, { method: "HEAD" }).catch(() => null);
-  if (response?.status === 200) location.replace(next);
-  else setTimeout(ask, pause, Math.min(2 * pause, 10000));
+  try {
+    const response = await fetch(next);
+    const page = new DOMParser().parseFromString(await response.text(), "text/html");
+    const main = page.querySelector("main");
+    if (response.status === 200 && main) {
+      document.querySelector("main")?.replaceWith(main);
+      document.title = page.title;
+      history.replaceState(null, "", next);
+      return;
+    }
+  } catch {
+    // The network of a hall comes and goes.
+  }
+  setTimeout(ask, pause, Math.min(2 * pause, 10000));
 }
 setTimeout(ask, 700, 1000);

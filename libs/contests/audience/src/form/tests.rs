@@ -8,7 +8,8 @@ fn create_contest(template: Template, choices: Vec<String>) -> Definition {
 }
 
 fn render(definition: &Definition) -> String {
-    let form = Form { definition, answers: &Answers::default(), notice: None, wrong_fields: &[] };
+    let answers = Answers::default();
+    let form = Form::new(definition, &answers);
     form.render(Texts::for_request(&HeaderMap::new())).markup.0
 }
 

@@ -14,5 +14,7 @@ fn every_language_keeps_the_placeholders() {
     for texts in LANGUAGES.iter() {
         let has_limits = texts.number_range.contains("{min}") && texts.number_range.contains("{max}");
         assert!(has_limits && texts.pick_several.contains("{max}") && texts.more_rows.contains("{count}"), "{texts:?}");
+        assert!(texts.unscored.contains("{count}") && texts.score_count.contains("{count}"), "{texts:?}");
+        assert!(texts.place.contains("{place}"), "{texts:?}");
     }
 }

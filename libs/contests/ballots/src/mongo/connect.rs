@@ -66,7 +66,7 @@ impl Store {
             cached_sums: super::sums::CachedSums::default(),
             down: AtomicBool::new(false),
             searches: ReadPermits::default(),
-            receipts: ReadPermits::default(),
+            receipts: super::receipts::Questions::default(),
             audits: ReadPermits::default(),
             database: database.clone(),
         }

@@ -54,31 +54,6 @@ pub(super) fn query_log<'a>(
     })
 }
 
-/// A row is logged before it is marked as over the limit. So a row without the mark counts only if it still has none
-/// after its batch has reached the ledger.
-pub(super) fn find_verdict<'a>(
-    store: &'a Store,
-    contest: &'a str,
-    id: &'a str,
-) -> BoxFuture<'a, Result<Option<bool>, Error>> {
-    Box::pin(async move {
-        let find_row = || {
-            store
-                .ballots
-                .find_one(doc! { "_id": format!("{contest}//{id}") })
-                .projection(doc! { "batch": 1, "over_limit": 1 })
-        };
-        let Some(row) = find_row().await? else { return Ok(None) };
-        if row.contains_key("over_limit") {
-            return Ok(Some(false));
-        }
-        if ledger::find_entry(store, contest, ledger::read_uuid(&row, "batch")?).await?.is_none() {
-            return Ok(None);
-        }
-        Ok(find_row().await?.map(|row| !row.contains_key("over_limit")))
-    })
-}
-
 /// Returns the possible `_id`s of ballots with this id, one per tenant. Skips from tenant to tenant in the index of
 /// `_id`, because ids have no index of their own.
 async fn list_row_ids(store: &Store, contest: &str, id: &str) -> Result<Vec<String>, Error> {
@@ -181,7 +156,7 @@ async fn filter_after(store: &Store, contest: &str, position: &LogPosition) -> R
     Ok(doc! { "time": { "$lt": time } })
 }
 
-fn read_row(document: &Document) -> Result<LoggedBallot, Error> {
+pub(super) fn read_row(document: &Document) -> Result<LoggedBallot, Error> {
     let text = |field| document.get_str(field).map(str::to_owned).map_err(|_| invalid_field(field));
     let fields = document.get_document("fields").map_err(|_| invalid_field("fields"))?;
     let values = fields.iter().filter_map(|(name, value)| {

@@ -208,3 +208,14 @@ pub async fn keys_registered_concurrently_get_one_number_each(log: Store) {
     assert!(longer.starts_with(&shorter), "{longer:?}, {shorter:?}");
     assert_eq!(longer.len(), 40);
 }
+
+pub async fn phones_that_ask_together_each_get_their_own_verdict(log: Store) {
+    let contest = contest("voters: {max_ballots: 1}\n");
+    let batch = TestBatch::new(&contest).ballot("a", "x", Some("v")).ballot("b", "y", Some("v"));
+    let verdicts = batch.insert(&*log).await;
+    log.write_entries(&[batch.entry(&verdicts)]).await.expect("written");
+    let found = join_all(["a", "b", "unknown", "a"].map(|id| log.find_decided(&contest.name, id))).await;
+    let counted: Vec<_> =
+        found.into_iter().map(|row| row.expect("an answer").map(|row| (row.id, row.counted))).collect();
+    assert_eq!(counted, [Some(("a".into(), true)), Some(("b".into(), false)), None, Some(("a".into(), true))]);
+}

@@ -50,7 +50,8 @@ contract! {
         a_voters_limit_restarts_in_the_next_period,
         keys_of_a_tally_are_registered_once_in_order,
         keys_registered_concurrently_get_one_number_each,
-        many_batches_are_inserted_in_one_call;
+        many_batches_are_inserted_in_one_call,
+        phones_that_ask_together_each_get_their_own_verdict;
     ledger_contract:
         the_first_entry_of_a_batch_is_final,
         entries_are_sorted_by_batch,

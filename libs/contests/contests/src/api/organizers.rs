@@ -7,7 +7,10 @@ use jiff::Timestamp;
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
 
-use crate::gate::{ContestState, Gate, GateStep};
+use crate::{
+    Round,
+    gate::{ContestState, Gate, GateStep},
+};
 
 /// A contest that was stored.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -50,6 +53,52 @@ pub struct GateCommand {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[schema(value_type = Option<String>, format = DateTime)]
     pub at: Option<Timestamp>,
+}
+
+/// Command to clear the votes of a contest.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RoundCommand {
+    /// The round after the current one. Sending the current one changes nothing, so a request can be repeated.
+    pub round: Round,
+}
+
+/// Command to reveal places of a closed contest.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct RevealCommand {
+    /// Best place to show, with all worse ones. 1 shows the winner. By default, the next place.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(minimum = 1)]
+    pub place: Option<u64>,
+}
+
+/// Address at which `marea up --share` serves the public pages.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct SharedAddress {
+    /// The address, without a slash at its end. Its start page leads to the open contest.
+    pub url: String,
+    /// True if the address changes when the computer moves to another network.
+    pub follows_network: bool,
+    /// Address before the last move. QR codes that were printed with it no longer work.
+    pub earlier_url: Option<String>,
+    /// Time of that move.
+    #[schema(value_type = Option<String>, format = DateTime)]
+    pub moved_at: Option<Timestamp>,
+}
+
+impl SharedAddress {
+    /// Returns the warning for an organizer during the day after a move.
+    pub fn describe_move(&self, now: Timestamp) -> Option<String> {
+        let is_recent = self.moved_at.is_some_and(|at| now.duration_since(at).as_hours() < 24);
+        let earlier = self.earlier_url.as_ref().filter(|_| is_recent)?;
+        Some(format!(
+            "The address for phones has changed from {earlier} to {}. Screens show the new one. QR codes that were \
+             printed before are outdated, but their codes still work when typed. Phones that voted by device at the \
+             old address could vote again.",
+            self.url
+        ))
+    }
 }
 
 /// Gate of a contest.

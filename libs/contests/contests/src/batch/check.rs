@@ -4,6 +4,7 @@ use super::{Batch, BatchHeader, DecodedBallot, FieldHeader};
 use crate::{
     ballot::{BallotFault, find_value_fault, missing_fault, parse_voter},
     definition::{BallotField, Definition, FieldType},
+    round::strip_round,
 };
 
 impl Definition {
@@ -18,7 +19,9 @@ impl Definition {
 
     /// Returns true if a decoded batch has this contest, revision and fields.
     pub fn matches_header(&self, header: &BatchHeader) -> bool {
-        header.contest == self.name && header.revision == self.revision() && header.fields == self.field_headers()
+        strip_round(&header.contest) == self.name
+            && header.revision == self.revision()
+            && header.fields == self.field_headers()
     }
 
     /// Checks one ballot of a decoded batch that passed [`Definition::matches_header`]. Ballots from a queue are

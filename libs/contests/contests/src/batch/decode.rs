@@ -12,7 +12,8 @@ use super::{
 };
 use crate::{
     ballot::{FieldValue, is_ballot_id},
-    definition::{ContestKind, ContestRevision, MAX_FIELDS, is_contest_name},
+    definition::{ContestKind, ContestRevision, MAX_FIELDS},
+    round::parse_log_name,
 };
 
 impl<'a> Batch<'a> {
@@ -137,7 +138,7 @@ fn read_time(cursor: &mut Cursor<'_>) -> Result<Timestamp, DecodeError> {
 
 fn read_contest(cursor: &mut Cursor<'_>) -> Result<String, DecodeError> {
     let name = cursor.read_text()?;
-    if is_contest_name(name) { Ok(name.to_owned()) } else { Err(DecodeError::Invalid("contest")) }
+    if parse_log_name(name).is_some() { Ok(name.to_owned()) } else { Err(DecodeError::Invalid("contest")) }
 }
 
 fn read_words(cursor: &mut Cursor<'_>) -> Result<Vec<String>, DecodeError> {

@@ -69,6 +69,8 @@ struct FieldJson<'a> {
     max_choices: Option<usize>,
     #[serde(skip_serializing_if = "Option::is_none")]
     renamed: Option<OrderedMap<'a, &'a str>>,
+    #[serde(skip_serializing_if = "<[String]>::is_empty")]
+    removed: &'a [String],
 }
 
 #[derive(Serialize)]
@@ -88,6 +90,8 @@ struct TallyJson<'a> {
     best: Option<&'a str>,
     #[serde(skip_serializing_if = "Order::is_descending")]
     order: Order,
+    #[serde(skip_serializing_if = "is_false")]
+    drop_extremes: bool,
 }
 
 #[derive(Serialize)]
@@ -116,6 +120,12 @@ struct VoterRulesJson<'a> {
     ignore_case: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     per: Option<&'a str>,
+    #[serde(skip_serializing_if = "is_false")]
+    corrections: bool,
+    #[serde(skip_serializing_if = "is_false")]
+    jury: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    judges: Option<u32>,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
@@ -166,6 +176,7 @@ fn field_json(field: &BallotField) -> FieldJson<'_> {
         decimals: Some(field.decimals).filter(|decimals| *decimals > 0),
         max_choices: field.max_choices,
         renamed: Some(renamed).filter(|renamed| !renamed.0.is_empty()),
+        removed: &field.removed,
     }
 }
 
@@ -200,6 +211,7 @@ fn tally_json<'a>(definition: &'a Definition, tally: &'a Tally) -> TallyJson<'a>
         average: measured.filter(|_| matches!(tally.measure, Measure::Average(_))),
         best: measured.filter(|_| matches!(tally.measure, Measure::Best(_))),
         order: tally.order,
+        drop_extremes: tally.drops_extremes,
     }
 }
 
@@ -213,6 +225,8 @@ pub(super) fn describe_counting(definition: &Definition, tally: &Tally) -> Strin
         }
     }
     let order = if matches!(tally.measure, Measure::Best(_)) { tally.order } else { Order::default() };
+    // With corrections, tallies are computed from the ballots each time.
+    tally.drops_extremes &= !definition.voters.corrections;
     let used = tally.by.iter().copied().chain(tally.measure.field());
     let decimals: Vec<u8> = used.map(|field| definition.fields[field].decimals).collect();
     let counting = (TallyJson { title: None, max_keys: None, order, ..tally_json(definition, &tally) }, decimals);
@@ -238,6 +252,9 @@ fn voters_json(definition: &Definition) -> Option<VoterRulesJson<'_>> {
         every: voters.every.map(duration::format),
         ignore_case: voters.ignores_case,
         per: voters.per.map(|field| field_name(definition, field)),
+        corrections: voters.corrections,
+        jury: voters.is_jury,
+        judges: voters.judges,
     })
 }
 

@@ -12,8 +12,16 @@ impl BallotField {
         let values = self.field_type.values();
         let listed = values.iter().find(|value| *value == text);
         let listed = listed.or_else(|| values.iter().find(|value| is_same_text(value, text)));
-        let renamed = || self.renamed.iter().find(|(old, _)| is_same_text(old, text)).map(|(_, new)| new);
-        listed.or_else(renamed).map(String::as_str)
+        listed.or_else(|| self.find_new_name(text).filter(|new| values.contains(new))).map(String::as_str)
+    }
+
+    fn find_new_name(&self, text: &str) -> Option<&String> {
+        self.renamed.iter().find(|(old, _)| is_same_text(old, text)).map(|(_, new)| new)
+    }
+
+    /// Returns true if a text means a removed value, in any spelling and under any earlier name.
+    pub fn is_removed(&self, text: &str) -> bool {
+        self.removed.iter().any(|removed| is_same_text(removed, text) || self.find_new_name(text) == Some(removed))
     }
 
     /// Returns the first name that a listed value had. It stays the same when the value is renamed.

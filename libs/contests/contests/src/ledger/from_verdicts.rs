@@ -2,11 +2,14 @@
 
 use std::{borrow::Cow, collections::HashMap};
 
-use super::{BallotVerdict, Increment, KEY_SEPARATOR, LedgerEntry, combine_amounts, name_value_counters};
+use super::{
+    BallotVerdict, Increment, KEY_SEPARATOR, LedgerEntry, MAX_VALUE_COUNTERS, combine_amounts, list_value_counters,
+    versions::list_versions,
+};
 use crate::{
     ballot::FieldValue,
     batch::Batch,
-    definition::{BallotField, Condition, Definition, ExpectedValue, Measure, Order, Tally},
+    definition::{BallotField, Condition, Definition, ExpectedValue, Measure, Tally},
     spelling::{is_same_text, normalized},
 };
 
@@ -33,8 +36,10 @@ impl LedgerEntry {
             let pairs = batch.ballots.iter().zip(verdicts);
             pairs.filter(|(_, v)| **v == BallotVerdict::Counted).map(|(cast, _)| batch.values(cast))
         };
-        let mut increments: Vec<_> =
-            definition.tallies.iter().flat_map(|t| count_tally(t, &definition.fields, counted())).collect();
+        let mut increments: Vec<_> = match definition.voters.corrections {
+            true => list_versions(definition, batch, verdicts),
+            false => definition.tallies.iter().flat_map(|t| count_tally(t, &definition.fields, counted())).collect(),
+        };
         increments.sort();
         Ok(Self { increments, ..Self::without_increments(batch, verdicts) })
     }
@@ -71,23 +76,24 @@ impl LedgerEntry {
 }
 
 /// Returns what the ballots add to one tally, by key.
-fn count_tally<'b>(
+pub(crate) fn count_tally<'b>(
     tally: &Tally,
     fields: &[BallotField],
     ballots: impl Iterator<Item = &'b [FieldValue<'b>]>,
 ) -> Vec<Increment> {
-    let value_name = name_value_counters(tally);
+    let value_counters = list_value_counters(tally);
     let several = tally.by.iter().copied().find(|field| fields[*field].max_choices.is_some());
-    // The amount of the tally's own counter, and of the second one.
-    let mut amounts: HashMap<Cow<'b, str>, (i64, i64)> = HashMap::new();
+    // The amount of the tally's own counter, and of the further ones.
+    let mut amounts: HashMap<Cow<'b, str>, (i64, [Option<i64>; MAX_VALUE_COUNTERS])> = HashMap::new();
     for values in ballots.filter(|values| tally.conditions.iter().all(|c| meets_condition(c, fields, values))) {
         let Some((amount, value)) = measure_ballot(tally, values) else { continue };
         let mut add = |choice| {
-            let combine = |(sum, old): &mut (i64, i64)| {
-                (*sum, *old) =
-                    (*sum + amount, value_name.as_ref().map_or(0, |name| combine_amounts(name, *old, value)));
-            };
-            amounts.entry(tally_key(tally, values, choice)).and_modify(combine).or_insert((amount, value));
+            let (sum, further) = amounts.entry(tally_key(tally, values, choice)).or_default();
+            *sum += amount;
+            for (counter, old) in value_counters.iter().zip(further) {
+                let new = counter.sign * value;
+                *old = Some(old.map_or(new, |old| combine_amounts(&counter.name, old, new)));
+            }
         };
         match several.map(|field| (field, values.get(field))) {
             Some((field, Some(FieldValue::Text(text)))) => {
@@ -97,8 +103,10 @@ fn count_tally<'b>(
         }
     }
     let mut increments = Vec::with_capacity(amounts.len());
-    for (key, (amount, value)) in amounts {
-        increments.extend(value_name.clone().map(|tally| Increment { tally, key: key.to_string(), amount: value }));
+    for (key, (amount, further)) in amounts {
+        for (counter, amount) in value_counters.iter().zip(further.into_iter().flatten()) {
+            increments.push(Increment { tally: counter.name.clone(), key: key.to_string(), amount });
+        }
         increments.push(Increment { tally: tally.name.clone(), key: key.into_owned(), amount });
     }
     increments
@@ -114,18 +122,17 @@ fn meets_condition(condition: &Condition, fields: &[BallotField], values: &[Fiel
     }
 }
 
-/// Returns a ballot's amounts for the tally's own counter and for the second one. `None` if it has no value for an
+/// Returns a ballot's amount for the tally's own counter, and its value for the further ones. `None` if it has no value for an
 /// average or a best value.
 fn measure_ballot(tally: &Tally, values: &[FieldValue<'_>]) -> Option<(i64, i64)> {
     let number = match tally.measure.field().and_then(|field| values.get(field)) {
         Some(FieldValue::Integer(number)) => Some(*number),
         _ => None,
     };
-    match (tally.measure, tally.order) {
-        (Measure::Count, _) => Some((1, 0)),
-        (Measure::Sum(_), _) => Some((number.unwrap_or(0), 0)),
-        (Measure::Best(_), Order::Ascending) => Some((1, -number?)),
-        (Measure::Best(_) | Measure::Average(_), _) => Some((1, number?)),
+    match tally.measure {
+        Measure::Count => Some((1, 0)),
+        Measure::Sum(_) => Some((number.unwrap_or(0), 0)),
+        Measure::Best(_) | Measure::Average(_) => Some((1, number?)),
     }
 }
 

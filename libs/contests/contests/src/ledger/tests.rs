@@ -164,8 +164,11 @@ fn count_batch(definition: &Definition, lines: &[&str]) -> LedgerEntry {
 fn show_rankings(definition: &Definition, entries: &[LedgerEntry]) -> BTreeMap<String, String> {
     let mut counts = crate::standings::Counts::default();
     entries.iter().for_each(|entry| counts.add_entry(entry));
-    let status =
-        crate::standings::StandingsStatus { state: crate::gate::ContestState::Open, settled: true, version: 1 };
+    let status = crate::standings::StandingsStatus {
+        settled: true,
+        version: 1,
+        ..crate::standings::StandingsStatus::new(crate::gate::ContestState::Open)
+    };
     let json = serde_json::to_string(&crate::Standings::rank(definition, &counts, status, Default::default())).unwrap();
     let show = |row: &crate::standings::RankingRow| format!("{} {} {}", row.rank, row.key.concat(), row.format_value());
     let tallies = serde_json::from_str::<crate::Standings>(&json).unwrap().tallies.into_iter();

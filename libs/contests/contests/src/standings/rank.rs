@@ -3,22 +3,32 @@
 use std::collections::BTreeMap;
 
 use super::{
-    Counts, Ranking, RankingRow, Standings, Totals,
-    rows::{AVERAGE_DECIMALS, list_rows},
+    Counts, Ranking, RankingRow, Reveal, Standings, Totals,
+    rows::{AVERAGE_DECIMALS, KeyValue, choose_shown_decimals, list_rows},
 };
 use crate::{
+    Round,
+    corrections::Corrections,
     decimal,
     definition::{BallotField, Definition, Measure, Order, Tally},
     gate::ContestState,
     ledger::{KEY_SEPARATOR, LedgerEntry, combine_amounts},
-    spelling::normalized,
+    spelling::{is_same_text, normalized},
 };
 
 impl Totals {
-    /// Returns the number of valid ballots that arrived: counted, duplicate or over limit. The ballot log may hold
-    /// fewer, because it has no duplicates.
+    /// Returns the number of valid ballots that arrived: counted, duplicate, over limit or replaced. The ballot log
+    /// may hold fewer, because it has no duplicates.
     pub fn received(&self) -> u64 {
-        self.counted + self.duplicate + self.over_limit
+        self.counted + self.duplicate + self.over_limit + self.replaced
+    }
+
+    /// Moves the ballots that do not count out of `counted`. The ledger has them there, because its entries never change.
+    pub fn apply_corrections(&mut self, corrections: &Corrections<'_>) {
+        self.replaced = corrections.count_replaced().min(self.counted);
+        let excess = corrections.excess.min(self.counted - self.replaced);
+        self.counted -= self.replaced + excess;
+        self.over_limit += excess;
     }
 
     /// Adds one entry.
@@ -30,6 +40,7 @@ impl Totals {
             conflicting: entry.conflicting,
             over_limit: entry.over_limit,
             dead: entry.dead,
+            replaced: 0,
         });
     }
 
@@ -80,6 +91,17 @@ pub struct StandingsStatus {
     pub settled: bool,
     /// Version of the counters: their number of batches.
     pub version: u64,
+    /// Round of the counters.
+    pub round: Round,
+    /// Best place that the organizer has revealed.
+    pub revealed_from: Option<u64>,
+}
+
+impl StandingsStatus {
+    /// Returns the status of a first round that is not settled.
+    pub const fn new(state: ContestState) -> Self {
+        Self { state, settled: false, version: 0, round: Round::FIRST, revealed_from: None }
+    }
 }
 
 /// Selects a part of the standings.
@@ -101,8 +123,16 @@ impl Standings {
         status: StandingsStatus,
         filter: StandingsFilter<'_>,
     ) -> Self {
+        let mut totals = counts.totals;
+        let recounted = definition.voters.corrections.then(|| {
+            let corrections = Corrections::read(definition, &counts.counters);
+            totals.apply_corrections(&corrections);
+            corrections.recount(definition)
+        });
+        let counters = recounted.as_ref().unwrap_or(&counts.counters);
+        let is_revealing = definition.has_reveal() && status.state == ContestState::Closed;
         let wanted = definition.tallies.iter().filter(|t| filter.tally.is_none_or(|name| name == t.name));
-        let ranked = |t: &Tally| (t.name.clone(), rank_tally(definition, t, &counts.counters, filter.top));
+        let ranked = |t: &Tally| (t.name.clone(), rank_tally(definition, t, counters, filter.top));
         Self {
             contest: definition.name.clone(),
             title: definition.title.clone(),
@@ -112,11 +142,23 @@ impl Standings {
             r#final: status.state == ContestState::Closed && status.settled,
             settled: status.settled,
             version: status.version,
-            totals: counts.totals,
+            totals,
             board: definition.tallies.get(definition.board).map(|t| t.name.clone()).unwrap_or_default(),
             tallies: wanted.map(ranked).collect(),
+            round: status.round,
+            hidden: definition.hides_standings(status.state, status.revealed_from),
+            reveal: is_revealing.then(|| find_next_step(definition, counters, status.revealed_from)),
         }
     }
+}
+
+/// Finds the worst place on the big screen that is still hidden. Choices without ballots follow the last row.
+fn find_next_step(definition: &Definition, counters: &BTreeMap<String, i64>, shown_from: Option<u64>) -> Reveal {
+    let top = Some(definition.count_screen_rows());
+    let board = rank_tally(definition, &definition.tallies[definition.board], counters, top);
+    let empty_place = (board.rows.is_empty() || !board.without_ballots.is_empty()).then_some(board.size as u64 + 1);
+    let places = board.rows.iter().map(|row| row.rank).chain(empty_place);
+    Reveal { shown_from, next: places.filter(|place| shown_from.is_none_or(|shown| *place < shown)).max() }
 }
 
 fn rank_tally(definition: &Definition, tally: &Tally, counters: &BTreeMap<String, i64>, top: Option<usize>) -> Ranking {
@@ -124,21 +166,35 @@ fn rank_tally(definition: &Definition, tally: &Tally, counters: &BTreeMap<String
     let (mut sorted, others) = list_rows(tally, &key_fields, counters);
     // The sort is stable and rows are ordered by key, so equal values stay ordered by key.
     match tally.order {
-        Order::Descending => sorted.sort_by(|(_, one), (_, other)| other.compare(*one)),
-        Order::Ascending => sorted.sort_by(|(_, one), (_, other)| one.compare(*other)),
+        Order::Descending => sorted.sort_by(|one, other| other.value.compare(one.value)),
+        Order::Ascending => sorted.sort_by(|one, other| one.value.compare(other.value)),
     }
     let measured = tally.measure.field().and_then(|field| definition.fields.get(field));
-    let added_decimals = if matches!(tally.measure, Measure::Average(_)) { AVERAGE_DECIMALS } else { 0 };
-    let decimals = measured.map_or(0, |field| field.decimals) + added_decimals;
-    let (mut rows, mut rank) = (Vec::new(), 1);
-    for (position, (key, value)) in sorted.iter().take(top.unwrap_or(usize::MAX)).enumerate() {
-        if position > 0 && sorted[position - 1].1.compare(*value).is_ne() {
+    let own_decimals = measured.map_or(0, |field| field.decimals);
+    let is_average = matches!(tally.measure, Measure::Average(_));
+    let added_decimals = if is_average { AVERAGE_DECIMALS } else { 0 };
+    let shown_decimals = is_average.then(|| choose_shown_decimals(&sorted, own_decimals));
+    let top = top.unwrap_or(usize::MAX);
+    let mut rows = Vec::new();
+    let mut rank = 1;
+    for (position, KeyValue { key, value, amount }) in sorted.iter().take(top).enumerate() {
+        if position > 0 && sorted[position - 1].value.compare(*value).is_ne() {
             rank = position as u64 + 1;
         }
-        // One part per field. Without fields, the key has no part, but splitting an empty text returns one.
-        let key = key.split(KEY_SEPARATOR).zip(&key_fields).map(|(part, field)| show_key_part(part, field)).collect();
-        rows.push(RankingRow { key, value: value.round(added_decimals), decimals, rank });
+        rows.push(RankingRow {
+            // One part per field. Without fields, the key has no part, but splitting an empty text returns one.
+            key: key.split(KEY_SEPARATOR).zip(&key_fields).map(|(part, field)| show_key_part(part, field)).collect(),
+            value: value.round(added_decimals),
+            decimals: own_decimals + added_decimals,
+            rank,
+            count: is_average.then_some(amount.unsigned_abs()),
+            text: shown_decimals.map(|shown| decimal::format(value.round(shown - own_decimals), shown)),
+        });
     }
+    // Beyond the limit of keys, a choice may have ballots but no row.
+    let choices = definition.list_choices(tally).into_iter().filter(|_| others.is_none());
+    let without_ballots = choices.filter(|choice| sorted.iter().all(|row| !is_same_text(&row.key, choice)));
+    let without_ballots = without_ballots.take(top - rows.len()).map(str::to_owned).collect();
     let name_if = |is_used: bool| measured.filter(|_| is_used).map(|field| field.name.clone());
     Ranking {
         by: key_fields.iter().map(|field| field.name.clone()).collect(),
@@ -149,6 +205,8 @@ fn rank_tally(definition: &Definition, tally: &Tally, counters: &BTreeMap<String
         others,
         size: sorted.len(),
         rows,
+        without_ballots,
+        drop_extremes: tally.drops_extremes,
     }
 }
 

@@ -6,7 +6,7 @@ fn counts(values: &[(&str, i64)]) -> Counts {
     Counts { counters: values.iter().map(|(name, v)| (counter(name), *v)).collect(), ..Counts::default() }
 }
 
-const OPEN: StandingsStatus = StandingsStatus { state: ContestState::Open, settled: true, version: 7 };
+const OPEN: StandingsStatus = StandingsStatus { settled: true, version: 7, ..StandingsStatus::new(ContestState::Open) };
 
 fn ranks(ranking: &Ranking) -> Vec<(u64, String, i64)> {
     ranking.rows.iter().map(|r| (r.rank, r.key.join("/"), r.value)).collect()
@@ -43,7 +43,7 @@ fn a_filter_selects_tally_and_rows_and_keeps_the_total_size() {
 #[test]
 fn only_closed_and_settled_standings_are_final() {
     let of = |state, settled| {
-        let status = StandingsStatus { state, settled, version: 1 };
+        let status = StandingsStatus { settled, version: 1, ..StandingsStatus::new(state) };
         Standings::rank(&samples::bands(), &Counts::default(), status, StandingsFilter::default()).r#final
     };
     assert_eq!(
@@ -85,5 +85,8 @@ fn the_only_row_of_a_tally_without_fields_has_an_empty_key() {
     let file = "name: a\ntitle: A\nkind: votes\nfields: {x: {type: string}}\ntallies: {all: {by: []}}\n";
     let definition = crate::Definition::parse(file).expect("a contest");
     let standings = Standings::rank(&definition, &counts(&[("all/", 3)]), OPEN, StandingsFilter::default());
-    assert_eq!(standings.tallies["all"].rows, [RankingRow { key: vec![], value: 3, decimals: 0, rank: 1 }]);
+    assert_eq!(
+        standings.tallies["all"].rows,
+        [RankingRow { key: vec![], value: 3, decimals: 0, rank: 1, count: None, text: None }]
+    );
 }

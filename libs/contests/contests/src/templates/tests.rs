@@ -7,12 +7,14 @@ fn answers(template: Template, choices: &[&str]) -> TemplateAnswers {
 }
 
 #[test]
-fn every_template_counts_one_ballot_per_device_and_keeps_texts_as_they_are() {
+fn every_template_counts_one_ballot_per_device_is_revealed_and_keeps_texts_as_they_are() {
     for template in [Template::OneChoice, Template::SeveralChoices, Template::Stars, Template::Judges] {
         let contest = answers(template, &["no", " 1984 ", "a: [b]"]).to_definition("songs").unwrap();
         assert_eq!(contest.title, "Best: \"song\" #1?");
         assert_eq!(contest.fields[0].field_type.values(), ["no", "1984", "a: [b]"]);
-        assert!(contest.voters.ignores_case && contest.voters.max_ballots == Some(1) && contest.is_hidden("voter"));
+        let is_jury = template == Template::Judges;
+        assert!(contest.voters.ignores_case && contest.has_reveal() && contest.is_hidden("voter") != is_jury);
+        assert_eq!((contest.voters.max_ballots, contest.voters.corrections), ((!is_jury).then_some(1), is_jury));
         let is_rating = matches!(template, Template::Stars | Template::Judges);
         assert_eq!(contest.tallies[0].measure == Measure::Average(1), is_rating);
         assert_eq!(contest.voters.per.is_some(), is_rating);
@@ -37,4 +39,17 @@ fn a_choice_keeps_its_first_name_through_several_renames() {
     assert_eq!((back.fields[0].find_choice("Luna"), back.fields[0].original_name("Lnua")), (Some("Lnua"), "Lnua"));
     assert!(rename(&first, ["Sol", "Lnua"]).is_err(), "a swap would move votes");
     assert!(rename(&second, ["Luna", "Lnua"]).is_err());
+}
+
+#[test]
+fn the_answers_of_a_stored_contest_give_the_same_contest_again() {
+    let stored = Definition::parse(
+        "name: songs\ntitle: 'Best: \"song\" #1?'\nkind: scores\nfields:\n  choice: {type: string, values: [a]}\n  \
+         score: {type: decimal, decimals: 1, min: 0, max: 10}\ntallies: {average: {by: [choice], average: score}}\n\
+         voters: {ignore_case: true, per: choice}\naudience: {voters: device, standings: live}\n",
+    )
+    .unwrap();
+    let mut again = answers(Template::Judges, &["a"]);
+    again.keep_rules_of(&stored);
+    assert_eq!(again.to_definition("songs").unwrap(), stored);
 }

@@ -4,6 +4,7 @@
 use bytes::Bytes;
 use contests::{ContestRevision, Definition, Gate, NumberedGate};
 use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
 
 use super::{Records, keys};
 use crate::Error;
@@ -12,6 +13,7 @@ const CURRENT: &str = "current";
 const WITHDRAWN: &str = "withdrawn";
 /// Exists until the first ballot. Contests of earlier versions lack it, because they may have ballots.
 const UNVOTED: &str = "unvoted";
+const REVEALED: &str = "revealed";
 const GATE_CHANGES: &str = "gates/";
 /// Maximum number of attempts to change a gate. Concurrent changes are rare, because people send the commands.
 const MAX_ATTEMPTS: usize = 32;
@@ -27,6 +29,15 @@ pub struct ContestChanges {
     pub redefined: Option<Timestamp>,
     /// Time of the gate's last command.
     pub commanded: Option<Timestamp>,
+}
+
+/// Progress of a reveal.
+#[derive(Serialize, Deserialize)]
+struct RevealRecord {
+    /// Number of the gate. After any further command, the reveal begins again.
+    gate: u32,
+    /// Best place that is shown.
+    place: u64,
 }
 
 /// Reason why [`Records::change_gate`] failed.
@@ -172,6 +183,19 @@ impl Records {
     /// Returns the gate of a contest. Empty before the first command.
     pub async fn read_gate(&self, name: &str) -> Result<Gate, Error> {
         Ok(self.read_last_gate(name).await?.gate)
+    }
+
+    /// Returns the gate with the progress of the reveal.
+    pub async fn read_revealed_gate(&self, name: &str) -> Result<NumberedGate, Error> {
+        let key = contest_key(check_name(name)?, REVEALED);
+        let (mut last, record) = futures::try_join!(self.read_last_gate(name), self.read::<RevealRecord>(&key))?;
+        last.gate.revealed_from = record.filter(|record| record.gate == last.number).map(|record| record.place);
+        Ok(last)
+    }
+
+    /// Records the best revealed place. It applies until the gate with this number changes.
+    pub async fn put_reveal(&self, name: &str, gate: u32, place: u64) -> Result<(), Error> {
+        self.put(&contest_key(check_name(name)?, REVEALED), &RevealRecord { gate, place }).await
     }
 
     /// Returns the gate if there are changes after number `known`. Without changes, needs only a single read.

@@ -1,13 +1,10 @@
 //! The codes of a contest, as a sheet to print and as CSV.
 
-use std::fmt::Write as _;
-
 use axum::{
     extract::{Path, Query},
     http::{HeaderMap, Uri},
     response::{IntoResponse as _, Response},
 };
-use document::csv::csv_line;
 use domain::Problem;
 use serde::Deserialize;
 
@@ -55,8 +52,9 @@ pub async fn show_sheet(
     let codes = reader.client.get_codes(&name, from, count).await?;
     let base_url = audience::find_base_url(codes.public_url.as_deref().unwrap_or_default(), &headers, &uri);
     let (sheet, signed_in) = (CodeSheet { contest, codes, base_url }, reader.signed_in);
+    let texts = audience::Texts::for_request(&headers);
     // Hundreds of QR codes would delay the votes that share this thread in `marea up`.
-    let rendered = tokio::task::spawn_blocking(move || organize::render_code_sheet(&sheet, signed_in)).await;
+    let rendered = tokio::task::spawn_blocking(move || organize::render_code_sheet(&sheet, texts, signed_in)).await;
     Ok(rendered.expect("rendering does not panic").into_response())
 }
 
@@ -73,10 +71,6 @@ pub async fn send_codes(
     };
     let codes = reader.client.get_codes(&name, from, count).await?;
     let base_url = audience::find_base_url(codes.public_url.as_deref().unwrap_or_default(), &headers, &uri);
-    let mut table = "number,code,url\n".to_owned();
-    for (number, code) in (codes.from..).zip(&codes.codes) {
-        let url = format!("{base_url}{}", audience::code_path(&name, code));
-        writeln!(table, "{number},{}", csv_line([code.as_str(), url.as_str()])).expect("a String takes any text");
-    }
+    let table = audience::format_codes("url", &base_url, &name, codes.from, &codes.codes);
     Ok(send_table(&format!("{name}-codes-{from}"), &table))
 }

@@ -1,6 +1,6 @@
 //! Creates a contest from a template, or shows a preview of it.
 
-use audience::{Answers, Notice, Texts};
+use audience::{Answers, Notice, Sheet, Texts, has_sheet};
 use axum::{
     Form,
     http::{HeaderMap, StatusCode},
@@ -8,8 +8,9 @@ use axum::{
 };
 use client::{Client, ContestSource, Error, PutContestOptions};
 use contests::{
-    Definition,
-    gate::ContestState,
+    Definition, Round,
+    definition::{MAX_JUDGES, VoterProof},
+    gate::{ContestState, POSTPONEMENT},
     templates::{Template, TemplateAnswers},
 };
 use domain::Problem;
@@ -25,12 +26,12 @@ use super::{
 };
 use crate::{
     error::PageError,
-    page::organize::{self, NewContestForm, POSTPONEMENT},
+    page::organize::{self, NewContestForm},
     session::PageReader,
 };
 
 /// Code of the API's error for a name that another contest has.
-const NAME_TAKEN: &str = "name-taken";
+pub(super) const NAME_TAKEN: &str = "name-taken";
 
 pub async fn show_form(reader: PageReader) -> Result<Markup, PageError> {
     // Leads to the login before anything is typed.
@@ -43,9 +44,13 @@ pub async fn show_form(reader: PageReader) -> Result<Markup, PageError> {
 pub async fn show_preview(reader: PageReader, headers: HeaderMap, Form(form): Form<NewContestForm>) -> Response {
     match check_form(&form) {
         Ok((_, definition)) => {
-            let (answers, notice) = (Answers::default(), Some(Notice::Preview));
-            let preview = audience::Form { definition: &definition, answers: &answers, notice, wrong_fields: &[] };
-            preview.render(Texts::for_request(&headers)).into_response()
+            let (definition, answers) = (&definition, &Answers::default());
+            let (texts, notice) = (Texts::for_request(&headers), Some(Notice::Preview));
+            let preview = match has_sheet(definition) {
+                true => Sheet { definition, round: Round::FIRST, voter: "", answers }.render(texts, notice, &[]),
+                false => audience::Form { notice, ..audience::Form::new(definition, answers) }.render(texts),
+            };
+            preview.into_response()
         }
         Err(problems) => show_form_again(&form, StatusCode::UNPROCESSABLE_ENTITY, &problems, &reader),
     }
@@ -88,7 +93,26 @@ fn check_form(form: &NewContestForm) -> Result<(TemplateAnswers, Definition), Ve
     }
     let name = if form.name.trim().is_empty() { derive_name(&title) } else { form.name.trim().to_owned() };
     let (template, voters, standings) = (form.template, form.voters, form.standings);
-    let answers = TemplateAnswers { template, title, choices, max_choices, voters, standings };
+    let mut judges = None;
+    if template == Template::Judges && voters != VoterProof::Anyone && !form.judges.trim().is_empty() {
+        match parse_number(&form.judges, MAX_JUDGES) {
+            Ok(number) => judges = Some(number),
+            Err(message) => problems.push(Problem::error("out_of_range", message).at("judges")),
+        }
+    }
+    let drop_extremes = form.drop_extremes && matches!(template, Template::Judges | Template::Stars);
+    let answers = TemplateAnswers {
+        template,
+        title,
+        choices,
+        max_choices,
+        voters,
+        standings,
+        judges,
+        drop_extremes,
+        reveal: None,
+        jury: None,
+    };
     match answers.to_definition(&name) {
         Ok(definition) if problems.is_empty() => Ok((answers, definition)),
         Ok(_) => Err(problems),

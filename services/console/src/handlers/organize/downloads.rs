@@ -6,9 +6,9 @@ use axum::{
     http::header,
     response::{IntoResponse as _, Response},
 };
-use client::{Client, Error, LogPage};
+use client::{Client, Error, LogPage, ROUND_PARAMETER};
 use contests::{
-    Definition,
+    Definition, Round,
     export::{BallotTable, CsvWriter},
 };
 use futures::{
@@ -30,31 +30,40 @@ const LINES_PER_PART: usize = 1_000;
 type Parts<T> = BoxStream<'static, Result<T, Error>>;
 
 #[derive(Debug, Deserialize)]
-pub struct RankingQuery {
+pub struct DownloadQuery {
     /// Name of the tally; `None` is the board.
     tally: Option<String>,
+    /// `None` is the current round.
+    round: Option<Round>,
 }
 
 pub async fn send_ranking(
     reader: PageReader,
     Path(name): Path<String>,
-    Query(asked): Query<RankingQuery>,
+    Query(asked): Query<DownloadQuery>,
 ) -> Result<Response, PageError> {
-    let query: Vec<_> = asked.tally.as_deref().map(|tally| ("tally", tally)).into_iter().collect();
+    let round = asked.round.map(|round| round.to_string());
+    let given = [("tally", &asked.tally), ("round", &round)];
+    let query: Vec<_> = given.iter().filter_map(|(key, value)| Some((*key, value.as_deref()?))).collect();
     let standings = reader.client.standings(&name, &query).await?;
     let tally = asked.tally.as_ref().unwrap_or(&standings.board);
     let ranking = standings.tallies.get(tally).ok_or_else(|| Error::Name { name: tally.clone() })?;
-    Ok(send_table(&format!("{}-{tally}", standings.contest), &CsvWriter::new(true).format_ranking(ranking)))
+    Ok(send_table(&name_file(&standings.contest, asked.round, tally), &CsvWriter::new(true).format_ranking(ranking)))
 }
 
 /// Sends the log page by page. An error on the first page is an error page. A later one aborts the response, so that
 /// the browser reports a failed download.
-pub async fn send_ballots(reader: PageReader, Path(name): Path<String>) -> Result<Response, PageError> {
+pub async fn send_ballots(
+    reader: PageReader,
+    Path(name): Path<String>,
+    Query(asked): Query<DownloadQuery>,
+) -> Result<Response, PageError> {
     let (_, definition) = reader.client.contest_defined(&name).await?;
-    let first = reader.client.ballots(&name, &[("limit", PAGE_SIZE)]).await?;
+    let log = LogReader { client: reader.client, name, round: asked.round };
+    let first = log.read_page(None).await?;
     let heading = format!("{BYTE_ORDER_MARK}{}", BallotTable::new(&definition, true).format_heading());
-    let file_name = format!("{}-ballots", definition.name);
-    let pages = stream_pages(reader.client, name, first);
+    let file_name = name_file(&definition.name, asked.round, "ballots");
+    let pages = log.stream_pages(first);
     let lines = if definition.is_secret() {
         stream::once(sort_ballots(definition, pages)).try_flatten().boxed()
     } else {
@@ -64,22 +73,38 @@ pub async fn send_ballots(reader: PageReader, Path(name): Path<String>) -> Resul
     Ok(send_file(&file_name, Body::from_stream(stream::iter([Ok(heading)]).chain(lines))))
 }
 
-fn stream_pages(client: Client, name: String, first: LogPage) -> Parts<LogPage> {
-    let further =
-        stream::try_unfold(first.next.clone(), move |cursor| read_next_page(client.clone(), name.clone(), cursor));
-    stream::iter([Ok(first)]).chain(further).boxed()
+fn name_file(contest: &str, round: Option<Round>, content: &str) -> String {
+    format!("{contest}-{}{content}", round.map(|round| format!("round-{round}-")).unwrap_or_default())
 }
 
-/// Returns the page at a cursor and the next cursor; `None` without a cursor.
-async fn read_next_page(
+/// Reads the log of one round.
+#[derive(Clone)]
+struct LogReader {
     client: Client,
     name: String,
-    cursor: Option<String>,
-) -> Result<Option<(LogPage, Option<String>)>, Error> {
-    let Some(cursor) = cursor else { return Ok(None) };
-    let page = client.ballots(&name, &[("limit", PAGE_SIZE), ("cursor", cursor.as_str())]).await?;
-    let next = page.next.clone();
-    Ok(Some((page, next)))
+    round: Option<Round>,
+}
+
+impl LogReader {
+    async fn read_page(&self, cursor: Option<&str>) -> Result<LogPage, Error> {
+        let round = self.round.map(|round| round.to_string());
+        let given = [("limit", Some(PAGE_SIZE)), ("cursor", cursor), (ROUND_PARAMETER, round.as_deref())];
+        let query: Vec<_> = given.into_iter().filter_map(|(key, value)| Some((key, value?))).collect();
+        self.client.ballots(&self.name, &query).await
+    }
+
+    fn stream_pages(self, first: LogPage) -> Parts<LogPage> {
+        let further = stream::try_unfold(first.next.clone(), move |cursor| self.clone().read_next_page(cursor));
+        stream::iter([Ok(first)]).chain(further).boxed()
+    }
+
+    /// Returns the page at a cursor and the next cursor; `None` without a cursor.
+    async fn read_next_page(self, cursor: Option<String>) -> Result<Option<(LogPage, Option<String>)>, Error> {
+        let Some(cursor) = cursor else { return Ok(None) };
+        let page = self.read_page(Some(&cursor)).await?;
+        let next = page.next.clone();
+        Ok(Some((page, next)))
+    }
 }
 
 /// Adds ballots to a table, and returns the lines that can be sent at once.

@@ -1,4 +1,4 @@
-//! Changes the question of a contest, and renames or adds choices.
+//! Changes the question of a contest, and renames, adds or removes choices.
 
 use axum::{
     Form,
@@ -24,7 +24,7 @@ pub async fn show_form(reader: PageReader, Path(name): Path<String>) -> Result<M
         revision: definition.revision().to_string(),
         title: definition.title.clone(),
         names: find_choice_field(&definition).map(|field| field.field_type.values().to_vec()).unwrap_or_default(),
-        added: String::new(),
+        ..EditForm::default()
     };
     Ok(organize::render_edit_form(&name, &form, &[], reader.signed_in))
 }
@@ -50,6 +50,7 @@ fn read_form(sent: Vec<(String, String)>) -> EditForm {
             "revision" => form.revision = text,
             "title" => form.title = text,
             "choice" => form.names.push(text),
+            "remove" => form.removed.extend(text.parse::<usize>()),
             "added" => form.added = text,
             _ => {}
         }
@@ -71,5 +72,8 @@ async fn store_names(reader: &PageReader, name: &str, form: &EditForm) -> Result
 
 fn apply_form(definition: &Definition, form: &EditForm) -> Result<Definition, Vec<Problem>> {
     let field = find_choice_field(definition).map_or("", |field| field.name.as_str());
-    definition.rename(form.title.trim(), field, &[form.names.clone(), split_lines(&form.added)].concat())
+    let renamed =
+        definition.rename(form.title.trim(), field, &[form.names.clone(), split_lines(&form.added)].concat())?;
+    let mut removed = form.removed.iter().filter_map(|position| form.names.get(*position));
+    removed.try_fold(renamed, |changed, name| changed.remove_choice(field, name.trim()))
 }

@@ -8,7 +8,7 @@ use axum::{
     http::{HeaderMap, HeaderValue, StatusCode, Uri},
     response::{IntoResponse as _, Redirect, Response},
 };
-use client::{Client, Contest, Error};
+use client::{Client, Error};
 use contests::Gate;
 use domain::Problem;
 use jiff::{SignedDuration, Timestamp};
@@ -34,6 +34,9 @@ pub struct GateForm {
     open: bool,
     /// Minutes until the command takes effect; `None` is now.
     minutes: Option<String>,
+    /// True to close even if a jury lacks scores.
+    #[serde(default)]
+    is_confirmed: bool,
 }
 
 pub async fn show_page(
@@ -71,11 +74,8 @@ async fn read_contest(client: &Client, name: &str) -> Result<ManagedContest, Err
     let (contest, definition) = defined?;
     // A contest can be closed even if its standings cannot be read.
     let standings = standings.ok();
-    Ok(ManagedContest { gate: parse_gate(&contest), contest, definition, standings, now: Timestamp::now() })
-}
-
-fn parse_gate(contest: &Contest) -> Gate {
-    contest.more.get("gate").and_then(|gate| Gate::deserialize(gate).ok()).unwrap_or_default()
+    let jury = if definition.voters.is_jury { client.jury(name).await.ok() } else { None };
+    Ok(ManagedContest { gate: contest.gate(), contest, definition, standings, jury, now: Timestamp::now() })
 }
 
 pub async fn set_gate(
@@ -85,13 +85,20 @@ pub async fn set_gate(
     uri: Uri,
     Form(form): Form<GateForm>,
 ) -> Result<Response, PageError> {
-    let at = match form.minutes.map(|minutes| parse_number(&minutes, MAX_MINUTES)).transpose() {
+    let at = match form.minutes.as_deref().map(|minutes| parse_number(minutes, MAX_MINUTES)).transpose() {
         Ok(minutes) => minutes.map(|minutes| Timestamp::now() + SignedDuration::from_mins(minutes.into())),
         Err(message) => {
             let problems = [Problem::error("out_of_range", message).at("minutes")];
             return show_with_problems(&reader, &name, &headers, &uri, &problems).await;
         }
     };
+    if !form.open && !form.is_confirmed {
+        // Most contests have no jury, and any contest must close even if `tally` does not answer.
+        let jury = tokio::time::timeout(GATE_TIMEOUT, reader.client.jury(&name)).await.ok().and_then(Result::ok);
+        if let Some(gaps) = jury.map(|jury| jury.describe_gaps()).filter(|gaps| !gaps.is_empty()) {
+            return Ok(organize::confirm_close(&name, &gaps, form.minutes.as_deref(), reader.signed_in).into_response());
+        }
+    }
     change_gate(&reader.client, &name, form.open, at).await?;
     Ok(Redirect::to(&organize::manage_path(&name)).into_response())
 }
@@ -110,9 +117,9 @@ pub async fn withdraw_contest(reader: PageReader, Path(name): Path<String>) -> R
 }
 
 /// Waits until the API shows a changed gate, for at most [`GATE_TIMEOUT`].
-async fn wait_for_gate(client: &Client, name: &str, is_changed: impl Fn(&Gate) -> bool + Send + Sync) {
+pub(super) async fn wait_for_gate(client: &Client, name: &str, is_changed: impl Fn(&Gate) -> bool + Send + Sync) {
     let wait = async {
-        while client.contest(name).await.is_ok_and(|contest| !is_changed(&parse_gate(&contest))) {
+        while client.contest(name).await.is_ok_and(|contest| !is_changed(&contest.gate())) {
             tokio::time::sleep(GATE_PAUSE).await;
         }
     };

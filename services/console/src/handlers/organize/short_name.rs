@@ -37,3 +37,8 @@ pub fn list_variants(name: &str) -> Vec<String> {
     let numbered = (2..=MAX_NUMBER).map(|number| format!("{name}-{number}"));
     iter::once(name.to_owned()).chain(numbered).chain([format!("{name}-{}", u16::from_be_bytes([high, low]))]).collect()
 }
+
+/// Returns the names to try for a copy of a contest.
+pub fn list_copy_names(name: &str) -> Vec<String> {
+    list_variants(&derive_name(name)).into_iter().filter(|variant| variant != name).collect()
+}

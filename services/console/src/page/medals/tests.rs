@@ -9,7 +9,7 @@ use super::*;
 fn standings(definition: &contests::Definition, counters: &[(&str, i64)]) -> Standings {
     let counters = counters.iter().map(|(name, value)| (name.replace('/', "\u{1f}"), *value)).collect();
     let counts = Counts { counters, ..Counts::default() };
-    let status = StandingsStatus { state: ContestState::Open, settled: true, version: 1 };
+    let status = StandingsStatus { settled: true, version: 1, ..StandingsStatus::new(ContestState::Open) };
     Standings::rank(definition, &counts, status, StandingsFilter::default())
 }
 

@@ -1,5 +1,6 @@
 //! A sheet of codes to print and cut into slips.
 
+use audience::Texts;
 use client::{Codes, Contest};
 use maud::{Markup, html};
 
@@ -21,11 +22,12 @@ pub struct CodeSheet {
     pub base_url: String,
 }
 
-/// Renders the page with the slips. Only they are printed.
-pub fn render_code_sheet(sheet: &CodeSheet, signed_in: bool) -> Markup {
+/// Renders the page with the slips. Only they are printed, in the language of `texts`.
+pub fn render_code_sheet(sheet: &CodeSheet, texts: &Texts, signed_in: bool) -> Markup {
     let CodeSheet { contest, codes, base_url } = sheet;
     let url = format!("{base_url}{}", audience::vote_path(&contest.name));
-    let short_address = url.split_once("://").map_or(url.as_str(), |(_, rest)| rest);
+    let shared = contest.shared_address();
+    let short_address = audience::shorten_address(base_url, &contest.name, shared.is_some());
     let (title, next) = (format!("Codes for {}", contest.title), codes.from as usize + codes.codes.len());
     let content = html! {
         div.unprinted {
@@ -36,13 +38,20 @@ pub fn render_code_sheet(sheet: &CodeSheet, signed_in: bool) -> Markup {
                 "sheet with " (next) "."
             }
             (render_local_warning(&url))
+            @if shared.is_some_and(|shared| shared.follows_network) {
+                p.reason.busy {
+                    "These QR codes contain this computer's address in the present network, and stop working in another "
+                    "one. Print them at the venue, or bring your own router. After a move, voters can still open the "
+                    "address on the big screen and type their codes."
+                }
+            }
             p.actions { a.button href=(manage_path(&contest.name)) { "Back to the contest" } }
         }
         ul.slips {
             @for (number, code) in (codes.from..).zip(&codes.codes) {
                 li {
                     (audience::draw_qr_code(&format!("{base_url}{}", audience::code_path(&contest.name, code))))
-                    div { strong dir="auto" { (contest.title) } span { (short_address) } code { (code) } small { (number) } }
+                    div { strong dir="auto" { (contest.title) } span { (texts.invite_to_scan()) } span { (short_address) } code { (code) } small { (number) } }
                 }
             }
         }

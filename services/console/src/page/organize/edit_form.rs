@@ -13,7 +13,11 @@ const TITLE: &str = "Change question and choices";
 /// Name, label and hint of each field.
 const FIELDS: [(&str, &str, &str); 3] = [
     ("title", "Question", ""),
-    ("choices", "Choices", "A renamed choice keeps its votes. Choices cannot be removed or reordered."),
+    (
+        "choices",
+        "Choices",
+        "A renamed choice keeps its votes. A removed one leaves the ranking; adding it again brings its votes back.",
+    ),
     ("added", "Add choices", "One per line."),
 ];
 
@@ -26,6 +30,8 @@ pub struct EditForm {
     pub title: String,
     /// Names of the existing choices, in their order.
     pub names: Vec<String>,
+    /// Positions of those that should be removed.
+    pub removed: Vec<usize>,
     /// One new choice per line.
     pub added: String,
 }
@@ -50,7 +56,12 @@ pub fn render_edit_form(contest: &str, form: &EditForm, problems: &[Problem], si
                 legend { (choices.label) }
                 (choices.render_description())
                 @for (index, name) in form.names.iter().enumerate() {
-                    input type="text" name="choice" value=(name) aria-label={ "Choice " (index + 1) } autocomplete="off" required;
+                    div.tick {
+                        input type="text" name="choice" value=(name) aria-label={ "Choice " (index + 1) } autocomplete="off" required;
+                        input #{ "f-remove-" (index) } type="checkbox" name="remove" value=(index) checked[form.removed.contains(&index)]
+                            aria-label={ "Remove " (name) };
+                        label for={ "f-remove-" (index) } { "Remove" }
+                    }
                 }
             }
             (added.render_lines(&form.added))

@@ -1,11 +1,16 @@
-//! The live part of the page that manages a contest: its state, and the buttons that open and close it.
+//! The live part of the page that manages a contest: its state, its jury, and the buttons that open, close and reveal it.
 
 use client::Contest;
-use contests::{Definition, Gate, Standings, gate::ContestState};
-use jiff::{SignedDuration, Timestamp};
+use contests::{
+    Definition, Gate, Standings,
+    gate::{ContestState, POSTPONEMENT},
+    jury::Jury,
+    standings::Reveal,
+};
+use jiff::Timestamp;
 use maud::{Markup, html};
 
-use super::manage_path;
+use super::{jury::render_jury, manage_path};
 use crate::{
     page::{format_number, standings::state_badge},
     time::render_time_left,
@@ -15,9 +20,8 @@ use crate::{
 pub const MAX_MINUTES: u32 = 7 * 24 * 60;
 /// Minutes that the form suggests.
 const DEFAULT_MINUTES: u32 = 5;
-/// Time until a contest opens if it waits for its organizer: a century. A closed contest would announce a result,
-/// whereas one with a planned opening is upcoming. The next command replaces the plan.
-pub const POSTPONEMENT: SignedDuration = SignedDuration::from_hours(100 * 365 * 24);
+/// Best place that one click can reveal together with all worse ones. The podium gets a click per place.
+const LAST_SKIPPED_PLACE: u64 = 4;
 
 /// A contest on the page that manages it.
 #[derive(Debug, Clone)]
@@ -30,6 +34,8 @@ pub struct ManagedContest {
     pub gate: Gate,
     /// Standings, of which the page shows only the totals; `None` if they could not be read.
     pub standings: Option<Standings>,
+    /// Progress of its judges; `None` if it has none, or that could not be read.
+    pub jury: Option<Jury>,
     /// Time of the request.
     pub now: Timestamp,
 }
@@ -51,12 +57,17 @@ impl ManagedContest {
 /// Renders the live part of the page.
 pub fn manage_live(managed: &ManagedContest) -> Markup {
     let (state, standings) = (managed.contest.state, managed.standings.as_ref());
+    let moved = managed.contest.shared_address().and_then(|shared| shared.describe_move(managed.now));
     html! {
+        @if let Some(warning) = moved.filter(|_| managed.definition.audience.is_some()) {
+            p #moved .reason.busy role="alert" data-key="moved" { (warning) }
+        }
         dl.facts {
             div { dt { "State" } dd #state { (state_badge(state, standings.is_some_and(|standings| standings.r#final))) } }
             @if let Some(standings) = standings {
                 div { dt { "Counted" } dd #counted { (format_number(standings.totals.counted)) } }
             }
+            @if !managed.gate.round.is_first() { div { dt { "Round" } dd #round { (managed.gate.round) } } }
             @if let Some(at) = managed.find_next_change() {
                 div {
                     dt { (if state == ContestState::Open { "Closes" } else { "Opens" }) }
@@ -71,6 +82,7 @@ pub fn manage_live(managed: &ManagedContest) -> Markup {
         } @else {
             p.soft { "Only the organizers of this contest and administrators can open and close it." }
         }
+        @if let Some(jury) = &managed.jury { (render_jury(jury)) }
     }
 }
 
@@ -99,7 +111,28 @@ fn render_commands(managed: &ManagedContest) -> Markup {
                 }
                 @if has_planned_close { (render_button("Keep open", true)) }
             } @else {
+                @if let Some((standings, reveal)) = managed.standings.as_ref().and_then(|all| Some((all, all.reveal?))) {
+                    (render_reveal(&managed.contest.name, reveal, standings.r#final))
+                }
                 (render_button("Open now", true))
+            }
+        }
+    }
+}
+
+fn render_reveal(contest: &str, reveal: Reveal, is_final: bool) -> Markup {
+    let Some(next) = reveal.next else { return html! { p.soft data-key="revealed" { "The winner is revealed." } } };
+    if reveal.shown_from.is_none() && !is_final {
+        return html! { p.soft data-key="counting" { "Counting the last ballots. Then you can reveal the result." } };
+    }
+    html! {
+        form.row method="post" action={ (manage_path(contest)) "/reveal" } data-key={ "reveal-" (next) } {
+            // Focused after the first step, so that Enter takes the next one.
+            button.primary type="submit" name="place" value=(next) autofocus[reveal.shown_from.is_some()] {
+                @if next == 1 { "Reveal the winner" } @else { "Reveal place " (next) }
+            }
+            @if next > LAST_SKIPPED_PLACE {
+                button type="submit" name="place" value=(LAST_SKIPPED_PLACE) { "Reveal all but the first three" }
             }
         }
     }

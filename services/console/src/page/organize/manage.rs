@@ -1,6 +1,6 @@
 //! The page that manages a contest. It shows no standings, because its reader may be connected to a projector.
 
-use contests::{Definition, definition::VoterProof};
+use contests::{Definition, Round, definition::VoterProof};
 use domain::Problem;
 use maud::{Markup, html};
 
@@ -15,6 +15,8 @@ use crate::page::{
 
 /// Number of codes that the form suggests.
 const DEFAULT_CODES: u32 = 60;
+/// Number of cleared rounds that have links.
+const MAX_EARLIER_ROUNDS: usize = 5;
 /// Name and label of each field.
 const FIELDS: [(&str, &str); 3] = [("minutes", "Minutes"), ("from", "First number"), ("count", "How many")];
 
@@ -40,7 +42,7 @@ pub fn render_manage_page(managed: &ManagedContest, base_url: &str, problems: &[
                 p.actions { a.button.primary href=(screen) target="_blank" rel="noopener" { "Big screen" } }
             }
             @if has_codes && can_change { section.part { (render_codes_form(&path)) } }
-            section.part { (render_downloads(definition, &path)) }
+            section.part { (render_downloads(definition, managed.gate.round, &path)) }
             @if can_change { section.part { (render_changes(managed, &path)) } }
         }
     };
@@ -79,7 +81,7 @@ fn render_codes_form(path: &str) -> Markup {
     }
 }
 
-fn render_downloads(definition: &Definition, path: &str) -> Markup {
+fn render_downloads(definition: &Definition, round: Round, path: &str) -> Markup {
     html! {
         h2 { "Downloads" }
         p.hint {
@@ -96,12 +98,23 @@ fn render_downloads(definition: &Definition, path: &str) -> Markup {
             }
             a.button href={ (path) "/ballots.csv" } { "Ballots as CSV" }
         }
+        @for earlier in std::iter::successors(round.previous(), |round| round.previous()).take(MAX_EARLIER_ROUNDS) {
+            p.hint {
+                "Round " (earlier) ", cleared: "
+                a href={ (path) "/ranking.csv?round=" (earlier) } { "ranking" } ", "
+                a href={ (path) "/ballots.csv?round=" (earlier) } { "ballots" }
+            }
+        }
     }
 }
 
 fn render_changes(managed: &ManagedContest, path: &str) -> Markup {
     html! {
         h2 { "Change" }
+        form.row method="post" action={ (path) "/copy" } {
+            a.button href={ (path) "/clear" } { "Clear votes" }
+            button type="submit" { "Copy contest" }
+        }
         @if managed.contest.owner().is_none() {
             p.hint { "This contest comes from a file in the folder of contests. Change or remove that file." }
         } @else {

@@ -18,7 +18,12 @@ const TEMPLATES: [RadioButton<Template>; 4] = [
     (Template::OneChoice, "one-choice", "One choice", "Each voter picks one."),
     (Template::SeveralChoices, "several-choices", "Several choices", "Each voter ticks several."),
     (Template::Stars, "stars", "Stars", "1 to 5 stars per choice. The best average wins."),
-    (Template::Judges, "judges", "Judges' scores", "0 to 10 per choice, with one decimal. The best average wins."),
+    (
+        Template::Judges,
+        "judges",
+        "Judges' scores",
+        "0 to 10 per choice, on a sheet that judges can correct. The best average wins.",
+    ),
 ];
 const VOTERS: [RadioButton<VoterProof>; 3] = [
     (VoterProof::Device, "device", "Once per device", "Stops casual repeats, but not a private window or a script."),
@@ -26,16 +31,17 @@ const VOTERS: [RadioButton<VoterProof>; 3] = [
     (VoterProof::Anyone, "anyone", "Anyone, any number of times", "Every ballot counts."),
 ];
 const STANDINGS: [RadioButton<Visibility>; 3] = [
-    (Visibility::Live, "live", "Live", "While people vote."),
-    (Visibility::AfterClose, "after_close", "After the close", "Until then, only the number of ballots."),
-    (Visibility::Never, "never", "Never", "Only for people with a token."),
+    (Visibility::Live, "live", "Live", "While people vote. After the close, you reveal them."),
+    (Visibility::AfterClose, "after_close", "After the close", "Only the number of ballots, until you reveal them."),
+    (Visibility::Never, "never", "Never", "Only for people with a token, unless you reveal them."),
 ];
 /// Name, label and hint of each field.
-const FIELDS: [(&str, &str, &str); 7] = [
+const FIELDS: [(&str, &str, &str); 8] = [
     ("title", "Question", ""),
     ("choices", "Choices", "One per line."),
     ("template", "Template", ""),
     ("max_choices", "Most choices per ballot", "Optional. By default, a voter may tick all."),
+    ("judges", "Number of judges", "Optional. You are then warned if a judge has sent nothing."),
     ("voters", "Who may vote", ""),
     ("standings", "When standings are public", ""),
     ("name", "Short name", "Optional. It ends the address for phones: lower-case letters, digits and hyphens."),
@@ -53,6 +59,10 @@ pub struct NewContestForm {
     pub template: Template,
     /// Highest number of choices per ballot; empty for all.
     pub max_choices: String,
+    /// Number of judges; empty if unknown.
+    pub judges: String,
+    /// True to leave out the highest and the lowest score.
+    pub drop_extremes: bool,
     /// What identifies a voter.
     pub voters: VoterProof,
     /// When people without a token see the standings.
@@ -65,7 +75,7 @@ pub struct NewContestForm {
 
 /// Renders the page with the form.
 pub fn render_new_form(form: &NewContestForm, problems: &[Problem], signed_in: bool) -> Markup {
-    let [title, choices, template, max_choices, voters, standings, name] =
+    let [title, choices, template, max_choices, judges, voters, standings, name] =
         FIELDS.map(|(name, label, hint)| Field { name, label, hint, problems });
     let content = html! {
         h1 { "New contest" }
@@ -76,6 +86,11 @@ pub fn render_new_form(form: &NewContestForm, problems: &[Problem], signed_in: b
             (choices.render_lines(&form.choices))
             (template.render_radios(&TEMPLATES, &form.template))
             div.several { (max_choices.render_line(&form.max_choices)) }
+            div.jury { (judges.render_line(&form.judges)) }
+            div.tick.averaged {
+                input #f-drop type="checkbox" name="drop_extremes" value="true" checked[form.drop_extremes];
+                label for="f-drop" { "Drop the highest and the lowest score" }
+            }
             (voters.render_radios(&VOTERS, &form.voters))
             (standings.render_radios(&STANDINGS, &form.standings))
             (name.render_line(&form.name))

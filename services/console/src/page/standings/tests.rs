@@ -15,7 +15,7 @@ fn numbers_have_thousands_separators() {
 #[test]
 fn averages_are_shown_with_all_decimals_and_their_order() {
     assert_eq!([123_450, -5, 0].map(|units| format_decimal(units, 2)), ["1,234.50", "−0.05", "0.00"]);
-    let rows = vec![RankingRow { key: vec!["a".into()], value: 450, decimals: 2, rank: 1 }];
+    let rows = vec![RankingRow { key: vec!["a".into()], value: 450, decimals: 2, rank: 1, count: None, text: None }];
     let (average, order) = (Some("rank".to_owned()), contests::definition::Order::Ascending);
     let ranking = Ranking { by: vec!["name".into()], average, order, size: 1, rows, ..Ranking::default() };
     let definition = contests::samples::bands();
@@ -28,7 +28,14 @@ fn averages_are_shown_with_all_decimals_and_their_order() {
 
 #[test]
 fn a_shared_lead_is_reported_as_tied() {
-    let row = |name: &str, rank| RankingRow { key: vec![name.to_owned(), String::new()], value: 3, decimals: 0, rank };
+    let row = |name: &str, rank| RankingRow {
+        key: vec![name.to_owned(), String::new()],
+        value: 3,
+        decimals: 0,
+        rank,
+        count: None,
+        text: None,
+    };
     let rows = vec![row("a", 1), row("b", 1), row("c", 3)];
     let ranking = Ranking { by: vec!["x".into(), "y".into()], size: 3, rows, ..Ranking::default() };
     assert_eq!(row_label(&ranking.rows[0].key), "a · none");
@@ -36,7 +43,11 @@ fn a_shared_lead_is_reported_as_tied() {
     let definition = contests::samples::bands();
     let tally = TitledTally { definition: &definition, name: "bands", ranking: &ranking };
     assert!(render_chart(tally).into_string().contains("<rect width=\"100.00%\""));
-    let situation = contests::standings::StandingsStatus { state: ContestState::Open, settled: true, version: 1 };
+    let situation = contests::standings::StandingsStatus {
+        settled: true,
+        version: 1,
+        ..contests::standings::StandingsStatus::new(ContestState::Open)
+    };
     let mut standings = Standings::rank(
         &definition,
         &contests::standings::Counts::default(),
@@ -50,7 +61,7 @@ fn a_shared_lead_is_reported_as_tied() {
 
 #[test]
 fn tables_name_missing_values_like_charts() {
-    let row = RankingRow { key: vec![String::new()], value: 3, decimals: 0, rank: 1 };
+    let row = RankingRow { key: vec![String::new()], value: 3, decimals: 0, rank: 1, count: None, text: None };
     let ranking = Ranking { by: vec!["comment".into()], size: 1, rows: vec![row], ..Ranking::default() };
     let definition = contests::samples::bands();
     let tally = TitledTally { definition: &definition, name: "comments", ranking: &ranking };

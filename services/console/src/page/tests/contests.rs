@@ -22,7 +22,7 @@ pub(super) fn contest_pages() -> [(&'static str, String); 8] {
         "tallies": { "names": { "by": ["name"] } }, "voters": { "required": true, "max_ballots": 1 },
     });
     let definition = Definition::parse(&text.to_string()).expect("a contest");
-    let situation = StandingsStatus { state: gate::ContestState::Open, settled: false, version: 1 };
+    let situation = StandingsStatus { settled: false, version: 1, ..StandingsStatus::new(gate::ContestState::Open) };
     let mut counts = Counts::default();
     counts.counters.insert(format!("names\u{1f}{EVIL}"), -7);
     let standings = Standings::rank(&definition, &counts, situation, StandingsFilter::default());
@@ -93,7 +93,7 @@ fn the_big_screen_and_the_embedded_page_have_no_forms_and_follow_the_standings()
     for (counter, value) in [("faculties/agronomy", 3), ("medals/agronomy/boxing", 3), ("faculties/engineering", 1)] {
         counts.counters.insert(counter.replace('/', "\u{1f}"), value);
     }
-    let status = StandingsStatus { state: gate::ContestState::Open, settled: false, version: 1 };
+    let status = StandingsStatus { settled: false, version: 1, ..StandingsStatus::new(gate::ContestState::Open) };
     let standings = Standings::rank(&definition, &counts, status, StandingsFilter::default());
     for (layout, view) in [(ContestLayout::Screen, "screen"), (ContestLayout::Embedded, "embed")] {
         assert_eq!(ContestLayout::parse(Some(view)), layout);
@@ -130,7 +130,7 @@ fn each_column_and_each_filter_of_a_log_has_a_title_of_its_own() {
 fn a_closed_contest_has_no_link_to_vote() {
     let definition = contests::samples::olympics();
     let page = |state| {
-        let status = StandingsStatus { state, settled: true, version: 1 };
+        let status = StandingsStatus { settled: true, version: 1, ..StandingsStatus::new(state) };
         let standings = Standings::rank(&definition, &Counts::default(), status, StandingsFilter::default());
         contest_page(&definition, &standings, ContestLayout::Page)
     };

@@ -6,14 +6,14 @@ use super::organizer::{MANAGE, Organizer};
 use crate::driver::Browser;
 
 /// Widths of windows in pixels.
-const LAPTOP: u32 = 1_280;
-const PROJECTOR: u32 = 1_600;
-const PHONE: u32 = 390;
+pub(super) const LAPTOP: u32 = 1_280;
+pub(super) const PROJECTOR: u32 = 1_600;
+pub(super) const PHONE: u32 = 390;
 /// Most clicks from the overview to the QR code.
 const MAX_CLICKS: u32 = 6;
 
 /// Saves a dark and a light screenshot if `MAREA_SCREENSHOTS` names a folder.
-async fn save_pictures(browser: &mut Browser, width: u32, name: &str) {
+pub(super) async fn save_pictures(browser: &mut Browser, width: u32, name: &str) {
     let Some(folder) = std::env::var_os("MAREA_SCREENSHOTS").map(PathBuf::from) else { return };
     std::fs::create_dir_all(&folder).expect("made");
     for (is_dark, scheme) in [(true, "dark"), (false, "light")] {
@@ -33,7 +33,7 @@ fn scan_code(picture: &[u8]) -> String {
     decoded.expect("a QR code").1
 }
 
-async fn sign_in(browser: &mut Browser, organizer: &Organizer) {
+pub(super) async fn sign_in(browser: &mut Browser, organizer: &Organizer) {
     browser.resize(LAPTOP).await;
     browser.go(&format!("{}/login", organizer.world.page)).await;
     browser.click("Token").await;
@@ -55,16 +55,17 @@ async fn create_contest(browser: &mut Browser) {
     save_pictures(browser, LAPTOP, "manage").await;
 }
 
-/// Votes in the current tab, and waits for a page with this heading.
-async fn vote(browser: &mut Browser, address: &str, choice: &str, outcome: &str) {
+/// Votes in the current tab, and waits for the confirmation.
+async fn vote(browser: &mut Browser, address: &str, choice: &str) {
     browser.resize(PHONE).await;
     browser.go(address).await;
     browser.click(choice).await;
     browser.assert_fits().await;
     save_pictures(browser, PHONE, "phone-form").await;
     browser.click("Vote").await;
-    browser.await_true(&format!("document.querySelector('h1')?.textContent === '{outcome}'")).await;
-    save_pictures(browser, PHONE, &format!("phone-{}", outcome.to_lowercase().replace(' ', "-"))).await;
+    browser.await_true("document.querySelector('h1')?.textContent === 'Counted'").await;
+    assert_eq!(browser.value("document.querySelector('.answer').textContent").await, choice);
+    save_pictures(browser, PHONE, "phone-counted").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -86,10 +87,11 @@ async fn an_organizer_holds_a_vote_in_which_each_phone_counts_once() {
 
     for choice in ["El Norte", "El Norte", "Luna de Xelajú"] {
         browser.open_private_tab().await;
-        vote(&mut browser, &address, choice, "Counted").await;
+        vote(&mut browser, &address, choice).await;
     }
-    // If this vote counted, the result would be a tie.
-    vote(&mut browser, &address, "Luna de Xelajú", "Already voted").await;
+    browser.go(&address).await;
+    browser.await_true("document.querySelector('h1').textContent === 'Already voted' && !document.forms.length").await;
+    save_pictures(&mut browser, PHONE, "phone-already-voted").await;
 
     browser.switch_to(&screen).await;
     browser.await_true("document.querySelector('footer b')?.textContent === '3'").await;
@@ -97,7 +99,9 @@ async fn an_organizer_holds_a_vote_in_which_each_phone_counts_once() {
     save_pictures(&mut browser, PROJECTOR, "screen-open").await;
     browser.switch_to(&laptop).await;
     browser.click("Close now").await;
-    browser.await_true("['closed', 'final'].includes(document.querySelector('#state')?.textContent)").await;
+    for step in ["Reveal place 3", "Reveal place 2", "Reveal the winner"] {
+        browser.click(step).await;
+    }
     browser.switch_to(&screen).await;
     browser.await_true("document.querySelector('.winner')?.textContent === 'Winner El Norte'").await;
     assert_eq!(browser.value("document.querySelector('footer b').textContent").await, "3");
@@ -121,6 +125,7 @@ async fn a_phone_votes_with_the_qr_code_of_a_slip() {
     browser.resize(LAPTOP).await;
     browser.click("Print codes").await;
     browser.await_true("document.querySelectorAll('.slips .qr').length === 60").await;
+    assert_eq!(browser.text().await.matches("Scan to vote").count(), 60);
     browser.go(&format!("{page}{MANAGE}/codes?from=1&count=12")).await;
     save_pictures(&mut browser, LAPTOP, "codes").await;
     browser.go(&format!("{page}{MANAGE}/codes?from=7&count=1")).await;
@@ -132,5 +137,8 @@ async fn a_phone_votes_with_the_qr_code_of_a_slip() {
     // Only this test serves the page and the API at two addresses.
     let address = address.replace(page, &organizer.world.api);
     browser.open_private_tab().await;
-    vote(&mut browser, &address, "Luna", "Counted").await;
+    vote(&mut browser, &address, "Luna").await;
+    browser.open_private_tab().await;
+    browser.go(&address).await;
+    browser.await_true("document.querySelector('h1').textContent === 'Already voted'").await;
 }

@@ -27,7 +27,7 @@ async fn frames_and_screens_show_no_standings_before_the_close() {
     let organizer = Organizer::new().await;
     organizer.create(&[("voters", "anyone"), ("standings", "after_close")]).await;
     organizer.vote("choice=Luna").await;
-    organizer.wait_for("/standings/best-song", "Luna").await;
+    organizer.wait_for("/standings/best-song?view=private", "Luna").await;
     for path in ["?view=embed", "/changes?view=embed", "/changes?view=screen"] {
         let path = format!("/standings/best-song{path}");
         for answer in [organizer.open(&path).await, organizer.world.open(&path).await] {
@@ -40,7 +40,7 @@ async fn frames_and_screens_show_no_standings_before_the_close() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_frame_shows_the_standings_at_the_close_and_hides_them_when_voting_goes_on() {
+async fn a_frame_shows_the_standings_after_the_reveal_and_hides_them_when_voting_goes_on() {
     let organizer = Organizer::new().await;
     organizer.create(&[("voters", "anyone"), ("standings", "after_close")]).await;
     let mut events = stream_text(organizer.world.open("/standings/best-song/events?view=embed").await);
@@ -48,6 +48,9 @@ async fn a_frame_shows_the_standings_at_the_close_and_hides_them_when_voting_goe
     let before = read_until(&mut events, ">1</strong>").await;
     assert!(!before.contains("Luna"), "{before}");
     organizer.send(&format!("{MANAGE}/gate"), &[("open", "false")]).await;
+    let closed = read_until(&mut events, ">final<").await;
+    assert!(!closed.contains("Luna"), "{closed}");
+    organizer.send(&format!("{MANAGE}/reveal"), &[("place", "1")]).await;
     read_until(&mut events, "Luna leads").await;
     organizer.send(&format!("{MANAGE}/gate"), &[("open", "true")]).await;
     read_until(&mut events, "the standings are hidden").await;

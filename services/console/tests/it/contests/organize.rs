@@ -90,7 +90,7 @@ async fn a_renamed_choice_keeps_its_votes_and_downloads_run_no_formulas() {
     let revision = ("revision", revision.expect("a revision"));
     let fields = [revision, ("title", "Song"), ("choice", "Moon"), ("choice", "=Sol"), ("added", "Mar")];
     assert_eq!(header(&organizer.send(&edit, &fields).await, "location"), MANAGE);
-    let ranking = "\u{feff}place,choice,count\n1,Moon,2\n2,'=Sol,1\n";
+    let ranking = "\u{feff}place,choice,count\n1,Moon,2\n2,'=Sol,1\n3,Mar,0\n";
     organizer.wait_for(&format!("{MANAGE}/ranking.csv"), ranking).await;
     let ballots = organizer.wait_for(&format!("{MANAGE}/ballots.csv"), ",'=Sol\n").await;
     assert_eq!(ballots.matches(",Moon\n").count(), 2, "{ballots}");
@@ -124,4 +124,21 @@ async fn printed_codes_vote_and_no_page_shows_the_order_of_their_ballots() {
     assert_eq!(organizer.wait_for(&format!("{MANAGE}/ballots.csv"), sorted).await, sorted);
     let (_, log) = organizer.read("/standings/best-song/ballots").await;
     assert!(log.contains("ballots.csv") && !log.contains("Luna") && !log.contains("<time"), "{log}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_copy_has_the_choices_but_no_votes_and_a_cleared_contest_waits_if_it_was_closed() {
+    let organizer = Organizer::new().await;
+    organizer.create(&[("voters", "anyone")]).await;
+    organizer.vote("choice=Luna").await;
+    let copy = header(&organizer.send(&format!("{MANAGE}/copy"), &[]).await, "location");
+    assert_eq!(copy, format!("{MANAGE}-2"));
+    organizer.wait_for(&format!("{copy}/ranking.csv"), "\n1,Luna,0\n1,'=Sol,0\n").await;
+    organizer.send(&format!("{MANAGE}/gate"), &[("open", "false")]).await;
+    for _double_click in 0..2 {
+        assert_eq!(organizer.send(&format!("{MANAGE}/clear"), &[("round", "2")]).await.status(), 303);
+    }
+    let page = organizer.wait_for(MANAGE, ">upcoming<").await;
+    assert!(page.contains("id=\"round\">2<") && page.contains("ranking.csv?round=1"), "{page}");
+    organizer.wait_for(&format!("{MANAGE}/ranking.csv?round=1"), "\n1,Luna,1\n").await;
 }

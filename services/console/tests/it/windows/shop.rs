@@ -139,7 +139,7 @@ fn standings() -> Standings {
         totals: Totals { counted: 789, ..Totals::default() },
         counters: votes.map(|(band, votes)| (format!("bands\u{1f}{band}"), votes)).into(),
     };
-    let status = StandingsStatus { state: ContestState::Open, settled: true, version: 1 };
+    let status = StandingsStatus { settled: true, version: 1, ..StandingsStatus::new(ContestState::Open) };
     Standings::rank(&::contests::samples::bands(), &counts, status, StandingsFilter::default())
 }
 

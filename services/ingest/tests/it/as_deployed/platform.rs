@@ -104,6 +104,7 @@ impl Platform {
         }
         std::fs::write(folder.path().join("contests/limited.yaml"), LIMITED).unwrap();
         std::fs::write(folder.path().join("contests/coded.yaml"), super::codes::CODED).unwrap();
+        std::fs::write(folder.path().join("contests/jury.yaml"), super::jury::JURY).unwrap();
         let limited = Definition::parse(LIMITED).unwrap();
         let contests = samples::all().into_iter().chain([limited]).collect();
         let http =
@@ -200,9 +201,14 @@ impl Platform {
 
     /// Reads a contest's log from tally, page by page.
     pub async fn list_rows(&self, contest: &str) -> Result<Vec<Value>, String> {
+        self.list_filtered_rows(contest, "").await
+    }
+
+    /// Does the same with further parameters, each of which begins with `&`.
+    pub async fn list_filtered_rows(&self, contest: &str, filter: &str) -> Result<Vec<Value>, String> {
         let (mut rows, mut cursor) = (Vec::new(), String::new());
         loop {
-            let path = format!("{contest}/ballots?limit=1000{cursor}");
+            let path = format!("{contest}/ballots?limit=1000{filter}{cursor}");
             // On a busy machine, MongoDB may take longer than tally waits for it.
             let page =
                 until("a page of the log", PAGE_TIMEOUT, || self.get_json(&self.tally_processes[0], &path)).await?;

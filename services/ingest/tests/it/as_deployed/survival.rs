@@ -14,7 +14,7 @@ use tokio::time::sleep;
 
 use super::{
     clients::Clients,
-    codes, faults,
+    codes, faults, jury,
     platform::{Platform, Timing, create_random, read_setting},
 };
 
@@ -53,13 +53,15 @@ async fn every_acknowledged_ballot_counts_once_while_processes_and_servers_are_k
     };
     let casting = async {
         let (casting, codes) = (clients.cast(rate.into(), &repaired, random), codes::cast_codes(platform, &repaired));
-        let (codes, ..) = tokio::join!(Box::pin(codes), casting, clients.publish_invalid_batches(&repaired));
+        let judging = Box::pin(jury::send_scores(platform, minutes.unwrap_or(DEFAULT_DURATION) / 3, &repaired));
+        let (codes, scores, ..) =
+            tokio::join!(Box::pin(codes), judging, casting, clients.publish_invalid_batches(&repaired));
         acknowledged.store(true, Ordering::Relaxed);
-        codes
+        (codes, scores)
     };
     let [first, second] = [0, 1].map(|tally| clients.watch_results(&platform.tally_processes[tally], &acknowledged));
     let began = Instant::now();
-    let ((), fault_count, codes, first, second) = tokio::join!(time, faults, casting, first, second);
+    let ((), fault_count, (codes, scores), first, second) = tokio::join!(time, faults, casting, first, second);
     let refusals = clients.refusals.each_ref().map(|count| count.load(Ordering::Relaxed));
     let (took, sums) = (began.elapsed(), clients.count_acknowledged());
     println!(
@@ -69,6 +71,7 @@ async fn every_acknowledged_ballot_counts_once_while_processes_and_servers_are_k
     let check_began = Instant::now();
     clients.check_results().await;
     Box::pin(codes::check_codes(platform, codes)).await;
+    Box::pin(jury::check_scores(platform, &scores)).await;
     println!("checked after {:?}", check_began.elapsed());
     // Last, because a time-out is repeated: all counts are right, but the time was too short to show much.
     let min_faults = minutes.map_or(MIN_FAULTS, |minutes| usize::try_from(minutes.as_secs() / 10).expect("few"));

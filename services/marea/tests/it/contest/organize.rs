@@ -116,3 +116,36 @@ fn the_help_says_what_stops_a_script() {
     let help = marea(&["contest", "create", "--help"]).out.split_whitespace().collect::<Vec<_>>().join(" ");
     assert!(help.contains("stops casual repeats") && help.contains("Only `--voters code` stops a script"), "{help}");
 }
+
+#[test]
+fn a_jury_rehearses_corrects_and_is_revealed_on_the_command_line() {
+    let (live, _) = create("--choice Fig --template judges --voters code --judges 2");
+    let codes = ok(live.run("contest codes fair --count 2 -o name"));
+    let [first, second] = [0, 1].map(|number| codes.lines().nth(number).expect("a code"));
+    let score = |code: &str, fields: &str| ok(live.run(&format!("score fair {fields} --voter {code}")));
+    live.write("fair.csv", format!("voter,choice,score\n{first},Plum,0.9\n"));
+    ok(live.run("cast fair.csv"));
+    let unconfirmed = live.run("contest clear fair");
+    assert!(unconfirmed.code == 2 && unconfirmed.err.contains("--yes"), "{}", unconfirmed.err);
+    assert!(ok(live.run("contest clear fair --yes")).contains("round 2"));
+    ok(live.run("cast fair.csv"));
+    score(first, "choice=Plum score=9");
+    score(first, "choice=Lime score=8");
+    score(second, "choice=Plum score=6.5");
+    ok(live.run("contest remove-choice fair Fig"));
+    let ranking = "place,choice,average,scores\n1,Lime,8.00,1\n2,Plum,7.75,2\n";
+    live.wait_for("contest standings fair -o csv", |ran| ran.out == ranking);
+    assert!(ok(live.run("contest standings fair --round 1 -o csv")).contains("\n1,Plum,0.90,1\n"));
+    assert_eq!(ok(live.run("contest log fair --verdict replaced -o name")).lines().count(), 1);
+    assert_eq!(ok(live.run("contest log fair --round 1 -o name")).lines().count(), 1);
+    assert!(ok(live.run("contest audit fair")).contains("replaced"));
+    assert!(ok(live.run("contest jury fair")).contains("1 of 2"));
+    let early = live.run("contest reveal fair");
+    assert!(early.code == 1 && early.err.contains("is not closed"), "{}", early.err);
+    let closed = live.run("contest close fair");
+    assert!(closed.code == 0 && closed.err.contains("warning: Code 2 has not scored Lime"), "{}", closed.err);
+    assert_eq!(ok(live.run("contest reveal fair")), "place 2: Plum\nrun this again for place 1\n");
+    assert_eq!(ok(live.run("contest reveal fair")), "place 1: Lime\n");
+    assert!(ok(live.run("contest copy fair again")).starts_with("created again\n"));
+    live.wait_for("contest standings again -o csv", |ran| ran.out.ends_with("\n,Plum,,0\n,Lime,,0\n"));
+}

@@ -9,7 +9,7 @@ fn contest(hidden: &str) -> Definition {
 }
 
 fn parse(hidden: &str, name: &str, value: &str) -> Result<ballots::LogQuery, HttpError> {
-    parse_query(&contest(hidden), vec![(name.to_owned(), value.to_owned())])
+    parse_query(&contest(hidden), vec![(name.to_owned(), value.to_owned())]).map(|request| request.query)
 }
 
 #[test]

@@ -9,7 +9,7 @@ use contests::{
 use super::*;
 
 fn row(key: &str, value: i64, rank: u64) -> RankingRow {
-    RankingRow { key: vec![key.to_owned()], value, decimals: 0, rank }
+    RankingRow { key: vec![key.to_owned()], value, decimals: 0, rank, count: None, text: None }
 }
 
 fn standings(tally: &str, rows: Vec<RankingRow>, counted: u64) -> Standings {
@@ -26,6 +26,9 @@ fn standings(tally: &str, rows: Vec<RankingRow>, counted: u64) -> Standings {
         totals: Totals { counted, ..Totals::default() },
         board: tally.to_owned(),
         tallies: BTreeMap::from([(tally.to_owned(), ranking)]),
+        round: contests::Round::FIRST,
+        hidden: false,
+        reveal: None,
     }
 }
 

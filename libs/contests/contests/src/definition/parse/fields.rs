@@ -11,8 +11,20 @@ use crate::{decimal, spelling::is_same_text};
 /// Names that every ballot already uses.
 const RESERVED_NAMES: [&str; 2] = ["id", "voter"];
 /// Keys of a field.
-const KEYS: [&str; 11] =
-    ["type", "title", "max_length", "values", "min", "max", "optional", "draw", "decimals", "max_choices", "renamed"];
+const KEYS: [&str; 12] = [
+    "type",
+    "title",
+    "max_length",
+    "values",
+    "min",
+    "max",
+    "optional",
+    "draw",
+    "decimals",
+    "max_choices",
+    "renamed",
+    "removed",
+];
 /// Default `decimals` of a decimal field.
 const DEFAULT_DECIMALS: u8 = 2;
 /// Maximum number of values that a field may list.
@@ -56,8 +68,21 @@ fn read_field(reader: &mut Reader, name: &str, at: &YamlValue<'_>) -> Option<Bal
         }
     }
     let max_choices = map.get("max_choices").and_then(|at| read_max_choices(reader, at, field_type.values()));
-    let renamed = map.get("renamed").map(|at| read_renamed(reader, at, field_type.values())).unwrap_or_default();
-    Some(BallotField { name: name.to_owned(), title, field_type, optional, draw, decimals, max_choices, renamed })
+    let removed = map.get("removed").map(|at| read_removed(reader, at, field_type.values())).unwrap_or_default();
+    let known = [field_type.values(), &removed].concat();
+    let renamed = map.get("renamed").map(|at| read_renamed(reader, at, &known)).unwrap_or_default();
+    let name = name.to_owned();
+    Some(BallotField { name, title, field_type, optional, draw, decimals, max_choices, renamed, removed })
+}
+
+fn read_removed(reader: &mut Reader, at: &YamlValue<'_>, values: &[String]) -> Vec<String> {
+    let removed = read_values(reader, at, MAX_TEXT_LENGTH).unwrap_or_default();
+    if values.is_empty() {
+        reader.report_problem(at, "contradiction", "only a field with `values` can have removed ones");
+    } else if let Some(value) = values.iter().find(|value| removed.iter().any(|gone| is_same_text(gone, value))) {
+        reader.report_problem(at, "contradiction", format!("`{value}` is still one of the `values`"));
+    }
+    removed
 }
 
 fn read_max_choices(reader: &mut Reader, at: &YamlValue<'_>, values: &[String]) -> Option<usize> {
@@ -107,7 +132,7 @@ pub(super) fn check_word(reader: &mut Reader, name: &str, at: &YamlValue<'_>) {
 
 /// Returns the type, and the number of decimals.
 fn read_type(reader: &mut Reader, map: &YamlMap<'_>) -> Option<(FieldType, u8)> {
-    const TEXT_KEYS: [&str; 5] = ["max_length", "values", "draw", "max_choices", "renamed"];
+    const TEXT_KEYS: [&str; 6] = ["max_length", "values", "draw", "max_choices", "renamed", "removed"];
     let Some(at) = map.get("type") else { return reader.report_missing(map, "type", "string, integer or decimal") };
     let (field_type, decimals, disallowed) = match reader.text(at)? {
         "string" => (read_text_type(reader, map), 0, vec!["min", "max", "decimals"]),

@@ -31,7 +31,8 @@ pub(super) fn read_tallies(reader: &mut Reader, map: &YamlMap<'_>, fields: &[Bal
 
 fn read_tally(reader: &mut Reader, name: &str, at: &YamlValue<'_>, fields: &[BallotField]) -> Option<Tally> {
     check_word(reader, name, at);
-    let map = reader.map(at, &["title", "by", "sum", "average", "best", "order", "where", "max_keys"])?;
+    let keys = ["title", "by", "sum", "average", "best", "order", "where", "max_keys", "drop_extremes"];
+    let map = reader.map(at, &keys)?;
     let title = map.get("title").and_then(|at| parse_title(reader, at));
     let by = match map.get("by") {
         Some(at) => read_positions(reader, at, fields),
@@ -46,13 +47,17 @@ fn read_tally(reader: &mut Reader, name: &str, at: &YamlValue<'_>, fields: &[Bal
         reader.report_problem(at, "out_of_range", "expected at most one field with several choices");
     }
     let measure = read_measure(reader, &map, fields);
+    let drops_extremes = map.get("drop_extremes").and_then(|at| reader.bool(at)).unwrap_or_default();
+    if let Some(at) = map.get("drop_extremes").filter(|_| drops_extremes && map.get("average").is_none()) {
+        reader.report_problem(at, "contradiction", "`drop_extremes` requires `average`");
+    }
     let order = map.get("order").and_then(|at| reader.word(at, &["descending", "ascending"]));
     let order = if order == Some(1) { Order::Ascending } else { Order::Descending };
     let conditions = map.get("where").map(|at| read_conditions(reader, at, fields)).unwrap_or_default();
     let limit = i64::try_from(MAX_TALLY_KEYS).expect("a small constant");
     let max_keys = map.get("max_keys").and_then(|at| reader.integer(at, 1, limit));
     let max_keys = max_keys.and_then(|keys| usize::try_from(keys).ok()).unwrap_or(DEFAULT_TALLY_KEYS);
-    Some(Tally { name: name.to_owned(), title, by, measure, order, conditions, max_keys })
+    Some(Tally { name: name.to_owned(), title, by, measure, order, drops_extremes, conditions, max_keys })
 }
 
 /// Parses a list of field names into positions.

@@ -3,20 +3,25 @@
 use document::{Reader, YamlMap};
 
 use super::{
-    super::{Audience, BallotField, Visibility, VoterProof, VoterRules},
+    super::{Audience, BallotField, MAX_JUDGES, Visibility, VoterProof, VoterRules},
     tallies::find_position,
 };
 
 /// Highest `access.per_address`.
 const MAX_PER_ADDRESS: u32 = 100_000_000;
 
+fn read_flag(reader: &mut Reader, map: &YamlMap<'_>, key: &str) -> bool {
+    map.get(key).and_then(|at| reader.bool(at)).unwrap_or_default()
+}
+
 pub(super) fn read_audience(reader: &mut Reader, root: &YamlMap<'_>) -> Option<Audience> {
-    let map = reader.map(root.get("audience")?, &["voters", "standings"])?;
+    let map = reader.map(root.get("audience")?, &["voters", "standings", "reveal"])?;
     let voters = map.get("voters").and_then(|at| reader.word(at, &["device", "code", "anyone"]));
     let standings = map.get("standings").and_then(|at| reader.word(at, &["live", "after_close", "never"]));
     Some(Audience {
         voters: [VoterProof::Device, VoterProof::Code, VoterProof::Anyone][voters.unwrap_or(0)],
         standings: [Visibility::Live, Visibility::AfterClose, Visibility::Never][standings.unwrap_or(0)],
+        reveal: read_flag(reader, &map, "reveal"),
     })
 }
 
@@ -26,26 +31,51 @@ pub(super) fn read_voter_rules(
     fields: &[BallotField],
     audience: Option<Audience>,
 ) -> VoterRules {
-    let default_limit = audience.is_some_and(Audience::needs_proof).then_some(1);
-    let keys = ["required", "max_ballots", "every", "ignore_case", "per"];
+    let needs_proof = audience.is_some_and(Audience::needs_proof);
+    let keys = ["required", "max_ballots", "every", "ignore_case", "per", "corrections", "jury", "judges"];
     let Some(map) = root.get("voters").and_then(|at| reader.map(at, &keys)) else {
-        return VoterRules { required: default_limit.is_some(), max_ballots: default_limit, ..VoterRules::default() };
+        return VoterRules { required: needs_proof, max_ballots: needs_proof.then_some(1), ..VoterRules::default() };
     };
+    let corrections = read_flag(reader, &map, "corrections");
+    let default_limit = (needs_proof && !corrections).then_some(1);
     let max_ballots = map.get("max_ballots").and_then(|at| reader.count(at, 1..=1_000)).or(default_limit);
+    let needs_voter = max_ballots.is_some() || corrections;
     let required = map.get("required").and_then(|at| reader.bool(at));
-    if let Some(at) = map.get("required").filter(|_| required == Some(false) && max_ballots.is_some()) {
-        let message = "a contest with `max_ballots` must know its voters; remove `required` or set it to true";
+    if let Some(at) = map.get("required").filter(|_| required == Some(false) && needs_voter) {
+        let rule = if corrections { "corrections" } else { "max_ballots" };
+        let message = format!("a contest with `{rule}` must know its voters; remove `required` or set it to true");
         reader.report_problem(at, "contradiction", message);
     }
     if let Some(at) = map.get("every").filter(|_| map.get("max_ballots").is_none() && default_limit.is_none()) {
         reader.report_problem(at, "contradiction", "`every` requires `max_ballots`");
     }
-    VoterRules {
-        required: required.unwrap_or(max_ballots.is_some()),
+    let rules = VoterRules {
+        required: required.unwrap_or(needs_voter),
         max_ballots,
         every: map.get("every").and_then(|at| reader.duration(at)),
-        ignores_case: map.get("ignore_case").and_then(|at| reader.bool(at)).unwrap_or_default(),
-        per: read_limited_field(reader, &map, fields, default_limit.is_some()),
+        ignores_case: read_flag(reader, &map, "ignore_case"),
+        per: read_limited_field(reader, &map, fields, needs_proof || corrections),
+        corrections,
+        is_jury: read_flag(reader, &map, "jury"),
+        judges: map.get("judges").and_then(|at| reader.count(at, 1..=MAX_JUDGES)),
+    };
+    check_corrections(reader, root, &map, rules);
+    rules
+}
+
+/// Reports keys that contradict `corrections`, or need it.
+fn check_corrections(reader: &mut Reader, root: &YamlMap<'_>, map: &YamlMap<'_>, rules: VoterRules) {
+    let is_jury_complete = rules.corrections && map.get("per").is_some();
+    let conflicts = [
+        (map.get("max_ballots"), rules.corrections, "with `corrections`, only the last ballot counts; remove this key"),
+        (root.get("retention"), rules.corrections, "`corrections` keeps every ballot; remove this key"),
+        (map.get("jury"), rules.is_jury && !is_jury_complete, "a jury requires `per` and `corrections: true`"),
+        (map.get("judges"), !rules.is_jury, "`judges` requires `jury: true`"),
+    ];
+    for (at, is_wrong, message) in conflicts {
+        if let Some(at) = at.filter(|_| is_wrong) {
+            reader.report_problem(at, "contradiction", message);
+        }
     }
 }
 
@@ -53,14 +83,15 @@ fn read_limited_field(
     reader: &mut Reader,
     map: &YamlMap<'_>,
     fields: &[BallotField],
-    is_secret: bool,
+    is_allowed: bool,
 ) -> Option<usize> {
     let at = map.get("per")?;
     let name = reader.text(at)?;
     let position = find_position(reader, at, name, fields)?;
     let field = &fields[position];
-    if !is_secret {
-        reader.report_problem(at, "contradiction", "`per` requires `audience.voters` to be `device` or `code`");
+    if !is_allowed {
+        let message = "`per` requires `audience.voters` to be `device` or `code`, or `corrections: true`";
+        reader.report_problem(at, "contradiction", message);
     } else if field.field_type.values().is_empty() || field.optional || field.draw || field.max_choices.is_some() {
         reader.report_problem(at, "contradiction", "expected a field in which each voter picks one of its `values`");
     }

@@ -1,7 +1,7 @@
 use super::*;
 
 fn row(name: &str, value: i64) -> RankingRow {
-    RankingRow { key: vec![name.to_owned()], value, decimals: 0, rank: 1 }
+    RankingRow { key: vec![name.to_owned()], value, decimals: 0, rank: 1, count: None, text: None }
 }
 
 fn at(second: i64) -> Timestamp {

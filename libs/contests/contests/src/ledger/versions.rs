@@ -1,0 +1,94 @@
+//! Counters of a contest with corrections: one per accepted ballot, whose name contains the ballot and its time.
+//!
+//! Which ballot counts is decided when the counters are read, so the order in which batches arrive does not matter.
+
+use super::{BallotVerdict, Increment, KEY_SEPARATOR};
+use crate::{
+    ballot::FieldValue,
+    batch::{Batch, DecodedBallot},
+    definition::{Definition, FieldType, JUDGE_FIELD},
+};
+
+/// Name under which these counters take the place of all tallies. No tally can have it.
+pub const VERSIONS: &str = "!";
+/// Maximum number of these counters per round, because standings read all of them after each change.
+pub const MAX_VERSIONS: usize = 50_000;
+
+/// One accepted copy of a ballot.
+#[derive(Debug, Clone)]
+pub struct BallotVersion<'c> {
+    /// Sorts in the order in which ingest accepted the ballots.
+    pub(crate) order: &'c str,
+    /// Tenant of the sender's token, and the ballot's id.
+    pub id: (&'c str, &'c str),
+    /// Name of the voter.
+    pub voter: &'c str,
+    /// One value per field of the definition, with the current names of choices.
+    pub values: Vec<FieldValue<'c>>,
+}
+
+/// Returns the counters of a batch. A duplicate has the amount 0. It is needed because the log may get a repeat before
+/// its original, and only the original's time counts.
+pub(super) fn list_versions(definition: &Definition, batch: &Batch<'_>, verdicts: &[BallotVerdict]) -> Vec<Increment> {
+    let kept: Vec<usize> = (0..definition.fields.len()).filter(|field| is_kept(definition, *field)).collect();
+    let to_increment = |(position, (ballot, verdict)): (usize, (&DecodedBallot<'_>, &BallotVerdict))| {
+        let amount = match verdict {
+            BallotVerdict::Counted => 1,
+            BallotVerdict::Duplicate => 0,
+            _ => return None,
+        };
+        // The ids of one process's batches increase even within a millisecond.
+        let order = format!("{:012x}{}{position:05x}", batch.header.time.as_millisecond(), batch.header.batch.simple());
+        // A tenant in a queue's message is unchecked.
+        let tenant = ballot.tenant.replace(KEY_SEPARATOR, " ");
+        let mut parts = vec![order, tenant, ballot.id.to_string(), ballot.voter?.to_owned()];
+        for field in &kept {
+            let value = match batch.values(ballot).get(*field)? {
+                FieldValue::Missing => continue,
+                FieldValue::Text(text) => text.to_string(),
+                FieldValue::Integer(number) => number.to_string(),
+            };
+            parts.extend([definition.fields[*field].name.clone(), value]);
+        }
+        Some(Increment { tally: VERSIONS.to_owned(), key: parts.join(&KEY_SEPARATOR.to_string()), amount })
+    };
+    batch.ballots.iter().zip(verdicts).enumerate().filter_map(to_increment).collect()
+}
+
+/// Returns false for free text that only the log needs, such as a comment.
+fn is_kept(definition: &Definition, position: usize) -> bool {
+    let field = &definition.fields[position];
+    let is_free_text = matches!(&field.field_type, FieldType::Text { values, .. } if values.is_empty());
+    let is_counted = definition.tallies.iter().any(|tally| {
+        tally.by.contains(&position) || tally.conditions.iter().any(|condition| condition.field == position)
+    });
+    !is_free_text || is_counted || field.name == JUDGE_FIELD
+}
+
+impl<'c> BallotVersion<'c> {
+    /// Parses the key of a counter.
+    pub(crate) fn parse(definition: &Definition, key: &'c str) -> Option<Self> {
+        let mut parts = key.split(KEY_SEPARATOR);
+        let order = parts.next()?;
+        let id = (parts.next()?, parts.next()?);
+        let voter = parts.next()?;
+        let mut values = vec![FieldValue::Missing; definition.fields.len()];
+        while let Some((name, text)) = parts.next().zip(parts.next()) {
+            let Some(position) = definition.field_position(name) else { continue };
+            let field = &definition.fields[position];
+            values[position] = match field.field_type {
+                FieldType::Integer { .. } => text.parse().map_or(FieldValue::Missing, FieldValue::Integer),
+                FieldType::Text { .. } => FieldValue::Text(field.rename_choices(text).into()),
+            };
+        }
+        Some(Self { order, id, voter, values })
+    }
+
+    /// Returns the text of a field.
+    pub fn find_text(&self, field: Option<usize>) -> Option<&str> {
+        match self.values.get(field?)? {
+            FieldValue::Text(text) => Some(text),
+            _ => None,
+        }
+    }
+}

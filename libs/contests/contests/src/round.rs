@@ -1,0 +1,96 @@
+//! Rounds of a contest. Clearing the votes starts the next one.
+//!
+//! Batches, log, ledger and counters know each round under a name of its own, its *log name*. So every round has its own
+//! ballot ids, voters' limits and audit, and a late batch cannot enter another round.
+
+use std::{fmt, num::NonZeroU32, str::FromStr};
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use crate::definition::is_contest_name;
+
+/// Separates the contest from the round in a log name. No contest's name contains it.
+const SEPARATOR: char = '~';
+
+/// Number of a round, from 1.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+#[schema(value_type = u32)]
+pub struct Round(NonZeroU32);
+
+impl Round {
+    /// The round of a contest that was never cleared.
+    pub const FIRST: Self = Self(NonZeroU32::MIN);
+
+    /// Returns true for the round that records and responses omit.
+    pub fn is_first(&self) -> bool {
+        *self == Self::FIRST
+    }
+
+    /// Returns the following round.
+    #[must_use]
+    pub fn next(self) -> Self {
+        Self(self.0.saturating_add(1))
+    }
+
+    /// Returns the round before this one.
+    pub fn previous(self) -> Option<Self> {
+        NonZeroU32::new(self.0.get() - 1).map(Self)
+    }
+
+    /// Returns the log name of this round of a contest: `songs` for the first, then `songs~2`.
+    pub fn name_log(self, contest: &str) -> String {
+        if self.is_first() { contest.to_owned() } else { format!("{contest}{SEPARATOR}{self}") }
+    }
+}
+
+impl Default for Round {
+    fn default() -> Self {
+        Self::FIRST
+    }
+}
+
+impl fmt::Display for Round {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}
+
+impl FromStr for Round {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        text.parse().map(Self).map_err(|_| "expected the number of a round, from 1")
+    }
+}
+
+/// Returns the contest and the round of a log name; `None` for any other text.
+pub fn parse_log_name(name: &str) -> Option<(&str, Round)> {
+    let (contest, round) = match name.split_once(SEPARATOR) {
+        None => (name, Round::FIRST),
+        Some((contest, number)) => {
+            (contest, number.parse().ok().filter(|round: &Round| round.name_log(contest) == name)?)
+        }
+    };
+    is_contest_name(contest).then_some((contest, round))
+}
+
+/// Returns the contest of a log name.
+pub fn strip_round(name: &str) -> &str {
+    name.split_once(SEPARATOR).map_or(name, |(contest, _)| contest)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_round_has_exactly_one_log_name() {
+        let second = Round::FIRST.next();
+        assert_eq!([Round::FIRST, second].map(|round| round.name_log("songs")), ["songs", "songs~2"]);
+        assert_eq!(parse_log_name("songs~2"), Some(("songs", second)));
+        for name in ["songs~1", "songs~0", "songs~02", "songs~+2", "songs~", "~2", "songs~2~2", "Songs"] {
+            assert_eq!(parse_log_name(name), None, "{name}");
+        }
+    }
+}

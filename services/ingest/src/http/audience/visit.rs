@@ -1,0 +1,111 @@
+//! A phone's request: its contest, its cookies, and the way of its ballots to the broker.
+
+use std::sync::Arc;
+
+use audience::{Notice, Page, SheetKey, Texts, list_cookies, show_message, vote_path};
+use axum::{
+    Extension,
+    response::{AppendHeaders, IntoResponse, Response},
+};
+use contests::{Ballot, BallotFault, definition::VoterProof, gate::ContestState};
+use http::{HeaderMap, StatusCode, header};
+
+use crate::{
+    active_contests::ActiveContest,
+    group_commit::BatchOutcome,
+    service::Ingest,
+    voters::{Peer, RATE_LIMITED, Sender, UNKNOWN_VOTER, find_client},
+};
+
+/// Cookie with the identity of a device, or with the code of somebody who rates several choices.
+const PROOF_COOKIE: &str = "marea_voter";
+/// Lifetime of the cookies in seconds: the 400 days that browsers allow.
+const COOKIE_SECONDS: u32 = 400 * 86_400;
+
+/// A phone's request to an open contest.
+pub(super) struct Visit<'a> {
+    pub(super) contest: Arc<ActiveContest>,
+    pub(super) proof: VoterProof,
+    pub(super) sender: Sender,
+    pub(super) texts: &'static Texts,
+    pub(super) headers: &'a HeaderMap,
+    /// Device or code in the cookie, if its signature is valid.
+    pub(super) cookie: Option<&'a str>,
+}
+
+impl<'a> Visit<'a> {
+    /// Returns the page that says why if the contest takes no ballots. People type names in any letter case.
+    pub(super) fn begin(
+        ingest: &Ingest,
+        name: &str,
+        peer: Option<Extension<Peer>>,
+        headers: &'a HeaderMap,
+    ) -> Result<Self, Page> {
+        let (texts, contests) = (Texts::for_request(headers), &ingest.0.contests);
+        let found = contests.find_contest(&name.to_ascii_lowercase());
+        let Some((proof, contest)) = found.and_then(|contest| Some((contest.definition.audience?.voters, contest)))
+        else {
+            let status = if contests.is_loaded() { StatusCode::NOT_FOUND } else { StatusCode::SERVICE_UNAVAILABLE };
+            return Err(show_message(texts, None, status));
+        };
+        let state = contest.current_state();
+        if state != ContestState::Open {
+            return Err(show_message(texts, Some((&contest.definition, state)), StatusCode::CONFLICT));
+        }
+        let cookie = list_cookies(headers, PROOF_COOKIE).find(|value| contest.signer.verify(proof, value).is_some());
+        let client = find_client(peer.unwrap_or_default().0, headers, &ingest.0.trusted_proxies);
+        Ok(Self { contest, proof, sender: Sender { tenant: Arc::default(), client }, texts, headers, cookie })
+    }
+
+    /// Checks a device or code.
+    pub(super) fn verify(&self, proof: &str) -> Option<SheetKey> {
+        self.contest.signer.verify(self.proof, proof)
+    }
+
+    /// Returns a new identity for a device, unless its address has reached its limit.
+    pub(super) fn create_device(&self) -> Option<String> {
+        self.contest.identity_limit.admit(&self.sender.client).then(|| self.contest.signer.create_device())
+    }
+
+    /// Returns the cookie that keeps a valid device or code.
+    pub(super) fn remember_proof(&self, proof: &str) -> String {
+        let value: String = proof.chars().filter(char::is_ascii_alphanumeric).collect();
+        format_cookie(PROOF_COOKIE, &value, &vote_path(&self.contest.definition.name))
+    }
+
+    /// Publishes admitted ballots. Returns true when the broker has confirmed all of them.
+    pub(super) async fn publish(&self, ingest: &Ingest, ballots: Vec<Ballot<'_>>, body_bytes: usize) -> bool {
+        if !ingest.0.commit.backpressure.accepts_requests() || ingest.0.contests.are_gate_reads_overdue() {
+            return false;
+        }
+        let bytes = body_bytes / ballots.len().max(1);
+        let added: Vec<_> =
+            ballots.into_iter().map(|ballot| ingest.add_single_ballot(&self.contest, "", bytes, ballot).ok()).collect();
+        for ballot in added {
+            let Some(ballot) = ballot else { return false };
+            if ballot.ticket.wait().await != BatchOutcome::Confirmed {
+                return false;
+            }
+        }
+        true
+    }
+}
+
+/// Returns the message and the status for a refused ballot. Without a message, the form marks the wrong fields.
+pub(super) fn explain_faults(faults: &[BallotFault]) -> (Option<Notice>, StatusCode) {
+    match faults.first().map(|fault| fault.code) {
+        Some(RATE_LIMITED) => (Some(Notice::TooMany), StatusCode::TOO_MANY_REQUESTS),
+        Some(UNKNOWN_VOTER) => (Some(Notice::WrongCode), StatusCode::UNPROCESSABLE_ENTITY),
+        _ => (None, StatusCode::UNPROCESSABLE_ENTITY),
+    }
+}
+
+/// Not `Secure`, because halls have no TLS, and not `Strict`, because people arrive by a link.
+pub(super) fn format_cookie(name: &str, value: &str, path: &str) -> String {
+    format!("{name}={value}; Path={path}; Max-Age={COOKIE_SECONDS}; HttpOnly; SameSite=Lax")
+}
+
+/// Adds results of [`format_cookie`] to a response.
+pub(super) fn set_cookies(response: impl IntoResponse, cookies: impl IntoIterator<Item = String>) -> Response {
+    (AppendHeaders(cookies.into_iter().map(|cookie| (header::SET_COOKIE, cookie))), response).into_response()
+}

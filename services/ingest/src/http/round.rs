@@ -1,0 +1,79 @@
+//! Clears the votes of a contest by starting its next round.
+
+use axum::{Json, extract::State};
+use blobs::GateChangeError;
+use bootstrap::{
+    Caller, HttpError,
+    http::{
+        Json as Body, NoParameters, Path, Query,
+        error_responses::{Absent, Denied, Invalid},
+    },
+};
+use contests::{
+    Gate,
+    api::{GateChange, RoundCommand},
+};
+use jiff::Timestamp;
+
+use super::gate::{PROPAGATION_TIME, gate_change_unknown};
+use crate::service::Ingest;
+
+/// Clear the votes of a contest
+///
+/// Starts the next round, at the same address and with the same codes. Standings, log, audit and voters' limits begin
+/// empty, and ballot ids may be used again. Earlier rounds can still be read with the parameter `round`. A ballot
+/// belongs to the round that accepted it, however late it is counted. A closed contest becomes `upcoming`, until a
+/// command opens it.
+///
+/// Needs the scope `admin`, or `contests` for a contest of the token's tenant. The response arrives after about three
+/// seconds, when all processes accept ballots into the new round.
+#[utoipa::path(
+    put, path = "/contests/{contest}/round", tag = "contests", operation_id = "put_round",
+    params(("contest" = String, Path, description = "Name of the contest.")),
+    request_body(content = RoundCommand, description = "The number of the new round. The current one is `gate.round` of the contest, or 1."),
+    responses(
+        (status = 200, description = "The current gate.", body = GateChange),
+        Invalid,
+        Denied,
+        Absent,
+        (status = 409, description = "The round is neither the next nor the current one."),
+        (status = 413, description = "The body is too large."),
+        (status = 415, description = "The body is not JSON."),
+    ),
+)]
+pub(super) async fn put_round(
+    State(ingest): State<Ingest>,
+    caller: Caller,
+    Path(name): Path<String>,
+    Query(NoParameters {}): Query<NoParameters>,
+    Body(RoundCommand { round }): Body<RoundCommand>,
+) -> Result<Json<GateChange>, HttpError> {
+    let contest = ingest.find_managed_contest(&name, &caller)?;
+    let records = &ingest.0.context.records;
+    let start = |gate: &mut Gate| match gate.round.next() == round {
+        true => {
+            gate.start_round(round, &contest.definition.open, Timestamp::now());
+            Ok(())
+        }
+        false => Err(gate.round),
+    };
+    match records.change_gate(&name, start).await {
+        Ok(changed) => {
+            contest.set_gate(&changed);
+            tracing::info!(contest = name, %round, actor = caller.actor, "contest cleared");
+            caller.record_change(records, "contest.cleared", &name, &format!("round {round}")).await;
+        }
+        Err(GateChangeError::Refused(current)) if current == round => {}
+        Err(GateChangeError::Refused(current)) => {
+            let detail = format!("`{name}` is in round {current}, so the next one is {}", current.next());
+            return Err(HttpError::conflict("wrong-round", detail));
+        }
+        Err(GateChangeError::Store(error)) => return Err(gate_change_unknown(&name, error)),
+    }
+    ingest.0.contests.refresh_contests().await;
+    // Other processes first read the gate, and then replace the contest.
+    tokio::time::sleep(2 * PROPAGATION_TIME).await;
+    let contest = ingest.find_managed_contest(&name, &caller)?;
+    let gate = contest.known_gate().gate;
+    Ok(Json(GateChange { contest: name, state: contest.current_state(), gate, removed_steps: vec![], opens_at: None }))
+}

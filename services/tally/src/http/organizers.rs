@@ -1,0 +1,109 @@
+//! `GET /contests/{contest}/jury` and `PUT /contests/{contest}/reveal`.
+
+use axum::{Json, extract::State, http::StatusCode};
+use bootstrap::{
+    Caller, HttpError,
+    http::{
+        Json as Body, NoParameters, Path, Query,
+        error_responses::{Absent, Denied, Invalid},
+    },
+};
+use contests::{
+    Gate, NumberedGate,
+    api::RevealCommand,
+    corrections::Corrections,
+    jury::Jury,
+    standings::{Reveal, StandingsFilter},
+};
+
+use super::{RoundQuery, find_contest, find_round, store_unavailable};
+use crate::TallyService;
+
+/// Show the progress of a jury
+///
+/// For contests with `voters.jury`. Lists the judges with the choices that each has not scored, and no scores.
+#[utoipa::path(
+    get, path = "/contests/{contest}/jury", tag = "contests", operation_id = "jury",
+    params(("contest" = String, Path, description = "Name of the contest."), RoundQuery),
+    responses((status = 200, description = "The judges.", body = Jury), Invalid, Denied, Absent),
+)]
+pub async fn show_jury(
+    State(tally): State<TallyService>,
+    caller: Caller,
+    Path(name): Path<String>,
+    Query(asked): Query<RoundQuery>,
+) -> Result<Json<Jury>, HttpError> {
+    caller.require_contest_reader()?;
+    let contest = find_round(&tally.0.definitions, &name, asked.round).await?;
+    let counts = tally.0.counter_cache.read_counts(&contest.log_name()).await.map_err(store_unavailable)?.counts;
+    let jury = Jury::review(&contest.definition, &Corrections::read(&contest.definition, &counts.counters));
+    jury.map(Json).ok_or_else(|| HttpError::not_found(format!("`{name}` has no jury, because it lacks `voters.jury`")))
+}
+
+/// Reveal a place
+///
+/// For a closed contest with `audience.reveal`. The big screen shows the place and all worse ones. The first step needs
+/// final standings. Opening or clearing the contest hides the places again.
+///
+/// Needs the scope `admin`, or `contests` for a contest of the token's tenant.
+#[utoipa::path(
+    put, path = "/contests/{contest}/reveal", tag = "contests", operation_id = "put_reveal",
+    params(("contest" = String, Path, description = "Name of the contest.")),
+    request_body(content = RevealCommand, description = "`{}` reveals the next place. A request that names the place can be repeated."),
+    responses(
+        (status = 200, description = "The progress of the reveal.", body = Reveal),
+        Invalid,
+        Denied,
+        Absent,
+        (status = 409, description = "`no-reveal`: the contest has no reveal, or is not closed. `not-final`: try again in a few seconds."),
+        (status = 413, description = "The body is too large."),
+        (status = 415, description = "The body is not JSON."),
+    ),
+)]
+pub async fn put_reveal(
+    State(tally): State<TallyService>,
+    caller: Caller,
+    Path(name): Path<String>,
+    Query(NoParameters {}): Query<NoParameters>,
+    Body(command): Body<RevealCommand>,
+) -> Result<Json<Reveal>, HttpError> {
+    caller.require_organizer()?;
+    let (definitions, records) = (&tally.0.definitions, &tally.0.context.records);
+    let contest = find_contest(definitions, &name).await?;
+    let owners = definitions.read_owners(&[&name]).await?;
+    if !caller.may_manage(owners.by_name.get(&name).map(|contest| &contest.tenant)) {
+        let detail = format!("the contest `{name}` does not belong to your tenant");
+        return Err(HttpError::new(StatusCode::FORBIDDEN, "foreign-contest", detail));
+    }
+    if command.place == Some(0) {
+        return Err(HttpError::invalid_parameter("place", "expected a place from 1"));
+    }
+    // Not from the cache, because another process may have taken the last step.
+    let NumberedGate { number, gate } = records.read_revealed_gate(&name).await?;
+    let gate = Gate { withdrawn: contest.gate.withdrawn, ..gate };
+    let mut data = tally.read_standings_data(contest.definition, &gate).await.map_err(store_unavailable)?;
+    let filter = StandingsFilter { top: Some(1), ..StandingsFilter::default() };
+    let Some(before) = data.rank(filter).reveal else {
+        let reason = if data.definition.has_reveal() { "is not closed" } else { "lacks `audience.reveal`" };
+        return Err(HttpError::conflict("no-reveal", format!("nothing can be revealed, because `{name}` {reason}")));
+    };
+    if before.shown_from.is_none() && !data.is_final {
+        return Err(HttpError::conflict(
+            "not-final",
+            "the last ballots are still being counted; try again in a moment",
+        ));
+    }
+    // A click that arrives late hides nothing again, and a place below the last one is the last one.
+    let Some(next) = before.next.filter(|_| command.place.zip(before.shown_from).is_none_or(|(new, old)| new < old))
+    else {
+        return Ok(Json(before));
+    };
+    let place = command.place.unwrap_or(next).min(next);
+    records.put_reveal(&name, number, place).await?;
+    definitions.forget_current(&name);
+    if before.shown_from.is_none() {
+        caller.record_change(records, "contest.revealed", &name, &format!("round {}", gate.round)).await;
+    }
+    data.status.revealed_from = Some(place);
+    Ok(Json(data.rank(filter).reveal.unwrap_or(before)))
+}

@@ -1,0 +1,123 @@
+//! Public pages on which voters see their own ballots: receipts and score sheets.
+
+use audience::{
+    Notice, Outcome, Page, Receipt, ReceiptLink, SHEET_COOKIE, Sheet, SheetKey, Texts, has_sheet, list_cookies,
+    show_message, show_outcome, show_sheet_link,
+};
+use axum::{
+    extract::{Path, Query, State, rejection::QueryRejection},
+    http::{HeaderMap, StatusCode},
+};
+use contests::{
+    FieldValue, Round,
+    corrections::{Corrections, LogVerdict},
+    gate::ContestState,
+};
+use jiff::Timestamp;
+use serde::Deserialize;
+
+use super::audience::find_public_contest;
+use crate::{TallyService, definitions::CurrentContest};
+
+/// Highest number of ballots from one sheet.
+const MAX_SCORES: u16 = 256;
+
+/// Query of a [`ReceiptLink`].
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct ReceiptQuery {
+    round: Round,
+    scores: u16,
+}
+
+fn find_state(contest: &CurrentContest) -> ContestState {
+    contest.gate.state_at(&contest.definition.open, Timestamp::now())
+}
+
+/// Says whether the ballots of a form count. For those of a sheet, shows the sheet once they do.
+pub async fn show_receipt(
+    State(tally): State<TallyService>,
+    Path((name, receipt)): Path<(String, String)>,
+    query: Result<Query<ReceiptQuery>, QueryRejection>,
+    headers: HeaderMap,
+) -> Result<Page, Page> {
+    let texts = Texts::for_request(&headers);
+    let contest = find_public_contest(&tally.0.definitions, &name, texts).await?;
+    let query = query.ok().filter(|query| query.scores <= MAX_SCORES);
+    let Some((receipt, Query(ReceiptQuery { round, scores }))) = Receipt::parse(&receipt).zip(query) else {
+        return Err(show_message(texts, None, StatusCode::NOT_FOUND));
+    };
+    let link = ReceiptLink { receipt, round, scores };
+    let definition = &contest.definition;
+    let show =
+        |outcome, values: &[FieldValue<'_>]| show_outcome(texts, definition, find_state(&contest), outcome, values);
+    if round != contest.gate.round {
+        // This process learns of a later round within a second.
+        return Ok(show(if round < contest.gate.round { Outcome::Cleared } else { Outcome::Undecided(link) }, &[]));
+    }
+    // During an outage of a store, the ballot waits in its queue, and the store's client logs the outage.
+    if !definition.voters.corrections {
+        let found = tally.0.stores.ballots.find_decided(&contest.log_name(), &receipt.ballot_id()).await;
+        return Ok(match found.ok().flatten() {
+            Some(row) if row.counted => {
+                let find = |name: &str| row.values.iter().find(|(own, _)| own == name).map(|(_, value)| value.clone());
+                let values = definition.fields.iter().map(|field| find(&field.name).unwrap_or(FieldValue::Missing));
+                show(Outcome::Counted, &values.collect::<Vec<_>>())
+            }
+            Some(_) => show(Outcome::AlreadyVoted, &[]),
+            None => show(Outcome::Undecided(link), &[]),
+        });
+    }
+    let counts = tally.0.counter_cache.read_counts(&contest.log_name()).await.unwrap_or_default().counts;
+    let corrections = Corrections::read(definition, &counts.counters);
+    let verdicts: Option<Vec<LogVerdict>> = link.list_ids().iter().map(|id| corrections.find_verdict("", id)).collect();
+    Ok(match verdicts {
+        None => show(Outcome::Undecided(link), &[]),
+        Some(verdicts) if verdicts.contains(&LogVerdict::OverLimit) => show(Outcome::Full, &[]),
+        Some(_) if scores > 0 && find_state(&contest) == ContestState::Open => {
+            render_sheet(&contest, &corrections, Some(Notice::Saved), &headers)
+        }
+        Some(verdicts) if verdicts.contains(&LogVerdict::Replaced) => show(Outcome::Replaced, &[]),
+        Some(_) => {
+            let id = receipt.ballot_id();
+            let own = corrections.current.iter().find(|version| version.id == ("", id.as_str()));
+            show(Outcome::Counted, own.map_or(&[], |version| &version.values))
+        }
+    })
+}
+
+/// Shows the sheet that the cookie names.
+pub async fn show_sheet(
+    State(tally): State<TallyService>,
+    Path(name): Path<String>,
+    headers: HeaderMap,
+) -> Result<Page, Page> {
+    let texts = Texts::for_request(&headers);
+    let contest = find_public_contest(&tally.0.definitions, &name, texts).await?;
+    if !has_sheet(&contest.definition) {
+        return Err(show_message(texts, None, StatusCode::NOT_FOUND));
+    }
+    if find_state(&contest) != ContestState::Open {
+        return Ok(show_message(texts, Some((&contest.definition, find_state(&contest))), StatusCode::OK));
+    }
+    let read = tally.0.counter_cache.read_counts(&contest.log_name()).await;
+    let notice = read.is_err().then_some(Notice::SheetUnavailable);
+    let counts = read.unwrap_or_default().counts;
+    Ok(render_sheet(&contest, &Corrections::read(&contest.definition, &counts.counters), notice, &headers))
+}
+
+fn render_sheet(
+    contest: &CurrentContest,
+    corrections: &Corrections<'_>,
+    notice: Option<Notice>,
+    headers: &HeaderMap,
+) -> Page {
+    let (texts, definition) = (Texts::for_request(headers), &*contest.definition);
+    let Some(key) = list_cookies(headers, SHEET_COOKIE).find_map(SheetKey::parse) else {
+        return show_sheet_link(texts, definition, None);
+    };
+    let voter = key.name_voter(definition.voters.is_jury);
+    let answers =
+        Sheet::fill_in(definition, texts, corrections.current.iter().filter(|version| version.voter == voter));
+    Sheet { definition, round: contest.gate.round, voter: &voter, answers: &answers }.render(texts, notice, &[])
+}

@@ -1,4 +1,4 @@
-# Alerts on logs. Each process counts its own warnings, errors and panics (`libs/platform/bootstrap/src/telemetry.rs`), so these
+# Alerts on logs. Each process counts its own warnings, errors and panics (`libs/suite/bootstrap/src/telemetry.rs`), so these
 # alerts need neither Fluent Bit nor Elasticsearch.
 groups:
   - name: marea-logs

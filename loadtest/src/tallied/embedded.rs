@@ -8,12 +8,14 @@ use std::{
 use ::embedded::Database;
 use anyhow::Result;
 use ballots::embedded::EmbeddedBallots;
-use blobs::{Records, embedded::EmbeddedBlobs};
+use blobs::embedded::EmbeddedBlobs;
 use bootstrap::{Access, Context};
 use contests::{Definition, Gate};
+use counters::EmbeddedCounterStore;
 use domain::Tenant;
 use messaging::embedded::EmbeddedBus;
-use state::{counters::EmbeddedCounterStore, embedded::EmbeddedStateStore};
+use records::Records;
+use state::embedded::EmbeddedStateStore;
 use tally::{Config, Stores, TallyService};
 use tokio_util::sync::CancellationToken;
 
@@ -35,7 +37,7 @@ pub async fn measure(seconds: u32) -> Result<Row> {
     let folder = tempfile::tempdir()?;
     let (context, stores) = open_parts(folder.path()).await?;
     let definition = contests::samples::bands();
-    context.records.put_definition(&definition).await?;
+    context.contest_records().put_definition(&definition).await?;
     let count = (MIN_RATE * f64::from(seconds)) as usize / batches::BALLOTS;
     let filled = batches::create_batches(&definition, &ballots(BALLOTS), count)?;
     batches::publish_batches(&*context.bus, &definition, &filled).await?;

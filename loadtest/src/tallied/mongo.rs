@@ -79,7 +79,7 @@ async fn fill_queue(servers: &Servers, seconds: u32) -> Result<u64> {
         blobs: format!("file://{}", servers.folder.path().join("records").display()),
         ..bootstrap::Platform::default()
     })?;
-    records.put_definition(&definition).await?;
+    contest_records::ContestRecords::new(records.blobs()).put_definition(&definition).await?;
     let bus = RabbitMqBus::connect(rabbitmq::Config::new(servers.rabbit.url(0))).await?;
     let count = RATE * seconds as usize / batches::BALLOTS;
     let bodies = batches::create_batches(&definition, &ballots(BALLOTS), count)?;

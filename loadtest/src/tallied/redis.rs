@@ -4,9 +4,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
 use contests::{BallotVerdict, Batch, LedgerEntry};
+use counters::{CounterStore, RedisCounterStore};
 use futures::{StreamExt, TryStreamExt, stream};
 use jiff::{SignedDuration, Timestamp};
-use state::counters::{CounterStore, RedisCounterStore};
 use testkit::RedisCluster;
 
 use crate::{

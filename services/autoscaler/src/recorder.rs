@@ -10,10 +10,10 @@ mod tests;
 
 use std::{collections::VecDeque, time::Duration};
 
-use blobs::{Records, records::RecordingBlock};
 use futures::{StreamExt as _, stream};
 use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
+use records::{RecordingBlock, Records};
 use scaling::{Measurements, Query, RecordedDecision, Recording};
 use tokio_util::sync::CancellationToken;
 

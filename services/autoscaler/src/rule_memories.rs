@@ -9,9 +9,9 @@ use std::{
     time::Duration,
 };
 
-use blobs::Records;
 use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
+use records::Records;
 use scaling::{RuleMemory, WorkloadRef};
 use serde::{Deserialize, Serialize};
 use tokio::sync::{Notify, watch};

@@ -54,13 +54,13 @@ mod watcher;
 use std::sync::Arc;
 
 use anyhow::Context as _;
-use blobs::records::DELETION_TIMEOUT;
 use bootstrap::Context;
 pub use clusters::Clusters;
 pub use config::Config;
 pub use internal::routes;
 use jiff::SignedDuration;
 use messaging::topology::CLUSTER_APPLIER;
+use records::DELETION_TIMEOUT;
 pub use task_servers::connect_task_servers;
 use task_services::TaskServers;
 use tokio::net::TcpListener;

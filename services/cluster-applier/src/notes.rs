@@ -1,7 +1,8 @@
 //! Notes of a command, which all of its steps share. The message of a pending step may lack what other steps have
 //! learned, because messages may be delivered twice and a watch may trigger steps early.
 
-use blobs::{Error, Records};
+use blobs::Error;
+use records::Records;
 use serde::de::DeserializeOwned;
 use uuid::Uuid;
 

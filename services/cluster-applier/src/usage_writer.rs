@@ -4,12 +4,12 @@ mod pages;
 
 use std::{collections::HashMap, time::Duration};
 
-use blobs::records::{PodEnd, PodUsage, USAGE_BACKFILL_DAYS};
 use bootstrap::Context;
 use cluster::{Engine, PodState, PodTime};
 use domain::{Action, Command, TaskKey};
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
+use records::{PodEnd, PodUsage, USAGE_BACKFILL_DAYS};
 use tasks::History;
 use tokio_util::sync::CancellationToken;
 

@@ -47,6 +47,7 @@ pub use contest::{ROWS_PER_PAGE, announce_contest, contest, contest_live, tally}
 pub use contest_content::{ContestLayout, ContestPage};
 pub use contests::{CONTESTS_PER_PAGE, ContestList, ListedContest, contests, contests_live};
 pub use costs::render_costs;
+use document::amounts::{format_count, format_number};
 use domain::{Health, Problem, State};
 pub use frame::failure;
 pub use login::{LoginPage, render_login, render_tenant_choice};
@@ -146,29 +147,10 @@ fn render_problems(problems: &[Problem]) -> Markup {
     }
 }
 
-/// Formats a count with its noun.
-fn format_count(n: usize, what: &str) -> String {
-    format!("{n} {what}{}", if n == 1 { "" } else { "s" })
-}
-
 /// Formats units of the last decimal with separators: 1,234.50.
 fn format_decimal(units: i64, decimals: u8) -> String {
     let text = ::contests::decimal::format(units, decimals);
     let Some((_, fraction)) = text.split_once('.') else { return format_number(units) };
     let whole = format_number((units / ::contests::decimal::scale(decimals)).unsigned_abs());
     format!("{}{whole}.{fraction}", if units < 0 { "−" } else { "" })
-}
-
-/// Formats a number with separators: 1,234,567.
-fn format_number(n: impl Into<i128>) -> String {
-    let n: i128 = n.into();
-    let digits = n.unsigned_abs().to_string();
-    let mut text = if n < 0 { "−".to_owned() } else { String::new() };
-    for (position, digit) in digits.chars().enumerate() {
-        if position > 0 && (digits.len() - position).is_multiple_of(3) {
-            text.push(',');
-        }
-        text.push(digit);
-    }
-    text
 }

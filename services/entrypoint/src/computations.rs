@@ -2,6 +2,7 @@
 
 mod body;
 mod command_runs;
+mod hash;
 mod parameters;
 
 use axum::{
@@ -23,23 +24,19 @@ use domain::{
 use tasks::{History, RecordReader};
 
 use self::{
-    body::{AnyComputation, ComputationForm, read_computation},
+    body::{AnyComputation, ComputationForm, SentComputation, read_computation},
     command_runs::Place,
+    hash::hash_sent_computation,
     parameters::{RerunQuery, RunQuery},
-};
-pub use self::{
-    body::{SentComputation, SentRun},
-    command_runs::list_attached,
 };
 use crate::{
     EntrypointService,
     accepted::respond_accepted,
     command::Origin,
     error_responses::{BodyErrors, ChangeErrors, CommandErrors, ComputationErrors, CreationErrors},
-    idempotency::hash_sent_computation,
     next_command::NextCommand,
     parameters::read_idempotency_key,
-    plan::Plan,
+    plan::DryRunResult,
     read::take_files,
     submit::NewTask,
     target::resolve_target,
@@ -61,7 +58,7 @@ use crate::{
         content((AnyComputation = "application/json"), (ComputationForm = "multipart/form-data")),
     ),
     responses(
-        (status = 200, description = "Result of a dry run.", body = Plan),
+        (status = 200, description = "Result of a dry run.", body = DryRunResult),
         (status = 202, description = "Stored and confirmed by a quorum. The task will run.", body = Accepted, headers(("Location" = String, description = "Status of the task."))),
         ComputationErrors,
         CommandErrors,
@@ -124,7 +121,7 @@ pub async fn run_computation(
         content((AnyComputation = "application/json"), (ComputationForm = "multipart/form-data")),
     ),
     responses(
-        (status = 200, description = "Result of a dry run.", body = Plan),
+        (status = 200, description = "Result of a dry run.", body = DryRunResult),
         (status = 202, description = "Stored and confirmed by a quorum. The command will run.", body = Accepted, headers(("Location" = String, description = "Status of the task."))),
         ComputationErrors,
         (status = 409, description = "The task runs no computation, is being deleted, is in another cluster than `target`, or is being changed by other requests."),

@@ -1,16 +1,11 @@
 //! Recognizes repeated requests by their `Idempotency-Key`.
 
-use blobs::records::IdempotencyClaim;
 use bootstrap::HttpError;
-use computation::{Computation, InputFile};
 use domain::{Options, Revision, SourceFile, TaskId, TenantName};
+use records::IdempotencyClaim;
 use sha2::{Digest, Sha256};
 
-use crate::{
-    EntrypointService,
-    computations::{SentComputation, SentRun, list_attached},
-    request_files::hash_files,
-};
+use crate::{EntrypointService, request_files::hash_files};
 
 /// Task id and revision number that belong to an idempotency key.
 pub struct IdempotencyBinding {
@@ -30,45 +25,12 @@ pub fn hash_request(operation: &str, options: &Options, files: &[SourceFile]) ->
     hasher.update(operation);
     hasher.update(serde_json::to_vec(options).expect("options are a map of scalars"));
     hash_files(files, &mut hasher);
-    to_hex(&hasher.finalize())
-}
-
-/// Returns a hash of a computation and its files.
-pub fn hash_sent_computation(sent: &SentComputation) -> String {
-    match sent {
-        SentComputation::Programs(computation) => hash_computation(computation),
-        // Without the secrets, because a stored hash would allow guessing them.
-        SentComputation::Command(sent) => {
-            let SentRun { run, files, .. } = &**sent;
-            let json = serde_json::to_vec(&(run, list_attached(files).0)).expect("a computation has only text as keys");
-            to_hex(&Sha256::digest(json))
-        }
-    }
-}
-
-fn hash_computation(computation: &Computation) -> String {
-    let json = serde_json::to_vec(computation).expect("a computation has only text as keys");
-    let mut hasher = Sha256::new_with_prefix(json);
-    for InputFile { name, content } in &computation.inputs {
-        for part in [name.as_bytes(), content.as_slice()] {
-            hasher.update(part.len().to_le_bytes());
-            hasher.update(part);
-        }
-    }
-    to_hex(&hasher.finalize())
+    hex::encode(hasher.finalize())
 }
 
 /// Returns the stored form of a key. Keys may be long and are private to the client.
 pub fn hash_key(key: &str) -> String {
-    to_hex(&Sha256::digest(key))
-}
-
-fn to_hex(bytes: &[u8]) -> String {
-    bytes.iter().fold(String::with_capacity(64), |mut text, byte| {
-        text.push(char::from_digit(u32::from(byte >> 4), 16).expect("four bits"));
-        text.push(char::from_digit(u32::from(byte & 15), 16).expect("four bits"));
-        text
-    })
+    hex::encode(Sha256::digest(key))
 }
 
 impl EntrypointService {

@@ -2,10 +2,10 @@
 //!
 //! Claims of a name are numbered, and the task in the last one has the name.
 
-use blobs::records::{CLAIM_TAKEOVER_AGE, NameClaim};
 use bootstrap::HttpError;
 use domain::{Problem, TaskId, TaskKey, TaskName, TenantName};
 use jiff::Timestamp;
+use records::{CLAIM_TAKEOVER_AGE, NameClaim};
 use tasks::History;
 
 use crate::EntrypointService;

@@ -32,10 +32,11 @@ pub struct PlanSubject {
 }
 
 /// Result of a dry run.
-// The public document promises less about the changes than `domain::api::Plan`, which is sent.
+// The public document promises less about the changes than `domain::api::DryRunResult`, which is sent.
 #[derive(ToSchema)]
+#[schema(as = Plan)]
 #[expect(dead_code, reason = "only the schema is used; cluster-applier's response is forwarded unchanged")]
-pub struct Plan {
+pub struct DryRunResult {
     /// Errors and warnings.
     problems: Vec<Problem>,
     /// Expected change of each object.

@@ -17,7 +17,7 @@ use crate::{
     error_responses::{BodyErrors, ChangeErrors, CommandErrors, ManifestErrors},
     next_command::NextCommand,
     parameters::ReplaceQuery,
-    plan::Plan,
+    plan::DryRunResult,
     request_files::read_files,
 };
 
@@ -37,7 +37,7 @@ use crate::{
         content((serde_json::Value = "application/yaml"), (crate::request_files::Files = "multipart/form-data")),
     ),
     responses(
-        (status = 200, description = "Result of a dry run.", body = Plan),
+        (status = 200, description = "Result of a dry run.", body = DryRunResult),
         (status = 202, description = "Stored and confirmed by a quorum. The command will run.", body = Accepted, headers(("Location" = String, description = "Status of the task."))),
         ManifestErrors,
         (status = 409, description = "The task is being deleted, is in another cluster than `target`, or is being changed by other requests."),

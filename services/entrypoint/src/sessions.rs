@@ -15,7 +15,6 @@ use axum::{
     extract::State,
     http::{HeaderMap, StatusCode, header},
 };
-use blobs::records::Login;
 use bootstrap::{
     AccessError, Context, HttpError,
     http::{
@@ -30,6 +29,7 @@ use domain::{
     api::{BrowserLogin, DeviceLogin, LoginProof, LoginProvider, RedirectRequest, Session, SessionRequest},
 };
 use jiff::Timestamp;
+use records::Login;
 use tls::SealingKey;
 use utoipa_axum::{router::OpenApiRouter, routes};
 

@@ -15,7 +15,7 @@ use crate::{
     error_responses::{BodyErrors, CommandErrors, CreationErrors, ManifestErrors},
     idempotency::hash_request,
     parameters::{SubmitQuery, read_idempotency_key},
-    plan::{Plan, PlanSubject},
+    plan::{DryRunResult, PlanSubject},
     request_files::read_files,
 };
 
@@ -37,7 +37,7 @@ const FIRST_REVISION: Revision = 1;
         content((serde_json::Value = "application/yaml"), (crate::request_files::Files = "multipart/form-data")),
     ),
     responses(
-        (status = 200, description = "Result of a dry run.", body = Plan),
+        (status = 200, description = "Result of a dry run.", body = DryRunResult),
         (status = 202, description = "Stored and confirmed by a quorum. The task will run.", body = Accepted, headers(("Location" = String, description = "Status of the task."))),
         ManifestErrors,
         (status = 422, description = "The YAML is not valid, a limit is exceeded, or the idempotency key was used for another request."),

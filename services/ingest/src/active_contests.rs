@@ -20,8 +20,8 @@ use std::{
 };
 
 use arc_swap::ArcSwap;
-use blobs::{OrganizedContests, Records};
 use bootstrap::Secret;
+use contest_records::{ContestRecords, OrganizedContests};
 use contests::Definition;
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
@@ -57,7 +57,7 @@ type ContestsByName = HashMap<String, Arc<ActiveContest>>;
 /// The contests whose definitions are in force, whether they are open or not. [`ActiveContests::follow_changes`] keeps
 /// them up to date.
 pub struct ActiveContests {
-    records: Records,
+    records: ContestRecords,
     commit: Arc<GroupCommit>,
     contests: ArcSwap<ContestsByName>,
     /// Earlier rounds, and contests whose files were removed, by log name. Their last batches still need beats.
@@ -82,7 +82,7 @@ impl ActiveContests {
     /// Starts without contests; [`ActiveContests::refresh_contests`] reads them. Contests that draw values or sign
     /// voters are accepted only with a draw key.
     pub fn new(
-        records: Records,
+        records: ContestRecords,
         commit: Arc<GroupCommit>,
         folder: Option<PathBuf>,
         samples: bool,

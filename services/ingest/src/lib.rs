@@ -11,6 +11,7 @@
 mod active_contests;
 mod admission;
 mod arrival_deadline;
+mod ballot_admission;
 mod ballot_collector;
 mod config;
 mod front_service;

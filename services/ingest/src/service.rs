@@ -65,7 +65,7 @@ impl Ingest {
         let commit = Arc::new(GroupCommit::new(context.bus.clone(), settings));
         let folder = Some(PathBuf::from(&config.contests)).filter(|path| !path.as_os_str().is_empty());
         let contests = ActiveContests::new(
-            context.records.clone(),
+            context.contest_records(),
             commit.clone(),
             folder,
             config.samples,

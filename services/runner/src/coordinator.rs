@@ -1,8 +1,8 @@
 //! Leads one start of a computation from its plan to its result. A new coordinator continues where a killed one was.
 
+mod backlog;
 mod dispatcher;
 mod lease;
-mod ledger;
 mod plan;
 mod returns;
 mod router;
@@ -19,9 +19,9 @@ use pieces::{Phase, Record, RunStatus, Step, Tracker, format::format_bytes};
 use tokio::{task::spawn_blocking, time::Instant};
 
 use self::{
+    backlog::Backlog,
     dispatcher::Dispatcher,
     lease::Lease,
-    ledger::Ledger,
     returns::HOLD_TIME,
     router::{MAX_EARLY_DEATHS, Router},
 };
@@ -142,15 +142,15 @@ impl<'t, B: Broker> Coordinator<'t, B> {
     /// Hands out the pieces that have no record, until all have one or the run has failed.
     async fn run_pieces(&mut self, state: &RunState) -> Result<()> {
         self.tracker.status.notes.clone_from(&state.notes);
-        let mut ledger = Ledger::read(self.task, state, &mut self.tracker).await?;
+        let mut backlog = Backlog::read(self.task, state, &mut self.tracker).await?;
         self.tracker.status.phase = Phase::Running;
         self.dispatcher.begin();
         loop {
-            ledger.file_records(self.collect_records().await?, &mut self.tracker).await?;
+            backlog.file_records(self.collect_records().await?, &mut self.tracker).await?;
             self.check_limits();
             let is_over = self.has_ended() || self.tracker.status.count_unfinished() == 0;
             if is_over || self.saved.elapsed() > SAVE_INTERVAL {
-                ledger.save().await?;
+                backlog.save().await?;
                 // The report of `--join` stays until the state has its record.
                 if !is_over {
                     self.task.store.delete_reports(std::mem::take(&mut self.read_reports)).await?;
@@ -163,17 +163,17 @@ impl<'t, B: Broker> Coordinator<'t, B> {
                 continue;
             }
             let held: HashSet<Step> = self.router.returns.list_held().collect();
-            let published = ledger.list_handed_out().filter(|step| !held.contains(step));
+            let published = backlog.list_handed_out().filter(|step| !held.contains(step));
             if self.dispatcher.needs_refill(self.router.count_used_sizes(), published).await? {
-                ledger.hand_out_again();
+                backlog.hand_out_again();
                 self.router.returns.forget_held();
             }
             let mut groups: Vec<_> =
-                self.release_returns().await?.iter().flat_map(|steps| ledger.find_unfinished(steps)).collect();
+                self.release_returns().await?.iter().flat_map(|steps| backlog.find_unfinished(steps)).collect();
             loop {
                 let messages = groups.into_iter().map(|pieces| Message::for_pieces(state.start, pieces));
                 self.dispatcher.publish(self.router.route(messages)).await;
-                let Some(next) = ledger.hand_out_next(self.dispatcher.is_connected()).await? else { break };
+                let Some(next) = backlog.hand_out_next(self.dispatcher.is_connected()).await? else { break };
                 groups = next;
             }
             self.dispatcher.ask_for_workers().await;
@@ -194,7 +194,8 @@ impl<'t, B: Broker> Coordinator<'t, B> {
     }
 
     fn check_limits(&mut self) {
-        let (spec, status) = (&self.task.spec, &mut self.tracker.status);
+        let spec = &self.task.spec;
+        let status = &mut self.tracker.status;
         if status.stored_bytes > spec.max_bytes {
             let limit = format_bytes(spec.max_bytes);
             let advice = "delete computations, or ask an administrator to raise `max_storage_bytes`";

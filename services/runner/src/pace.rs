@@ -42,7 +42,8 @@ pub async fn issue_turns(task: &Task) -> Infallible {
         let queue = connect(task).await?;
         loop {
             ticks.tick().await;
-            let (options, properties) = (BasicPublishOptions::default(), BasicProperties::default());
+            let options = BasicPublishOptions::default();
+            let properties = BasicProperties::default();
             limit_time(async {
                 queue.channel.basic_publish("".into(), TURN_QUEUE.into(), options, &[], properties).await?.await
             })

@@ -188,7 +188,9 @@ impl Queue {
     /// that is cut off in the middle of a piece stays busy.
     pub async fn set_idle(&self, pod: &str, is_idle: bool) -> Result<()> {
         self.declare(IDLE_QUEUE, "classic", None).await?;
-        let (queue, exchange, arguments) = (IDLE_QUEUE.into(), IDLE_EXCHANGE.into(), FieldTable::default());
+        let queue = IDLE_QUEUE.into();
+        let exchange = IDLE_EXCHANGE.into();
+        let arguments = FieldTable::default();
         match is_idle {
             true => {
                 limit_time(self.channel.queue_bind(queue, exchange, pod.into(), QueueBindOptions::default(), arguments))
@@ -201,7 +203,8 @@ impl Queue {
     /// Starts a consumer that holds at most `prefetch` messages.
     pub async fn subscribe(&self, queue: &str, prefetch: u16) -> Result<Consumer> {
         limit_time(self.channel.basic_qos(prefetch, BasicQosOptions::default())).await?;
-        let (options, arguments) = (BasicConsumeOptions::default(), FieldTable::default());
+        let options = BasicConsumeOptions::default();
+        let arguments = FieldTable::default();
         limit_time(self.channel.basic_consume(queue.into(), "".into(), options, arguments)).await
     }
 

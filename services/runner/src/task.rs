@@ -49,8 +49,8 @@ impl Task {
         }
         let bucket = StoreFolder::open_s3(builder, ClientOptions::new(), "", STORAGE_RETRY_TIME)?;
         let folder = |name| read_variable(name).map(|prefix| bucket.join(prefix.trim_end_matches('/')));
-        let (store, uploads) =
-            (RunStore::new(&folder("STORAGE_PREFIX")?), UploadStore::new(folder("STORAGE_UPLOADS")?.without_listing()));
+        let store = RunStore::new(&folder("STORAGE_PREFIX")?);
+        let uploads = UploadStore::new(folder("STORAGE_UPLOADS")?.without_listing());
         let earlier = spec.earlier_task.map(|_| folder("STORAGE_FROM")).transpose()?;
         let earlier = earlier.map(|folder| RunStore::open(folder.without_listing()));
         let amqp_certificates = Certificates {
@@ -58,7 +58,8 @@ impl Task {
             certificate: env::var("RABBITMQ_TLS_CERT").ok(),
             key: env::var("RABBITMQ_TLS_KEY").ok(),
         };
-        let (pod, amqp_url) = (read_variable("HOSTNAME")?, read_variable("AMQP_URL")?);
+        let pod = read_variable("HOSTNAME")?;
+        let amqp_url = read_variable("AMQP_URL")?;
         let size = env::var(SIZE_VARIABLE).ok().and_then(|size| size.parse().ok()).unwrap_or_default();
         Ok(Self { spec, pod, size, amqp_url, amqp_certificates, store, uploads, earlier })
     }

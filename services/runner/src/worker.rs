@@ -242,7 +242,8 @@ impl Worker<'_> {
         queue: &Queue,
         subscription: &mut Option<Subscription>,
     ) -> Result<()> {
-        let (start, began) = (self.task.spec.start, Instant::now());
+        let start = self.task.spec.start;
+        let began = Instant::now();
         // If the connection is lost, the next message shows it.
         let message = match Message::decode(&delivery.data) {
             Some(message) if message.start == start => message,

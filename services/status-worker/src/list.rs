@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use axum::{Json, extract::State};
-use blobs::records::ABANDONED_AFTER;
 use bootstrap::{
     Caller, HttpError,
     http::{
@@ -14,6 +13,7 @@ use bootstrap::{
 use domain::{TaskId, TaskStatus, TenantName, access::Scope, api::TaskPage};
 use futures::stream::{self, StreamExt as _};
 use jiff::Timestamp;
+use records::ABANDONED_AFTER;
 use state::TaskStatusPage;
 
 use crate::{StatusService, parameters::TaskListQuery, rebuild::CONCURRENT_REBUILDS};

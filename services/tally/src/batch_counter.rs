@@ -11,10 +11,10 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use ballots::{IncomingBatch, StoredEntry};
 use bytes::Bytes;
 use contests::{BallotVerdict, Batch, LedgerEntry, round::strip_round};
+use counters::EntryOutcome;
 use futures::future::try_join_all;
 use jiff::Timestamp;
 use messaging::{Bus, PublishError, topology::QueueSet};
-use state::counters::EntryOutcome;
 
 use self::checked_batch::CheckedBatch;
 use crate::{

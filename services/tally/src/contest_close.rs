@@ -1,6 +1,6 @@
 //! Finds out when a contest was closed, and checks that every process knows it.
 
-use blobs::ContestChanges;
+use contest_records::ContestChanges;
 use contests::{Definition, Gate};
 use jiff::{SignedDuration, Timestamp};
 

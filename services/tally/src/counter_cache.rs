@@ -8,9 +8,9 @@ use std::{
 };
 
 use contests::standings::Counts;
+use counters::CounterStore;
 use futures::future::try_join_all;
 use parking_lot::Mutex;
-use state::counters::CounterStore;
 
 use crate::{
     StoreError,

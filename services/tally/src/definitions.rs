@@ -6,7 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use blobs::{ContestChanges, OrganizedContests, Records};
+use contest_records::{ContestChanges, ContestRecords, OrganizedContests};
 use contests::{
     ContestRevision, Definition, Gate, Round,
     round::{parse_log_name, strip_round},
@@ -64,7 +64,7 @@ struct UnreadableRecord {
 
 /// Cached definitions, gates and times of changes.
 pub struct DefinitionCache {
-    records: Records,
+    records: ContestRecords,
     revisions: Mutex<HashMap<(String, ContestRevision), Arc<Definition>>>,
     unreadable: Mutex<HashMap<(String, ContestRevision), UnreadableRecord>>,
     current: Mutex<HashMap<String, Cached<CurrentContest>>>,
@@ -76,7 +76,7 @@ pub struct DefinitionCache {
 }
 
 impl DefinitionCache {
-    pub(crate) fn new(records: &Records) -> Self {
+    pub(crate) fn new(records: &ContestRecords) -> Self {
         Self {
             records: records.clone(),
             revisions: Mutex::default(),

@@ -8,8 +8,8 @@ use std::{
 };
 
 use ballots::{BallotLog, LedgerContest};
+use counters::{CounterSlot, CounterStore};
 use parking_lot::Mutex;
-use state::counters::{CounterSlot, CounterStore};
 
 /// Maximum age of the cache. After a rebuild has switched to a new generation, other processes may still count in the
 /// old one for about this long. So the rebuild waits longer, and then applies what they counted meanwhile to the new

@@ -46,10 +46,10 @@ use contests::{
     Audit, Definition, Gate,
     api::{SharedAddress, VerifyResult},
 };
+use counters::CounterStore;
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use messaging::topology::ballot_groups;
-use state::counters::CounterStore;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use utoipa_axum::{router::OpenApiRouter, routes};
@@ -140,7 +140,7 @@ impl TallyService {
         let settle_time = Duration::from_secs(config.settle_seconds);
         let gone_after = Duration::from_secs(config.gone_seconds);
 
-        let definitions = Arc::new(DefinitionCache::new(&context.records));
+        let definitions = Arc::new(DefinitionCache::new(&context.contest_records()));
         let ledger_contests = Arc::new(LedgerContestCache::new(ballots));
         let counter_cache = Arc::new(CounterCache::new(&stores.counters, &ledger_contests));
         let rebuilder = Arc::new(Rebuilder::new(&stores, settle_time));
@@ -178,7 +178,7 @@ impl TallyService {
             verifier: ContestVerifier { stores: stores.clone(), ledger_contests, processes },
             regular_audits: RegularAudits {
                 ballots: ballots.clone(),
-                records: context.records.clone(),
+                records: context.contest_records(),
                 definitions: definitions.clone(),
                 auditor: auditor.clone(),
                 standings: standings.clone(),

@@ -3,6 +3,7 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use contests::LedgerEntry;
+use counters::EntryOutcome;
 use futures::{
     FutureExt, TryStreamExt,
     future::{BoxFuture, Shared},
@@ -11,7 +12,6 @@ use futures::{
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use serde::Serialize;
-use state::counters::EntryOutcome;
 use tokio::task::AbortHandle;
 use utoipa::ToSchema;
 use uuid::Uuid;

@@ -7,7 +7,7 @@ use std::{
 };
 
 use ballots::{BallotLog, LedgerContest};
-use blobs::Records;
+use contest_records::ContestRecords;
 use contests::audit::Signal;
 use jiff::Timestamp;
 use tokio_util::sync::CancellationToken;
@@ -27,7 +27,7 @@ const LOG_TARGET: &str = "tally::audit";
 /// Runs the audits that nobody requests.
 pub struct RegularAudits {
     pub(crate) ballots: Arc<dyn BallotLog>,
-    pub(crate) records: Records,
+    pub(crate) records: ContestRecords,
     pub(crate) definitions: Arc<DefinitionCache>,
     pub(crate) auditor: Arc<Auditor>,
     pub(crate) standings: Arc<StandingsReader>,

@@ -11,9 +11,9 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use ballots::LedgerContest;
 use contests::LedgerEntry;
+use counters::{CounterSlot, EntryOutcome};
 use futures::{StreamExt, TryStreamExt, stream::TryChunksError};
 use jiff::{SignedDuration, Timestamp};
-use state::counters::{CounterSlot, EntryOutcome};
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;

@@ -10,9 +10,10 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use back_off::Backoff;
-use blobs::{Blobs, Error, records::VERSION_HISTORIES as PREFIX};
+use blobs::{Blobs, Error};
 use bytes::Bytes;
 use domain::TenantName;
+use records::VERSION_HISTORIES as PREFIX;
 use releases::{Name, ServiceHistory};
 
 #[cfg(test)]

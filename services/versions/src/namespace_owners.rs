@@ -2,10 +2,11 @@
 
 use std::collections::HashMap;
 
-use blobs::{Error, Records};
+use blobs::Error;
 use domain::{Tenant, TenantName};
 use jiff::Timestamp;
 use parking_lot::RwLock;
+use records::Records;
 
 #[cfg(test)]
 mod tests;

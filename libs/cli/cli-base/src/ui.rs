@@ -5,6 +5,7 @@ use std::{
     io::{self, IsTerminal as _, Write},
 };
 
+pub use document::amounts::format_count;
 use domain::{Health, State};
 use pieces::Phase;
 use serde::Serialize;
@@ -178,11 +179,6 @@ impl Ui {
 /// Replaces the characters of a text from a server or file that could affect the terminal or the rest of the line.
 pub fn escape_controls(text: &str) -> String {
     text.chars().map(|c| if domain::text::is_disruptive(c) && c != '\t' { '\u{fffd}' } else { c }).collect()
-}
-
-/// Returns for example `1 file` or `3 files`.
-pub fn count(n: usize, what: &str) -> String {
-    format!("{n} {what}{}", if n == 1 { "" } else { "s" })
 }
 
 /// Pads a text with spaces to this many columns of a terminal. Wide characters, such as Chinese ones, take two.

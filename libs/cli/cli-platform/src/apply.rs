@@ -110,7 +110,7 @@ fn check_manifests(sources: &Sources, ui: &Ui) -> Result<Option<Rendered>, Failu
     for problem in &errors {
         report!("{}", problems::format_problem(problem, ui));
     }
-    let failure = Failure::failed(format!("nothing was sent: {}", cli_base::ui::count(errors.len(), "problem")));
+    let failure = Failure::failed(format!("nothing was sent: {}", cli_base::ui::format_count(errors.len(), "problem")));
     match errors.iter().all(|problem| SERVER_DEPENDENT_PROBLEMS.contains(&problem.code.as_str())) {
         true => {
             Err(failure.hint("the server may accept more than this program knows; to let it decide, add --no-check"))

@@ -5,7 +5,7 @@ use cli_base::{
     failure::Failure,
     options::OutputFormat,
     report,
-    ui::{Tone, Ui, count},
+    ui::{Tone, Ui, format_count},
 };
 use cli_runs::{problems::format_problem, progress::placeholder_id};
 use domain::{Problem, Rendered, Tenant, access::Policy};
@@ -54,7 +54,7 @@ pub fn require_text(sources: &Sources, ui: &Ui) -> Result<(), Failure> {
     for problem in &sources.problems {
         report!("{}", format_problem(&sources.locate(problem.clone()), ui));
     }
-    Err(Failure::failed(format!("nothing was sent: {}", count(sources.problems.len(), "problem"))))
+    Err(Failure::failed(format!("nothing was sent: {}", format_count(sources.problems.len(), "problem"))))
 }
 
 /// Runs the command `check`.
@@ -92,11 +92,15 @@ fn print_manifest_verdict(checked: &CheckResult, added: Option<&str>, files: usi
     }
     let errors = checked.problems.iter().filter(|p| p.is_error()).count();
     let warnings = checked.problems.len() - errors;
-    let counted = format!("{}, {}", count(errors, "error"), count(warnings, "warning"));
-    let read = format!("{}, {}", count(files, "file"), count(checked.count_objects(), "object"));
+    let counted = format!("{}, {}", format_count(errors, "error"), format_count(warnings, "warning"));
+    let read = format!("{}, {}", format_count(files, "file"), format_count(checked.count_objects(), "object"));
     match errors {
         0 => ui.print_line(format_args!("{}: {read}; {counted}", ui.paint(Tone::Good, "ok")))?,
-        _ => ui.print_line(format_args!("{}: {}; {counted}", ui.paint(Tone::Bad, "refused"), count(files, "file")))?,
+        _ => ui.print_line(format_args!(
+            "{}: {}; {counted}",
+            ui.paint(Tone::Bad, "refused"),
+            format_count(files, "file")
+        ))?,
     }
     Ok(())
 }
@@ -124,8 +128,8 @@ pub fn format_verdict(problems: &[Problem], files: &str, content: &str, ui: &Ui)
     let errors = problems.iter().filter(|problem| problem.is_error()).count();
     let counted = match (errors, problems.len() - errors) {
         (0, 0) => String::new(),
-        (_, 0) => format!("; {}", count(errors, "error")),
-        (_, warnings) => format!("; {}, {}", count(errors, "error"), count(warnings, "warning")),
+        (_, 0) => format!("; {}", format_count(errors, "error")),
+        (_, warnings) => format!("; {}, {}", format_count(errors, "error"), format_count(warnings, "warning")),
     };
     match errors {
         0 => format!("{}: {files}{content}{counted}", ui.paint(Tone::Good, "ok")),

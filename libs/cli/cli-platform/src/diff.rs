@@ -9,7 +9,7 @@ use cli_base::{
 };
 use cli_runs::find;
 use cli_runs::problems;
-use client::{Change, Client, FieldChange, Plan, Upload};
+use client::{Change, Client, DryRunResult, FieldChange, Upload};
 use domain::{ObjectRef, Problem, State};
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -87,7 +87,7 @@ struct ChangeReport<'a> {
 }
 
 impl<'a> PlanReport<'a> {
-    fn new(plan: &'a Plan) -> Self {
+    fn new(plan: &'a DryRunResult) -> Self {
         let objects =
             plan.changes.iter().map(|Change { object, change, fields }| ChangeReport { object, change, fields });
         Self { objects: objects.collect(), problems: &plan.problems }
@@ -95,7 +95,7 @@ impl<'a> PlanReport<'a> {
 }
 
 /// Prints the result of a dry run. Fails if applying would fail.
-pub fn show_plan(plan: &Plan, ui: &mut Ui) -> CommandResult {
+pub fn show_plan(plan: &DryRunResult, ui: &mut Ui) -> CommandResult {
     if ui.format == OutputFormat::Name {
         plan.changes.iter().filter(|change| is_change(change)).try_for_each(|change| ui.print_line(&change.object))?;
     } else if !ui.print_json_or_yaml(&PlanReport::new(plan))? {

@@ -4,7 +4,7 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use cli_base::{CommandResult, failure::Failure};
-use client::{Client, Error, Plan, RevisionOptions, Upload};
+use client::{Client, DryRunResult, Error, RevisionOptions, Upload};
 use domain::{Rendered, Revision, TaskStatus};
 
 /// Code of the server's error for such a revision.
@@ -62,7 +62,7 @@ fn keeps_most_objects(task: &TaskStatus, revision: &Rendered) -> bool {
 
 /// Fails if the plan contains the error. If the request for the plan failed, this check is skipped. The server then
 /// checks the revision itself before it applies it.
-fn require_confirmation(plan: Result<Plan, Error>) -> CommandResult {
+fn require_confirmation(plan: Result<DryRunResult, Error>) -> CommandResult {
     let problems = plan.map(|plan| plan.problems).unwrap_or_default();
     match problems.into_iter().find(|problem| problem.code == UNCONFIRMED) {
         Some(problem) => Err(Failure::failed(format!("nothing was sent: this {}", problem.message))),

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use cli_base::ui::{Tone, Ui, count, escape_controls, pad_text};
+use cli_base::ui::{Tone, Ui, escape_controls, format_count, pad_text};
 use domain::{
     Health, LogExcerpt, ObjectRef, ObjectStatus, Revision, State, TaskStatus,
     status::{RevisionStatus, format_elapsed},
@@ -182,12 +182,13 @@ impl Progress {
             State::Done => describe_healthy(&status.objects),
             State::Failed | State::Rejected | State::RollbackBlocked => {
                 let reverted = status.describe_automatic_revert().filter(|_| of.revision == status.desired_revision);
-                count(count_errors(of), "problem") + &reverted.map(|text| format!("; {text}")).unwrap_or_default()
+                format_count(count_errors(of), "problem")
+                    + &reverted.map(|text| format!("; {text}")).unwrap_or_default()
             }
             // All objects that the task had: the status may already lack deleted ones, and does not say which ones will
             // be kept.
             State::RollingBack => {
-                self.known.map_or(String::new(), |known| count(known.count, "object") + " in the cluster")
+                self.known.map_or(String::new(), |known| format_count(known.count, "object") + " in the cluster")
             }
             State::RolledBack => describe_kept(status),
             State::Superseded => of.superseded_by.map(|by| format!("by revision {by}")).unwrap_or_default(),
@@ -197,8 +198,8 @@ impl Progress {
     }
 
     fn describe_sent(&self, revision: &RevisionStatus) -> String {
-        let files = (revision.files > 0).then(|| count(revision.files as usize, "file"));
-        let objects = self.known.map(|known| count(known.count, "object"));
+        let files = (revision.files > 0).then(|| format_count(revision.files as usize, "file"));
+        let objects = self.known.map(|known| format_count(known.count, "object"));
         files.or_else(|| revision.describe_revert()).into_iter().chain(objects).collect::<Vec<_>>().join(", ")
     }
 
@@ -267,7 +268,7 @@ fn count_errors(revision: &RevisionStatus) -> usize {
 /// Returns for example `6 of 6 objects healthy`.
 pub fn describe_healthy(objects: &[ObjectStatus]) -> String {
     let healthy = objects.iter().filter(|o| o.health == Health::Healthy).count();
-    format!("{healthy} of {} healthy", count(objects.len(), "object"))
+    format!("{healthy} of {} healthy", format_count(objects.len(), "object"))
 }
 
 fn describe_kept(status: &TaskStatus) -> String {

@@ -294,7 +294,7 @@ fn print_problems(revision: &RevisionStatus, task: &TaskName, wide: bool, ui: &m
     }
     let warnings = revision.problems.iter().filter(|p| !p.is_error() && p.code != REVERTED).count();
     if !wide && warnings > 0 {
-        let text = format!("\n{}; show them: -o wide", cli_base::ui::count(warnings, "warning"));
+        let text = format!("\n{}; show them: -o wide", cli_base::ui::format_count(warnings, "warning"));
         let text = ui.paint(Tone::Dim, text);
         ui.print_line(text)?;
     }

@@ -4,20 +4,18 @@
 use std::{sync::Arc, time::Duration};
 
 use ballots::{BallotLog, embedded::EmbeddedBallots};
-use blobs::{Records, embedded::EmbeddedBlobs};
+use blobs::embedded::EmbeddedBlobs;
 use bootstrap::{Access, Context, Platform, Secret, http::Guard};
 use cli_base::failure::Failure;
+use counters::{CounterStore, EmbeddedCounterStore};
 use domain::Tenant;
 use embedded::Database;
 use messaging::{
     Bus,
     embedded::{EmbeddedBus, MoveError, move_messages},
 };
-use state::{
-    StateStore,
-    counters::{CounterStore, EmbeddedCounterStore},
-    embedded::EmbeddedStateStore,
-};
+use records::Records;
+use state::{StateStore, embedded::EmbeddedStateStore};
 use tally::Stores;
 
 use crate::{draw_key, options::UpOptions, settings::Settings};

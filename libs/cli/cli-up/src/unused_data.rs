@@ -3,9 +3,10 @@
 use std::sync::Arc;
 
 use ballots::{BallotLog as _, embedded::EmbeddedBallots};
-use blobs::{Records, embedded::EmbeddedBlobs};
+use blobs::embedded::EmbeddedBlobs;
 use cli_base::failure::Failure;
 use embedded::Database;
+use records::Records;
 
 use crate::settings::Settings;
 

@@ -197,7 +197,7 @@ impl RunStore {
         self.0.put("status.json", serde_json::to_vec(status)?).await
     }
 
-    /// Reads the pieces from position `number` × [`CHUNK_PIECES`] on.
+    /// Reads the pieces from index `number` × [`CHUNK_PIECES`] on.
     pub async fn read_chunk(&self, start: Start, number: u32) -> io::Result<Vec<PieceState>> {
         let chunk = self.get_value(&format!("pieces/{start}/{number}")).await?;
         chunk.ok_or_else(|| io::Error::other("the list of pieces is gone; the computation may have been started again"))

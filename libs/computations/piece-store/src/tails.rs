@@ -25,7 +25,7 @@ impl RunStore {
         self.0.delete("live", [name_tail(start, tail)]).await
     }
 
-    /// Returns the tails of a start, or only those of the piece at one position.
+    /// Returns the tails of a start, or only those of the piece with one index.
     pub(crate) async fn read_tails(&self, start: Start, wanted: Option<u32>) -> io::Result<Vec<PieceTail>> {
         let is_wanted = |name: &str| {
             let (index, pieces) = name.strip_prefix(&format!("{start}-"))?.split_once('-')?;

@@ -143,7 +143,7 @@ pub enum Reuse {
     DespiteChanges,
 }
 
-/// One of the commands that a start runs. Stored as a number: the position of a piece, or one of the three largest.
+/// One of the commands that a start runs. Stored as a number: the index of a piece, or one of the three largest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(from = "u32", into = "u32")]
 pub enum Step {
@@ -151,7 +151,7 @@ pub enum Step {
     Packages,
     /// The command of `--split`.
     Split,
-    /// The piece at this position.
+    /// The piece with this index.
     Piece(u32),
     /// The command of `--join`.
     Join,
@@ -216,7 +216,7 @@ impl PieceCommands {
         }
     }
 
-    /// Returns true if the position of a piece may change its result.
+    /// Returns true if the index of a piece may change its result.
     pub fn uses_index(&self) -> bool {
         self.shared().is_some_and(Template::uses_index)
     }

@@ -1,30 +1,7 @@
 //! Amounts as people read them, for the command line and the web page.
 
+pub use document::amounts::{format_bytes, format_count, format_number};
 use domain::api::Reserved;
-
-/// Returns a number with commas between thousands.
-pub fn format_number(number: impl Into<u64>) -> String {
-    let digits = number.into().to_string();
-    let groups = digits.as_bytes().rchunks(3).rev().map(String::from_utf8_lossy);
-    groups.collect::<Vec<_>>().join(",")
-}
-
-/// Returns a number with its noun: `1 piece`, `2,000 pieces`.
-pub fn format_count(number: impl Into<u64>, noun: &str) -> String {
-    let number = number.into();
-    format!("{} {noun}{}", format_number(number), if number == 1 { "" } else { "s" })
-}
-
-/// Returns a size in the largest binary unit: `12 bytes`, `1.5 MiB`.
-pub fn format_bytes(bytes: u64) -> String {
-    let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
-    let Some((shift, unit)) = units.into_iter().find(|(shift, _)| bytes >> shift > 0) else {
-        return format_count(bytes, "byte");
-    };
-    let amount = bytes as f64 / (1u64 << shift) as f64;
-    let decimals = usize::from(amount < 10.0 && amount.fract() != 0.0);
-    format!("{amount:.decimals$} {unit}")
-}
 
 /// Returns a duration in at most two units: `0.4 s`, `42 s`, `3 min 20 s`, `5 h 2 min`.
 pub fn format_seconds(seconds: f64) -> String {
@@ -59,7 +36,8 @@ pub fn format_cost(amount: f64, currency: &str) -> String {
 
 /// Returns for example `3.10 CPU hours and 6.20 GiB hours`, with GPU hours if there are any.
 pub fn format_reserved_hours(hours: Reserved) -> String {
-    let (cpu, gib) = (format_decimal(hours.cpu), format_decimal(hours.gib));
+    let cpu = format_decimal(hours.cpu);
+    let gib = format_decimal(hours.gib);
     match hours.gpu > 0.0 {
         true => format!("{cpu} CPU hours, {gib} GiB hours and {} GPU hours", format_decimal(hours.gpu)),
         false => format!("{cpu} CPU hours and {gib} GiB hours"),

@@ -87,7 +87,7 @@ pub struct ListedPiece {
     pub input: Option<PieceInput>,
 }
 
-/// Gives positions and ids to pieces that arrive while the run is in progress. The ids are those of a [`PieceList`].
+/// Gives indexes and ids to pieces that arrive while the run is in progress. The ids are those of a [`PieceList`].
 #[derive(Default)]
 pub(crate) struct PieceCounter {
     count: u32,

@@ -97,8 +97,8 @@ impl LocalRuns {
         let saver = Saver::open(folder, overwrites)?;
         create_private_folder(&self.root.join("saved"))?;
         let real = fs::canonicalize(folder).on_path("read", folder)?;
-        self.move_ledger(name, &real);
-        saver.with_ledger(&self.ledger_path(name, &real))
+        self.move_inventory(name, &real);
+        saver.with_inventory(&self.inventory_path(name, &real))
     }
 
     /// Returns true for the state folder, and for a folder into which the run `name` has saved files. `folder` must
@@ -106,10 +106,10 @@ impl LocalRuns {
     pub fn holds_outputs(&self, name: &str, folder: &Path) -> bool {
         let is_state = folder.file_name() == self.root.file_name()
             && fs::canonicalize(&self.root).is_ok_and(|root| root == folder);
-        is_state || self.ledger_path(name, folder).exists()
+        is_state || self.inventory_path(name, folder).exists()
     }
 
-    fn ledger_path(&self, name: &str, folder: &Path) -> PathBuf {
+    fn inventory_path(&self, name: &str, folder: &Path) -> PathBuf {
         self.root.join("saved").join(format!("{:016x}", hash_value(&(name, RawText::from(folder)))))
     }
 }

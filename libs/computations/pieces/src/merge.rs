@@ -37,7 +37,8 @@ pub struct FileMerger {
 impl FileMerger {
     /// Returns the path of a file of the piece at `index`. If `a.txt` is taken, that is `a.piece-7.txt`.
     pub fn place(&mut self, index: u32, path: &RawText) -> (RawText, Option<Conflict>) {
-        let (mut placed, mut conflict) = (PathBuf::new(), None);
+        let mut placed = PathBuf::new();
+        let mut conflict = None;
         let mut parts = path.as_path().iter().peekable();
         while let Some(part) = parts.next() {
             let owner = if parts.peek().is_some() { FOLDER } else { index };

@@ -36,7 +36,8 @@ pub(crate) fn visit_matches(
     visit: &mut dyn FnMut(PatternMatch) -> Result<()>,
 ) -> Result<()> {
     let too_many = || {
-        let (pattern, limit) = (RawText(pattern.to_vec()), format_number(MAX_WORDS as u64));
+        let pattern = RawText(pattern.to_vec());
+        let limit = format_number(MAX_WORDS as u64);
         Error::invalid(format!("the braces of `{pattern}` stand for more than {limit} names"), "")
     };
     for word in expand_braces(pattern, MAX_WORDS).ok_or_else(too_many)? {

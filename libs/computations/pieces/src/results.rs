@@ -47,12 +47,12 @@ pub trait RunData: Bundles {
     /// Returns the record of `--join`, if it has run.
     fn joined(&self) -> Option<&Record>;
 
-    /// Returns the pieces from this position on.
+    /// Returns the pieces from this index on.
     fn read_pieces_from(&self, first: u32) -> Box<dyn Iterator<Item = Result<PieceState>> + '_> {
         Box::new(self.read_pieces().skip(first as usize))
     }
 
-    /// Returns what the pieces that run or were interrupted have printed. With a position, the others may be missing.
+    /// Returns what the pieces that run or were interrupted have printed. With an index, the others may be missing.
     fn read_tails(&self, wanted: Option<u32>) -> Result<Vec<PieceTail>>;
 }
 
@@ -159,7 +159,8 @@ pub fn run_join(
     scratch: &Path,
     bundle: &mut BundleWriter,
 ) -> Result<Option<Record>> {
-    let (out, results) = (scratch.join("joined"), scratch.join("results"));
+    let out = scratch.join("joined");
+    let results = scratch.join("results");
     if template.uses_results() {
         remove_folder(&results);
         let mut saver = Saver::open(&results, false)?;
@@ -217,7 +218,8 @@ pub fn write_archive(data: &dyn RunData, output: &mut dyn Write) -> Result<()> {
 pub fn save_archive(mut archive: impl Read, saver: &mut impl FileSink) -> Result<()> {
     for entry in tar::Archive::new(&mut archive).entries().during(COPY)? {
         let entry = entry.during(COPY)?;
-        let (path, bytes) = (RawText(entry.path_bytes().into_owned()), entry.size());
+        let path = RawText(entry.path_bytes().into_owned());
+        let bytes = entry.size();
         let mode = entry.header().mode().during(COPY)?;
         if entry.header().entry_type().is_dir() {
             saver.save_folder(&path, mode)?;

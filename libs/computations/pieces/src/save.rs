@@ -28,7 +28,7 @@ use crate::{Extent, IoContext as _, PieceId, RawText, Result};
 const MAX_REPORTED_REFUSALS: usize = 10;
 /// Maximum number of further entries of a folder that are searched for outdated files.
 const MAX_FOREIGN_ENTRIES: usize = 100_000;
-/// Bytes of an entry in the ledger: two hashes.
+/// Bytes of an entry in the inventory: two hashes.
 const ENTRY_BYTES: usize = 16;
 
 /// Permissions of a file of a result.
@@ -86,10 +86,10 @@ pub struct Saver {
     root: OwnedFd,
     overwrites: bool,
     /// Lists the files that were written into this folder.
-    ledger: Option<File>,
-    /// Entries of the ledger, sorted: a hash of each file as it was written, and one of where its content is stored.
+    inventory: Option<File>,
+    /// Entries of the inventory, sorted: a hash of each file as it was written, and one of where its content is stored.
     written: Vec<(u64, u64)>,
-    /// Hashes of the files of the ledger that are part of this result.
+    /// Hashes of the files of the inventory that are part of this result.
     kept: Vec<u64>,
     spellings: Spellings,
     report: SaveReport,
@@ -110,7 +110,7 @@ impl Saver {
             path: folder.to_owned(),
             root,
             overwrites,
-            ledger: None,
+            inventory: None,
             written: vec![],
             kept: vec![],
             spellings: Spellings::default(),
@@ -118,18 +118,18 @@ impl Saver {
         })
     }
 
-    /// Remembers the written files in a ledger. Those that it lists may be replaced, unless they have changed since.
-    pub fn with_ledger(mut self, path: &Path) -> Result<Self> {
-        let mut ledger = File::options().read(true).append(true).create(true).open(path).on_path("write", path)?;
+    /// Remembers the written files in an inventory. Those that it lists may be replaced, unless they have changed since.
+    pub fn with_inventory(mut self, path: &Path) -> Result<Self> {
+        let mut inventory = File::options().read(true).append(true).create(true).open(path).on_path("write", path)?;
         let mut bytes = vec![];
-        ledger.read_to_end(&mut bytes).on_path("read", path)?;
+        inventory.read_to_end(&mut bytes).on_path("read", path)?;
         let (entries, rest) = bytes.as_chunks::<ENTRY_BYTES>();
-        ledger.set_len((bytes.len() - rest.len()) as u64).on_path("write", path)?;
+        inventory.set_len((bytes.len() - rest.len()) as u64).on_path("write", path)?;
         let half =
             |entry: &[u8; ENTRY_BYTES], at: usize| u64::from_le_bytes(std::array::from_fn(|byte| entry[at + byte]));
         self.written = entries.iter().map(|entry| (half(entry, 0), half(entry, 8))).collect();
         self.written.sort_unstable();
-        Ok(Self { ledger: Some(ledger), ..self })
+        Ok(Self { inventory: Some(inventory), ..self })
     }
 
     /// Returns what was saved and what was refused.
@@ -254,8 +254,9 @@ impl Saver {
             let is_equal = other.map_or(Ok(false), |other| has_same_content(&part.file, &other))?;
             return Ok(if is_equal { Ok(()) } else { Err("exists with other content, which this run did not write") });
         }
-        if let Some(mut ledger) = self.ledger.as_ref() {
-            ledger.write_all(&[hash_file(target.path, &fstat(&part.file)?), source].map(u64::to_le_bytes).concat())?;
+        if let Some(mut inventory) = self.inventory.as_ref() {
+            inventory
+                .write_all(&[hash_file(target.path, &fstat(&part.file)?), source].map(u64::to_le_bytes).concat())?;
         }
         part.publish(target.name, may_replace).map(Ok)
     }
@@ -284,7 +285,8 @@ impl<'f> PartFile<'f> {
     }
 
     fn publish(mut self, target: &OsStr, may_replace: bool) -> io::Result<()> {
-        let (folder, name) = (self.folder, self.name.clone().unwrap_or_default());
+        let folder = self.folder;
+        let name = self.name.clone().unwrap_or_default();
         let flags = if may_replace { RenameFlags::empty() } else { RenameFlags::NOREPLACE };
         match renameat_with(folder, &name, folder, target, flags) {
             // Some network file systems have no such flags.
@@ -315,9 +317,11 @@ fn set_mode(file: impl std::os::fd::AsFd, mode: u32) -> io::Result<()> {
 
 fn has_same_content(mut one: &File, other: &File) -> io::Result<bool> {
     one.rewind()?;
-    let (mut one, mut other) = (BufReader::new(one), BufReader::new(other));
+    let mut one = BufReader::new(one);
+    let mut other = BufReader::new(other);
     loop {
-        let (a, b) = (one.fill_buf()?, other.fill_buf()?);
+        let a = one.fill_buf()?;
+        let b = other.fill_buf()?;
         let length = a.len().min(b.len());
         if length == 0 || a[..length] != b[..length] {
             return Ok(a.is_empty() && b.is_empty());

@@ -45,7 +45,8 @@ impl NumberRange {
     /// Lists one piece per number.
     pub fn list(self, limit: u32) -> Result<PieceList> {
         self.check(limit)?;
-        let (mut list, digits) = (PieceList::new(PieceKind::Numbers, limit)?, self.digits);
+        let mut list = PieceList::new(PieceKind::Numbers, limit)?;
+        let digits = self.digits;
         (self.first..=self.last).try_for_each(|n| list.push(&Piece(vec![format!("{n:0digits$}").as_str().into()])))?;
         Ok(list)
     }
@@ -100,7 +101,8 @@ pub fn visit_lines(
     let is_end = |byte: &u8| if separator == Separator::Null { *byte == 0 } else { matches!(byte, b'\n' | b'\r') };
     loop {
         let bytes = reader.fill_buf().during(&action)?;
-        let (end, is_last) = (bytes.iter().position(is_end), bytes.is_empty());
+        let end = bytes.iter().position(is_end);
+        let is_last = bytes.is_empty();
         line.extend_from_slice(&bytes[..end.unwrap_or(bytes.len())]);
         let used = end.map_or(bytes.len(), |end| end + 1);
         reader.consume(used);

@@ -282,7 +282,9 @@ impl RunStatus {
     /// Ends a run that has not ended by itself.
     pub fn end(&mut self, phase: Phase, error: impl Into<String>) {
         if !self.phase.has_ended() {
-            (self.phase, self.error, self.seconds_left) = (phase, Some(error.into()), None);
+            self.phase = phase;
+            self.error = Some(error.into());
+            self.seconds_left = None;
             self.running.clear();
             self.waiting = None;
         }

@@ -74,7 +74,7 @@ impl fmt::Display for CommandLine {
 pub struct Folders<'f> {
     /// `{out}`
     pub out: &'f Path,
-    /// `{results}`. With `--from`, it has the folder of each piece, named by its position.
+    /// `{results}`. With `--from`, it has the folder of each piece, named by its index.
     pub results: &'f Path,
 }
 

@@ -38,11 +38,11 @@ pub struct Tracker {
     /// Done and failed pieces of each character of the map.
     cells: Vec<(u32, u32)>,
     pieces_per_cell: u32,
-    /// Ranges of pieces that have ended after an unfinished one: the first position, and that after the last.
+    /// Ranges of pieces that have ended after an unfinished one: the first index, and that after the last.
     ended: BTreeMap<u32, u32>,
     /// Seconds since the start, and the number of pieces that had ended then.
     progress: VecDeque<(f64, u32)>,
-    /// Hash of the successful pieces, with their positions and the starts in which they ran.
+    /// Hash of the successful pieces, with their indexes and the starts in which they ran.
     results: u64,
 }
 
@@ -163,7 +163,8 @@ impl Tracker {
 
     fn add_failure(&mut self, index: u32, label: String, record: &Record) {
         let failures = &mut self.status.failures;
-        let (reason, last_lines) = (record.ending.to_string(), record.last_lines.clone());
+        let reason = record.ending.to_string();
+        let last_lines = record.last_lines.clone();
         let at = failures.partition_point(|failure| failure.index < index);
         failures.insert(at, FailedPiece { index, label, reason, attempts: record.attempts, last_lines });
         failures.truncate(MAX_REPORTED_FAILURES);
@@ -240,7 +241,8 @@ impl Tracker {
         let status = &mut self.status;
         let skipped = if has_join { ", so --join did not run" } else { "" };
         if status.failed > 0 {
-            let (failed, total) = (format_number(status.failed), format_count(status.total, "piece"));
+            let failed = format_number(status.failed);
+            let total = format_count(status.total, "piece");
             status.end(Phase::Failed, format!("{failed} of {total} failed{skipped}"));
         } else if conflicts > 0 {
             let files = format_count(conflicts, "file");
@@ -254,19 +256,23 @@ impl Tracker {
 
     /// Lists the first files under their final names, and returns the number of conflicts.
     fn list_merged_files(&mut self, data: &dyn RunData) -> Result<u64> {
-        let (mut files, mut conflicts, mut count) = (vec![], vec![], 0);
+        let mut files = vec![];
+        let mut conflicts = vec![];
+        let mut count = 0;
         visit_files(data, &mut |file| {
             count += u64::from(file.conflict.is_some());
             if let Some(conflict) = file.conflict.as_ref().filter(|_| conflicts.len() < MAX_REPORTED_FAILURES) {
                 conflicts.push(format!("{conflict}; the second is kept as {}", file.path));
             }
             if files.len() < MAX_REPORTED_FILES {
-                let (path, place) = (file.path.to_string(), file.place);
+                let path = file.path.to_string();
+                let place = file.place;
                 files.push(ResultFile { path, bytes: place.bytes, index: file.index, place });
             }
             Ok(())
         })?;
-        (self.status.files, self.status.conflicts) = (files, conflicts);
+        self.status.files = files;
+        self.status.conflicts = conflicts;
         Ok(count)
     }
 
@@ -275,7 +281,8 @@ impl Tracker {
         let seconds = Timestamp::now().duration_since(self.status.started()).as_secs_f64().max(self.status.seconds);
         self.status.seconds = seconds;
         self.update_rate(seconds);
-        let (size, total) = (self.pieces_per_cell, self.status.total);
+        let size = self.pieces_per_cell;
+        let total = self.status.total;
         let draw = |(at, cell): (usize, &(u32, u32))| match *cell {
             (_, 1..) => '!',
             (0, _) => '.',

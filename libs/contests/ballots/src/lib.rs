@@ -2,7 +2,7 @@
 //! same contract tests.
 //!
 //! The log's unique key (contest, tenant of the sender's token, id) reveals duplicates. The ledger holds one immutable
-//! entry per counted batch. Counters are derived from the ledger and live in `state::counters`.
+//! entry per counted batch. Counters are derived from the ledger and live in the crate `counters`.
 //!
 //! A `contest` is the [log name](contests::round) of one of its rounds.
 //!

@@ -18,10 +18,10 @@ mod values;
 pub use body::{BallotError, BallotResult, BodyError, JsonError};
 pub(crate) use check::{find_value_fault, missing_fault};
 
+pub use crate::spelling::MAX_VOTER_LENGTH;
+
 /// Longest ballot id that a client may choose, in characters.
 pub const MAX_ID_LENGTH: usize = 64;
-/// Longest voter name, in characters.
-pub const MAX_VOTER_LENGTH: usize = 200;
 
 /// Value of one field of a ballot.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]

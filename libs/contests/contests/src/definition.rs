@@ -365,7 +365,7 @@ impl Definition {
     }
 
     /// Checks a changed definition, and computes its revision.
-    pub(crate) fn reparse(&self) -> Result<Self, Vec<domain::Problem>> {
+    pub(crate) fn reparse(&self) -> Result<Self, Vec<document::Problem>> {
         Self::parse_canonical_json(&canonical::to_json(self))
     }
 

@@ -1,6 +1,6 @@
 //! Changes that organizers make without a file: rename, add and remove choices, and copy a contest.
 
-use domain::Problem;
+use document::Problem;
 
 use crate::{
     definition::{CHOICE_SEPARATOR, Definition, FieldType, OpenPeriod},

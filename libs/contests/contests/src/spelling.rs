@@ -10,6 +10,9 @@ use unicode_normalization::{IsNormalized, UnicodeNormalization as _, is_nfc_quic
 #[cfg(test)]
 mod tests;
 
+/// Longest voter name, in characters.
+pub const MAX_VOTER_LENGTH: usize = 200;
+
 /// No-break spaces, which look like plain ones.
 const NO_BREAK_SPACES: [char; 3] = ['\u{a0}', '\u{2007}', '\u{202f}'];
 /// Tone marks that the Vietnamese keyboard of Windows writes separately, after a composed letter.
@@ -29,7 +32,7 @@ pub fn normalized(text: &str) -> Cow<'_, str> {
 pub fn fold_case(text: &str) -> String {
     let folded = normalized(&normalized(text).to_uppercase().to_lowercase()).into_owned();
     // Folding can lengthen a name.
-    folded.chars().take(crate::ballot::MAX_VOTER_LENGTH).collect()
+    folded.chars().take(MAX_VOTER_LENGTH).collect()
 }
 
 /// Returns true if two texts differ at most in their spelling.

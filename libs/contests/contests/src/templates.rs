@@ -1,6 +1,6 @@
 //! Contests for an audience that are made from a few answers instead of a file.
 
-use domain::Problem;
+use document::Problem;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;

@@ -1,19 +1,19 @@
-//! Stores records and blobs. The trait [`Blobs`] has two implementations, `object_store` (S3, GCS, folder) and the
-//! embedded database. [`Records`] adds typed paths.
+//! Stores blobs. The trait [`Blobs`] has two implementations, `object_store` (S3, GCS, folder) and the embedded
+//! database. The crates `records` and `contest-records` add typed paths.
 //!
-//! Blob storage is the source of truth. Most records are created once and never changed; [`records`] lists the
-//! exceptions. Data that can be lost and rebuilt belongs in the crate `state`. This crate never logs the body of a
-//! blob.
+//! Blob storage is the source of truth. Data that can be lost and rebuilt belongs in the crates `state` and `counters`.
+//! This crate never logs the body of a blob.
 
 pub mod embedded;
+pub mod json;
 mod measured_blobs;
 pub mod object;
-pub mod records;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use jiff::Timestamp;
-pub use records::{ContestChanges, GateChangeError, OrganizedContest, OrganizedContests, Records};
+pub use measured_blobs::MeasuredBlobs;
+pub use object::conditional::PROBE_KEY;
 
 /// Error of a blob store.
 #[derive(Debug, thiserror::Error)]

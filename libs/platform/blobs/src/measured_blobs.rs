@@ -11,7 +11,7 @@ use crate::{BlobEntry, Blobs, Error};
 const OPERATION_SECONDS: &str = "marea_blobs_operation_seconds";
 
 /// Store that measures the calls to another store.
-pub(crate) struct MeasuredBlobs(pub(crate) Arc<dyn Blobs>);
+pub struct MeasuredBlobs(pub Arc<dyn Blobs>);
 
 fn record_duration<T>(operation: &'static str, began: Instant, result: Result<T, Error>) -> Result<T, Error> {
     let outcome = match &result {

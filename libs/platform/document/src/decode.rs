@@ -2,7 +2,7 @@
 
 use std::borrow::Cow;
 
-use domain::{
+use crate::{
     Problem,
     encoding::{decode_text, strip_byte_order_mark},
 };

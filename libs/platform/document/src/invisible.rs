@@ -1,6 +1,6 @@
 //! Finds invisible characters that break a file. They come with text that is copied from web pages and chats.
 
-use domain::{Problem, text::is_invisible};
+use crate::{Problem, text::is_invisible};
 
 use crate::tree::narrow;
 

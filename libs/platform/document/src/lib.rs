@@ -4,21 +4,26 @@
 //! [`decode()`] turns bytes into text, [`parse`] turns text into a tree, and a [`Reader`] reads typed values from the
 //! tree. Checks that concern only one kind of file belong to the crate that defines it.
 //!
-//! [`csv`] reads the tables of ballots and of pieces.
+//! [`csv`] reads the tables of ballots and of pieces. [`Problem`], [`text`] and [`amounts`] serve every other input too.
 
+pub mod amounts;
 pub mod csv;
 mod decode;
 pub mod duration;
+pub mod encoding;
 mod invisible;
+pub mod problem;
 mod reader;
 mod suggestion;
 #[cfg(test)]
 mod tests;
+pub mod text;
 pub mod time_zone;
 mod tree;
 
 pub use decode::decode;
 pub use invisible::{StrayCharacter, find_invisible_cause, find_stray_character};
+pub use problem::{Problem, Severity};
 pub use reader::{Reader, YamlMap, YamlValue};
 pub use suggestion::{find_nearest, format_suggestion};
 pub use tree::{Node, Root, parse, parse_documents};

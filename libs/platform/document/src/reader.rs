@@ -2,7 +2,7 @@
 
 use std::{ops::RangeInclusive, time::Duration};
 
-use domain::{Problem, Severity};
+use crate::{Problem, Severity};
 use jiff::Timestamp;
 
 use crate::{

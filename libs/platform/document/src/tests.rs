@@ -1,4 +1,4 @@
-use domain::Problem;
+use crate::Problem;
 use jiff::Timestamp;
 
 use super::*;

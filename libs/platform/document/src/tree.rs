@@ -5,7 +5,7 @@ use std::{
     fmt,
 };
 
-use domain::Problem;
+use crate::Problem;
 use serde::{
     Deserialize, Deserializer,
     de::{MapAccess, SeqAccess, Visitor},

@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 pub use handler::{Delivery, DeliveryGuard, Handler, HandlerError};
-pub use message::{DeadLetter, Message, Route};
+pub use message::{DeadLetter, MAX_MESSAGE_BYTES, Message, Route};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 

@@ -7,7 +7,6 @@ use std::sync::Arc;
 use base64::Engine;
 use base64::prelude::BASE64_STANDARD as BASE64;
 use bytes::Bytes;
-use domain::Fact;
 use jiff::Timestamp;
 use serde::Serialize;
 
@@ -16,6 +15,9 @@ use crate::topology::{Delay, MAX_GROUP_QUEUES, QueueSet};
 
 #[cfg(test)]
 mod tests;
+
+/// Size of the body of a message.
+pub const MAX_MESSAGE_BYTES: usize = 256 << 10;
 
 /// A CloudEvent 1.0: facts and steps of tasks in structured JSON, ballots in binary form.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -194,11 +196,6 @@ impl Message {
         serde_json::from_slice(&self.body).ok().map(|EventTime { time }| time)
     }
 
-    /// Returns the message for a fact.
-    pub fn fact(fact: &Fact) -> Self {
-        Self::event(fact.body.type_name(), fact.message_id(), fact.key().to_string(), fact.time, fact)
-    }
-
     /// Adds the header `traceparent`, if any.
     #[must_use]
     pub fn with_traceparent(mut self, traceparent: Option<&str>) -> Self {
@@ -226,7 +223,7 @@ pub(crate) fn check_queue_index(group: &QueueSet, index: usize) -> Result<(), Pu
 
 /// Refuses a body over the limit. Messages contain no manifests: consumers read them from object storage.
 pub(crate) fn check_size(message: &Message) -> Result<(), PublishError> {
-    let (bytes, limit) = (message.body.len(), domain::limits::MAX_MESSAGE_BYTES);
+    let (bytes, limit) = (message.body.len(), MAX_MESSAGE_BYTES);
     if bytes <= limit {
         return Ok(());
     }

@@ -6,24 +6,32 @@ mod write_object;
 mod write_order;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use domain::{Problem, Rendered};
-use futures::future::{join_all, try_join_all};
-pub(crate) use send::Outgoing;
-use serde_json::Value;
+pub(crate) use extra_objects::ExtraObjectCheck;
+use futures::future::join_all;
+pub(crate) use send::{Outgoing, send_object};
+pub(crate) use write_object::ObjectWriter;
+pub(crate) use write_order::TierWriter;
 use write_order::Writes;
 
 use crate::{
-    Session, StepError,
-    api::{Accept, Call, Error, object_path},
+    StepError,
+    autoscalers::find_autoscalers,
     desired::{DesiredObject, ObjectPair, desired_objects},
     fair_share,
+    foreign_objects::refuse_foreign,
+    job_ttl::JobEndFinder,
+    job_ttl::JobIntents,
     job_ttl::{PendingJobs, record_unused_intents},
     jobs,
     observation::{Observation, Pods, observe},
-    ownership::{Owner, find_owner},
-    parent,
-    records::{AppliedVersion, ApplyRecords, JobRecord, TaskNamespace, job_record_key},
+    parent::Parents,
+    pod_reader::PodReader,
+    records::{AppliedVersion, ApplyRecords, TaskNamespace, job_record_key},
+    step_error::object_error,
+    task_api::TaskApi,
 };
 
 /// Result of applying a revision.
@@ -42,24 +50,30 @@ pub struct ApplyResult {
 pub(crate) const JOB_RUNNING: &str = "is still running with another spec: wait until it ends, give the new Job another \
     name, or annotate it with `marea.dev/replace: \"true\"`";
 
-impl Session {
-    /// Applies a revision. Leaves objects that did not change as they are. Holds back objects whose dependencies are
-    /// not ready; a later apply writes them.
-    ///
-    /// # Errors
-    /// [`StepError::Failed`] before any write if an object has another owner, if a running `kind: Job` would have to
-    /// change, if it is unknown whether a `kind: Job` has run, if the task has run too many Jobs, or if the cluster
-    /// refuses an object of an extra kind. If a write fails, the error contains the problems of all objects of the same
-    /// [tier](schema::kinds::AllowedKind::tier).
-    pub async fn apply(&self, rendered: &Rendered) -> Result<ApplyResult, StepError> {
+/// Applies revisions.
+pub(crate) struct Applier {
+    pub cluster: TaskApi,
+    pub parents: Parents,
+    pub intents: JobIntents,
+    pub job_ends: JobEndFinder,
+    pub pods: PodReader,
+    pub extra_objects: ExtraObjectCheck,
+    pub tiers: TierWriter,
+    pub makes_namespaces: bool,
+    pub queue: Option<Arc<str>>,
+}
+
+impl Applier {
+    /// See [`Session::apply`](crate::Session::apply).
+    pub(crate) async fn apply(&self, rendered: &Rendered) -> Result<ApplyResult, StepError> {
         let mut pairs = self.read_allowed_objects(rendered).await?;
-        self.find_autoscalers(&mut pairs, &[]).await?;
-        let pending_jobs = self.find_pending_jobs(&pairs).await?;
+        find_autoscalers(&self.cluster, &mut pairs, &[]).await?;
+        let pending_jobs = self.intents.find_pending_jobs(&pairs).await?;
         let mut task_namespaces =
             self.prepare_namespaces(&pairs, self.makes_namespaces || rendered.make_namespaces, pending_jobs).await?;
         forget_missing_objects(&mut task_namespaces, &pairs);
         let mut writes = Writes::default();
-        let result = self.write_objects(pairs, &task_namespaces, &mut writes).await;
+        let result = self.tiers.write_objects(pairs, &task_namespaces, &mut writes).await;
         // After a failed write, too, because others may have succeeded.
         self.record_writes(&writes, &mut task_namespaces).await?;
         let held = result?;
@@ -67,93 +81,31 @@ impl Session {
         let warnings = completed.iter_mut().flat_map(|(_, written)| std::mem::take(&mut written.warnings)).collect();
         let written = completed.into_iter().map(|(desired, written)| (desired, written.live));
         let pairs: Vec<ObjectPair> = written.chain(held).collect();
-        let pods = match pairs.iter().any(|pair| self.needs_pods_to_end(pair)) {
-            true => Box::pin(self.read_pods(&pairs, &task_namespaces)).await?,
+        let pods = match pairs.iter().any(|pair| self.pods.needs_pods_to_end(pair)) {
+            true => Box::pin(self.pods.read_pods(&pairs, &task_namespaces)).await?,
             false => Pods::default(),
         };
-        let observation = observe(&pairs, &task_namespaces, &pods, &self.task.manager());
+        let observation = observe(&pairs, &task_namespaces, &pods, &self.cluster.task.manager());
         Ok(ApplyResult { observation, warnings, wrote_waiting_objects })
     }
 
-    /// Checks whether [`Session::apply`] would refuse the revision before any write.
-    ///
-    /// # Errors
-    /// The same as those of `apply`.
-    pub async fn check_before_apply(&self, rendered: &Rendered) -> Result<(), StepError> {
+    /// See [`Session::check_before_apply`](crate::Session::check_before_apply).
+    pub(crate) async fn check_before_apply(&self, rendered: &Rendered) -> Result<(), StepError> {
         let pairs = self.read_allowed_objects(rendered).await?;
-        self.find_pending_jobs(&pairs).await.map(drop)
+        self.intents.find_pending_jobs(&pairs).await.map(drop)
     }
 
     /// Reads the live objects. Fails if the task may not write one of them.
     async fn read_allowed_objects(&self, rendered: &Rendered) -> Result<Vec<ObjectPair>, StepError> {
-        let pairs = self.read_live_objects(desired_objects(rendered)).await?;
+        let pairs = self.cluster.read_live_objects(desired_objects(rendered)).await?;
         let queue_problems = fair_share::find_queue_problems(self.queue.as_deref(), &pairs);
         if !queue_problems.is_empty() {
             return Err(StepError::Failed(queue_problems));
         }
-        self.refuse_foreign(&pairs).await?;
+        refuse_foreign(&self.cluster, &pairs).await?;
         self.refuse_running_jobs(&pairs).await?;
-        self.check_extra_objects(&pairs, rendered.pod_security).await?;
+        self.extra_objects.check_extra_objects(&pairs, rendered.pod_security).await?;
         Ok(pairs)
-    }
-
-    /// Reads the live objects concurrently: only metadata, except where the decision needs the full object.
-    pub(crate) async fn read_live_objects(&self, all: Vec<DesiredObject>) -> Result<Vec<ObjectPair>, StepError> {
-        let reads = all.into_iter().map(async |desired| {
-            let live = self.read_live_object(&desired).await.map_err(|e| object_error(&desired, e))?;
-            Ok::<_, StepError>((desired, live))
-        });
-        try_join_all(reads).await
-    }
-
-    pub(crate) async fn read_live_object(&self, desired: &DesiredObject) -> Result<Option<Value>, Error> {
-        let accept = if desired.needs_full_object() { Accept::Object } else { Accept::Metadata };
-        self.get_object(&desired.path(), accept).await
-    }
-
-    pub(crate) async fn get_object(&self, path: &str, accept: Accept) -> Result<Option<Value>, Error> {
-        match self.api.send(&Call::get(path, &[], accept)).await {
-            Ok(response) => Ok(Some(response.body)),
-            Err(e) if e.is_not_found() => Ok(None),
-            Err(e) => Err(e),
-        }
-    }
-
-    /// Fails if any object does not belong to this task.
-    pub(crate) async fn refuse_foreign(&self, pairs: &[ObjectPair]) -> Result<(), StepError> {
-        let mut foreign = vec![];
-        let mut terminating = vec![];
-        for (desired, live) in pairs {
-            match find_owner(live.as_ref(), &self.task) {
-                Owner::Absent | Owner::ThisTask { .. } => {}
-                Owner::Terminating => {
-                    terminating.push(desired.locate_problem(Problem::error("terminating", "is still being deleted")))
-                }
-                other => foreign.push(self.foreign_problem(desired, other).await),
-            }
-        }
-        match (foreign.is_empty(), terminating.is_empty()) {
-            (false, _) => Err(StepError::Failed(foreign)),
-            (true, false) => Err(StepError::Later(terminating)),
-            (true, true) => Ok(()),
-        }
-    }
-
-    async fn foreign_problem(&self, desired: &DesiredObject, owner: Owner) -> Problem {
-        let problem = match owner {
-            Owner::OtherTask(id) => {
-                let name = self.describe_task(&id, &desired.object.namespace).await;
-                Problem::error(
-                    "owned_by_task",
-                    format!("belongs to the task {name}: change it in that task, or give this object another name"),
-                )
-            }
-            _ => Problem::error(
-                "already_exists",
-                "already exists and was not created by this task: delete it, or give this object another name",
-            ),
-        };
-        desired.locate_problem(problem)
     }
 
     /// Fails if a `kind: Job` is running with another spec.
@@ -164,18 +116,11 @@ impl Session {
                 continue;
             }
             // If the desired Job ran before, this apply is a revert, which deletes the running Job instead of failing.
-            if self.read_job_record(desired).await?.is_none() {
+            if self.parents.read_job_record(desired).await?.is_none() {
                 problems.push(desired.locate_problem(Problem::error("job_running", JOB_RUNNING)));
             }
         }
         if problems.is_empty() { Ok(()) } else { Err(StepError::Failed(problems)) }
-    }
-
-    /// Returns the record of a Job from the parent.
-    pub(crate) async fn read_job_record(&self, desired: &DesiredObject) -> Result<Option<JobRecord>, StepError> {
-        let path = object_path(parent::kind(), &desired.object.namespace, &self.task.manager());
-        let parent = self.get_object(&path, Accept::Object).await?;
-        Ok(parent.and_then(|p| ApplyRecords::read(&p).job(&desired.object.name, &desired.spec_hash()).cloned()))
     }
 
     /// Creates or updates the parent in each namespace, and reads its records. If that fails in a namespace, records in
@@ -192,8 +137,11 @@ impl Session {
         }
         let preparing = first_objects.into_iter().map(async |(namespace, first)| {
             let PendingJobs { intents, unrecorded } = pending_jobs.get(namespace).cloned().unwrap_or_default();
-            let parent =
-                self.prepare_parent(namespace, make_namespaces, &intents).await.map_err(|e| object_error(first, e))?;
+            let parent = self
+                .parents
+                .prepare_parent(namespace, make_namespaces, &intents)
+                .await
+                .map_err(|e| object_error(first, e))?;
             let mut records = ApplyRecords::read(&parent);
             unrecorded.into_iter().for_each(|(key, job)| records.put_job(key, job));
             Ok::<_, StepError>((namespace.to_owned(), TaskNamespace { parent, records, intents }))
@@ -218,7 +166,7 @@ impl Session {
         writes: &Writes,
         task_namespaces: &mut BTreeMap<String, TaskNamespace>,
     ) -> Result<(), StepError> {
-        let (Writes { completed, unconfirmed, .. }, manager) = (writes, self.task.manager());
+        let (Writes { completed, unconfirmed, .. }, manager) = (writes, self.cluster.task.manager());
         for (desired, written) in completed {
             let Some(task_namespace) = task_namespaces.get_mut(&desired.object.namespace) else { continue };
             if let Some(job) = &written.deleted_job {
@@ -233,10 +181,10 @@ impl Session {
         for (namespace, task_namespace) in task_namespaces {
             let gone = completed.iter().filter(|(desired, written)| desired.is_job() && written.live.is_none());
             let gone = gone.map(|(desired, _)| desired).filter(|desired| desired.object.namespace == *namespace);
-            self.record_deleted_jobs(gone, &mut task_namespace.records).await?;
+            self.job_ends.record_deleted_jobs(gone, &mut task_namespace.records).await?;
             let unconfirmed = |name: &str| unconfirmed.iter().any(|o| o.namespace == *namespace && o.name == name);
             record_unused_intents(task_namespace, unconfirmed);
-            self.save_records(&task_namespace.parent, &task_namespace.records).await?;
+            self.parents.save_records(&task_namespace.parent, &task_namespace.records).await?;
         }
         Ok(())
     }
@@ -249,21 +197,6 @@ fn forget_missing_objects(task_namespaces: &mut BTreeMap<String, TaskNamespace>,
         let here = pairs.iter().filter(|(desired, _)| desired.object.namespace == *namespace);
         let wanted: BTreeSet<_> = here.map(|(desired, _)| desired.key()).collect();
         task_namespace.records.applied_versions.retain(|key, _| wanted.contains(key));
-    }
-}
-
-/// Converts an error about an object.
-pub(crate) fn object_error(desired: &DesiredObject, error: Error) -> StepError {
-    object_error_with_live(desired, None, error)
-}
-
-/// Converts an error about an object. `live` is the object before the write. If the API server refuses a change without
-/// naming the field, a comparison with `live` finds the field.
-fn object_error_with_live(desired: &DesiredObject, live: Option<&Value>, error: Error) -> StepError {
-    match error {
-        Error::LeaseEnds | Error::Identity(_) => error.into(),
-        Error::Later(_) | Error::NoResponse(_) => StepError::Later(crate::problems::from_error(desired, live, &error)),
-        Error::Refused(_) => StepError::Failed(crate::problems::from_error(desired, live, &error)),
     }
 }
 

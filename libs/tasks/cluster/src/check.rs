@@ -4,17 +4,20 @@ use std::collections::BTreeMap;
 
 use domain::{ObjectStatus, Rendered};
 use futures::future::try_join_all;
-use schema::kinds::{AllowedKind, Kind};
+use schema::kinds::Kind;
 use serde_json::Value;
 
 use crate::{
-    Session, StepError,
-    api::{Accept, Call, collection_path},
+    StepError,
+    api::Accept,
     desired::{DesiredObject, ObjectPair, desired_objects, kinds_by_namespace},
+    job_ttl::JobEndFinder,
     job_ttl::JobEnds,
     observation::{Observation, Pods, observe},
     parent,
+    pod_reader::PodReader,
     records::{ApplyRecords, TaskNamespace},
+    task_api::TaskApi,
     view,
 };
 
@@ -26,23 +29,20 @@ struct TaskObjects {
     jobs_version: u64,
 }
 
-/// Items of a list, with the `apiVersion` and `kind` that lists leave out.
-pub(crate) struct ObjectList {
-    pub version: u64,
-    pub items: Vec<Value>,
+/// Checks the health of revisions.
+pub(crate) struct Checker {
+    pub cluster: TaskApi,
+    pub pods: PodReader,
+    pub job_end_finder: JobEndFinder,
 }
 
-impl Session {
-    /// Checks the revision's objects, and the pods of objects that are not ready. Needs the task's lease, because it
-    /// saves the ends of Jobs.
-    ///
-    /// # Errors
-    /// [`StepError::Later`] if the API server does not answer.
-    pub async fn check(&self, rendered: &Rendered) -> Result<Observation, StepError> {
+impl Checker {
+    /// See [`Session::check`](crate::Session::check).
+    pub(crate) async fn check(&self, rendered: &Rendered) -> Result<Observation, StepError> {
         self.check_objects(rendered, JobEnds::Save).await
     }
 
-    /// Like [`Session::check`], but writes nothing, so that it may run next to a step of the task.
+    /// Like [`Session::check`](crate::Session::check), but writes nothing, so that it may run next to a step of the task.
     pub(crate) async fn check_without_lease(&self, rendered: &Rendered) -> Result<Observation, StepError> {
         self.check_objects(rendered, JobEnds::Discard).await
     }
@@ -51,10 +51,10 @@ impl Session {
         let all = desired_objects(rendered);
         let TaskObjects { mut live, version, jobs_version } = self.list_all(&all).await?;
         let mut task_namespaces = self.take_parents(&mut live);
-        self.find_job_ends(&all, &live, &mut task_namespaces, job_ends).await?;
+        self.job_end_finder.find_job_ends(&all, &live, &mut task_namespaces, job_ends).await?;
         let pairs = pair_with_live(all, live);
-        let pods = self.read_pods(&pairs, &task_namespaces).await?;
-        let mut observation = observe(&pairs, &task_namespaces, &pods, &self.task.manager());
+        let pods = self.pods.read_pods(&pairs, &task_namespaces).await?;
+        let mut observation = observe(&pairs, &task_namespaces, &pods, &self.cluster.task.manager());
         observation.resource_version = observation.resource_version.max(version);
         observation.jobs_version = jobs_version;
         Ok(observation)
@@ -69,7 +69,7 @@ impl Session {
             return Ok(None);
         }
         let pairs = pair_with_live(all, live);
-        Ok(Some(observe(&pairs, &task_namespaces, &Pods::default(), &self.task.manager()).objects))
+        Ok(Some(observe(&pairs, &task_namespaces, &Pods::default(), &self.cluster.task.manager()).objects))
     }
 
     /// Lists every object with the task's label, in the revision's kinds and namespaces. Always includes ConfigMaps,
@@ -79,7 +79,7 @@ impl Session {
         for (namespace, mut kinds) in kinds_by_namespace(all) {
             kinds.insert(parent::kind());
             lists.extend(kinds.into_iter().map(|kind| {
-                let list = self.list(kind, namespace.clone(), Accept::Object);
+                let list = self.cluster.list(kind, namespace.clone(), Accept::Object);
                 async move { list.await.map(|listed| (kind.id, listed)) }
             }));
         }
@@ -91,30 +91,9 @@ impl Session {
         Ok(TaskObjects { live, version, jobs_version: jobs_version.unwrap_or_default() })
     }
 
-    /// Lists the task's objects of a kind in a namespace. Empty if the cluster no longer serves an extra kind.
-    pub(crate) async fn list(
-        &self,
-        kind: &AllowedKind,
-        namespace: String,
-        accept: Accept,
-    ) -> Result<ObjectList, StepError> {
-        let path = collection_path(kind, &namespace);
-        let response = self.api.send(&Call::get(&path, &[("labelSelector", &self.task.selector())], accept)).await;
-        let mut body = match response {
-            Err(error) if kind.is_extra && error.is_not_found() => return Ok(ObjectList { version: 0, items: vec![] }),
-            other => other?.body,
-        };
-        let mut items = body["items"].as_array_mut().map(std::mem::take).unwrap_or_default();
-        for item in &mut items {
-            item["apiVersion"] = kind.api_version().into();
-            item["kind"] = kind.kind.into();
-        }
-        Ok(ObjectList { version: view::resource_version(&body), items })
-    }
-
     /// Takes the parents out of the listed objects.
     fn take_parents(&self, live: &mut Vec<Value>) -> BTreeMap<String, TaskNamespace> {
-        let manager = self.task.manager();
+        let manager = self.cluster.task.manager();
         let parents = live.extract_if(.., |o| o["kind"] == "ConfigMap" && parent::is_parent(o, &manager));
         let task_namespace = |parent: Value| {
             let records = ApplyRecords::read(&parent);

@@ -6,10 +6,11 @@ use schema::kinds::{self, Kind};
 use serde_json::{Value, json};
 
 use crate::{
-    Session, StepError,
+    StepError,
     api::{Accept, Call, WriteMode, object_path},
     desired::{DesiredObject, ObjectPair, desired_objects},
     health::{self, Assessment, MISSING, OUT_OF_MEMORY, Phase, TEMPLATE_LABEL, UNSCHEDULABLE},
+    task_api::TaskApi,
     view,
 };
 
@@ -56,93 +57,75 @@ pub(crate) fn allow_waiting(pairs: &[ObjectPair], assessments: &mut [Assessment]
     }
 }
 
-impl Session {
-    /// Stops the pods of a failed computation, and keeps those that have logs. Does nothing for other revisions.
-    ///
-    /// A pod with a passed `activeDeadlineSeconds` is stopped and stays. Its controller must not replace it: so a Job
-    /// gets no further attempt, and the workers' Deployment is deleted after its pods were handed to a Job, with which
-    /// they are deleted later.
-    ///
-    /// # Errors
-    /// If the API server does not answer, or refuses a change.
-    pub async fn stop_computation(&self, rendered: &Rendered) -> Result<(), StepError> {
-        let all = desired_objects(rendered);
-        let Some(worker) = all.iter().find(|desired| is_worker(desired)) else { return Ok(()) };
-        let namespace = &worker.object.namespace;
-        let mut pods = self.list_pods([namespace.clone()].into()).await?;
-        pods.retain(|pod| view::text(pod, "/status/phase") != "Pending" && !view::is_terminating(pod));
-        let job_kind = Kind::Job.definition();
-        let jobs = self.list(job_kind, namespace.clone(), Accept::Object).await?.items;
-        for job in jobs.iter().filter(|job| view::job_result(job).is_none()) {
-            self.stop_job(job, &pods).await?;
-        }
-        self.delete_workers(&all, &pods, jobs.last()).await
+/// See [`Session::stop_computation`](crate::Session::stop_computation).
+pub(crate) async fn stop_computation(cluster: &TaskApi, rendered: &Rendered) -> Result<(), StepError> {
+    let all = desired_objects(rendered);
+    let Some(worker) = all.iter().find(|desired| is_worker(desired)) else { return Ok(()) };
+    let namespace = &worker.object.namespace;
+    let mut pods = cluster.list_pods([namespace.clone()].into()).await?;
+    pods.retain(|pod| view::text(pod, "/status/phase") != "Pending" && !view::is_terminating(pod));
+    let job_kind = Kind::Job.definition();
+    let jobs = cluster.list(job_kind, namespace.clone(), Accept::Object).await?.items;
+    for job in jobs.iter().filter(|job| view::job_result(job).is_none()) {
+        stop_job(cluster, job, &pods).await?;
     }
+    delete_workers(cluster, &all, &pods, jobs.last()).await
+}
 
-    /// Deletes the runners of a complete computation, and their rule.
-    ///
-    /// # Errors
-    /// If the API server does not answer, or refuses a change.
-    pub async fn dismiss_runners(&self, rendered: &Rendered) -> Result<(), StepError> {
-        let all = desired_objects(rendered);
-        if all.iter().any(is_runner) { self.delete_workers(&all, &[], None).await } else { Ok(()) }
-    }
+/// See [`Session::dismiss_runners`](crate::Session::dismiss_runners).
+pub(crate) async fn dismiss_runners(cluster: &TaskApi, rendered: &Rendered) -> Result<(), StepError> {
+    let all = desired_objects(rendered);
+    if all.iter().any(is_runner) { delete_workers(cluster, &all, &[], None).await } else { Ok(()) }
+}
 
-    /// Returns the task's pods in a namespace, except those that are being deleted.
-    ///
-    /// # Errors
-    /// [`StepError::Later`] if the API server does not answer.
-    pub async fn list_remaining_pods(&self, namespace: &str) -> Result<Vec<Value>, StepError> {
-        let pods = self.list_pods([namespace.to_owned()].into()).await?;
-        Ok(pods.into_iter().filter(|pod| !view::is_terminating(pod)).collect())
-    }
+/// See [`Session::list_remaining_pods`](crate::Session::list_remaining_pods).
+pub(crate) async fn list_remaining_pods(cluster: &TaskApi, namespace: &str) -> Result<Vec<Value>, StepError> {
+    let pods = cluster.list_pods([namespace.to_owned()].into()).await?;
+    Ok(pods.into_iter().filter(|pod| !view::is_terminating(pod)).collect())
+}
 
-    /// Deletes one of these pods, so that its Deployment starts a new one.
-    ///
-    /// # Errors
-    /// If the API server does not answer, or refuses the deletion.
-    pub async fn replace_pod(&self, pod: &Value) -> Result<(), StepError> {
-        self.delete_live(Kind::Pod.definition(), pod).await
-    }
+/// See [`Session::replace_pod`](crate::Session::replace_pod).
+pub(crate) async fn replace_pod(cluster: &TaskApi, pod: &Value) -> Result<(), StepError> {
+    cluster.delete_live(Kind::Pod.definition(), pod).await
+}
 
-    /// Deletes the rule, and then the workers. Those among `pods` are handed to the `keeper`.
-    async fn delete_workers(
-        &self,
-        all: &[DesiredObject],
-        pods: &[Value],
-        keeper: Option<&Value>,
-    ) -> Result<(), StepError> {
-        let rules = all.iter().filter(|desired| is_rule(desired));
-        for desired in rules.chain(all.iter().filter(|desired| is_worker(desired))) {
-            let listed = self.list(desired.kind, desired.object.namespace.clone(), Accept::Object).await?.items;
-            let Some(live) = listed.iter().find(|live| view::object_ref(live) == desired.object) else { continue };
-            if let Some(keeper) = keeper {
-                for pod in pods.iter().filter(|pod| health::belongs_to(pod, live)) {
-                    self.patch_live(pod, &hand_over(keeper)).await?;
-                }
+/// Deletes the rule, and then the workers. Those among `pods` are handed to the `keeper`.
+async fn delete_workers(
+    cluster: &TaskApi,
+    all: &[DesiredObject],
+    pods: &[Value],
+    keeper: Option<&Value>,
+) -> Result<(), StepError> {
+    let rules = all.iter().filter(|desired| is_rule(desired));
+    for desired in rules.chain(all.iter().filter(|desired| is_worker(desired))) {
+        let listed = cluster.list(desired.kind, desired.object.namespace.clone(), Accept::Object).await?.items;
+        let Some(live) = listed.iter().find(|live| view::object_ref(live) == desired.object) else { continue };
+        if let Some(keeper) = keeper {
+            for pod in pods.iter().filter(|pod| health::belongs_to(pod, live)) {
+                patch_live(cluster, pod, &hand_over(keeper)).await?;
             }
-            self.delete_live(desired.kind, live).await?;
         }
-        Ok(())
+        cluster.delete_live(desired.kind, live).await?;
     }
+    Ok(())
+}
 
-    async fn stop_job(&self, job: &Value, pods: &[Value]) -> Result<(), StepError> {
-        let is_running = |pod: &&Value| view::text(pod, "/status/phase") == "Running" && health::belongs_to(pod, job);
-        let stop = json!({"spec": {"activeDeadlineSeconds": 1}});
-        let Some(pod) = pods.iter().find(is_running) else { return self.patch_live(job, &stop).await };
-        self.patch_live(job, &json!({"spec": {"backoffLimit": view::int(job, "/status/failed")}})).await?;
-        self.patch_live(pod, &stop).await
-    }
+async fn stop_job(cluster: &TaskApi, job: &Value, pods: &[Value]) -> Result<(), StepError> {
+    let is_running = |pod: &&Value| view::text(pod, "/status/phase") == "Running" && health::belongs_to(pod, job);
+    let stop = json!({"spec": {"activeDeadlineSeconds": 1}});
+    let Some(pod) = pods.iter().find(is_running) else { return patch_live(cluster, job, &stop).await };
+    patch_live(cluster, job, &json!({"spec": {"backoffLimit": view::int(job, "/status/failed")}})).await?;
+    patch_live(cluster, pod, &stop).await
+}
 
-    async fn patch_live(&self, live: &Value, patch: &Value) -> Result<(), StepError> {
-        let object = view::object_ref(live);
-        let kind = kinds::find_allowed_kind(&object.api_version, &object.kind).expect("it was listed by its kind");
-        let (path, manager) =
-            (object_path(kind, &object.namespace, &object.name), format!("{}-stop", self.task.manager()));
-        match self.api.send(&Call::merge_patch(&path, &manager, WriteMode::Persist, patch).returning_metadata()).await {
-            Err(error) if !error.is_not_found() => Err(error.into()),
-            _ => Ok(()),
-        }
+async fn patch_live(cluster: &TaskApi, live: &Value, patch: &Value) -> Result<(), StepError> {
+    let object = view::object_ref(live);
+    let kind = kinds::find_allowed_kind(&object.api_version, &object.kind).expect("it was listed by its kind");
+    let (path, manager) =
+        (object_path(kind, &object.namespace, &object.name), format!("{}-stop", cluster.task.manager()));
+    match cluster.api.send(&Call::merge_patch(&path, &manager, WriteMode::Persist, patch).returning_metadata()).await {
+        Err(error) if !error.is_not_found() => Err(error.into()),
+        _ => Ok(()),
     }
 }
 
@@ -155,7 +138,7 @@ fn hand_over(job: &Value) -> Value {
     json!({"metadata": {"labels": {TEMPLATE_LABEL: null}, "ownerReferences": [owner]}, "spec": {"activeDeadlineSeconds": 1}})
 }
 
-/// Returns true if a pod was a worker of this Deployment, which [`Session::stop_computation`] has deleted.
+/// Returns true if a pod was a worker of this Deployment, which [`Session::stop_computation`](crate::Session::stop_computation) has deleted.
 pub(crate) fn is_stopped_worker(pod: &Value, desired: &DesiredObject) -> bool {
     let wanted = desired.manifest.pointer("/spec/selector/matchLabels").and_then(Value::as_object);
     let has_labels =

@@ -8,13 +8,13 @@ use schema::kinds::{AllowedKind, Kind};
 use serde_json::{Value, json};
 
 use crate::{
-    Session, StepError,
-    api::{Accept, Call, Error, WriteMode, collection_path, object_path},
-    apply::object_error,
+    StepError,
+    api::{Accept, Call, Error, WriteMode, collection_path},
     desired::{DesiredObject, KindsByNamespace, desired_objects, is_kept, kinds_by_namespace},
     ownership::{Owner, find_owner},
     parent,
-    prune::propagation_policy,
+    step_error::object_error,
+    task_api::TaskApi,
     view,
 };
 
@@ -43,149 +43,130 @@ struct ListedObjects {
     parents: Vec<Value>,
 }
 
-impl Session {
-    /// Deletes the existing objects, lists again, and deletes the parents if no other object is left. Must be called
-    /// until the result is [`Deletion::Done`]. `inventory` contains every revision of the task that may have been
-    /// applied.
-    ///
-    /// # Errors
-    /// [`StepError::Later`] if the API server does not answer.
-    pub async fn delete_task(&self, inventory: &[Rendered]) -> Result<Deletion, StepError> {
-        let all: Vec<_> = inventory.iter().flat_map(desired_objects).collect();
-        let mut kinds = kinds_by_namespace(&all);
-        for kinds in kinds.values_mut() {
-            kinds.insert(parent::kind());
-        }
-        let mut listed = self.list_objects(&kinds).await?;
-        if !listed.remaining.is_empty() {
-            self.delete_all(&kinds, &listed.remaining).await?;
-            listed = self.list_objects(&kinds).await?;
-        }
-        if !listed.remaining.is_empty() {
-            return Ok(self.report_remaining(&listed.remaining).await);
-        }
-        let mut kept: Vec<_> = listed.kept.iter().map(view::object_ref).collect();
-        kept.extend(self.list_template_claims(&all).await?);
-        kept.sort();
-        kept.dedup();
-        self.release_kept_objects(&kinds, &listed.kept).await?;
-        self.delete_parents(&listed.parents).await?;
-        Ok(Deletion::Done { kept })
+/// See [`Session::delete_task`](crate::Session::delete_task).
+pub(crate) async fn delete_task(cluster: &TaskApi, inventory: &[Rendered]) -> Result<Deletion, StepError> {
+    let all: Vec<_> = inventory.iter().flat_map(desired_objects).collect();
+    let mut kinds = kinds_by_namespace(&all);
+    for kinds in kinds.values_mut() {
+        kinds.insert(parent::kind());
     }
-
-    async fn list_objects(&self, kinds: &KindsByNamespace) -> Result<ListedObjects, StepError> {
-        let mut lists = vec![];
-        for (namespace, kinds) in kinds {
-            lists.extend(kinds.iter().map(|kind| self.list(kind, namespace.clone(), Accept::MetadataList)));
-        }
-        let items = try_join_all(lists).await?.into_iter().flat_map(|l| l.items);
-        Ok(classify(items, &self.task.manager()))
+    let mut listed = list_objects(cluster, &kinds).await?;
+    if !listed.remaining.is_empty() {
+        delete_all(cluster, &kinds, &listed.remaining).await?;
+        listed = list_objects(cluster, &kinds).await?;
     }
-
-    /// Requests the deletion of all objects, in reverse order of tiers.
-    async fn delete_all(&self, kinds: &KindsByNamespace, remaining: &[Value]) -> Result<(), StepError> {
-        let remaining = remaining.iter().filter(|o| !view::is_terminating(o));
-        let mut deletable: Vec<_> = remaining.filter_map(|o| Some((find_listed_kind(kinds, o)?, o))).collect();
-        deletable.sort_by_key(|(kind, _)| std::cmp::Reverse(kind.tier));
-        for tier in deletable.chunk_by(|(a, _), (b, _)| a.tier == b.tier) {
-            let deletes = tier.iter().map(|&(kind, object)| self.delete_live(kind, object));
-            join_all(deletes).await.into_iter().collect::<Result<(), _>>()?;
-        }
-        Ok(())
+    if !listed.remaining.is_empty() {
+        return Ok(report_remaining(cluster, &listed.remaining).await);
     }
+    let mut kept: Vec<_> = listed.kept.iter().map(view::object_ref).collect();
+    kept.extend(list_template_claims(cluster, &all).await?);
+    kept.sort();
+    kept.dedup();
+    release_kept_objects(cluster, &kinds, &listed.kept).await?;
+    delete_parents(cluster, &listed.parents).await?;
+    Ok(Deletion::Done { kept })
+}
 
-    pub(crate) async fn delete_live(&self, kind: &'static AllowedKind, object: &Value) -> Result<(), StepError> {
-        let text = |pointer| view::text(object, pointer);
-        let path = object_path(kind, text("/metadata/namespace"), text("/metadata/name"));
-        let call = Call::delete(&path, text("/metadata/uid"), propagation_policy(kind));
-        match self.api.send(&call).await {
-            Err(e) if e.is_not_found() || e.refusal().is_some_and(crate::Refusal::is_race) => Ok(()),
-            other => other.map(drop).map_err(|error| object_error(&DesiredObject::from_live(kind, object), error)),
-        }
+async fn list_objects(cluster: &TaskApi, kinds: &KindsByNamespace) -> Result<ListedObjects, StepError> {
+    let mut lists = vec![];
+    for (namespace, kinds) in kinds {
+        lists.extend(kinds.iter().map(|kind| cluster.list(kind, namespace.clone(), Accept::MetadataList)));
     }
+    let items = try_join_all(lists).await?.into_iter().flat_map(|l| l.items);
+    Ok(classify(items, &cluster.task.manager()))
+}
 
-    /// Removes the owner references of kept objects to the parents. Otherwise, Kubernetes would delete these objects
-    /// with the parents. Objects have such references if they were annotated in the cluster, not in the manifests.
-    async fn release_kept_objects(&self, kinds: &KindsByNamespace, kept: &[Value]) -> Result<(), StepError> {
-        let listed = kept.iter().filter_map(|object| Some((find_listed_kind(kinds, object)?, object)));
-        let releases = listed.map(|(kind, object)| self.release_object(kind, object));
-        join_all(releases).await.into_iter().collect()
+/// Requests the deletion of all objects, in reverse order of tiers.
+async fn delete_all(cluster: &TaskApi, kinds: &KindsByNamespace, remaining: &[Value]) -> Result<(), StepError> {
+    let remaining = remaining.iter().filter(|o| !view::is_terminating(o));
+    let mut deletable: Vec<_> = remaining.filter_map(|o| Some((find_listed_kind(kinds, o)?, o))).collect();
+    deletable.sort_by_key(|(kind, _)| std::cmp::Reverse(kind.tier));
+    for tier in deletable.chunk_by(|(a, _), (b, _)| a.tier == b.tier) {
+        let deletes = tier.iter().map(|&(kind, object)| cluster.delete_live(kind, object));
+        join_all(deletes).await.into_iter().collect::<Result<(), _>>()?;
     }
+    Ok(())
+}
 
-    async fn release_object(&self, kind: &'static AllowedKind, object: &Value) -> Result<(), StepError> {
-        let (desired, manager) = (DesiredObject::from_live(kind, object), self.task.manager());
-        let (path, to_step_error) = (desired.path(), |error| object_error(&desired, error));
-        let mut live = Some(object.clone());
-        for attempt in 0.. {
-            let Some(patch) = live.as_ref().and_then(|live| build_release_patch(live, &manager)) else { break };
-            let call = Call::merge_patch(&path, &manager, WriteMode::Persist, &patch).returning_metadata();
-            match self.api.send(&call).await {
-                Err(Error::Refused(refusal)) if refusal.is_race() => {
-                    self.api.pause_after_race(attempt, &refusal).await.map_err(to_step_error)?;
-                }
-                Err(error) if !error.is_not_found() => return Err(to_step_error(error)),
-                _ => break,
+/// Removes the owner references of kept objects to the parents. Otherwise, Kubernetes would delete these objects
+/// with the parents. Objects have such references if they were annotated in the cluster, not in the manifests.
+async fn release_kept_objects(cluster: &TaskApi, kinds: &KindsByNamespace, kept: &[Value]) -> Result<(), StepError> {
+    let listed = kept.iter().filter_map(|object| Some((find_listed_kind(kinds, object)?, object)));
+    let releases = listed.map(|(kind, object)| release_object(cluster, kind, object));
+    join_all(releases).await.into_iter().collect()
+}
+
+async fn release_object(cluster: &TaskApi, kind: &'static AllowedKind, object: &Value) -> Result<(), StepError> {
+    let (desired, manager) = (DesiredObject::from_live(kind, object), cluster.task.manager());
+    let (path, to_step_error) = (desired.path(), |error| object_error(&desired, error));
+    let mut live = Some(object.clone());
+    for attempt in 0.. {
+        let Some(patch) = live.as_ref().and_then(|live| build_release_patch(live, &manager)) else { break };
+        let call = Call::merge_patch(&path, &manager, WriteMode::Persist, &patch).returning_metadata();
+        match cluster.api.send(&call).await {
+            Err(Error::Refused(refusal)) if refusal.is_race() => {
+                cluster.api.pause_after_race(attempt, &refusal).await.map_err(to_step_error)?;
             }
-            live = self.get_object(&path, Accept::Metadata).await.map_err(to_step_error)?;
+            Err(error) if !error.is_not_found() => return Err(to_step_error(error)),
+            _ => break,
         }
-        Ok(())
+        live = cluster.get_object(&path, Accept::Metadata).await.map_err(to_step_error)?;
     }
+    Ok(())
+}
 
-    async fn delete_parents(&self, parents: &[Value]) -> Result<(), StepError> {
-        join_all(parents.iter().map(|p| self.delete_live(parent::kind(), p))).await.into_iter().collect()
-    }
+async fn delete_parents(cluster: &TaskApi, parents: &[Value]) -> Result<(), StepError> {
+    join_all(parents.iter().map(|p| cluster.delete_live(parent::kind(), p))).await.into_iter().collect()
+}
 
-    /// Reports the remaining objects, with the reasons.
-    async fn report_remaining(&self, remaining: &[Value]) -> Deletion {
-        let namespaces: BTreeSet<_> =
-            remaining.iter().map(|o| view::text(o, "/metadata/namespace").to_owned()).collect();
-        let pod = Kind::Pod.definition();
-        let lists = join_all(namespaces.into_iter().map(|n| self.list(pod, n, Accept::MetadataList))).await;
-        // Pods only add explanations, so a failure to read them is ignored.
-        let pods: Vec<_> = lists.into_iter().flatten().flat_map(|l| l.items).collect();
-        let explanations = remaining.iter().map(|object| (view::object_ref(object), explain_remaining(object, &pods)));
-        let (problems, objects) = explanations
-            .map(|(object, text)| {
-                let problem = Problem::error("rollback_blocked", text.clone()).on(&object);
-                let status = ObjectStatus {
-                    object,
-                    health: Health::Progressing,
-                    reason: "Terminating".to_owned(),
-                    message: text,
-                    since: None,
-                };
-                (problem, status)
-            })
-            .unzip();
-        Deletion::Pending { problems, objects }
-    }
+/// Reports the remaining objects, with the reasons.
+async fn report_remaining(cluster: &TaskApi, remaining: &[Value]) -> Deletion {
+    let namespaces: BTreeSet<_> = remaining.iter().map(|o| view::text(o, "/metadata/namespace").to_owned()).collect();
+    let pod = Kind::Pod.definition();
+    let lists = join_all(namespaces.into_iter().map(|n| cluster.list(pod, n, Accept::MetadataList))).await;
+    // Pods only add explanations, so a failure to read them is ignored.
+    let pods: Vec<_> = lists.into_iter().flatten().flat_map(|l| l.items).collect();
+    let explanations = remaining.iter().map(|object| (view::object_ref(object), explain_remaining(object, &pods)));
+    let (problems, objects) = explanations
+        .map(|(object, text)| {
+            let problem = Problem::error("rollback_blocked", text.clone()).on(&object);
+            let status = ObjectStatus {
+                object,
+                health: Health::Progressing,
+                reason: "Terminating".to_owned(),
+                message: text,
+                since: None,
+            };
+            (problem, status)
+        })
+        .unzip();
+    Deletion::Pending { problems, objects }
+}
 
-    /// Returns the claims that StatefulSets created from templates. Kubernetes keeps these claims, and so does Marea.
-    /// They are found by name. If the StatefulSet belongs to somebody else now, so do its claims.
-    async fn list_template_claims(&self, all: &[DesiredObject]) -> Result<Vec<ObjectRef>, StepError> {
-        let claim = Kind::PersistentVolumeClaim.definition();
-        let mut kept = vec![];
-        for desired in all.iter().filter(|desired| has_claim_templates(&desired.manifest)) {
-            let live = self.read_live_object(desired).await.map_err(|error| object_error(desired, error))?;
-            if matches!(find_owner(live.as_ref(), &self.task), Owner::OtherTask(_) | Owner::Foreign) {
-                continue;
-            }
-            let set = &desired.manifest;
-            let namespace = view::text(set, "/metadata/namespace");
-            let response =
-                self.api.send(&Call::get(&collection_path(claim, namespace), &[], Accept::MetadataList)).await?;
-            let made = view::list(&response.body, "/items")
-                .iter()
-                .filter(|c| is_claim_of(view::text(c, "/metadata/name"), set));
-            kept.extend(made.map(|c| ObjectRef {
-                namespace: namespace.to_owned(),
-                api_version: claim.api_version(),
-                kind: claim.kind.to_owned(),
-                name: view::text(c, "/metadata/name").to_owned(),
-            }));
+/// Returns the claims that StatefulSets created from templates. Kubernetes keeps these claims, and so does Marea.
+/// They are found by name. If the StatefulSet belongs to somebody else now, so do its claims.
+async fn list_template_claims(cluster: &TaskApi, all: &[DesiredObject]) -> Result<Vec<ObjectRef>, StepError> {
+    let claim = Kind::PersistentVolumeClaim.definition();
+    let mut kept = vec![];
+    for desired in all.iter().filter(|desired| has_claim_templates(&desired.manifest)) {
+        let live = cluster.read_live_object(desired).await.map_err(|error| object_error(desired, error))?;
+        if matches!(find_owner(live.as_ref(), &cluster.task), Owner::OtherTask(_) | Owner::Foreign) {
+            continue;
         }
-        Ok(kept)
+        let set = &desired.manifest;
+        let namespace = view::text(set, "/metadata/namespace");
+        let response =
+            cluster.api.send(&Call::get(&collection_path(claim, namespace), &[], Accept::MetadataList)).await?;
+        let made =
+            view::list(&response.body, "/items").iter().filter(|c| is_claim_of(view::text(c, "/metadata/name"), set));
+        kept.extend(made.map(|c| ObjectRef {
+            namespace: namespace.to_owned(),
+            api_version: claim.api_version(),
+            kind: claim.kind.to_owned(),
+            name: view::text(c, "/metadata/name").to_owned(),
+        }));
     }
+    Ok(kept)
 }
 
 /// Returns the kind with which an object was listed.

@@ -9,15 +9,16 @@ use domain::{
     Health, ObjectRef, ObjectStatus, Rendered,
     api::{Explanation, ObjectPods, PodStatus},
 };
-use futures::future::try_join_all;
 use serde_json::Value;
 
 use crate::{
-    Session, StepError,
-    api::Accept,
+    StepError,
+    check::Checker,
     desired::{DesiredObject, desired_objects},
     health::{self, WAITING},
     observation::{Observation, Verdict},
+    owned_pods::find_pods,
+    task_api::TaskApi,
     view,
 };
 
@@ -35,19 +36,26 @@ const MAX_EVENTS: usize = 10;
 /// Maximum number of healthy objects in an explanation. Each costs a request to the API server.
 const MAX_HEALTHY_OBJECTS: usize = 30;
 
-impl Session {
-    /// Explains the health of an applied revision. Writes nothing, so that it may run next to a step of the task.
-    ///
-    /// # Errors
-    /// [`StepError::Later`] if the API server does not answer.
-    pub async fn explain_health(&self, rendered: &Rendered, healthy: HealthyObjects) -> Result<Explanation, StepError> {
-        let observation = self.check_without_lease(rendered).await?;
+/// Explains the health of revisions.
+pub(crate) struct Explainer {
+    pub cluster: TaskApi,
+    pub checker: Checker,
+}
+
+impl Explainer {
+    /// See [`Session::explain_health`](crate::Session::explain_health).
+    pub(crate) async fn explain_health(
+        &self,
+        rendered: &Rendered,
+        healthy: HealthyObjects,
+    ) -> Result<Explanation, StepError> {
+        let observation = self.checker.check_without_lease(rendered).await?;
         let selected = select_objects(rendered, &observation, healthy);
         let unhealthy = selected.iter().filter(|(_, status)| status.health != Health::Healthy);
         let events =
             self.list_all_events(unhealthy.map(|(desired, _)| desired.object.namespace.as_str()).collect()).await;
         let events = group_by_object(&events);
-        let pods = self.find_pods(&selected.iter().map(|(desired, _)| desired).collect::<Vec<_>>()).await?;
+        let pods = find_pods(&self.cluster, &selected.iter().map(|(desired, _)| desired).collect::<Vec<_>>()).await?;
         let explained = selected.into_iter().zip(pods).map(|((desired, status), pods)| ObjectPods {
             events: if status.health == Health::Healthy { vec![] } else { newest_events(&desired, &pods, &events) },
             pods: pods.iter().map(describe_pod).collect(),
@@ -56,34 +64,11 @@ impl Session {
         Ok(Explanation { summary: summarize(&observation.objects, &observation.verdict), objects: explained.collect() })
     }
 
-    /// Returns the pods of each object, in the order of the objects. Lists the pods of a namespace only once, because a
-    /// task may have hundreds of objects.
-    pub(crate) async fn find_pods(&self, objects: &[&DesiredObject]) -> Result<Vec<Vec<Value>>, StepError> {
-        let with_pods = objects.iter().filter(|desired| desired.kind.template.is_some());
-        let pods = self.list_pods(with_pods.map(|desired| desired.object.namespace.clone()).collect()).await?;
-        try_join_all(objects.iter().map(|desired| self.select_pods(desired, &pods))).await
-    }
-
-    /// Returns those of the `pods` that belong to an object.
-    async fn select_pods(&self, desired: &DesiredObject, pods: &[Value]) -> Result<Vec<Value>, StepError> {
-        if desired.kind.template.is_none() {
-            return Ok(vec![]);
-        }
-        let Some(live) = self.get_object(&desired.path(), Accept::Object).await? else {
-            return Ok(pods
-                .iter()
-                .filter(|pod| crate::computations::is_stopped_worker(pod, desired))
-                .cloned()
-                .collect());
-        };
-        Ok(pods.iter().filter(|pod| health::belongs_to(pod, &live)).cloned().collect())
-    }
-
     /// Returns all events in these namespaces. Events only add explanations, so a failure to read them is ignored.
     async fn list_all_events(&self, namespaces: BTreeSet<&str>) -> Vec<Value> {
         let mut events = vec![];
         for namespace in namespaces {
-            events.extend(self.list_events(namespace, "").await.unwrap_or_default());
+            events.extend(self.cluster.list_events(namespace, "").await.unwrap_or_default());
         }
         events
     }

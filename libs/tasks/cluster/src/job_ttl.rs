@@ -9,6 +9,6 @@ mod intents;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use ends::{DELETED, END_UNKNOWN, JobEnds, assess_deleted_job};
+pub(crate) use ends::{DELETED, END_UNKNOWN, JobEndFinder, JobEnds, assess_deleted_job};
 pub use intents::JOB_OUTCOME_UNKNOWN;
-pub(crate) use intents::{PendingJobs, is_created_at_most_once, record_unused_intents};
+pub(crate) use intents::{JobIntents, PendingJobs, is_created_at_most_once, record_unused_intents};

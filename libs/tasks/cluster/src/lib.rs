@@ -1,6 +1,6 @@
 //! The apply engine: applies a task's objects over `kube::Client`, checks, prunes and deletes them.
 //!
-//! Decisions are pure functions of the objects that were read; [`Session`] sends the requests. The engine reads all
+//! Decisions are pure functions of the objects that were read; the steps of a [`Session`] send the requests. The engine reads all
 //! objects before the first write, changes only the task's own objects, and deletes objects only by uid. No text that
 //! leaves this crate contains the value of a Secret.
 
@@ -17,10 +17,12 @@ mod deletion;
 mod dependencies;
 mod desired;
 mod diff;
+mod engine;
 mod exclusive_fields;
 mod explanation;
 mod fair_share;
 mod fields;
+mod foreign_objects;
 mod health;
 mod job_ttl;
 mod jobs;
@@ -29,6 +31,7 @@ mod logs;
 mod namespace_state;
 mod object_watch;
 mod observation;
+mod owned_pods;
 mod ownership;
 mod parent;
 mod plan;
@@ -46,8 +49,10 @@ mod reservation;
 mod scaled_workloads;
 mod secrets;
 mod session;
+mod step_error;
 mod stuck_pods;
 mod task;
+mod task_api;
 #[cfg(test)]
 mod tests;
 mod view;
@@ -58,6 +63,7 @@ pub use apply::ApplyResult;
 pub use connect::{Connection, Error as ConnectError, Source, connect};
 pub use credentials::Credentials;
 pub use deletion::Deletion;
+pub use engine::Engine;
 pub use explanation::HealthyObjects;
 pub use health::{MISSING, STARTING, StableTime, WAITING};
 pub use job_ttl::JOB_OUTCOME_UNKNOWN;
@@ -67,7 +73,8 @@ pub use observation::{Crash, Observation, Verdict};
 pub use pod_times::{PodState, PodTime};
 pub use prune::{PRUNE_HELD, Pruned, revision_of_kept_objects};
 pub use scaled_workloads::{drops_autoscaler, read_scaled_workload, to_api_resource};
-pub use session::{Engine, Session, StepError};
+pub use session::Session;
+pub use step_error::StepError;
 pub use task::{
     DEPENDS_ON_ANNOTATION, NAME_ANNOTATION, ON_DELETE_ANNOTATION, REPLACE_ANNOTATION, SPEC_HASH_ANNOTATION, TASK_LABEL,
     TENANT_LABEL, Task, WAIT_ANNOTATION,

@@ -8,6 +8,7 @@ mod selection;
 
 use bytes::Bytes;
 use domain::Rendered;
+pub(crate) use excerpts::read_log_excerpts;
 use futures::{
     StreamExt as _,
     future::ready,
@@ -20,9 +21,12 @@ use schema::kinds::Kind;
 use selection::PodSelection;
 use serde_json::Value;
 
+use self::selection::find_selected_pods;
 use crate::{
-    Session, StepError,
+    StepError,
     api::{Accept, Api, Call, Error, collection_path},
+    check::Checker,
+    task_api::TaskApi,
     view,
 };
 
@@ -51,29 +55,27 @@ struct LogSource {
     container: String,
 }
 
-impl Session {
-    /// Returns the log lines of the selected pods. With several containers, each line starts with `pod/container: `. If
-    /// there are too many containers, an extra line says how many of them were read: the last line, or the first line
-    /// if the stream stays open.
-    ///
-    /// A stream that stays open ends when the task is deleted, or when all of its Jobs and pods have ended.
-    ///
-    /// # Errors
-    /// [`StepError::Failed`] if the revision has no such object (`no_such_object`) or the object has no pods
-    /// (`no_pods`).
-    pub async fn logs(
-        &self,
+/// Reads the logs of pods.
+pub(crate) struct LogReader {
+    pub cluster: TaskApi,
+    pub checker: Checker,
+}
+
+impl LogReader {
+    /// See [`Session::logs`](crate::Session::logs).
+    pub(crate) async fn logs(
+        self,
         rendered: &Rendered,
         options: &LogOptions,
     ) -> Result<BoxStream<'static, Bytes>, StepError> {
         let selection = PodSelection::new(rendered, &options.object)?;
-        let pods = self.find_selected_pods(&selection).await?;
+        let pods = find_selected_pods(&self.cluster, &selection).await?;
         let sources: Vec<_> = pods.iter().flat_map(|pod| LogSource::list(pod, &options.container)).collect();
         if sources.is_empty() {
             return Err(selection.explain_missing_logs(options));
         }
         if options.follow {
-            return Ok(follow::follow_logs(self.clone(), selection, options, &pods));
+            return Ok(follow::follow_logs(self.cluster, self.checker, selection, options, &pods));
         }
         let (all, has_prefix) = (sources.len(), sources.len() > 1);
         let logs = sources.iter().take(MAX_CONTAINERS).map(|source| self.read_log(source, options.tail, has_prefix));
@@ -84,7 +86,7 @@ impl Session {
     fn read_log(&self, source: &LogSource, tail: u32, has_prefix: bool) -> BoxStream<'static, Bytes> {
         let call = source.build_call(&[("tailLines", &tail.to_string())]);
         let prefix = if has_prefix { source.prefix() } else { String::new() };
-        let parts = open_log(self.api.clone(), call).map(Some).chain(stream::iter([None]));
+        let parts = open_log(self.cluster.api.clone(), call).map(Some).chain(stream::iter([None]));
         let lines = parts.scan(LineBuffer::default(), move |buffer, part| {
             let lines = match part {
                 Some(Ok(part)) => prefix_lines(&buffer.add(&part), &prefix),

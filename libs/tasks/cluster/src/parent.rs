@@ -6,10 +6,14 @@ use schema::kinds::{AllowedKind, Kind};
 use serde_json::{Value, json};
 
 use crate::{
-    Session,
-    api::{ApiResponse, Call, Conflicts, Error, WriteMode, collection_path, object_path},
+    StepError,
+    api::Accept,
+    api::{ApiResponse, Call, Conflicts, Error, WriteMode, object_path},
+    desired::DesiredObject,
+    records::JobRecord,
     records::{ApplyRecords, DATA_KEY, INTENTS_KEY, Intents},
     task::{NAME_ANNOTATION, TASK_LABEL, TENANT_LABEL},
+    task_api::TaskApi,
     view,
 };
 
@@ -23,7 +27,13 @@ pub(crate) fn is_parent(object: &Value, manager: &str) -> bool {
     view::text(object, "/metadata/name") == manager
 }
 
-impl Session {
+/// Creates and updates the parents of a task.
+pub(crate) struct Parents {
+    pub cluster: TaskApi,
+    pub is_first_revision: bool,
+}
+
+impl Parents {
     /// Creates or updates the parent, with the Jobs that are about to be created (`intents`) in its data. Returns the
     /// parent with its records.
     pub(crate) async fn prepare_parent(
@@ -43,26 +53,26 @@ impl Session {
     }
 
     async fn apply_parent(&self, namespace: &str, intents: &Intents) -> Result<ApiResponse, Error> {
-        let name = self.task.manager();
+        let name = self.cluster.task.manager();
         let mut manifest = json!({
             "apiVersion": "v1", "kind": "ConfigMap",
             "metadata": {
                 "name": name, "namespace": namespace,
-                "labels": {TASK_LABEL: self.task.key.id, TENANT_LABEL: self.task.key.tenant},
-                "annotations": {NAME_ANNOTATION: self.task.name},
+                "labels": {TASK_LABEL: self.cluster.task.key.id, TENANT_LABEL: self.cluster.task.key.tenant},
+                "annotations": {NAME_ANNOTATION: self.cluster.task.name},
             },
         });
         if !intents.is_empty() {
             manifest["data"][INTENTS_KEY] = serde_json::to_string(intents).expect("string keys only").into();
         }
         let path = object_path(kind(), namespace, &name);
-        self.api.send(&Call::apply(&path, &name, Conflicts::Force, WriteMode::Persist, &manifest)).await
+        self.cluster.api.send(&Call::apply(&path, &name, Conflicts::Force, WriteMode::Persist, &manifest)).await
     }
 
     async fn make_namespace(&self, namespace: &str) -> Result<(), Error> {
         let manifest = json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": namespace}});
         // The tenant's ServiceAccount may only write inside namespaces.
-        match self.api.as_process().send(&Call::create("/api/v1/namespaces", "marea", &manifest)).await {
+        match self.cluster.api.as_process().send(&Call::create("/api/v1/namespaces", "marea", &manifest)).await {
             Err(Error::Refused(r)) if r.reason == "AlreadyExists" => Ok(()),
             other => other.map(drop),
         }
@@ -77,35 +87,32 @@ impl Session {
             return Ok(());
         }
         let namespace = view::text(parent, "/metadata/namespace");
-        let name = self.task.manager();
+        let name = self.cluster.task.manager();
         let manifest = json!({
             "apiVersion": "v1", "kind": "ConfigMap",
             "metadata": {"name": name, "namespace": namespace, "uid": parent["metadata"]["uid"]},
             "data": {DATA_KEY: records.to_json()},
         });
-        let (path, manager) = (object_path(kind(), namespace, &name), self.task.records_manager());
+        let (path, manager) = (object_path(kind(), namespace, &name), self.cluster.task.records_manager());
         let call = Call::apply(&path, &manager, Conflicts::Force, WriteMode::Persist, &manifest);
-        match self.api.send(&call.returning_metadata()).await {
+        match self.cluster.api.send(&call.returning_metadata()).await {
             Err(Error::Refused(refusal)) if refusal.is_race() => Ok(()),
             other => other.map(drop),
         }
     }
 
-    /// Returns the name of another task from the task's parent, or the id if the parent is gone.
-    pub(crate) async fn describe_task(&self, id: &str, namespace: &str) -> String {
-        let path = format!("{}/marea-{id}", collection_path(kind(), namespace));
-        let parent = self.api.send(&Call::get(&path, &[], crate::api::Accept::Metadata)).await;
-        match parent.map(|a| view::annotation(&a.body, NAME_ANNOTATION).to_owned()) {
-            Ok(name) if !name.is_empty() => format!("`{name}`"),
-            _ => format!("{id}, which was deleted and kept the object"),
-        }
+    /// Returns the record of a Job from the parent.
+    pub(crate) async fn read_job_record(&self, desired: &DesiredObject) -> Result<Option<JobRecord>, StepError> {
+        let path = object_path(kind(), &desired.object.namespace, &self.cluster.task.manager());
+        let parent = self.cluster.get_object(&path, Accept::Object).await?;
+        Ok(parent.and_then(|p| ApplyRecords::read(&p).job(&desired.object.name, &desired.spec_hash()).cloned()))
     }
+}
 
-    /// Builds the owner reference to a parent.
-    pub(crate) fn owner_reference(parent: &Value) -> Value {
-        json!({
-            "apiVersion": "v1", "kind": "ConfigMap",
-            "name": parent["metadata"]["name"], "uid": parent["metadata"]["uid"],
-        })
-    }
+/// Builds the owner reference to a parent.
+pub(crate) fn owner_reference(parent: &Value) -> Value {
+    json!({
+        "apiVersion": "v1", "kind": "ConfigMap",
+        "name": parent["metadata"]["name"], "uid": parent["metadata"]["uid"],
+    })
 }

@@ -1,26 +1,36 @@
 //! Plans what an apply would do, by server-side dry run. Writes nothing.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use domain::{
     ObjectRef, Options, Problem, Rendered,
-    api::{Change, ChangeKind, FieldChange, Plan},
+    api::{Change, ChangeKind, DryRunResult, FieldChange},
 };
 use futures::future::join_all;
 use serde_json::Value;
 
 use crate::{
-    Session, StepError,
+    StepError,
     api::{Accept, Error, WriteMode},
-    apply::{JOB_RUNNING, object_error},
+    apply::ExtraObjectCheck,
+    apply::JOB_RUNNING,
+    apply::ObjectWriter,
+    apply::send_object,
+    autoscalers::find_autoscalers,
     desired::{DesiredObject, ObjectPair, desired_objects},
     diff::diff,
+    foreign_objects::refuse_foreign,
     jobs,
     ownership::{Owner, find_owner},
+    parent::Parents,
     problems,
+    prune::find_prune_problem,
     prune::{dropped_objects, reason_to_keep},
     records::JobRecord,
     replicas, secrets,
+    step_error::object_error,
+    task_api::TaskApi,
 };
 
 /// Maximum number of comparisons per object, for objects whose status changes all the time.
@@ -53,25 +63,37 @@ fn plan_job(
     })
 }
 
-impl Session {
-    /// Plans a revision. `earlier` contains the revisions that are not pruned yet, newest first.
-    ///
-    /// # Errors
-    /// If the API server does not answer. Its refusals are problems in the plan.
-    pub async fn plan(&self, rendered: &Rendered, earlier: &[Rendered], options: &Options) -> Result<Plan, StepError> {
-        let mut plan = Plan::default();
-        plan.problems.extend(self.find_prune_problem(rendered, earlier, options).await?);
+/// Previews what applying a revision would change.
+pub(crate) struct Planner {
+    pub cluster: TaskApi,
+    pub parents: Parents,
+    pub writer: ObjectWriter,
+    pub extra_objects: ExtraObjectCheck,
+    pub makes_namespaces: bool,
+    pub queue: Option<Arc<str>>,
+}
+
+impl Planner {
+    /// See [`Session::plan`](crate::Session::plan).
+    pub(crate) async fn plan(
+        &self,
+        rendered: &Rendered,
+        earlier: &[Rendered],
+        options: &Options,
+    ) -> Result<DryRunResult, StepError> {
+        let mut plan = DryRunResult::default();
+        plan.problems.extend(find_prune_problem(&self.cluster, rendered, earlier, options).await?);
         let mut pairs = self.read_full_objects(desired_objects(rendered)).await?;
         let dropped = dropped_objects(rendered, earlier);
         // These objects are pruned after the apply.
         let pruned: Vec<_> =
             dropped.iter().filter(|desired| !desired.is_kept()).map(|desired| desired.object.clone()).collect();
-        self.find_autoscalers(&mut pairs, &pruned).await?;
-        match self.refuse_foreign(&pairs).await {
+        find_autoscalers(&self.cluster, &mut pairs, &pruned).await?;
+        match refuse_foreign(&self.cluster, &pairs).await {
             Err(StepError::Failed(problems) | StepError::Later(problems)) => plan.problems.extend(problems),
             other => other?,
         }
-        plan.problems.extend(self.find_unsafe_namespaces(&pairs, rendered.pod_security).await?);
+        plan.problems.extend(self.extra_objects.find_unsafe_namespaces(&pairs, rendered.pod_security).await?);
         plan.problems.extend(crate::fair_share::find_queue_problems(self.queue.as_deref(), &pairs));
         let jobs = self.read_job_records(&pairs).await?;
         let make_namespaces = self.makes_namespaces || rendered.make_namespaces;
@@ -86,7 +108,7 @@ impl Session {
 
     async fn read_full_objects(&self, all: Vec<DesiredObject>) -> Result<Vec<ObjectPair>, StepError> {
         let reads = all.into_iter().map(async |desired| {
-            let live = self.get_object(&desired.path(), Accept::Object).await?;
+            let live = self.cluster.get_object(&desired.path(), Accept::Object).await?;
             Ok::<_, Error>((desired, live))
         });
         Ok(join_all(reads).await.into_iter().collect::<Result<_, _>>()?)
@@ -96,7 +118,7 @@ impl Session {
     async fn read_job_records(&self, pairs: &[ObjectPair]) -> Result<BTreeMap<ObjectRef, JobRecord>, StepError> {
         let mut found = BTreeMap::new();
         for (desired, _) in pairs.iter().filter(|(desired, _)| desired.is_job()) {
-            let job = self.read_job_record(desired).await?;
+            let job = self.parents.read_job_record(desired).await?;
             found.extend(job.map(|job| (desired.object.clone(), job)));
         }
         Ok(found)
@@ -111,7 +133,7 @@ impl Session {
         if let Some(planned) = plan_job(desired, live.as_ref(), jobs) {
             return Ok(planned);
         }
-        if !matches!(find_owner(live.as_ref(), &self.task), Owner::Absent | Owner::ThisTask { .. }) {
+        if !matches!(find_owner(live.as_ref(), &self.cluster.task), Owner::Absent | Owner::ThisTask { .. }) {
             // Already reported.
             return Ok((None, vec![]));
         }
@@ -150,7 +172,7 @@ impl Session {
             if live.is_none() || fields.is_empty() || attempts_left == 0 {
                 return Ok(fields);
             }
-            let now = self.get_object(&desired.path(), Accept::Object).await?;
+            let now = self.cluster.get_object(&desired.path(), Accept::Object).await?;
             let version = |object: &Option<Value>| object.as_ref().map(|o| o["metadata"]["resourceVersion"].clone());
             if now.is_none() || version(&now) == version(&live) {
                 return Ok(fields);
@@ -161,9 +183,9 @@ impl Session {
 
     async fn dry_run(&self, desired: &DesiredObject, live: Option<&Value>) -> Result<Value, Error> {
         let owner = live.and_then(|l| l["metadata"]["ownerReferences"].get(0)).cloned();
-        let replicas = replicas::decide(desired, live, &self.task.manager());
-        let out = self.prepare_outgoing(desired, live, &replicas, owner.as_ref());
-        let mut planned = self.send_object(desired, out, WriteMode::DryRun).await?.body;
+        let replicas = replicas::decide(desired, live, &self.cluster.task.manager());
+        let out = self.writer.prepare_outgoing(desired, live, &replicas, owner.as_ref());
+        let mut planned = send_object(&self.cluster, desired, out, WriteMode::DryRun).await?.body;
         if desired.is_secret() {
             for key in secrets::unowned_keys(&planned) {
                 planned["data"].as_object_mut().and_then(|data| data.remove(&key));
@@ -173,10 +195,10 @@ impl Session {
     }
 
     async fn plan_prune(&self, dropped: Vec<DesiredObject>, options: &Options) -> Result<Vec<Change>, StepError> {
-        let pairs = self.read_live_objects(dropped).await?;
+        let pairs = self.cluster.read_live_objects(dropped).await?;
         let ours = pairs
             .into_iter()
-            .filter(|(_, live)| matches!(find_owner(live.as_ref(), &self.task), Owner::ThisTask { .. }));
+            .filter(|(_, live)| matches!(find_owner(live.as_ref(), &self.cluster.task), Owner::ThisTask { .. }));
         let change = |(desired, live): ObjectPair| {
             let reason = live.and_then(|live| reason_to_keep(&desired, &live, options));
             let change = if reason.is_some() { ChangeKind::Keep } else { ChangeKind::Delete };

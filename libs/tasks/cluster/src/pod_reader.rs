@@ -3,22 +3,32 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures::future::try_join_all;
-use schema::kinds::Kind;
 use serde_json::Value;
 
 use crate::{
-    Session, StepError,
-    api::{Accept, Call, Error},
-    check::ObjectList,
+    StepError,
+    api::Error,
     computations::is_worker,
     desired::{DesiredObject, ObjectPair},
+    health::StableTime,
     health::{self, Phase, PodData},
+    observation::Crash,
     observation::{Pods, assess_object},
     records::{TaskNamespace, find_job_record},
+    refused_pods::find_refused_pods,
+    task_api::ObjectList,
+    task_api::TaskApi,
     view::text,
 };
 
-impl Session {
+/// Reads pods, and judges whether they have stayed up.
+pub(crate) struct PodReader {
+    pub cluster: TaskApi,
+    pub stable_time: StableTime,
+    pub crashes: Vec<Crash>,
+}
+
+impl PodReader {
     /// Reads the pods of objects that are not ready, have failed, or have to stay up.
     pub(crate) async fn read_pods(
         &self,
@@ -32,8 +42,9 @@ impl Session {
                 && (assessment.phase != Phase::Current || self.has_to_stay_up(desired, live.as_ref()))
         };
         let namespaces = pairs.iter().filter(needs_pods).map(|(desired, _)| desired.object.namespace.clone()).collect();
-        let ObjectList { items: live, version } = self.list_pods_with_version(namespaces).await?;
-        let (refused, events) = tokio::try_join!(self.find_refused_pods(pairs, &live), self.list_pod_warnings(&live))?;
+        let ObjectList { items: live, version } = self.cluster.list_pods_with_version(namespaces).await?;
+        let (refused, events) =
+            tokio::try_join!(find_refused_pods(&self.cluster, pairs, &live), self.list_pod_warnings(&live))?;
         Ok(Pods { live, version, refused, events, stable_time: self.stable_time, crashes: self.crashes.clone() })
     }
 
@@ -47,7 +58,7 @@ impl Session {
     /// Returns true unless the containers of a ready object still have to stay up.
     pub(crate) async fn has_stayed_up(&self, desired: &DesiredObject, live: Option<&Value>) -> Result<bool, StepError> {
         let Some(live) = live.filter(|_| self.has_to_stay_up(desired, live)) else { return Ok(true) };
-        let pods = self.list_pods([desired.object.namespace.clone()].into()).await?;
+        let pods = self.cluster.list_pods([desired.object.namespace.clone()].into()).await?;
         let data = PodData { pods: &pods, events: &[], stable_time: self.stable_time, now: jiff::Timestamp::now() };
         Ok(health::assess_with(live, &data).phase == Phase::Current)
     }
@@ -56,38 +67,16 @@ impl Session {
         live.is_some_and(|live| self.stable_time.applies_to(live)) && !is_worker(desired)
     }
 
-    /// Lists the task's pods in these namespaces.
-    pub(crate) async fn list_pods(&self, namespaces: BTreeSet<String>) -> Result<Vec<Value>, StepError> {
-        Ok(self.list_pods_with_version(namespaces).await?.items)
-    }
-
-    async fn list_pods_with_version(&self, namespaces: BTreeSet<String>) -> Result<ObjectList, StepError> {
-        let pod = Kind::Pod.definition();
-        let lists = namespaces.into_iter().map(|namespace| self.list(pod, namespace, Accept::Object));
-        let lists = try_join_all(lists).await?;
-        let version = lists.iter().map(|list| list.version).max().unwrap_or_default();
-        Ok(ObjectList { version, items: lists.into_iter().flat_map(|list| list.items).collect() })
-    }
-
     /// Lists the warnings about those pods that may have a problem which their status does not show. Sends one request
     /// per namespace, because the API server reads all of its events for any selector.
     async fn list_pod_warnings(&self, pods: &[Value]) -> Result<Vec<Value>, Error> {
         let pods = pods.iter().filter(|pod| health::needs_events(pod));
         let (namespaces, uids): (BTreeSet<_>, BTreeSet<_>) =
             pods.map(|pod| (text(pod, "/metadata/namespace"), text(pod, "/metadata/uid"))).unzip();
-        let lists =
-            namespaces.into_iter().map(|namespace| self.list_events(namespace, "involvedObject.kind=Pod,type=Warning"));
+        let lists = namespaces
+            .into_iter()
+            .map(|namespace| self.cluster.list_events(namespace, "involvedObject.kind=Pod,type=Warning"));
         let events = try_join_all(lists).await?.into_iter().flatten();
         Ok(events.filter(|event| uids.contains(text(event, "/involvedObject/uid"))).collect())
-    }
-
-    /// Lists the events that match a field selector. Empty without the right to read events, which only add reasons.
-    pub(crate) async fn list_events(&self, namespace: &str, selector: &str) -> Result<Vec<Value>, Error> {
-        let path = format!("/api/v1/namespaces/{namespace}/events");
-        match self.api.send(&Call::get(&path, &[("fieldSelector", selector)], Accept::Object)).await {
-            Ok(mut response) => Ok(response.body["items"].as_array_mut().map(std::mem::take).unwrap_or_default()),
-            Err(error) if error.refusal().is_some() => Ok(vec![]),
-            Err(error) => Err(error),
-        }
     }
 }

@@ -5,17 +5,20 @@ use std::collections::BTreeSet;
 use domain::{ObjectRef, Options, Problem, Rendered, record::RenderedObject};
 use futures::future::join_all;
 use manifests::find_keep_annotation;
-use schema::kinds::{AllowedKind, Kind};
+use schema::kinds::Kind;
 use serde_json::{Value, json};
 
 use crate::{
-    Session, StepError,
+    StepError,
     api::Call,
-    apply::object_error,
     desired::{DesiredObject, desired_objects},
     observation::Observation,
+    owned_pods::find_pods,
     ownership::{Owner, find_owner},
+    step_error::object_error,
     task::ON_DELETE_ANNOTATION,
+    task_api::TaskApi,
+    task_api::propagation_policy,
     view,
 };
 
@@ -72,7 +75,7 @@ pub fn revision_of_kept_objects(kept: &[ObjectRef]) -> Rendered {
     Rendered { objects: kept.iter().map(render).collect(), ..Rendered::default() }
 }
 
-/// Returns the same as [`Session::find_prune_problem`], but assumes that every object exists. Pure.
+/// Returns the same as [`Session::find_prune_problem`](crate::Session::find_prune_problem), but assumes that every object exists. Pure.
 fn find_expected_prune_problem(current: &Rendered, earlier: &[Rendered], options: &Options) -> Option<Problem> {
     let dropped = dropped_objects(current, earlier);
     let (kept, deleted): (Vec<_>, Vec<_>) = dropped.iter().partition(|desired| is_kept_by_manifest(desired, options));
@@ -90,117 +93,105 @@ fn find_expected_prune_problem(current: &Rendered, earlier: &[Rendered], options
     Some(Problem::error("prune_needs_confirmation", text))
 }
 
-impl Session {
-    /// Returns a problem if applying `current` needs `?confirm_prune=true`, because the prune would delete more than
-    /// half of the task's existing objects. `earlier` is sorted newest first.
-    ///
-    /// # Errors
-    /// [`StepError::Later`] if the API server does not answer.
-    pub async fn find_prune_problem(
-        &self,
-        current: &Rendered,
-        earlier: &[Rendered],
-        options: &Options,
-    ) -> Result<Option<Problem>, StepError> {
-        let dropped = dropped_objects(current, earlier);
-        if options.confirm_prune || dropped.iter().all(|desired| is_kept_by_manifest(desired, options)) {
-            return Ok(None);
-        }
-        let all = self.read_live_objects(dropped_objects(&Rendered::default(), earlier)).await?;
-        let ours =
-            all.into_iter().filter(|(_, live)| matches!(find_owner(live.as_ref(), &self.task), Owner::ThisTask { .. }));
-        let mut there: BTreeSet<ObjectRef> = ours.map(|(desired, _)| desired.object).collect();
-        // Of the objects that stay, Jobs may have been deleted after their end, and others may wait for dependencies.
-        let may_be_absent = |desired: &DesiredObject| desired.is_job() || !desired.dependencies().is_empty();
-        there.extend(desired_objects(current).into_iter().filter(may_be_absent).map(|desired| desired.object));
-        let mut earlier = earlier.to_vec();
-        for revision in &mut earlier {
-            revision.objects.retain(|desired| there.contains(&view::object_ref(&desired.manifest)));
-        }
-        Ok(find_expected_prune_problem(current, &earlier, options))
+/// See [`Session::find_prune_problem`](crate::Session::find_prune_problem).
+pub(crate) async fn find_prune_problem(
+    cluster: &TaskApi,
+    current: &Rendered,
+    earlier: &[Rendered],
+    options: &Options,
+) -> Result<Option<Problem>, StepError> {
+    let dropped = dropped_objects(current, earlier);
+    if options.confirm_prune || dropped.iter().all(|desired| is_kept_by_manifest(desired, options)) {
+        return Ok(None);
     }
+    let all = cluster.read_live_objects(dropped_objects(&Rendered::default(), earlier)).await?;
+    let ours =
+        all.into_iter().filter(|(_, live)| matches!(find_owner(live.as_ref(), &cluster.task), Owner::ThisTask { .. }));
+    let mut there: BTreeSet<ObjectRef> = ours.map(|(desired, _)| desired.object).collect();
+    // Of the objects that stay, Jobs may have been deleted after their end, and others may wait for dependencies.
+    let may_be_absent = |desired: &DesiredObject| desired.is_job() || !desired.dependencies().is_empty();
+    there.extend(desired_objects(current).into_iter().filter(may_be_absent).map(|desired| desired.object));
+    let mut earlier = earlier.to_vec();
+    for revision in &mut earlier {
+        revision.objects.retain(|desired| there.contains(&view::object_ref(&desired.manifest)));
+    }
+    Ok(find_expected_prune_problem(current, &earlier, options))
+}
 
-    /// Deletes objects that earlier revisions (newest first, not pruned yet) have and `current` does not, in reverse
-    /// order of tiers. Keeps objects that pods of the workloads in `observation.with_old_pods` may need.
-    ///
-    /// # Errors
-    /// [`StepError::Later`] if the API server does not answer.
-    pub async fn prune(
-        &self,
-        current: &Rendered,
-        earlier: &[Rendered],
-        options: &Options,
-        observation: &Observation,
-    ) -> Result<Pruned, StepError> {
-        let mut pruned = Pruned::default();
-        let mut deletable = vec![];
-        for (desired, live) in self.read_live_objects(dropped_objects(current, earlier)).await? {
-            let Owner::ThisTask { uid } = find_owner(live.as_ref(), &self.task) else { continue };
-            match live.and_then(|live| reason_to_keep(&desired, &live, options)) {
-                None => deletable.push((desired, uid)),
-                Some(text) => {
-                    pruned.warnings.push(Problem::warning("not_pruned", text).on(&desired.object));
-                    pruned.kept.push(desired.object);
-                }
+/// See [`Session::prune`](crate::Session::prune).
+pub(crate) async fn prune(
+    cluster: &TaskApi,
+    current: &Rendered,
+    earlier: &[Rendered],
+    options: &Options,
+    observation: &Observation,
+) -> Result<Pruned, StepError> {
+    let mut pruned = Pruned::default();
+    let mut deletable = vec![];
+    for (desired, live) in cluster.read_live_objects(dropped_objects(current, earlier)).await? {
+        let Owner::ThisTask { uid } = find_owner(live.as_ref(), &cluster.task) else { continue };
+        match live.and_then(|live| reason_to_keep(&desired, &live, options)) {
+            None => deletable.push((desired, uid)),
+            Some(text) => {
+                pruned.warnings.push(Problem::warning("not_pruned", text).on(&desired.object));
+                pruned.kept.push(desired.object);
             }
         }
-        if let Some(warning) = self.take_needed_objects(&mut deletable, current, observation).await? {
-            // First in the list, because the next prune depends on it and records hold a limited number of problems.
-            pruned.warnings.insert(0, warning);
-        }
-        deletable.sort_by_key(|(desired, _)| std::cmp::Reverse(desired.kind.tier));
-        for tier in deletable.chunk_by(|(a, _), (b, _)| a.kind.tier == b.kind.tier) {
-            for deleted in join_all(tier.iter().map(|(desired, uid)| self.delete_object(desired, uid))).await {
-                pruned.deleted.push(deleted?);
-            }
-        }
-        Ok(pruned)
     }
-
-    /// Takes out the objects that pods of an earlier template may need. Such pods read ConfigMaps and Secrets again at
-    /// each start. Returns a warning if there are any of these objects.
-    ///
-    /// While a Deployment is paused, these are all objects. A StatefulSet can keep old pods for months, so only the
-    /// objects that its pods refer to stay.
-    async fn take_needed_objects(
-        &self,
-        deletable: &mut Vec<Deletable>,
-        current: &Rendered,
-        observation: &Observation,
-    ) -> Result<Option<Problem>, StepError> {
-        let with_old_pods = &observation.with_old_pods;
-        let paused = with_old_pods.iter().find(|workload| Kind::named(&workload.kind) == Kind::Deployment);
-        let workload = paused.or(with_old_pods.first()).filter(|_| !deletable.is_empty());
-        let Some(workload) = workload else { return Ok(None) };
-        let held = if paused.is_some() {
-            std::mem::take(deletable).len()
-        } else {
-            let mut sets = desired_objects(current);
-            sets.retain(|desired| with_old_pods.contains(&desired.object));
-            let pods = self.find_pods(&sets.iter().collect::<Vec<_>>()).await?;
-            deletable.extract_if(.., |(object, _)| pods.iter().flatten().any(|pod| refers_to(pod, object))).count()
-        };
-        let kept = match held {
-            0 => return Ok(None),
-            1 => "1 object of an earlier revision is kept".to_owned(),
-            more => format!("{more} objects of earlier revisions are kept"),
-        };
-        let text = format!(
-            "{kept}, because pods of {workload} still run an earlier template and may need old objects. The next \
-             revision without such pods deletes these"
-        );
-        Ok(Some(Problem::warning(PRUNE_HELD, text).on(workload)))
+    if let Some(warning) = take_needed_objects(cluster, &mut deletable, current, observation).await? {
+        // First in the list, because the next prune depends on it and records hold a limited number of problems.
+        pruned.warnings.insert(0, warning);
     }
-
-    async fn delete_object(&self, desired: &DesiredObject, uid: &str) -> Result<ObjectRef, StepError> {
-        let call = Call::delete(&desired.path(), uid, propagation_policy(desired.kind));
-        match self.api.send(&call).await {
-            // Already deleted, or replaced by another object of the same name.
-            Err(e) if e.is_not_found() || e.refusal().is_some_and(crate::Refusal::is_race) => {
-                Ok(desired.object.clone())
-            }
-            other => other.map(|_| desired.object.clone()).map_err(|e| object_error(desired, e)),
+    deletable.sort_by_key(|(desired, _)| std::cmp::Reverse(desired.kind.tier));
+    for tier in deletable.chunk_by(|(a, _), (b, _)| a.kind.tier == b.kind.tier) {
+        for deleted in join_all(tier.iter().map(|(desired, uid)| delete_object(cluster, desired, uid))).await {
+            pruned.deleted.push(deleted?);
         }
+    }
+    Ok(pruned)
+}
+
+/// Takes out the objects that pods of an earlier template may need. Such pods read ConfigMaps and Secrets again at
+/// each start. Returns a warning if there are any of these objects.
+///
+/// While a Deployment is paused, these are all objects. A StatefulSet can keep old pods for months, so only the
+/// objects that its pods refer to stay.
+async fn take_needed_objects(
+    cluster: &TaskApi,
+    deletable: &mut Vec<Deletable>,
+    current: &Rendered,
+    observation: &Observation,
+) -> Result<Option<Problem>, StepError> {
+    let with_old_pods = &observation.with_old_pods;
+    let paused = with_old_pods.iter().find(|workload| Kind::named(&workload.kind) == Kind::Deployment);
+    let workload = paused.or(with_old_pods.first()).filter(|_| !deletable.is_empty());
+    let Some(workload) = workload else { return Ok(None) };
+    let held = if paused.is_some() {
+        std::mem::take(deletable).len()
+    } else {
+        let mut sets = desired_objects(current);
+        sets.retain(|desired| with_old_pods.contains(&desired.object));
+        let pods = find_pods(cluster, &sets.iter().collect::<Vec<_>>()).await?;
+        deletable.extract_if(.., |(object, _)| pods.iter().flatten().any(|pod| refers_to(pod, object))).count()
+    };
+    let kept = match held {
+        0 => return Ok(None),
+        1 => "1 object of an earlier revision is kept".to_owned(),
+        more => format!("{more} objects of earlier revisions are kept"),
+    };
+    let text = format!(
+        "{kept}, because pods of {workload} still run an earlier template and may need old objects. The next \
+         revision without such pods deletes these"
+    );
+    Ok(Some(Problem::warning(PRUNE_HELD, text).on(workload)))
+}
+
+async fn delete_object(cluster: &TaskApi, desired: &DesiredObject, uid: &str) -> Result<ObjectRef, StepError> {
+    let call = Call::delete(&desired.path(), uid, propagation_policy(desired.kind));
+    match cluster.api.send(&call).await {
+        // Already deleted, or replaced by another object of the same name.
+        Err(e) if e.is_not_found() || e.refusal().is_some_and(crate::Refusal::is_race) => Ok(desired.object.clone()),
+        other => other.map(|_| desired.object.clone()).map_err(|e| object_error(desired, e)),
     }
 }
 
@@ -211,11 +202,6 @@ fn refers_to(pod: &Value, desired: &DesiredObject) -> bool {
     desired.kind.id.is_named_by_pods()
         && view::text(pod, "/metadata/namespace") == namespace
         && view::contains_text(&pod["spec"], name)
-}
-
-/// Returns the propagation policy. A workload stays visible until its pods are gone.
-pub(crate) fn propagation_policy(kind: &AllowedKind) -> &'static str {
-    if kind.may_have_pods() { "Foreground" } else { "Background" }
 }
 
 /// Returns true if a prune keeps the object, whatever the live object says.

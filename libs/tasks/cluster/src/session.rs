@@ -1,39 +1,31 @@
-//! The engine and its sessions. A session works on one task, with one identity and one deadline.
+//! A session works on one task, with one identity and one deadline. It holds the settings, and hands each step to the
+//! part of the engine that performs it.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc};
 
-use domain::Problem;
+use bytes::Bytes;
+use domain::{
+    LogExcerpt, ObjectRef, Options, Problem, Rendered, Revision,
+    api::{DryRunResult, Explanation},
+};
+use futures::stream::BoxStream;
 use jiff::SignedDuration;
-use kube::Client;
+use serde_json::Value;
 
 use crate::{
-    Crash, StableTime,
-    api::{Accept, Api, Call, Error, Limits, SendDeadline},
-    credentials::Credentials,
-    job_ttl::finished_jobs::FinishedJobs,
-    pod_times::PodTimes,
-    task::Task,
+    ApplyResult, Crash, Credentials, Deletion, HealthyObjects, LogOptions, Observation, Pruned, StableTime, StepError,
+    apply::Applier, apply::ExtraObjectCheck, apply::ObjectWriter, apply::TierWriter, check::Checker, computations,
+    credential_secrets::CredentialSecrets, deletion, explanation::Explainer, job_ttl::JobEndFinder,
+    job_ttl::JobIntents, job_ttl::finished_jobs::FinishedJobs, logs, logs::LogReader, parent::Parents, plan::Planner,
+    pod_reader::PodReader, prune, stuck_pods, task_api::TaskApi,
 };
-
-/// Apply engine for a cluster. Cheap to clone.
-#[derive(Clone)]
-pub struct Engine {
-    pub(crate) api: Api,
-    pub(crate) finished_jobs: FinishedJobs,
-    pub(crate) makes_namespaces: bool,
-    stable_time: StableTime,
-    pub(crate) queue: Option<Arc<str>>,
-    /// Times of the pods that the watch has seen, if they are measured.
-    pub(crate) pod_times: Option<PodTimes>,
-}
 
 /// Work on one task.
 #[derive(Clone)]
 pub struct Session {
-    pub(crate) api: Api,
+    pub(crate) cluster: TaskApi,
     /// Ends of Jobs that the engine's watch recorded.
     pub(crate) finished_jobs: FinishedJobs,
-    pub(crate) task: Task,
     /// True if missing namespaces are created for every tenant.
     pub(crate) makes_namespaces: bool,
     /// The resourceVersion at which an earlier check listed the task's Jobs. 0 if there was no check.
@@ -48,104 +40,6 @@ pub struct Session {
     pub(crate) crashes: Vec<Crash>,
     /// Name of the LocalQueue of Kueue in each namespace, if pods go through one.
     pub(crate) queue: Option<Arc<str>>,
-}
-
-/// Reason why a step did not succeed.
-#[derive(Debug, Clone, thiserror::Error)]
-pub enum StepError {
-    /// Cannot succeed without a change by a person.
-    #[error("refused")]
-    Failed(Vec<Problem>),
-    /// Not possible yet. Repeat the step later.
-    #[error("not yet")]
-    Later(Vec<Problem>),
-    /// The lease is about to end. The next holder continues.
-    #[error("the task's lease is about to end")]
-    LeaseEnds,
-}
-
-impl From<Error> for StepError {
-    fn from(error: Error) -> Self {
-        match error {
-            Error::LeaseEnds => Self::LeaseEnds,
-            Error::Later(text) | Error::NoResponse(text) => {
-                Self::Later(vec![Problem::error("cluster_unavailable", crate::problems::shorten(&text))])
-            }
-            Error::Identity(_) => Self::Failed(vec![Problem::error(
-                "invalid_service_account",
-                crate::problems::shorten(&error.to_string()),
-            )]),
-            Error::Refused(r) => {
-                Self::Failed(vec![Problem::error("refused_by_cluster", crate::problems::shorten(&r.to_string()))])
-            }
-        }
-    }
-}
-
-impl Engine {
-    /// Creates an engine. The client must not retry by itself.
-    pub fn new(client: Client, limits: Limits) -> Self {
-        Self {
-            api: Api::new(client, limits),
-            finished_jobs: FinishedJobs::default(),
-            makes_namespaces: false,
-            stable_time: StableTime::default(),
-            queue: None,
-            pod_times: None,
-        }
-    }
-
-    /// Sends the pods of tasks through the LocalQueue of Kueue with this name. An empty name changes nothing.
-    #[must_use]
-    pub fn with_queue(self, name: &str) -> Self {
-        Self { queue: (!name.is_empty()).then(|| name.into()), ..self }
-    }
-
-    /// Lets the watch collect the times of pods, which the caller must [take](Self::take_pod_times) regularly.
-    #[must_use]
-    pub fn measuring_pods(self) -> Self {
-        Self { pod_times: Some(PodTimes::default()), ..self }
-    }
-
-    /// Requires new containers without a readiness probe to stay up for this time. For clusters that run containers.
-    #[must_use]
-    pub fn with_stable_time(self, time: SignedDuration) -> Self {
-        Self { stable_time: StableTime::WithoutProbe(time), ..self }
-    }
-
-    /// Creates missing namespaces for every tenant. For clusters without another administrator, such as the sandbox.
-    #[must_use]
-    pub fn making_namespaces(self) -> Self {
-        Self { makes_namespaces: true, ..self }
-    }
-
-    /// Checks whether the API server answers, for `/readyz`.
-    ///
-    /// # Errors
-    /// The error of the API server or of the connection.
-    pub async fn check_ready(&self) -> Result<(), String> {
-        let session = self.api.for_session(None, SendDeadline::unlimited(), Duration::ZERO);
-        session.send(&Call::get("/version", &[], Accept::Object)).await.map(drop).map_err(|e| e.to_string())
-    }
-
-    /// Starts work on a task. `run_as` is a ServiceAccount (`system:serviceaccount:<namespace>:<name>`). Requests are
-    /// sent only until `send_until`. Temporary errors are retried for `retry_time`.
-    pub fn session(&self, task: Task, run_as: Option<&str>, send_until: SendDeadline, retry_time: Duration) -> Session {
-        let api = self.api.for_session(run_as, send_until, retry_time);
-        Session {
-            api,
-            finished_jobs: self.finished_jobs.clone(),
-            task,
-            makes_namespaces: self.makes_namespaces,
-            jobs_version: 0,
-            credentials: None,
-            is_first_revision: false,
-            stable_time: self.stable_time,
-            engine_stable_time: self.stable_time,
-            crashes: vec![],
-            queue: self.queue.clone(),
-        }
-    }
 }
 
 impl Session {
@@ -195,6 +89,268 @@ impl Session {
     /// # Errors
     /// [`StepError::LeaseEnds`] if the work was stopped.
     pub async fn run_until_deadline<T>(&self, work: impl Future<Output = T>) -> Result<T, StepError> {
-        self.api.send_deadline().run_until_passed(work).await.ok_or(StepError::LeaseEnds)
+        self.cluster.api.send_deadline().run_until_passed(work).await.ok_or(StepError::LeaseEnds)
+    }
+
+    /// Gives these variables to the pods that refer to the task's Secret. A higher `generation` restarts the pods of
+    /// Deployments and StatefulSets.
+    #[must_use]
+    pub fn with_credentials(self, variables: BTreeMap<String, String>, generation: Revision) -> Self {
+        Self { credentials: Some(Credentials { generation, variables }), ..self }
+    }
+
+    /// Stops the pods of a failed computation, and keeps those that have logs. Does nothing for other revisions.
+    ///
+    /// A pod with a passed `activeDeadlineSeconds` is stopped and stays. Its controller must not replace it: so a Job
+    /// gets no further attempt, and the workers' Deployment is deleted after its pods were handed to a Job, with which
+    /// they are deleted later.
+    ///
+    /// # Errors
+    /// If the API server does not answer, or refuses a change.
+    pub async fn stop_computation(&self, rendered: &Rendered) -> Result<(), StepError> {
+        computations::stop_computation(&self.cluster, rendered).await
+    }
+
+    /// Deletes the runners of a complete computation, and their rule.
+    ///
+    /// # Errors
+    /// If the API server does not answer, or refuses a change.
+    pub async fn dismiss_runners(&self, rendered: &Rendered) -> Result<(), StepError> {
+        computations::dismiss_runners(&self.cluster, rendered).await
+    }
+
+    /// Returns the task's pods in a namespace, except those that are being deleted.
+    ///
+    /// # Errors
+    /// [`StepError::Later`] if the API server does not answer.
+    pub async fn list_remaining_pods(&self, namespace: &str) -> Result<Vec<Value>, StepError> {
+        computations::list_remaining_pods(&self.cluster, namespace).await
+    }
+
+    /// Deletes one of these pods, so that its Deployment starts a new one.
+    ///
+    /// # Errors
+    /// If the API server does not answer, or refuses the deletion.
+    pub async fn replace_pod(&self, pod: &Value) -> Result<(), StepError> {
+        computations::replace_pod(&self.cluster, pod).await
+    }
+
+    /// Deletes the existing objects, lists again, and deletes the parents if no other object is left. Must be called
+    /// until the result is [`Deletion::Done`]. `inventory` contains every revision of the task that may have been
+    /// applied.
+    ///
+    /// # Errors
+    /// [`StepError::Later`] if the API server does not answer.
+    pub async fn delete_task(&self, inventory: &[Rendered]) -> Result<Deletion, StepError> {
+        deletion::delete_task(&self.cluster, inventory).await
+    }
+
+    /// Returns a problem if applying `current` needs `?confirm_prune=true`, because the prune would delete more than
+    /// half of the task's existing objects. `earlier` is sorted newest first.
+    ///
+    /// # Errors
+    /// [`StepError::Later`] if the API server does not answer.
+    pub async fn find_prune_problem(
+        &self,
+        current: &Rendered,
+        earlier: &[Rendered],
+        options: &Options,
+    ) -> Result<Option<Problem>, StepError> {
+        prune::find_prune_problem(&self.cluster, current, earlier, options).await
+    }
+
+    /// Deletes objects that earlier revisions (newest first, not pruned yet) have and `current` does not, in reverse
+    /// order of tiers. Keeps objects that pods of the workloads in `observation.with_old_pods` may need.
+    ///
+    /// # Errors
+    /// [`StepError::Later`] if the API server does not answer.
+    pub async fn prune(
+        &self,
+        current: &Rendered,
+        earlier: &[Rendered],
+        options: &Options,
+        observation: &Observation,
+    ) -> Result<Pruned, StepError> {
+        prune::prune(&self.cluster, current, earlier, options, observation).await
+    }
+
+    /// Explains the health of an applied revision. Writes nothing, so that it may run next to a step of the task.
+    ///
+    /// # Errors
+    /// [`StepError::Later`] if the API server does not answer.
+    pub async fn explain_health(&self, rendered: &Rendered, healthy: HealthyObjects) -> Result<Explanation, StepError> {
+        self.explainer().explain_health(rendered, healthy).await
+    }
+
+    /// Deletes pods that block a StatefulSet of `rendered`: pods that are not ready and whose template never became
+    /// healthy. Volume claims stay. `healthy` is the last healthy revision.
+    ///
+    /// # Errors
+    /// [`StepError::Failed`] if the account may not delete a pod.
+    pub async fn delete_stuck_pods(
+        &self,
+        rendered: &Rendered,
+        observation: &Observation,
+        healthy: Option<&Rendered>,
+    ) -> Result<Vec<ObjectRef>, StepError> {
+        stuck_pods::delete_stuck_pods(&self.cluster, rendered, observation, healthy).await
+    }
+
+    /// Plans a revision. `earlier` contains the revisions that are not pruned yet, newest first.
+    ///
+    /// # Errors
+    /// If the API server does not answer. Its refusals are problems in the plan.
+    pub async fn plan(
+        &self,
+        rendered: &Rendered,
+        earlier: &[Rendered],
+        options: &Options,
+    ) -> Result<DryRunResult, StepError> {
+        self.planner().plan(rendered, earlier, options).await
+    }
+
+    /// Checks the revision's objects, and the pods of objects that are not ready. Needs the task's lease, because it
+    /// saves the ends of Jobs.
+    ///
+    /// # Errors
+    /// [`StepError::Later`] if the API server does not answer.
+    pub async fn check(&self, rendered: &Rendered) -> Result<Observation, StepError> {
+        self.checker().check(rendered).await
+    }
+
+    /// Applies a revision. Leaves objects that did not change as they are. Holds back objects whose dependencies are
+    /// not ready; a later apply writes them.
+    ///
+    /// # Errors
+    /// [`StepError::Failed`] before any write if an object has another owner, if a running `kind: Job` would have to
+    /// change, if it is unknown whether a `kind: Job` has run, if the task has run too many Jobs, or if the cluster
+    /// refuses an object of an extra kind. If a write fails, the error contains the problems of all objects of the same
+    /// [tier](schema::kinds::AllowedKind::tier).
+    pub async fn apply(&self, rendered: &Rendered) -> Result<ApplyResult, StepError> {
+        self.applier().apply(rendered).await
+    }
+
+    /// Checks whether [`Session::apply`] would refuse the revision before any write.
+    ///
+    /// # Errors
+    /// The same as those of `apply`.
+    pub async fn check_before_apply(&self, rendered: &Rendered) -> Result<(), StepError> {
+        self.applier().check_before_apply(rendered).await
+    }
+
+    /// Returns the log lines of the selected pods. With several containers, each line starts with `pod/container: `. If
+    /// there are too many containers, an extra line says how many of them were read: the last line, or the first line
+    /// if the stream stays open.
+    ///
+    /// A stream that stays open ends when the task is deleted, or when all of its Jobs and pods have ended.
+    ///
+    /// # Errors
+    /// [`StepError::Failed`] if the revision has no such object (`no_such_object`) or the object has no pods
+    /// (`no_pods`).
+    pub async fn logs(
+        &self,
+        rendered: &Rendered,
+        options: &LogOptions,
+    ) -> Result<BoxStream<'static, Bytes>, StepError> {
+        self.log_reader().logs(rendered, options).await
+    }
+
+    /// Returns the newest credentials in the namespaces of the revisions' pods.
+    ///
+    /// # Errors
+    /// [`StepError::Later`] if the API server does not answer.
+    pub async fn read_credentials(&self, revisions: &[&Rendered]) -> Result<Option<Credentials>, StepError> {
+        self.credential_secrets().read_credentials(revisions).await
+    }
+
+    /// Returns true if the Secret is missing in a namespace with pods that read it.
+    ///
+    /// # Errors
+    /// [`StepError::Later`] if the API server does not answer.
+    pub async fn lacks_credentials(&self, rendered: &Rendered) -> Result<bool, StepError> {
+        self.credential_secrets().lacks_credentials(rendered).await
+    }
+
+    /// Returns the last lines of the crashed containers. Leaves out logs that are empty or cannot be read.
+    pub async fn read_log_excerpts(&self, observation: &Observation) -> Vec<LogExcerpt> {
+        logs::read_log_excerpts(&self.cluster, observation).await
+    }
+
+    fn parents(&self) -> Parents {
+        Parents { cluster: self.cluster.clone(), is_first_revision: self.is_first_revision }
+    }
+
+    fn credential_secrets(&self) -> CredentialSecrets {
+        CredentialSecrets { cluster: self.cluster.clone(), credentials: self.credentials.clone() }
+    }
+
+    fn pod_reader(&self) -> PodReader {
+        PodReader { cluster: self.cluster.clone(), stable_time: self.stable_time, crashes: self.crashes.clone() }
+    }
+
+    fn job_end_finder(&self) -> JobEndFinder {
+        JobEndFinder {
+            cluster: self.cluster.clone(),
+            parents: self.parents(),
+            finished_jobs: self.finished_jobs.clone(),
+            jobs_version: self.jobs_version,
+        }
+    }
+
+    fn job_intents(&self) -> JobIntents {
+        JobIntents {
+            cluster: self.cluster.clone(),
+            job_ends: self.job_end_finder(),
+            is_first_revision: self.is_first_revision,
+        }
+    }
+
+    fn object_writer(&self) -> ObjectWriter {
+        ObjectWriter { cluster: self.cluster.clone(), secrets: self.credential_secrets(), queue: self.queue.clone() }
+    }
+
+    fn tier_writer(&self) -> TierWriter {
+        TierWriter { writer: self.object_writer(), secrets: self.credential_secrets(), pods: self.pod_reader() }
+    }
+
+    fn extra_object_check(&self) -> ExtraObjectCheck {
+        ExtraObjectCheck { cluster: self.cluster.clone(), writer: self.object_writer() }
+    }
+
+    fn applier(&self) -> Applier {
+        Applier {
+            cluster: self.cluster.clone(),
+            parents: self.parents(),
+            intents: self.job_intents(),
+            job_ends: self.job_end_finder(),
+            pods: self.pod_reader(),
+            extra_objects: self.extra_object_check(),
+            tiers: self.tier_writer(),
+            makes_namespaces: self.makes_namespaces,
+            queue: self.queue.clone(),
+        }
+    }
+
+    fn checker(&self) -> Checker {
+        Checker { cluster: self.cluster.clone(), pods: self.pod_reader(), job_end_finder: self.job_end_finder() }
+    }
+
+    fn planner(&self) -> Planner {
+        Planner {
+            cluster: self.cluster.clone(),
+            parents: self.parents(),
+            writer: self.object_writer(),
+            extra_objects: self.extra_object_check(),
+            makes_namespaces: self.makes_namespaces,
+            queue: self.queue.clone(),
+        }
+    }
+
+    fn explainer(&self) -> Explainer {
+        Explainer { cluster: self.cluster.clone(), checker: self.checker() }
+    }
+
+    fn log_reader(&self) -> LogReader {
+        LogReader { cluster: self.cluster.clone(), checker: self.checker() }
     }
 }

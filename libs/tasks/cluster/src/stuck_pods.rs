@@ -10,64 +10,57 @@ use schema::kinds::Kind;
 use serde_json::Value;
 
 use crate::{
-    Refusal, Session, StepError,
+    Refusal, StepError,
     api::{Accept, Call, object_path},
-    apply::object_error,
     desired::{DesiredObject, desired_objects},
     health::{self, REVISION_LABEL},
     observation::Observation,
+    step_error::object_error,
+    task_api::TaskApi,
     view,
 };
 
-impl Session {
-    /// Deletes pods that block a StatefulSet of `rendered`: pods that are not ready and whose template never became
-    /// healthy. Volume claims stay. `healthy` is the last healthy revision.
-    ///
-    /// # Errors
-    /// [`StepError::Failed`] if the account may not delete a pod.
-    pub async fn delete_stuck_pods(
-        &self,
-        rendered: &Rendered,
-        observation: &Observation,
-        healthy: Option<&Rendered>,
-    ) -> Result<Vec<ObjectRef>, StepError> {
-        let was_healthy = |desired: &DesiredObject| {
-            healthy.is_some_and(|r| desired_objects(r).iter().any(|o| o.object == desired.object))
-        };
-        let mut deleted = vec![];
-        for desired in
-            desired_objects(rendered).iter().filter(|desired| is_unhealthy_stateful_set(desired, observation))
-        {
-            let Some(set) = self.get_object(&desired.path(), Accept::Object).await? else { continue };
-            let pod = Kind::Pod.definition();
-            let pods = self.list(pod, desired.object.namespace.clone(), Accept::Object).await?.items;
-            let was_healthy = was_healthy(desired);
-            let stuck = pods.iter().filter(|pod| is_stuck(pod, &set, was_healthy));
-            for gone in join_all(stuck.map(|pod| self.delete_pod(desired, pod))).await {
-                deleted.push(gone?);
-            }
+/// See [`Session::delete_stuck_pods`](crate::Session::delete_stuck_pods).
+pub(crate) async fn delete_stuck_pods(
+    cluster: &TaskApi,
+    rendered: &Rendered,
+    observation: &Observation,
+    healthy: Option<&Rendered>,
+) -> Result<Vec<ObjectRef>, StepError> {
+    let was_healthy = |desired: &DesiredObject| {
+        healthy.is_some_and(|r| desired_objects(r).iter().any(|o| o.object == desired.object))
+    };
+    let mut deleted = vec![];
+    for desired in desired_objects(rendered).iter().filter(|desired| is_unhealthy_stateful_set(desired, observation)) {
+        let Some(set) = cluster.get_object(&desired.path(), Accept::Object).await? else { continue };
+        let pod = Kind::Pod.definition();
+        let pods = cluster.list(pod, desired.object.namespace.clone(), Accept::Object).await?.items;
+        let was_healthy = was_healthy(desired);
+        let stuck = pods.iter().filter(|pod| is_stuck(pod, &set, was_healthy));
+        for gone in join_all(stuck.map(|pod| delete_pod(cluster, desired, pod))).await {
+            deleted.push(gone?);
         }
-        Ok(deleted)
     }
+    Ok(deleted)
+}
 
-    async fn delete_pod(&self, set: &DesiredObject, pod: &Value) -> Result<ObjectRef, StepError> {
-        let (object, uid) = (view::object_ref(pod), view::text(pod, "/metadata/uid"));
-        let kind = Kind::Pod.definition();
-        let path = object_path(kind, &object.namespace, &object.name);
-        match self.api.send(&Call::delete(&path, uid, "Background")).await {
-            // Already gone.
-            Err(e) if e.is_not_found() || e.refusal().is_some_and(Refusal::is_race) => Ok(object),
-            Err(e) if e.refusal().is_some() => {
-                let text = format!(
-                    "{object} of a failed revision blocks the corrected one, and this account may not delete it ({e}): \
-                     delete it by hand"
-                );
-                Err(StepError::Failed(vec![
-                    set.locate_problem(Problem::error("stuck_pod", crate::problems::shorten(&text))),
-                ]))
-            }
-            other => other.map(|_| object).map_err(|e| object_error(set, e)),
+async fn delete_pod(cluster: &TaskApi, set: &DesiredObject, pod: &Value) -> Result<ObjectRef, StepError> {
+    let (object, uid) = (view::object_ref(pod), view::text(pod, "/metadata/uid"));
+    let kind = Kind::Pod.definition();
+    let path = object_path(kind, &object.namespace, &object.name);
+    match cluster.api.send(&Call::delete(&path, uid, "Background")).await {
+        // Already gone.
+        Err(e) if e.is_not_found() || e.refusal().is_some_and(Refusal::is_race) => Ok(object),
+        Err(e) if e.refusal().is_some() => {
+            let text = format!(
+                "{object} of a failed revision blocks the corrected one, and this account may not delete it ({e}): \
+                 delete it by hand"
+            );
+            Err(StepError::Failed(vec![
+                set.locate_problem(Problem::error("stuck_pod", crate::problems::shorten(&text))),
+            ]))
         }
+        other => other.map(|_| object).map_err(|e| object_error(set, e)),
     }
 }
 

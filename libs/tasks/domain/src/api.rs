@@ -18,7 +18,7 @@ use utoipa::ToSchema;
 
 pub use admin::{AuditEntry, AuditPage, CreatedToken, DeadLetter, NamespaceState, QuotaUse, TenantUse, TokenRequest};
 pub use explanation::{Explanation, ObjectPods, PodStatus};
-pub use plan::{Change, ChangeKind, FieldChange, Plan};
+pub use plan::{Change, ChangeKind, DryRunResult, FieldChange};
 pub use queue::{Priority, QueuedTask};
 pub use session::{BrowserLogin, DeviceLogin, LoginProof, LoginProvider, RedirectRequest, Session, SessionRequest};
 pub use usage::{Reserved, UsageColumn, UsageReport, UsageRow};

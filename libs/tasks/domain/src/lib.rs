@@ -5,7 +5,6 @@
 
 pub mod access;
 pub mod api;
-pub mod encoding;
 pub mod extra_kind;
 pub mod fact;
 pub mod id;
@@ -13,20 +12,18 @@ pub mod limits;
 pub mod log_excerpt;
 pub mod need;
 pub mod object;
-pub mod problem;
 pub mod record;
 pub mod run_name;
 pub mod status;
-pub mod text;
 
 pub use access::Tenant;
+pub use document::{Problem, Severity, encoding, problem, text};
 pub use extra_kind::{ExtraKind, ResourceName};
 pub use fact::{Fact, FactBody};
 pub use id::{Revision, TaskId, TaskKey, TaskName, TenantName};
 pub use log_excerpt::{LogExcerpt, LogExcerpts};
 pub use need::{TaskServer, credentials_secret_name};
 pub use object::{Health, ObjectRef, ObjectStatus};
-pub use problem::{Problem, Severity};
 pub use record::{Action, Command, OnFailure, Options, Outcome, Rendered, SourceFile};
 pub use run_name::RunName;
 pub use status::{State, TaskStatus};

@@ -3,6 +3,8 @@
 #[cfg(test)]
 mod tests;
 
+pub use document::problem::{MAX_PROBLEM_MESSAGE_BYTES, MAX_REPORTED_PROBLEMS};
+
 /// Size of a request body. Even a task with many files stays far below it.
 pub const MAX_BODY_BYTES: usize = 8 << 20;
 /// Size of one file, which may contain several objects. etcd limits each object to 1.5 MiB.
@@ -21,12 +23,6 @@ pub const MAX_YAML_DEPTH: usize = 100;
 pub const MAX_YAML_ALIASES: usize = 1_000;
 /// YAML nodes per task after aliases are expanded.
 pub const MAX_YAML_NODES: usize = 500_000;
-/// Size of a message on the bus. Messages contain no manifests: consumers read them from object storage.
-pub const MAX_MESSAGE_BYTES: usize = 256 << 10;
-/// Problems per fact or response. Further ones are dropped, warnings first.
-pub const MAX_REPORTED_PROBLEMS: usize = 100;
-/// Length of a problem's message.
-pub const MAX_PROBLEM_MESSAGE_BYTES: usize = 1_000;
 /// Length of an `Idempotency-Key`.
 pub const MAX_IDEMPOTENCY_KEY_BYTES: usize = 255;
 /// Size of the last lines of a crashed container in a status.

@@ -49,7 +49,7 @@ const RETRY_DELAY: SignedDuration = SignedDuration::from_secs(1);
 
 /// Result of a reconciliation: calls to make now, and the time of the next reconciliation.
 #[derive(Debug, Default)]
-pub(crate) struct Plan {
+pub(crate) struct Reconciliation {
     pub(crate) calls: Vec<Call>,
     pub(crate) next_run: Option<Timestamp>,
 }
@@ -163,9 +163,9 @@ impl Controllers {
     }
 
     /// Reconciles one object.
-    pub(crate) fn reconcile(&mut self, store: &Store, key: &Key, context: CallContext) -> Plan {
+    pub(crate) fn reconcile(&mut self, store: &Store, key: &Key, context: CallContext) -> Reconciliation {
         let view = View { store, context };
-        let Some(object) = store.get(key) else { return Plan::default() };
+        let Some(object) = store.get(key) else { return Reconciliation::default() };
         if let Some(plan) = garbage::collect_garbage(view, key, object) {
             return plan;
         }
@@ -190,7 +190,7 @@ impl Controllers {
             | Kind::RoleBinding
             | Kind::Secret
             | Kind::ServiceAccount
-            | Kind::Other => Plan::default(),
+            | Kind::Other => Reconciliation::default(),
         }
     }
 }
@@ -209,7 +209,7 @@ impl Memory {
     }
 }
 
-impl Plan {
+impl Reconciliation {
     fn push_call(&mut self, call: Call) {
         self.calls.push(call);
     }

@@ -1,13 +1,14 @@
 //! Facts about the commands of a task. Services publish them, and status-worker reads them from the records to restore
 //! a lost state.
 
-use blobs::{Error, Records, records::ExistingRecords};
+use blobs::Error;
 use domain::{
-    Command, Fact, FactBody, Health, ObjectStatus, Outcome, Problem, Rendered, Revision, TaskKey, limits, problem,
+    Command, Fact, FactBody, Health, ObjectStatus, Outcome, Problem, Rendered, Revision, TaskKey, problem,
     record::Ending,
 };
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use jiff::Timestamp;
+use records::{ExistingRecords, Records};
 
 use crate::history::MAX_CONCURRENT_READS;
 
@@ -16,7 +17,7 @@ mod tests;
 
 /// Maximum size of the objects in a fact, in bytes: half the limit of a message on the bus. If the objects are larger,
 /// the fact omits their `message` texts.
-const MAX_OBJECT_BYTES: usize = limits::MAX_MESSAGE_BYTES / 2;
+const MAX_OBJECT_BYTES: usize = messaging::MAX_MESSAGE_BYTES / 2;
 /// Size of an object in a fact without its texts, in bytes.
 const EMPTY_OBJECT_BYTES: usize = 160;
 /// Maximum number of lines about additions in a fact. The rendered record contains all lines.

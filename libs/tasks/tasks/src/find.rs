@@ -1,8 +1,8 @@
 //! Finds a task by its id, its name, or the end of its id (the suffix).
 
-use blobs::Records;
 use domain::{State, TaskId, TaskKey, TaskName, TenantName, id::is_distinct_suffix};
 use jiff::{SignedDuration, Timestamp};
+use records::Records;
 use state::StateStore;
 use uuid::{NoContext, Uuid};
 

@@ -2,10 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use blobs::{
-    Error, Records,
-    records::{ExistingRecords, find_lost, find_unprocessed},
-};
+use blobs::Error;
 use domain::{
     Action, Command, Outcome, Rendered, Revision, TaskKey,
     record::{Ending, ValidationReport},
@@ -15,6 +12,7 @@ use futures::{
     stream::{self, Stream, StreamExt as _, TryStreamExt as _},
 };
 use jiff::Timestamp;
+use records::{ExistingRecords, Records, find_lost, find_unprocessed};
 
 /// Maximum number of commands of a task whose records are read at the same time.
 pub(crate) const MAX_CONCURRENT_READS: usize = 16;

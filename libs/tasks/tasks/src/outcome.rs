@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use blobs::{Error, Records};
+use blobs::Error;
 use domain::{Outcome, Problem, Revision, TaskKey, record::Ending};
 use jiff::Timestamp;
+use records::Records;
 
 use crate::history::History;
 

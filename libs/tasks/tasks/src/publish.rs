@@ -2,12 +2,12 @@
 
 use std::collections::HashSet;
 
-use blobs::Records;
 use domain::{Action, Command, Fact, Revision, TaskId, TaskKey};
 use messaging::{
     BrokerError, Bus, Message, PublishError, Route,
     topology::{CLUSTER_APPLIER, YAML_MANAGER},
 };
+use records::Records;
 use serde::Deserialize;
 
 /// Minimum length of a queue at which messages are probably not lost, but still waiting in the queue.
@@ -40,7 +40,7 @@ pub enum RepublishError {
 
 /// Publishes a fact, and waits for the confirm.
 pub async fn publish_fact(bus: &dyn Bus, fact: &Fact, traceparent: Option<&str>) -> Result<(), PublishError> {
-    let message = Message::fact(fact).with_traceparent(traceparent);
+    let message = to_message(fact).with_traceparent(traceparent);
     bus.publish(&Route::Fact(fact.body.type_name()), message).await
 }
 
@@ -107,4 +107,9 @@ async fn is_backlogged(bus: &dyn Bus) -> Result<bool, BrokerError> {
     let (to_validate, to_apply) =
         tokio::try_join!(bus.queue_depth(YAML_MANAGER.name), bus.queue_depth(CLUSTER_APPLIER.name))?;
     Ok(to_validate.ready.max(to_apply.ready) >= BACKLOG_LIMIT)
+}
+
+/// Returns the message for a fact.
+pub fn to_message(fact: &Fact) -> Message {
+    Message::event(fact.body.type_name(), fact.message_id(), fact.key().to_string(), fact.time, fact)
 }

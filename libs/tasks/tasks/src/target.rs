@@ -1,8 +1,9 @@
 //! Determines the cluster of a task, and what the task may have written there.
 
-use blobs::{Error, records::ExistingRecords};
+use blobs::Error;
 use domain::{Action, Command, Outcome, Problem, Revision, record::Ending};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
+use records::ExistingRecords;
 
 use crate::{
     history::{History, MAX_CONCURRENT_READS},

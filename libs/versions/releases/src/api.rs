@@ -1,4 +1,4 @@
-//! Messages of the HTTP interface for the version board. The conventions of [`domain::api`] apply.
+//! Messages of the HTTP interface for the version board. The conventions of `domain::api` apply.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;

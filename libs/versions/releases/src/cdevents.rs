@@ -3,7 +3,7 @@
 //! All versions of these events are accepted, so unknown fields are ignored. They have no field for a version or a
 //! person: both come from `customData`, or from other reports about the same image.
 
-use domain::Problem;
+use document::Problem;
 use jiff::Timestamp;
 use percent_encoding::percent_decode_str;
 use serde::Deserialize;

@@ -2,6 +2,7 @@
 
 use std::{cmp::Ordering, fmt};
 
+use document::amounts::format_count;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -39,9 +40,8 @@ pub struct Lag {
 /// Names the releases and the environment. Names the days only if there is a whole one.
 impl fmt::Display for Lag {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let count = |number: u32, unit: &str| format!("{number} {unit}{}", if number == 1 { "" } else { "s" });
-        let days = if self.days == 0 { String::new() } else { format!(" and {}", count(self.days, "day")) };
-        write!(f, "{}{days} behind {}", count(self.releases, "release"), self.environment)
+        let days = if self.days == 0 { String::new() } else { format!(" and {}", format_count(self.days, "day")) };
+        write!(f, "{}{days} behind {}", format_count(self.releases, "release"), self.environment)
     }
 }
 

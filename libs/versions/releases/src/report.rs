@@ -1,6 +1,6 @@
 //! Checks what pipelines report.
 
-use domain::{Problem, text::find_disguise};
+use document::{Problem, text::find_disguise};
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use url::Url;

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, HashSet};
 
-use blobs::records::RecordingBlock;
 use jiff::Timestamp;
+use records::RecordingBlock;
 use scaling::{RecordedDecision, Recording};
 
 /// Memory for decisions, enough for about 28,000.

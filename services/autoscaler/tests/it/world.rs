@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use autoscaler::{Autoscaler, Config};
-use blobs::{Blobs, Records, embedded::EmbeddedBlobs};
+use blobs::{Blobs, embedded::EmbeddedBlobs};
 use bootstrap::{Access, CoreContext, Secret};
 use domain::Tenant;
 use embedded::Database;
@@ -13,6 +13,7 @@ use kube::{
     api::{Api, ListParams, Patch, PatchParams, PostParams},
 };
 use messaging::embedded::EmbeddedBus;
+use records::Records;
 use reqwest::Method;
 use serde_json::{Value, json};
 use testkit::{Folder, until};

@@ -8,7 +8,7 @@ use axum::{
 };
 use bootstrap::{HttpError, http::read_body};
 use cluster::{SendDeadline, Task};
-use domain::{Options, Rendered, Revision, SourceFile, TaskId, TaskKey, TaskName, Tenant, api::Plan};
+use domain::{Options, Rendered, Revision, SourceFile, TaskId, TaskKey, TaskName, Tenant, api::DryRunResult};
 use manifests::{Defaults, Occasion, Rendering};
 use serde::{Deserialize, Serialize};
 use tasks::History;
@@ -41,12 +41,12 @@ pub(super) struct PlanRequest {
     revision: Option<Revision>,
 }
 
-/// Plan of a revision.
+/// Dry run of a revision.
 #[derive(Serialize, ToSchema)]
 #[schema(as = PlanAnswer)]
 pub(super) struct PlanResponse {
     #[serde(flatten)]
-    plan: Plan,
+    plan: DryRunResult,
     /// Objects that would be applied, without values of Secrets.
     rendered: Rendered,
 }
@@ -85,7 +85,10 @@ impl InternalApi {
         let history = History::read(&self.context.records, &key).await?;
         let Rendering { problems, rendered } = self.render_revision(&request, &key, &history).await?;
         let Some(rendered) = rendered else {
-            return Ok(PlanResponse { plan: Plan { problems, ..Plan::default() }, rendered: Rendered::default() });
+            return Ok(PlanResponse {
+                plan: DryRunResult { problems, ..DryRunResult::default() },
+                rendered: Rendered::default(),
+            });
         };
         let next = history.last_revision().unwrap_or(0) + 1;
         let engine = match request.revision {

@@ -4,7 +4,6 @@ use axum::{
     Json,
     extract::{Request, State},
 };
-use blobs::records::SealedSecrets;
 use bootstrap::{
     HttpError,
     http::{Path, Query, read_body},
@@ -12,6 +11,7 @@ use bootstrap::{
 use computation::SecretValues;
 use domain::{TaskId, TaskKey, TenantName, api::PodLimits};
 use pieces::Start;
+use records::SealedSecrets;
 use serde::Deserialize;
 
 use super::{Shared, convert_error, runs::storage_unavailable};

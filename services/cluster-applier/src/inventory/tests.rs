@@ -1,8 +1,9 @@
 use std::sync::Arc;
 
-use blobs::{Records, embedded::EmbeddedBlobs};
+use blobs::embedded::EmbeddedBlobs;
 use domain::{Rendered, TaskId, TaskKey, record::RenderedObject};
 use embedded::Database;
+use records::Records;
 use serde_json::json;
 use tasks::History;
 

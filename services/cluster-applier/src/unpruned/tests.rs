@@ -1,11 +1,12 @@
 use std::sync::Arc;
 
-use blobs::{Records, embedded::EmbeddedBlobs};
+use blobs::embedded::EmbeddedBlobs;
 use domain::{
     Rendered, TaskId, TaskKey,
     record::{Ending, RenderedObject},
 };
 use embedded::Database;
+use records::Records;
 use serde_json::json;
 use tasks::{History, create_outcome};
 

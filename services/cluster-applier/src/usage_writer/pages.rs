@@ -5,12 +5,9 @@ mod tests;
 
 use std::collections::HashMap;
 
-use blobs::{
-    Records,
-    records::{PodEnd, PodUsage, USAGE_BACKFILL_DAYS},
-};
 use domain::TenantName;
 use jiff::{SignedDuration, Timestamp, ToSpan as _, civil::Date, tz::TimeZone};
+use records::{PodEnd, PodUsage, Records, USAGE_BACKFILL_DAYS};
 use uuid::Uuid;
 
 /// Number of ended pods after which a page is complete, so that no write is large.

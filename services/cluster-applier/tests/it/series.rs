@@ -2,9 +2,9 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
-use blobs::records::LOST_AFTER;
 use domain::{Action, Fact, FactBody, Options, Outcome, Revision, State, record::Ending};
 use jiff::Timestamp;
+use records::LOST_AFTER;
 use serde_json::{Value, json};
 
 use crate::world::{SOON, World, config_map, deadline, deployment};

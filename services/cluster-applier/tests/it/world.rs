@@ -65,7 +65,7 @@ impl Handler for FactHandler {
 }
 
 /// Creates the context of the service. Its addresses of the servers for tasks do not exist.
-fn create_context(bus: &Arc<RecordingBus>, records: blobs::Records, states: Arc<EmbeddedStateStore>) -> Context {
+fn create_context(bus: &Arc<RecordingBus>, records: records::Records, states: Arc<EmbeddedStateStore>) -> Context {
     let access = Access::allow_local(records.clone(), Tenant::local());
     let mut context = Context::new("cluster-applier", bus.clone(), records, states, access);
     context.internal_token = "between-us".into();
@@ -93,7 +93,7 @@ impl World {
         let bus = RecordingBus::new(embedded);
         let blobs = PausableBlobs::new(blobs::embedded::EmbeddedBlobs::open(database.clone()).await.unwrap());
         let states = Arc::new(EmbeddedStateStore::open(database).await.unwrap());
-        let mut context = create_context(&bus, blobs::Records::new(blobs.clone()), states);
+        let mut context = create_context(&bus, records::Records::new(blobs.clone()), states);
         let stop = CancellationToken::new();
         let sandbox = Sandbox::new(sandbox::Options::default());
         let client = sandbox.client();
@@ -193,7 +193,7 @@ impl World {
         let name = "shop".parse().unwrap();
         let fact =
             Fact { tenant: self.key.tenant.clone(), task: self.key.id, name, revision, time: Timestamp::now(), body };
-        self.context.bus.publish(&Route::Fact(fact.body.type_name()), Message::fact(&fact)).await.unwrap();
+        self.context.bus.publish(&Route::Fact(fact.body.type_name()), tasks::to_message(&fact)).await.unwrap();
     }
 
     pub fn with_labels(&self, manifest: &Value) -> Value {

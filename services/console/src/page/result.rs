@@ -1,5 +1,6 @@
 //! Result of a task.
 
+use document::amounts::format_bytes;
 use domain::TaskStatus;
 use maud::{Markup, html};
 
@@ -44,19 +45,11 @@ fn render_preview(task: &TaskStatus, preview: &ResultPreview) -> Markup {
     let path = format!("/tasks/{}/result?revision={}", task.id, task.desired_revision);
     let name = if preview.name.is_empty() { "result" } else { &preview.name };
     html! {
-        p { a href=(path) { (name) } @if let Some(bytes) = preview.bytes { " " span.soft { (format_size(bytes)) } } }
+        p { a href=(path) { (name) } @if let Some(bytes) = preview.bytes { " " span.soft { (format_bytes(bytes)) } } }
         @match &preview.content {
             PreviewContent::Picture => { img.result src=(path) alt={ "Result of " (task.name) }; }
             PreviewContent::Text(text) => { pre { code { (text) } } }
             PreviewContent::Hidden => {}
         }
-    }
-}
-
-fn format_size(bytes: u64) -> String {
-    match bytes {
-        0..1_024 => format!("{bytes} B"),
-        1_024..1_048_576 => format!("{} KiB", bytes.div_ceil(1_024)),
-        _ => format!("{:.1} MiB", bytes as f64 / 1_048_576.0),
     }
 }

@@ -52,7 +52,7 @@ pub fn task_history(task: &TaskStatus, number: usize, signed_in: bool) -> Markup
 
 fn render_revision(task: &TaskStatus, revision: &RevisionStatus) -> Markup {
     let what = match revision.command {
-        CommandKind::Apply => format_count(revision.files as usize, "file"),
+        CommandKind::Apply => format_count(revision.files, "file"),
         CommandKind::Revert => revision.describe_revert().unwrap_or_else(|| "revert to an earlier revision".to_owned()),
         CommandKind::Delete => "delete".to_owned(),
     };

@@ -136,7 +136,7 @@ fn render_bar(row: &RankingRow, longest: u64) -> Markup {
             }
             " " span.value {
                 (format_value(row))
-                @if let Some(count) = row.count { " " small.soft { (format_count(count.try_into().unwrap_or(usize::MAX), "score")) } }
+                @if let Some(count) = row.count { " " small.soft { (format_count(count, "score")) } }
             }
         }
     }

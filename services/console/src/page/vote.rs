@@ -150,7 +150,7 @@ fn render_voter(form: &VoteForm) -> Markup {
     let voters = &form.definition.voters;
     let mut hint = match voters.max_ballots {
         Some(most) => {
-            format!("At most {} per voter{}.", format_count(most as usize, "ballot"), describe_period(voters))
+            format!("At most {} per voter{}.", format_count(most, "ballot"), describe_period(voters))
         }
         None => String::new(),
     };

@@ -6,10 +6,10 @@
 //! another tenant has by then. A crash can leave a claim without a record. The same tenant can use that claim at once,
 //! any other after a minute.
 
-use blobs::records::NamespaceClaim;
 use bootstrap::HttpError;
 use domain::{Problem, Tenant, TenantName, access::Token};
 use jiff::Timestamp;
+use records::NamespaceClaim;
 
 use crate::EntrypointService;
 

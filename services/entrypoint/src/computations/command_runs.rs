@@ -15,7 +15,7 @@ use domain::{Problem, RunName, SourceFile, State, TaskId, TaskKey, TaskServer, T
 use jiff::Timestamp;
 use pieces::Phase;
 
-use super::{SentRun, invalid_computation};
+use super::{body::SentRun, invalid_computation};
 use crate::EntrypointService;
 
 /// File in the body of a request.

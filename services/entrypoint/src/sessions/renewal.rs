@@ -5,11 +5,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use blobs::records::Login;
 use bootstrap::HttpError;
 use domain::access::Token;
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
+use records::Login;
 use state::ServiceLease;
 use tokio_util::sync::CancellationToken;
 

@@ -5,10 +5,6 @@ use std::{
     sync::Arc,
 };
 
-use blobs::{
-    Records,
-    records::{PodEnd, PodUsage, USAGE_BACKFILL_DAYS},
-};
 use domain::{
     Revision, TaskId, TaskName, TenantName,
     api::{Reserved, UsageRow},
@@ -16,6 +12,7 @@ use domain::{
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::{SignedDuration, Timestamp, ToSpan as _, civil::Date, tz::TimeZone};
 use parking_lot::Mutex;
+use records::{PodEnd, PodUsage, Records, USAGE_BACKFILL_DAYS};
 
 /// Age of its record up to which a running pod counts until now. Records of young pods are written every 5 s.
 const FRESH_AGE: SignedDuration = SignedDuration::from_secs(15);

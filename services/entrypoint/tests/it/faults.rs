@@ -4,9 +4,9 @@ use std::{
 };
 
 use axum::{Json, Router, http::HeaderMap, routing::post};
-use blobs::records::{ABANDONED_AFTER, CLAIM_TAKEOVER_AGE};
 use domain::{Command, TaskId, TaskKey, access::Scope, record::Ending};
 use jiff::SignedDuration;
+use records::{ABANDONED_AFTER, CLAIM_TAKEOVER_AGE};
 use reqwest::RequestBuilder;
 use serde_json::{Value, json};
 use tokio::{net::TcpListener, sync::Barrier};

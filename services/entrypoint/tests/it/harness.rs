@@ -9,7 +9,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use blobs::{Blobs, Records, embedded::EmbeddedBlobs};
+use blobs::{Blobs, embedded::EmbeddedBlobs};
 use bootstrap::{
     Access, Context, Platform, Secret,
     http::{App, BodyLimits, Server},
@@ -21,6 +21,7 @@ use embedded::Database;
 use jiff::SignedDuration;
 use messaging::{Bus as _, Delivery, Handler, HandlerError, embedded::EmbeddedBus, topology::STATUS_WORKER};
 use parking_lot::Mutex;
+use records::Records;
 use reqwest::{Client, RequestBuilder, Response};
 use serde_json::Value;
 use state::embedded::EmbeddedStateStore;

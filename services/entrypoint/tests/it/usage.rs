@@ -1,8 +1,8 @@
 //! Reports on usage, and budgets.
 
-use blobs::records::{PodEnd, PodUsage};
 use domain::{TaskId, Tenant, TenantName, access::Scope, api::Reserved};
 use jiff::{SignedDuration, Timestamp, civil::Date, tz::TimeZone};
+use records::{PodEnd, PodUsage};
 use serde_json::{Value, json};
 
 use crate::harness::{CONFIG_MAP, Harness, HarnessOptions, send};

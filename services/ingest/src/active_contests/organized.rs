@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use blobs::{OrganizedContest, OrganizedContests};
 use bootstrap::{Caller, HttpError};
+use contest_records::{OrganizedContest, OrganizedContests};
 use contests::{Definition, definition::is_contest_name, round::strip_round};
 use domain::{Problem, TenantName};
 use futures::{StreamExt as _, stream};

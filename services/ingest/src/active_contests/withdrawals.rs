@@ -9,7 +9,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use blobs::{Error, Records};
+use blobs::Error;
+use contest_records::ContestRecords;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
 use parking_lot::Mutex;
@@ -52,7 +53,7 @@ impl Withdrawals {
     /// Removes marks from contests that are in force and marks the others, except those `in_doubt`.
     pub(super) async fn update_marks(
         &self,
-        records: &Records,
+        records: &ContestRecords,
         in_force: &BTreeSet<String>,
         in_doubt: impl Fn(&str) -> bool,
     ) -> Result<(), Error> {

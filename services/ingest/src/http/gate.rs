@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use axum::{Json, extract::State, http::StatusCode};
-use blobs::{GateChangeError, Records};
 use bootstrap::{
     Caller, HttpError,
     http::{
@@ -11,6 +10,7 @@ use bootstrap::{
         error_responses::{Absent, Denied, Invalid},
     },
 };
+use contest_records::{ContestRecords, GateChangeError};
 use contests::{
     NumberedGate,
     api::{GateChange, GateCommand},
@@ -55,7 +55,8 @@ pub(super) async fn put_gate(
     // A time in the past becomes now, because ballots accepted until now count. If a close took effect in the past,
     // standings could also become final while other processes still accept ballots.
     let step = GateStep { open: command.open, at: command.at.unwrap_or(now).max(now) };
-    let (records, known) = (&ingest.0.context.records, contest.known_gate());
+    let records = &ingest.0.context.contest_records();
+    let known = contest.known_gate();
     // A failure of this read proves that nothing was written.
     let later = records.read_gate_after(&name, known.number).await.map_err(|error| gate_not_changed(&name, error))?;
     let current = later.unwrap_or(known);
@@ -68,7 +69,7 @@ pub(super) async fn put_gate(
     contest.set_gate(&changed);
     if !changes_nothing {
         let action = if step.open { "contest.opened" } else { "contest.closed" };
-        caller.record_change(records, action, &name, &format!("from {:.0}", step.at)).await;
+        caller.record_change(&ingest.0.context.records, action, &name, &format!("from {:.0}", step.at)).await;
     }
     // Responds only when every process knows the command, because the client may use any of them next.
     tokio::time::sleep(PROPAGATION_TIME).await;
@@ -87,7 +88,7 @@ pub(super) async fn put_gate(
 
 /// Stores a command and returns the resulting gate.
 async fn store_command(
-    records: &Records,
+    records: &ContestRecords,
     contest: &str,
     step: GateStep,
     actor: &str,

@@ -1,7 +1,6 @@
 //! Clears the votes of a contest by starting its next round.
 
 use axum::{Json, extract::State};
-use blobs::GateChangeError;
 use bootstrap::{
     Caller, HttpError,
     http::{
@@ -9,6 +8,7 @@ use bootstrap::{
         error_responses::{Absent, Denied, Invalid},
     },
 };
+use contest_records::GateChangeError;
 use contests::{
     Gate,
     api::{GateChange, RoundCommand},
@@ -49,7 +49,7 @@ pub(super) async fn put_round(
     Body(RoundCommand { round }): Body<RoundCommand>,
 ) -> Result<Json<GateChange>, HttpError> {
     let contest = ingest.find_managed_contest(&name, &caller)?;
-    let records = &ingest.0.context.records;
+    let records = ingest.0.context.contest_records();
     let start = |gate: &mut Gate| match gate.round.next() == round {
         true => {
             gate.start_round(round, &contest.definition.open, Timestamp::now());
@@ -61,7 +61,7 @@ pub(super) async fn put_round(
         Ok(changed) => {
             contest.set_gate(&changed);
             tracing::info!(contest = name, %round, actor = caller.actor, "contest cleared");
-            caller.record_change(records, "contest.cleared", &name, &format!("round {round}")).await;
+            caller.record_change(&ingest.0.context.records, "contest.cleared", &name, &format!("round {round}")).await;
         }
         Err(GateChangeError::Refused(current)) if current == round => {}
         Err(GateChangeError::Refused(current)) => {

@@ -9,7 +9,7 @@ use tonic::transport::Channel;
 use crate::harness::{Harness, HarnessOptions, TIMEOUT, code, embedded_bus};
 
 /// Starts an ingest that requires tokens.
-async fn start(records: Option<blobs::Records>) -> Harness {
+async fn start(records: Option<records::Records>) -> Harness {
     Harness::new(embedded_bus().await, HarnessOptions { tokens: true, records, ..HarnessOptions::default() }).await
 }
 

@@ -35,7 +35,7 @@ async fn a_gate_closes_and_opens_a_contest(environment: Environment) {
     // Commands sent to other processes apply too.
     let now = jiff::Timestamp::now();
     let step = contests::gate::GateStep { open: false, at: now };
-    harness.context.records.change_gate("bands", |gate| gate.add_command(step, now)).await.unwrap();
+    harness.context.contest_records().change_gate("bands", |gate| gate.add_command(step, now)).await.unwrap();
     testkit::until("the contest closes", TIMEOUT, async || match harness.cast("/votes", &vote("late")).await.0 {
         409 => Ok(()),
         status => Err(format!("still {status}")),
@@ -46,7 +46,8 @@ async fn a_gate_closes_and_opens_a_contest(environment: Environment) {
 
 async fn closing_a_closed_contest_changes_nothing(environment: Environment) {
     let harness = environment.start_harness(HarnessOptions::default()).await;
-    let read_last_change = async || harness.context.records.read_gate_after("bands", 0).await.unwrap().unwrap();
+    let read_last_change =
+        async || harness.context.contest_records().read_gate_after("bands", 0).await.unwrap().unwrap();
     harness.set_open(false).await;
     let closed = read_last_change().await;
     harness.set_open(false).await;
@@ -98,7 +99,11 @@ async fn closing_a_contest_cancels_a_planned_opening(environment: Environment) {
     let (_, closed) = harness.send(gate(json!({ "open": false }))).await;
     assert_eq!((&closed["state"], closed["steps"].as_array().unwrap().len()), (&json!("closed"), 1));
     assert_eq!(closed["removed_steps"], json!([{ "open": true, "at": "2999-01-01T00:00:00Z" }]));
-    assert_eq!(harness.context.records.read_gate("bands").await.unwrap().steps.len(), 1, "the opening is cancelled");
+    assert_eq!(
+        harness.context.contest_records().read_gate("bands").await.unwrap().steps.len(),
+        1,
+        "the opening is cancelled"
+    );
 }
 
 async fn commands_before_the_start_of_a_contest_say_when_it_opens(environment: Environment) {
@@ -127,7 +132,7 @@ async fn concurrent_gate_commands_are_all_applied(environment: Environment) {
         });
         let answers = futures::future::join_all(commands).await;
         assert!(answers.iter().all(|(status, _)| *status == 200), "{answers:?}");
-        let gate = harness.context.records.read_gate("bands").await.unwrap();
+        let gate = harness.context.contest_records().read_gate("bands").await.unwrap();
         let earliest = format!("{year}-01-01T00:00:00Z").parse().unwrap();
         assert!(gate.steps.iter().any(|step| !step.open && step.at == earliest), "{gate:?}");
         harness.set_open(true).await;

@@ -11,7 +11,6 @@ use std::{
 };
 
 use blobs::{
-    Records,
     embedded::EmbeddedBlobs,
     object::{ObjectBlobs, Options},
 };
@@ -20,6 +19,7 @@ use domain::Tenant;
 use embedded::Database;
 use ingest::{Config, FrontService, Ingest, routes};
 use messaging::{Bus, embedded::EmbeddedBus, rabbitmq as amqp, topology::ballot_groups};
+use records::Records;
 use reqwest::{Client, RequestBuilder};
 use serde_json::{Value, json};
 use state::{StateStore, embedded::EmbeddedStateStore, redis::RedisStateStore};

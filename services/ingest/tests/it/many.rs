@@ -10,10 +10,12 @@ use std::{
 
 use async_trait::async_trait;
 use axum::body::Bytes;
-use blobs::{BlobEntry, Blobs, Error, Records, embedded::EmbeddedBlobs};
+use blobs::{BlobEntry, Blobs, Error, embedded::EmbeddedBlobs};
+use contest_records::ContestRecords;
 use contests::{gate::GateStep, samples};
 use embedded::Database;
 use jiff::Timestamp;
+use records::Records;
 use tempfile::TempDir;
 
 use crate::harness::{Harness, HarnessOptions, TIMEOUT, embedded_bus, vote};
@@ -68,7 +70,7 @@ struct ManyContests {
     harness: Harness,
     names: Vec<String>,
     /// The store without latency.
-    records: Records,
+    records: ContestRecords,
     latency: Arc<AtomicU64>,
     folder: TempDir,
 }
@@ -86,7 +88,7 @@ impl ManyContests {
         let slow = Records::new(Arc::new(SlowBlobs { store: store.clone(), latency: latency.clone() }));
         let options = HarnessOptions { records: Some(slow), ..HarnessOptions::with_folder(folder.path()) };
         let harness = Harness::new(embedded_bus().await, options).await;
-        Self { harness, names, records: Records::new(Arc::new(store)), latency, folder }
+        Self { harness, names, records: ContestRecords::new(Arc::new(store)), latency, folder }
     }
 
     /// Casts votes in a contest until the response has this status. On a busy machine, a confirm can take longer than a

@@ -30,8 +30,8 @@ async fn changed_files_apply_and_invalid_ones_do_not(environment: Environment) {
     std::fs::write(&file, &mine).unwrap();
     let harness = environment.start_harness(HarnessOptions::with_folder(directory.path())).await;
     assert_eq!(harness.cast("/votes/mine", &vote("x")).await.0, 202);
-    let first = harness.context.records.read_current_revision("mine").await.unwrap().unwrap();
-    assert!(harness.context.records.read_definition("mine", first).await.unwrap().is_some());
+    let first = harness.context.contest_records().read_current_revision("mine").await.unwrap().unwrap();
+    assert!(harness.context.contest_records().read_definition("mine", first).await.unwrap().is_some());
 
     std::fs::write(&file, mine.replace("max: 5", "max: 9")).unwrap();
     let mut nine = vote("x");
@@ -42,7 +42,7 @@ async fn changed_files_apply_and_invalid_ones_do_not(environment: Environment) {
     })
     .await
     .unwrap();
-    assert_ne!(harness.context.records.read_current_revision("mine").await.unwrap(), Some(first));
+    assert_ne!(harness.context.contest_records().read_current_revision("mine").await.unwrap(), Some(first));
 
     std::fs::write(&file, "kind: boats").unwrap();
     let ready = format!("{}/readyz", harness.url);
@@ -63,7 +63,8 @@ async fn a_contest_is_withdrawn_while_its_file_is_missing(environment: Environme
     std::fs::write(&file, &mine).unwrap();
     let options = |records| HarnessOptions { records, ..HarnessOptions::with_folder(directory.path()) };
     let first = environment.start_harness(options(None)).await;
-    let records = first.context.records.clone();
+    let store = first.context.records.clone();
+    let records = first.context.contest_records();
     let expect_withdrawn = async |expected: bool| {
         testkit::until("the contest is marked or unmarked", TIMEOUT, async || {
             match records.read_withdrawal("mine").await.unwrap() {
@@ -90,21 +91,21 @@ async fn a_contest_is_withdrawn_while_its_file_is_missing(environment: Environme
     expect_refusal(&first).await;
     // A process that starts without the file marks the contest, too.
     records.restore_contest("mine").await.unwrap();
-    let second = environment.start_harness(options(Some(records.clone()))).await;
+    let second = environment.start_harness(options(Some(store.clone()))).await;
     expect_withdrawn(true).await;
     expect_refusal(&second).await;
     std::fs::write(&file, &mine).unwrap();
     expect_withdrawn(false).await;
     // An invalid file does not count as removed.
     std::fs::write(&file, "kind: boats").unwrap();
-    let third = environment.start_harness(options(Some(records.clone()))).await;
+    let third = environment.start_harness(options(Some(store.clone()))).await;
     assert_eq!(third.cast("/votes/mine", &vote("x")).await.0, 202);
     assert_eq!(records.read_withdrawal("mine").await.unwrap(), None);
 }
 
 async fn a_process_that_accepts_ballots_removes_withdrawal_marks_of_others(environment: Environment) {
     let harness = environment.start_harness(HarnessOptions::default()).await;
-    let records = &harness.context.records;
+    let records = harness.context.contest_records();
     records.withdraw_contest("bands", jiff::Timestamp::now()).await.unwrap();
     testkit::until("the mark is removed", TIMEOUT, async || match records.read_withdrawal("bands").await.unwrap() {
         None => Ok(()),

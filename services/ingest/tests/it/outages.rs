@@ -2,15 +2,13 @@
 
 use std::time::{Duration, Instant};
 
-use blobs::{
-    Records,
-    object::{ObjectBlobs, Options},
-};
+use blobs::object::{ObjectBlobs, Options};
 use bootstrap::Secret;
 use contests::{gate::GateStep, samples};
 use domain::{Tenant, access::Scope};
 use ingest::proto::{CastRequest, ingest_client::IngestClient};
 use jiff::Timestamp;
+use records::Records;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use testkit::{RabbitMq, S3, Service, until};
@@ -206,7 +204,10 @@ async fn a_process_paused_during_the_close_accepts_no_late_ballots_although_obje
     ingest.process().pause();
     let now = Timestamp::now();
     let close = GateStep { open: false, at: now };
-    deployment.records.change_gate("mine", |gate| gate.add_command(close, now)).await.unwrap();
+    contest_records::ContestRecords::new(deployment.records.blobs())
+        .change_gate("mine", |gate| gate.add_command(close, now))
+        .await
+        .unwrap();
     deployment.s3.kill();
     tokio::time::sleep(MAX_GATES_AGE).await;
     ingest.process().resume();

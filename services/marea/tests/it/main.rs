@@ -14,6 +14,7 @@ mod doctor;
 mod hooks;
 mod killed;
 mod large;
+mod layers;
 mod line;
 mod local_runs;
 mod manual;

@@ -21,7 +21,7 @@ pub fn seeded() -> StdRng {
 }
 
 /// Commands for one task.
-pub struct Plan {
+pub struct Script {
     name: String,
     with_job: bool,
     with_worker: bool,
@@ -49,7 +49,7 @@ impl Wanted {
     }
 }
 
-impl Plan {
+impl Script {
     /// Draws plans for this many tasks. One in four has a `kind: Job`, and one in `worker_of` has a worker.
     pub fn draw_all(tasks: usize, worker_of: usize, random: &mut StdRng) -> Vec<Self> {
         (0..tasks).map(|number| Self::draw(number, worker_of, random)).collect()

@@ -1,8 +1,8 @@
 //! Kills and restarts the process on one data folder: nothing is lost, and nothing is done twice.
 
 mod kills;
-mod ledger;
 mod servers;
+mod stored_data;
 
 use testkit::Mongo;
 

@@ -43,7 +43,8 @@ impl<B: Broker> Coordinator<'_, B> {
     }
 
     async fn try_plan(&mut self, earlier: Option<RunState>) -> Result<Option<RunState>> {
-        let (spec, store) = (&self.task.spec, &self.task.store);
+        let spec = &self.task.spec;
+        let store = &self.task.store;
         let upload = self.task.read_upload().await?;
         let run = self.task.describe(&upload);
         if !self.choose_packages(&upload).await? {
@@ -102,7 +103,8 @@ impl<B: Broker> Coordinator<'_, B> {
     /// Stores the state with the earlier results that it does not use, and then deletes all that it does not need.
     async fn store_plan(&mut self, mut state: RunState, journal: &JournalIndex, used: UsedRecords) -> Result<RunState> {
         let UsedRecords { ids, mut bundles } = used;
-        let (history, edition) = (state.history.clone(), state.edition);
+        let history = state.history.clone();
+        let edition = state.edition;
         let is_spare =
             |record: &Record| record.is_success() && !(record.edition == edition && ids.contains(&record.id));
         let spares = journal.read_kept(&history).filter(|record| record.as_ref().map_or(true, is_spare));

@@ -33,7 +33,8 @@ pub struct Router<'t> {
 
 impl<'t> Router<'t> {
     pub fn new(task: &'t Task) -> Self {
-        let (deaths, returns) = Default::default();
+        let deaths = Default::default();
+        let returns = Default::default();
         Self { task, deaths, returns, read: None, failures: vec![], early_failures: Default::default() }
     }
 

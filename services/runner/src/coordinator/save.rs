@@ -12,12 +12,14 @@ use crate::queue::Broker;
 impl<B: Broker> Coordinator<'_, B> {
     /// Saves the files if the run asks for that. A run whose files are not all saved fails.
     pub(super) async fn save_files(&mut self, state: RunState) -> Result<()> {
-        let (run, status) = (&self.task.spec.run, &mut self.tracker.status);
+        let run = &self.task.spec.run;
+        let status = &mut self.tracker.status;
         let address = run.save.as_deref().and_then(|address| address.parse::<BucketAddress>().ok());
         let Some(address) = address.filter(|_| status.file_count > 0 && status.phase != Phase::Interrupted) else {
             return Ok(());
         };
-        let (bucket, data) = (self.task.open_bucket(&address), self.task.store.open_data(Some(state)));
+        let bucket = self.task.open_bucket(&address);
+        let data = self.task.store.open_data(Some(state));
         let saver = bucket.map(|bucket| BucketSaver::new(bucket, run.name.as_str(), run.overwrite));
         let save = move || saver.and_then(|mut saver| save_files(&data, &mut saver).and_then(|()| saver.finish()));
         let await_stop = async {

@@ -154,7 +154,8 @@ mod tests {
         write("memory.max", format!("{}\n", 128 << 20));
         write("memory.events", "low 0\noom 3\noom_kill 0\n".to_owned());
         fill(100);
-        let (watch, executor) = (MemoryWatch::open(root.path(), Some("128Mi")), Executor::new(vec![]));
+        let watch = MemoryWatch::open(root.path(), Some("128Mi"));
+        let executor = Executor::new(vec![]);
         assert!(watch.enforce(&executor).is_some_and(|pause| pause < Duration::from_millis(10)));
         assert_eq!(watch.take_excess(), None);
         fill(119);

@@ -39,7 +39,8 @@ pub struct Outbox<'t> {
 
 impl<'t> Outbox<'t> {
     pub fn new(task: &'t Task) -> (Self, watch::Receiver<Vec<Step>>) {
-        let ((held, receiver), number) = (watch::channel(vec![]), RunStore::choose_bundle_number());
+        let (held, receiver) = watch::channel(vec![]);
+        let number = RunStore::choose_bundle_number();
         (
             Self {
                 task,
@@ -120,14 +121,14 @@ impl<'t> Outbox<'t> {
             record = refuse_names(record);
         }
         self.name_bytes += count_name_bytes(&record);
-        let (mut bytes, limit) = (record.count_bytes(), self.task.spec.max_bytes);
+        let mut bytes = record.count_bytes();
+        let limit = self.task.spec.max_bytes;
         if bytes > limit {
             let reason = format!("its outputs exceed the {} that the tenant has left", format_bytes(limit));
             let ending = Ending::Other(reason);
-            (record, bytes) = (
-                Record { ending, stdout: Extent::default(), files: vec![], folders: vec![], stderr_bytes: 0, ..record },
-                0,
-            );
+            record =
+                Record { ending, stdout: Extent::default(), files: vec![], folders: vec![], stderr_bytes: 0, ..record };
+            bytes = 0;
         }
         if !record.is_success() {
             eprintln!("{step} has failed: {}", record.ending);

@@ -2,7 +2,7 @@ use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use axum::body::Bytes;
-use blobs::{BlobEntry, Blobs, Error, Records, embedded::EmbeddedBlobs};
+use blobs::{BlobEntry, Blobs, Error, embedded::EmbeddedBlobs};
 use bootstrap::{Access, Context};
 use domain::{
     Action, Command, Options, Outcome, Rendered, Revision, State, TaskId, TaskKey, Tenant,
@@ -11,6 +11,7 @@ use domain::{
 use embedded::Database;
 use jiff::{SignedDuration, Timestamp};
 use messaging::embedded::EmbeddedBus;
+use records::Records;
 use state::embedded::EmbeddedStateStore;
 use tasks::{compute_lowest_task_id, read_facts};
 

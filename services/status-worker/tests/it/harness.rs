@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use axum::{extract::Request, middleware::map_request};
-use blobs::{Blobs, Records, embedded::EmbeddedBlobs};
+use blobs::{Blobs, embedded::EmbeddedBlobs};
 use bootstrap::{
     Access, Context, Secret, app,
     http::{Limits, Server},
@@ -15,7 +15,8 @@ use domain::{
 };
 use embedded::Database;
 use jiff::Timestamp;
-use messaging::{Message, Route, embedded::EmbeddedBus};
+use messaging::{Route, embedded::EmbeddedBus};
+use records::Records;
 use reqwest::{Client, RequestBuilder};
 use serde_json::Value;
 use state::embedded::EmbeddedStateStore;
@@ -114,7 +115,7 @@ impl Harness {
 
     pub async fn publish(&self, fact: &Fact) {
         let route = Route::Fact(fact.body.type_name());
-        self.context.bus.publish(&route, Message::fact(fact)).await.expect("confirmed");
+        self.context.bus.publish(&route, tasks::to_message(fact)).await.expect("confirmed");
     }
 
     /// Runs the consumer until the harness is dropped.

@@ -6,7 +6,7 @@ use contests::{
     Batch, Definition,
     batch::{EVENT_TYPE, SUBJECT_PREFIX},
 };
-use domain::limits::MAX_MESSAGE_BYTES;
+use messaging::MAX_MESSAGE_BYTES;
 use messaging::{Message, Route};
 
 use super::{BatchCounter, DeliveredBatch, RoundError};

@@ -1,7 +1,6 @@
 //! `GET /contests`, `GET /contests/{contest}`, `GET /contests/{contest}/audit`.
 
 use axum::{Json, extract::State};
-use blobs::OrganizedContests;
 use bootstrap::{
     Caller, HttpError,
     http::{
@@ -9,6 +8,7 @@ use bootstrap::{
         error_responses::{Absent, Denied, Invalid},
     },
 };
+use contest_records::OrganizedContests;
 use contests::{Audit, ContestKind, Gate, api::SharedAddress, corrections::Corrections, gate};
 use domain::{TenantName, access::Scope};
 use futures::future::{join_all, try_join_all};
@@ -117,7 +117,7 @@ pub async fn list_contests(
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<Json<Vec<ContestSummary>>, HttpError> {
     caller.require_contest_reader()?;
-    let names = tally.0.context.records.list_contests().await?;
+    let names = tally.0.context.contest_records().list_contests().await?;
     let found = try_join_all(names.iter().map(|name| read_listed(&tally.0.definitions, name))).await?;
     let owners = tally.0.definitions.read_owners(&Vec::from_iter(&names)).await?;
     Ok(Json(join_all(found.iter().flatten().map(|contest| summarize(&tally.0.auditor, contest, &owners))).await))

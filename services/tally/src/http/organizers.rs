@@ -68,7 +68,8 @@ pub async fn put_reveal(
     Body(command): Body<RevealCommand>,
 ) -> Result<Json<Reveal>, HttpError> {
     caller.require_organizer()?;
-    let (definitions, records) = (&tally.0.definitions, &tally.0.context.records);
+    let definitions = &tally.0.definitions;
+    let records = tally.0.context.contest_records();
     let contest = find_contest(definitions, &name).await?;
     let owners = definitions.read_owners(&[&name]).await?;
     if !caller.may_manage(owners.by_name.get(&name).map(|contest| &contest.tenant)) {
@@ -102,7 +103,9 @@ pub async fn put_reveal(
     records.put_reveal(&name, number, place).await?;
     definitions.forget_current(&name);
     if before.shown_from.is_none() {
-        caller.record_change(records, "contest.revealed", &name, &format!("round {}", gate.round)).await;
+        caller
+            .record_change(&tally.0.context.records, "contest.revealed", &name, &format!("round {}", gate.round))
+            .await;
     }
     data.status.revealed_from = Some(place);
     Ok(Json(data.rank(filter).reveal.unwrap_or(before)))

@@ -10,6 +10,7 @@ use std::{
 
 use ballots::{BallotLog, embedded::EmbeddedBallots, mongo::MongoBallots};
 use contests::{Audit, Batch, batch::EVENT_TYPE};
+use counters::EmbeddedCounterStore;
 use embedded::Database;
 use jiff::Timestamp;
 use messaging::{
@@ -17,7 +18,6 @@ use messaging::{
     rabbitmq::{Config, RabbitMqBus},
     topology::{QueueSet, VOTES},
 };
-use state::counters::EmbeddedCounterStore;
 use tally::{DeliveredBatch, Stores, TallyService};
 use testkit::{Mongo, until};
 use tokio::{io::copy_bidirectional, net::TcpListener, net::TcpStream, sync::watch, task::JoinHandle};

@@ -13,7 +13,7 @@ async fn a_late_batch_stays_in_its_round_and_its_voter_votes_again(harness: Harn
         gate.round = second;
         Ok::<_, Infallible>(())
     };
-    let gate = harness.context.records.change_gate(name, start).await.expect("a new round").gate;
+    let gate = harness.context.contest_records().change_gate(name, start).await.expect("a new round").gate;
     let real =
         harness.batch_with_header(&[("1", "real", Some("ana"))], |header| header.contest = second.name_log(name));
     for batch in [real, late] {

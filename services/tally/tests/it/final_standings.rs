@@ -66,7 +66,7 @@ async fn standings_are_not_final_while_an_ingest_does_not_know_of_the_close() {
         *stored = gate.clone();
         Ok::<_, String>(())
     };
-    harness.context.records.change_gate(&harness.contest.name, close).await.expect("changed");
+    harness.context.contest_records().change_gate(&harness.contest.name, close).await.expect("changed");
     let report_stale_gates = async || {
         let read_at = Timestamp::now() - SignedDuration::from_mins(1);
         let (signal, id) = (Signal::StaleGates { sender: Uuid::from_u128(5), read_at }, Uuid::now_v7());
@@ -98,7 +98,7 @@ async fn standings_are_final_after_a_restart_while_another_contest_is_busy() {
     let log = FlakyLog::new(harness.stores.ballots.clone());
     let restarted = harness.with_log(log.clone());
     let (stop, other) = (CancellationToken::new(), definition("other", ""));
-    restarted.context.records.put_definition(&other).await.expect("stored");
+    restarted.context.contest_records().put_definition(&other).await.expect("stored");
     let (tally, config, ended) = (restarted.tally.clone(), restarted.config.clone(), stop.clone());
     let counting = tokio::spawn(async move { tally::run_counting(&tally, &config, ended).await });
     // The other contest's batch stays in flight.
@@ -148,7 +148,7 @@ async fn standings_become_final_again_after_late_batches() {
         *stored = gate.clone();
         Ok::<_, String>(())
     };
-    harness.context.records.change_gate(&harness.contest.name, close).await.expect("changed");
+    harness.context.contest_records().change_gate(&harness.contest.name, close).await.expect("changed");
     // Each pass counts two batches: one with a ballot, and a beat.
     for version in [2, 4] {
         for batch in [harness.batch(&[("a", "x", None)]), harness.batch(&[])] {

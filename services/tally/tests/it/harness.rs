@@ -9,7 +9,7 @@ use std::{
 };
 
 use ballots::{BallotLog, embedded::EmbeddedBallots, mongo::MongoBallots};
-use blobs::{Records, embedded::EmbeddedBlobs};
+use blobs::embedded::EmbeddedBlobs;
 use bootstrap::{Access, Context};
 use bytes::Bytes;
 use contests::{
@@ -17,14 +17,13 @@ use contests::{
     batch::{BatchHeader, append_single_ballot},
     standings::Counts,
 };
+use counters::{EmbeddedCounterStore, RedisCounterStore};
 use domain::Tenant;
 use embedded::Database;
 use jiff::Timestamp;
 use messaging::{embedded::EmbeddedBus, topology::VOTES};
-use state::{
-    counters::{EmbeddedCounterStore, RedisCounterStore},
-    embedded::EmbeddedStateStore,
-};
+use records::Records;
+use state::embedded::EmbeddedStateStore;
 use tally::{BatchCounter, Config, DeliveredBatch, Stores, TallyService};
 use testkit::{Mongo, RedisCluster};
 use uuid::Uuid;
@@ -83,7 +82,7 @@ impl Harness {
         let context = Context::new("tally", bus, records, states, access);
         // Tests with real servers share the counters in Redis, so each needs its own contest.
         let contest = definition(&format!("c{}", &random_name()[..20]), voters);
-        context.records.put_definition(&contest).await.expect("stored");
+        context.contest_records().put_definition(&contest).await.expect("stored");
         let config = Config { listen: None, sweep_seconds: 1, settle_seconds: 0, ..Config::default() };
         let tally = TallyService::new(&context, stores.clone(), &config);
         Self { tally, context, stores, contest, config, number: AtomicU64::new(0), ballots: AtomicU64::new(0) }

@@ -48,13 +48,13 @@ async fn a_hidden_field_stays_hidden_after_its_contest_drops_it(harness: Harness
     // The harness's ballots have a field `name`, which stands for personal data here.
     let first = revision(&format!("name: {{type: string}}, {rank}"), "voter, name");
     let second = revision(rank, "voter");
-    harness.context.records.put_definition(&first).await.expect("stored");
+    harness.context.contest_records().put_definition(&first).await.expect("stored");
     let batch =
         harness.batch_with_header(&[("a", "ana@example.org", None)], |header| header.revision = first.revision());
     assert!(harness.new_counter().count_batches(&[batch]).await[0].is_ok());
     let (_, page) = get_ballots(&harness, "").await;
     assert_eq!(page["ballots"][0]["fields"], serde_json::json!({"rank": 3}), "{page}");
-    harness.context.records.put_definition(&second).await.expect("stored");
+    harness.context.contest_records().put_definition(&second).await.expect("stored");
     let (_, page) = get_ballots(&harness, "").await;
     assert_eq!(page["ballots"][0]["fields"], serde_json::json!({"rank": 3}), "{page}");
     assert_eq!(get_ballots(&harness, "?name=ana@example.org").await.0, 400, "a filter must not reveal it either");

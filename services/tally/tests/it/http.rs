@@ -102,7 +102,7 @@ async fn a_contest_without_a_file_is_shown_as_withdrawn_everywhere(harness: Harn
     served
         .harness
         .context
-        .records
+        .contest_records()
         .withdraw_contest(&served.harness.contest.name, Timestamp::now())
         .await
         .expect("a note");

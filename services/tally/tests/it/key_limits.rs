@@ -23,7 +23,7 @@ impl Harness {
         let mut value: serde_json::Value = serde_json::from_str(self.contest.canonical_json()).expect("JSON");
         value["tallies"]["names"]["max_keys"] = max_keys.into();
         self.contest = Definition::parse(&value.to_string()).expect("a contest");
-        self.context.records.put_definition(&self.contest).await.expect("stored");
+        self.context.contest_records().put_definition(&self.contest).await.expect("stored");
         self
     }
 
@@ -32,7 +32,7 @@ impl Harness {
         let mut value: serde_json::Value = serde_json::from_str(self.contest.canonical_json()).expect("JSON");
         value["fields"]["name"]["values"] = names.into();
         self.contest = Definition::parse(&value.to_string()).expect("a contest");
-        self.context.records.put_definition(&self.contest).await.expect("stored");
+        self.context.contest_records().put_definition(&self.contest).await.expect("stored");
         self
     }
 

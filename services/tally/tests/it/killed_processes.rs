@@ -3,11 +3,10 @@
 use std::sync::Arc;
 
 use ballots::embedded::EmbeddedBallots;
-use blobs::{
-    Records,
-    object::{ObjectBlobs, Options},
-};
+use blobs::object::{ObjectBlobs, Options};
+use contest_records::ContestRecords;
 use contests::batch::EVENT_TYPE;
+use counters::EmbeddedCounterStore;
 use embedded::Database;
 use futures::future::join_all;
 use jiff::Timestamp;
@@ -17,7 +16,6 @@ use messaging::{
     topology::VOTES,
 };
 use serde_json::Value;
-use state::counters::EmbeddedCounterStore;
 use tally::Stores;
 use testkit::{Folder, Mongo, RedisCluster, Service, until};
 
@@ -70,7 +68,7 @@ async fn ballots_count_once_although_processes_are_killed_and_paused() {
     let (folder, producer) = (Folder::new("records"), create_producer().await);
     let records = format!("file://{}", folder.path().display());
     let blobs = ObjectBlobs::open(&records, &Options::default()).expect("a folder");
-    Records::new(Arc::new(blobs)).put_definition(&producer.contest).await.expect("stored");
+    ContestRecords::new(Arc::new(blobs)).put_definition(&producer.contest).await.expect("stored");
     let amqp = broker.url(0);
     let config = rabbitmq::Config { urls: vec![amqp.clone()], prefix: String::new(), name: "test".to_owned() };
     let bus = RabbitMqBus::connect(config).await.expect("the broker answers");

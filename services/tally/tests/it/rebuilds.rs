@@ -7,8 +7,8 @@ use std::sync::{
 
 use ::embedded::Database;
 use ballots::embedded::EmbeddedBallots;
+use counters::{CounterSlot, RedisCounterStore};
 use futures::future::join;
-use state::counters::{CounterSlot, RedisCounterStore};
 use tally::Stores;
 use testkit::{RedisCluster, until};
 

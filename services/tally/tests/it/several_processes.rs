@@ -205,7 +205,7 @@ async fn an_open_contest_never_settles_too_early_and_does_not_delay_others() {
     let Some((setup, url)) = start_setup("load").await else { return };
     let (one, two) = join(setup.start_process(&url), setup.start_process(&url)).await;
     let quiet = definition("quiet", "");
-    setup.harness.context.records.put_definition(&quiet).await.expect("stored");
+    setup.harness.context.contest_records().put_definition(&quiet).await.expect("stored");
     let over = AtomicBool::new(false);
     let casting = async {
         for n in 0.. {

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use counters::CounterSlot;
 use futures::StreamExt;
 use jiff::{SignedDuration, Timestamp};
-use state::counters::CounterSlot;
 use tally::TallyService;
 
 use crate::{

@@ -27,7 +27,7 @@ on_both! {
 pub async fn store_unreadable_contest(harness: &Harness) -> Definition {
     let contest = definition("newer", "");
     let records = &harness.context.records;
-    records.put_definition(&contest).await.expect("stored");
+    harness.context.contest_records().put_definition(&contest).await.expect("stored");
     let newer = contest.canonical_json().replacen('{', "{\"novelty\":1,", 1);
     records.blobs().put(&record_key(&contest), Bytes::from(newer)).await.expect("stored");
     contest

@@ -1,11 +1,12 @@
 use std::sync::Arc;
 
-use blobs::{Blobs, Records, embedded::EmbeddedBlobs};
+use blobs::{Blobs, embedded::EmbeddedBlobs};
 use bytes::Bytes;
 use domain::{Tenant, TenantName};
 use embedded::Database;
 use jiff::Timestamp;
 use parking_lot::RwLock;
+use records::Records;
 
 use super::{NamespaceOwners, refresh_owners};
 

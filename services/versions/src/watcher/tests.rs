@@ -7,7 +7,7 @@ use std::{
 };
 
 use axum::body::Body;
-use blobs::{Records, embedded::EmbeddedBlobs};
+use blobs::embedded::EmbeddedBlobs;
 use bootstrap::{Access, RecordsContext, Secret};
 use bytes::Bytes;
 use embedded::Database;
@@ -15,6 +15,7 @@ use futures::stream;
 use http::{Request, Response};
 use jiff::Timestamp;
 use kube::Client;
+use records::Records;
 use releases::BoardClock;
 use tokio::time::{sleep, timeout};
 

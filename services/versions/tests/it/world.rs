@@ -2,7 +2,7 @@
 
 use std::{fmt::Debug, sync::Arc, time::Duration};
 
-use blobs::{Blobs, Records, embedded::EmbeddedBlobs};
+use blobs::{Blobs, embedded::EmbeddedBlobs};
 use bootstrap::{Access, CoreContext, Secret, issue_token};
 use bytes::Bytes;
 use domain::{Tenant, TenantName, access::Scope};
@@ -19,6 +19,7 @@ use kube::{
     core::NamespaceResourceScope,
 };
 use messaging::embedded::EmbeddedBus;
+use records::Records;
 use reqwest::{Method, RequestBuilder};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};

@@ -5,7 +5,7 @@ mod permission_changes;
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use blobs::{Blobs, Records, embedded::EmbeddedBlobs};
+use blobs::{Blobs, embedded::EmbeddedBlobs};
 use bootstrap::{Access, CoreContext};
 use domain::{
     Action, Command, Fact, FactBody, Options, Outcome, Revision, SourceFile, TaskId, TaskKey, TaskName, Tenant,
@@ -14,6 +14,7 @@ use domain::{
 use embedded::Database;
 use jiff::Timestamp;
 use messaging::{Delivery, Handler, HandlerError, Message, Route, embedded::EmbeddedBus, topology::STATUS_WORKER};
+use records::Records;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use yaml_manager::Config;
@@ -92,7 +93,7 @@ impl Harness {
         let body = FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None };
         let (tenant, task, name) = (key.tenant.clone(), key.id, TaskName::generated(key.id));
         let fact = Fact { tenant, task, name, revision, time: Timestamp::now(), body };
-        let message = Message::fact(&fact).with_traceparent(Some(PARENT));
+        let message = tasks::to_message(&fact).with_traceparent(Some(PARENT));
         self.context.bus.publish(&Route::Fact("task.submitted"), message).await.expect("confirmed");
     }
 

@@ -11,7 +11,7 @@ mod tests;
 
 /// Settings of the computation, stored by `split`. The other roles use them instead of their own.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Plan {
+pub struct SplitSettings {
     /// Number of random points.
     pub samples: u64,
     /// Number of chunks.
@@ -38,7 +38,7 @@ pub struct Count {
     pub inside: u64,
 }
 
-impl Plan {
+impl SplitSettings {
     /// Returns the number of points of a chunk. The first chunks get the remainder.
     pub fn count_samples(&self, chunk: u32) -> u64 {
         let chunks = u64::from(self.chunks);

@@ -9,7 +9,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use crate::{
     Settings,
-    chunk::{ChunkResult, Plan},
+    chunk::{ChunkResult, SplitSettings},
     queue::Queues,
     store::{Store, result},
 };
@@ -23,8 +23,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 /// Stores the plan and queues all chunks without a result.
 pub async fn split(settings: &Settings) -> Result<()> {
     let store = Store::open(settings)?;
-    store.create("plan", &Plan { samples: settings.samples, chunks: settings.chunks.max(1) }).await?;
-    let plan: Plan = store.get("plan").await?.context("the plan is gone")?;
+    store.create("plan", &SplitSettings { samples: settings.samples, chunks: settings.chunks.max(1) }).await?;
+    let plan: SplitSettings = store.get("plan").await?.context("the plan is gone")?;
     let queues = Queues::connect(settings).await?;
     let stored = store.list_results().await?;
     let missing = (0..plan.chunks).filter(|chunk| !stored.contains(chunk));
@@ -53,7 +53,7 @@ pub async fn work(settings: &Settings) -> Result<()> {
 /// Stores the result, reports it, and then acknowledges the chunk. After a crash in between, the chunk is harmlessly
 /// delivered again.
 async fn handle(store: &Store, queues: &Queues, delivery: Delivery) -> Result<()> {
-    let plan: Plan = store.get("plan").await?.context("no plan: was `split` run?")?;
+    let plan: SplitSettings = store.get("plan").await?.context("no plan: was `split` run?")?;
     let chunk: u32 = std::str::from_utf8(&delivery.data)?.parse()?;
     // An earlier run may have left chunks that the plan does not have.
     if chunk < plan.chunks && store.get::<ChunkResult>(&result(chunk)).await?.is_none() {
@@ -83,9 +83,9 @@ pub async fn join(settings: &Settings) -> Result<()> {
 }
 
 /// Waits until all results are stored, and returns the plan.
-async fn await_results(store: &Store, mut done: Consumer) -> Result<Plan> {
+async fn await_results(store: &Store, mut done: Consumer) -> Result<SplitSettings> {
     loop {
-        let plan: Option<Plan> = store.get("plan").await?;
+        let plan: Option<SplitSettings> = store.get("plan").await?;
         let missing = match &plan {
             Some(plan) => (plan.chunks as usize).saturating_sub(store.list_results().await?.len()),
             None => 1,

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use cli_base::{CommandResult, failure::Failure, report, ui::count};
+use cli_base::{CommandResult, failure::Failure, report, ui::format_count};
 use client::Contest;
 
 use super::{
@@ -58,14 +58,14 @@ pub fn choose_rows(
         return Ok(RowSelection::All);
     }
     report_removed_rows(path, journal)?;
-    let (ballots, before) = (count(found.ballots, "ballot"), found.accepted_before);
+    let (ballots, before) = (format_count(found.ballots, "ballot"), found.accepted_before);
     let message = format!(
         "{file} was cast before, and the file changed since: {before} of its {ballots} were accepted then; nothing was sent"
     );
     Err(Failure::usage(message).hint(format_args!(
         "run the same command with `--rows new` to cast only what is new ({}), or with `--rows all` to count every row as \
          another ballot",
-        count(found.ballots - before, "ballot")
+        format_count(found.ballots - before, "ballot")
     )))
 }
 

@@ -1,6 +1,6 @@
 //! Converts values as people and spreadsheets write them to the types of the contest's fields.
 
-use cli_base::ui::count;
+use cli_base::ui::format_count;
 use client::Contest;
 use contests::decimal::{self, MAX_DECIMALS};
 use serde_json::Value;
@@ -79,7 +79,7 @@ fn convert_number(value: Value, decimals: u8) -> Result<Value, String> {
     number.ok_or_else(|| {
         let expected = match decimals {
             0 => "a whole number".to_owned(),
-            _ => format!("a number with at most {}", count(decimals.into(), "decimal")),
+            _ => format!("a number with at most {}", format_count(decimals, "decimal")),
         };
         let is_grouped = value.is_string() && has_thousands_separators(&text);
         let advice = if is_grouped { "; write numbers without thousands separators" } else { "" };

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use cli_base::{CommandResult, report, ui::count};
+use cli_base::{CommandResult, report, ui::format_count};
 use contests::spelling::normalized;
 use serde_json::Value;
 
@@ -47,7 +47,7 @@ pub fn warn_about_letter_case(file: &TextFile, format: FileFormat, expected: &Ex
             "warning: {}: voters that differ only in letter case count as different people ({}, first in {unit} {first} \
              and {second}); to treat them as one, a contest needs `voters: {{ignore_case: true}}` before its first ballot",
             file.path().display(),
-            count(ballots, "ballot"),
+            format_count(ballots, "ballot"),
         );
     }
     Ok(())

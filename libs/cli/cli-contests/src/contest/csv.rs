@@ -1,6 +1,6 @@
 //! Rules for formulas that all CSV output of contests shares.
 
-use cli_base::{CommandResult, failure::Failure, report, ui::count};
+use cli_base::{CommandResult, failure::Failure, report, ui::format_count};
 use contests::export::CsvWriter;
 
 /// Refuses `--escape-formulas` for other formats, in which it would have no effect.
@@ -11,7 +11,7 @@ pub fn check_escape_option(escapes_formulas: bool, is_csv: bool) -> CommandResul
 /// Warns if the output has texts that a spreadsheet may run.
 pub fn warn_about_formulas(writer: &CsvWriter, escapes_formulas: bool) {
     if writer.formulas > 0 && !escapes_formulas {
-        let texts = count(usize::try_from(writer.formulas).unwrap_or(usize::MAX), "text");
+        let texts = format_count(writer.formulas, "text");
         report!(
             "warning: a spreadsheet may run {texts} of this table as a formula; add --escape-formulas to prevent that"
         );

@@ -10,7 +10,7 @@ use cli_base::{
     failure::Failure,
     report,
     table::{Table, cell},
-    ui::{Tone, Ui, count, escape_controls},
+    ui::{Tone, Ui, escape_controls, format_count},
 };
 use client::Client;
 use contests::{Standings, gate::ContestState};
@@ -39,7 +39,7 @@ pub async fn clear(client: &Client, options: &ClearOptions, ui: &mut Ui) -> Comm
     let ended = check_answer(client, name, client.contest(name).await).await?.gate().round;
     if !options.yes {
         let counted = client.standings(name, &[("top", "1")]).await.map(|standings| standings.totals.counted);
-        let ballots = counted.map_or("the ballots".to_owned(), |n| count(n.try_into().unwrap_or(usize::MAX), "ballot"));
+        let ballots = counted.map_or("the ballots".to_owned(), |n| format_count(n, "ballot"));
         match confirm(&format!("Clear {ballots} of {name}, and let everybody vote again?")) {
             Some(true) => {}
             Some(false) => return Err(Failure::failed("nothing was cleared")),

@@ -10,7 +10,7 @@ use cli_base::{
     CommandResult,
     failure::Failure,
     shell::quote_path,
-    ui::{Ui, count},
+    ui::{Ui, format_count},
 };
 use cli_platform::{check::print_verdict, sources::Sources};
 use contests::{
@@ -78,7 +78,7 @@ pub fn check(files: &[PathBuf], ui: &mut Ui) -> CommandResult {
     let ok = !problems.iter().any(Problem::is_error);
     let files = sources.files.len() + sources.problems.len();
     if !ui.print_json_or_yaml(&json!({ "ok": ok, "files": files, "problems": problems }))? {
-        print_verdict(&problems, &count(files, "file"), "", ui)?;
+        print_verdict(&problems, &format_count(files, "file"), "", ui)?;
     }
     if ok { Ok(()) } else { Err(Failure::reported()) }
 }

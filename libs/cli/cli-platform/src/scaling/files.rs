@@ -9,7 +9,7 @@ use cli_base::{
     report,
     table::{Table, cell},
     time::format_age,
-    ui::{Tone, Ui, count},
+    ui::{Tone, Ui, format_count},
 };
 use cli_runs::problems::format_problem;
 use client::{Client, Error};
@@ -48,7 +48,7 @@ pub fn check(options: &CheckRulesOptions, ui: &mut Ui) -> CommandResult {
     let (problems, rules) = check_files(&sources, scope.as_ref());
     let ok = !problems.iter().any(Problem::is_error);
     if !ui.print_json_or_yaml(&json!({ "ok": ok, "rules": rules, "problems": problems }))? {
-        let read = count(sources.files.len() + sources.problems.len(), "file");
+        let read = format_count(sources.files.len() + sources.problems.len(), "file");
         print_verdict(&problems, &read, &describe_rules(rules), ui)?;
     }
     if ok { Ok(()) } else { Err(Failure::reported()) }
@@ -58,7 +58,7 @@ pub fn check(options: &CheckRulesOptions, ui: &mut Ui) -> CommandResult {
 fn describe_rules(rules: usize) -> String {
     match rules {
         0 => format!(", no scaling rules (in manifests, they are in ConfigMaps with the label {SCALING_RULES})"),
-        _ => format!(", {}", count(rules, "rule")),
+        _ => format!(", {}", format_count(rules, "rule")),
     }
 }
 
@@ -128,7 +128,7 @@ fn read_file(path: &Path, ui: &Ui) -> Result<(Sources, SourceFile), Failure> {
 
 /// Prints the problems of a file to stderr, and returns the failure.
 fn report_problems(sources: &Sources, problems: Vec<Problem>, ui: &Ui) -> Failure {
-    let errors = count(problems.iter().filter(|problem| problem.is_error()).count(), "error");
+    let errors = format_count(problems.iter().filter(|problem| problem.is_error()).count(), "error");
     for problem in problems {
         report!("{}", format_problem(&sources.locate(problem), ui));
     }

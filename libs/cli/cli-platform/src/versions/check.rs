@@ -5,7 +5,7 @@ use std::time::Duration;
 use cli_base::{
     CommandResult,
     failure::Failure,
-    ui::{Tone, Ui, count, escape_controls},
+    ui::{Tone, Ui, escape_controls, format_count},
 };
 use jiff::{SignedDuration, Timestamp};
 use releases::{VersionBoard, VersionCell};
@@ -21,7 +21,7 @@ pub fn run(board: &VersionBoard, max_behind: Option<Duration>, ui: &mut Ui) -> C
             ui.print_line(line)?;
         }
         if problems.is_empty() {
-            ui.print_line(format_args!("ok: {}", count(board.services.len(), "service")))?;
+            ui.print_line(format_args!("ok: {}", format_count(board.services.len(), "service")))?;
         }
     }
     if problems.is_empty() { Ok(()) } else { Err(Failure::reported()) }

@@ -5,7 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use cli_base::ui::{Tone, count};
+use cli_base::ui::{Tone, format_count};
 use domain::{Health, ObjectRef, ObjectStatus, State, object::group_unhealthy};
 
 use super::{ProgressLine, describe_object, has_ended};
@@ -58,8 +58,8 @@ impl ObjectSummary {
         let healthy = objects.iter().filter(|o| o.health == Health::Healthy).count();
         let mut lines = Vec::new();
         let (subject, text) = match state.is_deletion() {
-            true => (count(objects.len(), "object"), format!("left: {}", count_kinds(objects))),
-            false => (format!("{healthy} of {}", count(objects.len(), "object")), describe_health(objects)),
+            true => (format_count(objects.len(), "object"), format!("left: {}", count_kinds(objects))),
+            false => (format!("{healthy} of {}", format_count(objects.len(), "object")), describe_health(objects)),
         };
         // Crashing pods change their reason again and again.
         if !ended && self.summary != (healthy, text.clone()) {

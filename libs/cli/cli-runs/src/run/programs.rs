@@ -12,7 +12,7 @@ use cli_base::{
     failure::Failure,
     options::OutputFormat,
     shell::quote_path,
-    ui::{Tone, Ui, count, escape_controls},
+    ui::{Tone, Ui, escape_controls, format_count},
 };
 use client::{Accepted, Client, RevisionOptions};
 use computation::{
@@ -84,7 +84,7 @@ pub fn export(options: &ComputationOptions, folder: &Path, ui: &mut Ui) -> Comma
         quote_path(folder),
         options.name.to_task_name()
     );
-    let written = format!("wrote {} to {}", count(files.len(), "file"), folder.display());
+    let written = format!("wrote {} to {}", format_count(files.len(), "file"), folder.display());
     let sentence = format!("{written}\n{}", ui.paint(Tone::Dim, next));
     Ok(ui.print_result(&json!({ "files": shown }), shown.join("\n"), sentence)?)
 }

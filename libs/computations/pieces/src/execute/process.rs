@@ -122,7 +122,8 @@ impl<'e> Watched<'e> {
         let pid = Pid::from_child(&child);
         let pipes = [child.stdout.take().map(OwnedFd::from), child.stderr.take().map(OwnedFd::from)];
         let pipes = pipes.map(|pipe| pipe.map(io::PipeReader::from));
-        let (began, end_signal) = (Instant::now(), open_end_signal(pid));
+        let began = Instant::now();
+        let end_signal = open_end_signal(pid);
         Self {
             executor,
             child: Some(child),

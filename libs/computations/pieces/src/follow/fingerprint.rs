@@ -115,7 +115,8 @@ pub(super) fn read_files<'p>(
         hash.update(&number.to_le_bytes());
     };
     let mut whole = Fingerprint::default();
-    let (mut writes, mut stamps) = (Xxh3Default::new(), Xxh3Default::new());
+    let mut writes = Xxh3Default::new();
+    let mut stamps = Xxh3Default::new();
     for (path, about) in files() {
         let stamp = stamp_file(&about);
         add(&mut writes, path, stamp & WRITE_BITS);

@@ -212,7 +212,8 @@ fn find_candidates(written: &mut [WrittenFile], data: &dyn RunData, start: Start
         let stem = listed.piece.value().as_path().file_stem().unwrap_or_default().as_encoded_bytes();
         let first = written.partition_point(|file| file.time.1 < record.began);
         for file in written[first..].iter_mut().take_while(|file| file.time.0 <= record.ended) {
-            let (edition, has_name) = (record.edition, contains_word(&file.name.0, stem));
+            let edition = record.edition;
+            let has_name = contains_word(&file.name.0, stem);
             file.candidates.push(FileOwner { piece: record.id, start, edition, is_displaced: false, has_name });
         }
     }

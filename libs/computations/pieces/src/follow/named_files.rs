@@ -44,7 +44,8 @@ impl NamedFiles {
         let names = self.0.list_names(template);
         names.unknown.iter().for_each(|name| self.0.note_unfollowed(&name.source, "only the shell knows its value"));
         for name in names.known.iter().filter(|name| name.is_shared()) {
-            let (path, pattern) = (name.fill_path(&[]), name.fill_pattern(&[]));
+            let path = name.fill_path(&[]);
+            let pattern = name.fill_pattern(&[]);
             match name.kind {
                 NameKind::Data(Usage::Read) if pattern.is_some() => {
                     let matches = pattern.iter().flat_map(list_matches);

@@ -114,7 +114,8 @@ impl RunFolder {
     /// Opens the pieces and outputs. The run may be in progress.
     pub fn open_data(&self) -> Result<LocalData> {
         self.read_description()?;
-        let (plan, path) = (Plan::open(self)?, self.join("journal"));
+        let plan = Plan::open(self)?;
+        let path = self.join("journal");
         let journal = File::open(&path).and_then(JournalIndex::read).on_path("read", &path)?;
         let joined = journal.find(PieceId::JOIN, plan.head.edition, false).on_path("read", &path)?;
         let joined = joined.filter(|record| record.start == plan.head.start);

@@ -93,7 +93,8 @@ impl RunFolder {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
             bytes => bytes.on_path("read", &path)?,
         };
-        let (shown, remedy) = (RawText::from(&*path), "delete the run with `marea delete --local NAME`");
+        let shown = RawText::from(&*path);
+        let remedy = "delete the run with `marea delete --local NAME`";
         match serde_json::from_slice::<Description>(&bytes) {
             Ok(description) if (1..=FORMAT).contains(&description.format) => Ok(Some(description)),
             Ok(description) if description.format > FORMAT => Err(Error::invalid(
@@ -134,7 +135,8 @@ impl RunFolder {
     }
 
     pub(super) fn replace_file(&self, name: &str, content: &[u8], is_durable: bool) -> Result<()> {
-        let (path, new) = (self.join(name), self.join(&format!("{name}.new")));
+        let path = self.join(name);
+        let new = self.join(&format!("{name}.new"));
         let written = File::create(&new).and_then(|mut file| {
             file.write_all(content)?;
             if is_durable { file.sync_data() } else { Ok(()) }
@@ -145,7 +147,8 @@ impl RunFolder {
     /// Creates the folder, and takes its lock until the file is dropped.
     #[expect(clippy::disallowed_methods, reason = "this crate blocks")]
     pub(super) fn lock(&self, name: &str) -> Result<File> {
-        let (path, began) = (self.join("lock"), Instant::now());
+        let path = self.join("lock");
+        let began = Instant::now();
         loop {
             create_private_folder(&self.path)?;
             let file = File::options().append(true).create(true).open(&path).on_path("write", &path)?;

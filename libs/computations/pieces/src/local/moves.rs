@@ -65,15 +65,15 @@ impl LocalRuns {
     }
 
     /// Lets a folder below a moved working folder keep the list of the files that a run has saved there.
-    pub(super) fn move_ledger(&self, name: &str, folder: &Path) {
-        let ledger = self.ledger_path(name, folder);
-        let Some(here) = std::env::current_dir().ok().filter(|_| !ledger.exists()) else { return };
+    pub(super) fn move_inventory(&self, name: &str, folder: &Path) {
+        let inventory = self.inventory_path(name, folder);
+        let Some(here) = std::env::current_dir().ok().filter(|_| !inventory.exists()) else { return };
         let earlier = self.locate(&here, name).read_description().ok().flatten().and_then(|run| run.earlier_folder);
         if let Some((earlier, below)) = earlier.zip(folder.strip_prefix(&here).ok()) {
             // Without the list, saving only refuses to replace files.
             let _ = fs::rename(
-                self.ledger_path(name, &earlier.as_path().join(below).components().collect::<std::path::PathBuf>()),
-                ledger,
+                self.inventory_path(name, &earlier.as_path().join(below).components().collect::<std::path::PathBuf>()),
+                inventory,
             );
         }
     }

@@ -31,36 +31,37 @@ impl LoggedStep {
     }
 }
 
-/// Finds a piece by its value, else by its file name, else by its position. `#3` is always a position. For a
+/// Finds a piece by its value, else by its file name, else by its index. `#3` is always an index. For a
 /// piece of a batch, returns the first of that, which has the log.
 pub fn find_piece(data: &dyn RunData, wanted: &str) -> Result<LoggedStep> {
-    let position: Option<u32> = wanted.strip_prefix('#').unwrap_or(wanted).parse().ok();
-    let (mut by_name, mut by_position) = (None, None);
+    let index: Option<u32> = wanted.strip_prefix('#').unwrap_or(wanted).parse().ok();
+    let mut by_name = None;
+    let mut by_index = None;
     let mut first_of_batch = None;
-    // A position needs no search of all pieces. The first of its batch is at most this far before it.
-    let first =
-        position.filter(|_| wanted.starts_with('#')).map_or(0, |position| position.saturating_sub(MAX_BATCH_PIECES));
+    // An index needs no search of all pieces. The first of its batch is at most this far before it.
+    let first = index.filter(|_| wanted.starts_with('#')).map_or(0, |index| index.saturating_sub(MAX_BATCH_PIECES));
     for state in data.read_pieces_from(first) {
         let state = state?;
-        let (piece, path) = (&state.listed.piece, state.listed.piece.value().as_path());
+        let piece = &state.listed.piece;
+        let path = state.listed.piece.value().as_path();
         let follows = state.record.as_ref().is_some_and(Record::follows_in_batch);
         let select = || first_of_batch.clone().filter(|_| follows).unwrap_or_else(|| state.clone());
         if path == Path::new(wanted.strip_prefix("./").unwrap_or(wanted))
             || [piece.label(), piece.label().replace(", ", ",")].iter().any(|label| label == wanted)
-            || (wanted.starts_with('#') && position == Some(state.listed.index))
+            || (wanted.starts_with('#') && index == Some(state.listed.index))
         {
             return Ok(LoggedStep::Piece(select()));
         } else if by_name.is_none() && path.file_name().is_some_and(|name| name == wanted) {
             by_name = Some(select());
-        } else if position == Some(state.listed.index) {
-            by_position = Some(select());
+        } else if index == Some(state.listed.index) {
+            by_index = Some(select());
         }
         if !follows {
             first_of_batch = Some(state);
         }
     }
     let joined = data.joined().filter(|_| wanted.trim_start_matches('-') == "join").cloned().map(LoggedStep::Join);
-    by_name.or(by_position).map(LoggedStep::Piece).or(joined).ok_or_else(|| {
+    by_name.or(by_index).map(LoggedStep::Piece).or(joined).ok_or_else(|| {
         let hint = "expected its value, such as the path of a file, or its position from 0, such as #3";
         Error::invalid(format!("the run has no piece `{}`", RawText::from(wanted)), hint)
     })
@@ -152,6 +153,7 @@ fn describe_piece(step: &LoggedStep) -> String {
         }
     };
     let Some(record) = step.record() else { return format!("{name}: not finished") };
-    let (time, memory) = (format_seconds(record.micros as f64 / 1e6), format_bytes(record.memory_kib << 10));
+    let time = format_seconds(record.micros as f64 / 1e6);
+    let memory = format_bytes(record.memory_kib << 10);
     format!("{name}: {}; {time}, at most {memory}, {}", record.ending, format_count(record.attempts, "attempt"))
 }

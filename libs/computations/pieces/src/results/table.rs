@@ -63,7 +63,7 @@ pub struct TableOrder {
 /// The first 200 rows of a table in some order. Long cells are shortened.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct SortedTable {
-    /// Names of the columns. The first is the position of the piece.
+    /// Names of the columns. The first is the index of the piece.
     pub columns: Vec<String>,
     /// Cells of each row, as text.
     pub rows: Vec<Vec<String>>,

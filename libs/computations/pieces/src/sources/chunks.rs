@@ -255,7 +255,8 @@ impl<'c> Cutter<'c> {
 
     /// Lists the finished records since the last cut, if there are any.
     fn end_chunk(&mut self, buffer: &[u8]) -> Result<()> {
-        let (start, end) = (self.chunk_start, self.record_end);
+        let start = self.chunk_start;
+        let end = self.record_end;
         if end.offset == start.offset {
             return Ok(());
         }

@@ -153,7 +153,8 @@ impl FileSearch<'_> {
         let mut entries = WalkDir::new(folder).into_iter();
         while let Some(entry) = entries.next() {
             let entry = read_entry(entry, folder)?;
-            let (is_folder, is_hidden) = (entry.file_type().is_dir() || entry.depth() == 0, is_hidden(&entry));
+            let is_folder = entry.file_type().is_dir() || entry.depth() == 0;
+            let is_hidden = is_hidden(&entry);
             if is_hidden || !(is_folder || is_file(&entry)) {
                 found.leave_out(entry.path(), Omission::of(entry.path()));
             } else if !is_folder {

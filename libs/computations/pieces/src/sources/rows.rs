@@ -15,9 +15,11 @@ const MAX_COLUMNS: usize = 1_000;
 
 /// Lists one piece per row that is not empty. The text must be UTF-8. `name` is for messages.
 pub fn list_rows(mut reader: impl BufRead, name: &str, limit: u32) -> Result<PieceList> {
-    let (action, mut lines) = (format!("read {name}"), 0);
+    let action = format!("read {name}");
+    let mut lines = 0;
     let mut next = |dialect| read_row(&mut reader, dialect, &mut lines).during(&action);
-    let (mut declared, mut heading) = (None, None);
+    let mut declared = None;
+    let mut heading = None;
     let mut comments = vec![];
     while heading.is_none() {
         let Some(row) = next(Dialect::UNKNOWN)? else { return PieceList::new(PieceKind::Rows(vec![]), limit) };

@@ -8,6 +8,7 @@ use std::{
 };
 
 pub(crate) use self::arguments::Language;
+pub(crate) use self::arguments::NameKind;
 use self::arguments::{Role, assign_roles, insert_document, may_be_text, split_at_blanks, split_fragments};
 use super::{
     shell::{SCRIPT_FOLDER, ShellText},
@@ -32,25 +33,6 @@ const RUN_FOLDER: u8 = 0;
 
 /// Returns the value of an environment variable.
 pub(crate) type Environment<'e> = &'e dyn Fn(&str) -> Option<Vec<u8>>;
-
-/// What a word is, if it names something.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum NameKind {
-    /// A file, a folder or a pattern.
-    Data(Usage),
-    /// A program, which is searched in `PATH` unless it has a slash.
-    Program,
-    /// A file that an interpreter runs.
-    Script(Language),
-    /// A file whose imports count, if its extension is that of a script.
-    Importer,
-    /// A file that a shell reads by `source`.
-    Sourced,
-    /// A module of Python.
-    Module,
-    /// Code itself, as after `python3 -c`.
-    Inline(Language),
-}
 
 /// A word, or a part of one, that may name something.
 #[derive(Debug, Clone)]

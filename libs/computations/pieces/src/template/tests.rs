@@ -19,7 +19,7 @@ fn table() -> PieceKind {
     PieceKind::Rows(vec!["Rate".to_owned(), "Max Depth".to_owned()])
 }
 
-/// Returns the command of a piece at position 7.
+/// Returns the command of a piece with index 7.
 fn fill(command: &CommandLine, kind: &PieceKind, values: &[&str]) -> Result<Invocation, String> {
     let template = Template::for_pieces(command, kind).map_err(|error| error.describe())?;
     let piece = Piece(values.iter().copied().map(RawText::from).collect());

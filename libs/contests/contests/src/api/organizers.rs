@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::Problem;
+use document::Problem;
 use jiff::Timestamp;
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;

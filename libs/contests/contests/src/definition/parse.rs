@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
+use document::Problem;
 use document::{Reader, Root, YamlMap, YamlValue};
-use domain::Problem;
 use sha2::{Digest as _, Sha256};
 
 use super::{

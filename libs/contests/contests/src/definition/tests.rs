@@ -3,7 +3,7 @@ use crate::samples;
 
 const MINIMAL: &str = "name: a\ntitle: A\nkind: votes\nfields: {x: {type: string}}\ntallies: {t: {by: [x]}}\n";
 
-fn parse_with(line: &str) -> Result<Definition, Vec<domain::Problem>> {
+fn parse_with(line: &str) -> Result<Definition, Vec<document::Problem>> {
     Definition::parse(&format!("{MINIMAL}{line}\n"))
 }
 

@@ -9,13 +9,11 @@ use axum::{
     http::{Method, Response, header},
 };
 use blobs::{
-    Blobs, Error, Records,
+    Blobs, Error,
     object::{ObjectBlobs, Options},
 };
 use bytes::Bytes;
 use testkit::S3;
-
-use crate::store;
 
 /// Forwards requests to a real store, but turns conditional puts into plain ones.
 struct UnconditionalProxy {
@@ -45,17 +43,17 @@ async fn forward(State(store): State<Arc<UnconditionalProxy>>, request: Request)
 async fn a_store_without_conditional_writes_is_refused_with_a_fix() {
     let Some(server) = S3::shared().await else { return };
     let url = server.create_bucket("forgetful");
-    let direct = ObjectBlobs::open(&url, &store::options(server)).expect("the options are valid");
+    let direct = ObjectBlobs::open(&url, &testkit_blobs::options(server)).expect("the options are valid");
     let state = Arc::new(UnconditionalProxy { server, bucket: "forgetful".to_owned(), direct });
     let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("loopback has a free port");
     let address = listener.local_addr().expect("a bound socket has an address");
     let serving = axum::serve(listener, Router::new().fallback(forward).with_state(state)).into_future();
     let serving = tokio::spawn(serving);
 
-    let mut options = store::options(server);
+    let mut options = testkit_blobs::options(server);
     options.settings.insert("aws_endpoint".to_owned(), format!("http://{address}"));
     let blobs = Arc::new(ObjectBlobs::open(&url, &options).expect("the options are valid"));
-    let refused = Records::new(blobs.clone()).check_store().await;
+    let refused = blobs.check().await;
     let reason = refused.expect_err("the store overwrites blobs").to_string();
     assert!(reason.contains("ignores `If-None-Match: *`") && reason.contains("upgrade it"), "{reason}");
     // A service that starts nevertheless does not write records to this store.
@@ -68,7 +66,7 @@ async fn a_store_without_conditional_writes_is_refused_with_a_fix() {
 async fn concurrent_checks_accept_a_store_with_conditional_writes() {
     let Some(server) = S3::shared().await else { return };
     let url = server.create_bucket("honest");
-    let open = || ObjectBlobs::open(&url, &store::options(server)).expect("the options are valid");
+    let open = || ObjectBlobs::open(&url, &testkit_blobs::options(server)).expect("the options are valid");
     let stores: Vec<_> = (0..8).map(|_| open()).collect();
     for checked in futures::future::join_all(stores.iter().map(Blobs::check)).await {
         checked.expect("the store is accepted");
@@ -79,7 +77,7 @@ async fn concurrent_checks_accept_a_store_with_conditional_writes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_store_that_does_not_answer_can_be_checked_again_later() {
     let Some(server) = S3::start().await else { return };
-    let options = Options { deadline: Duration::from_secs(2), ..store::options(&server) };
+    let options = Options { deadline: Duration::from_secs(2), ..testkit_blobs::options(&server) };
     let blobs = ObjectBlobs::open(&server.create_bucket("late"), &options).expect("the options are valid");
     server.kill();
     let checked = blobs.check().await;

@@ -1,24 +1,19 @@
 //! Outages of a store, denied access, a missing bucket, and invalid options.
 
-use std::{
-    sync::Arc,
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use blobs::{
-    Blobs, Error, Records,
+    Blobs, Error,
     object::{ObjectBlobs, Options},
 };
 use bytes::Bytes;
 use testkit::S3;
 
-use crate::store;
-
 #[tokio::test(flavor = "multi_thread")]
 async fn a_paused_store_fails_within_the_deadline_and_recovers() {
     let Some(server) = S3::start().await else { return };
     let deadline = Duration::from_secs(2);
-    let options = Options { deadline, ..store::options(&server) };
+    let options = Options { deadline, ..testkit_blobs::options(&server) };
     let blobs = ObjectBlobs::open(&server.create_bucket("paused"), &options).expect("the options are valid");
     blobs.put("a/b", Bytes::from_static(b"1")).await.expect("the store answers");
 
@@ -41,8 +36,8 @@ async fn a_paused_store_fails_within_the_deadline_and_recovers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_killed_store_fails_immediately_and_recovers() {
     let Some(server) = S3::start().await else { return };
-    let blobs =
-        ObjectBlobs::open(&server.create_bucket("killed"), &store::options(&server)).expect("the options are valid");
+    let blobs = ObjectBlobs::open(&server.create_bucket("killed"), &testkit_blobs::options(&server))
+        .expect("the options are valid");
     blobs.put("a/b", Bytes::from_static(b"1")).await.expect("the store answers");
     server.kill();
     let refused = blobs.put("a/b", Bytes::from_static(b"2")).await;
@@ -54,7 +49,7 @@ async fn a_killed_store_fails_immediately_and_recovers() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_wrong_key_fails_the_check_and_counts_as_an_outage_later() {
     let Some(server) = S3::shared().await else { return };
-    let mut options = store::options(server);
+    let mut options = testkit_blobs::options(server);
     options.settings.insert("aws_secret_access_key".to_owned(), "wrong".to_owned());
     let blobs = ObjectBlobs::open(&server.create_bucket("denied"), &options).expect("the options are valid");
     let checked = blobs.check().await;
@@ -68,13 +63,12 @@ async fn a_wrong_key_fails_the_check_and_counts_as_an_outage_later() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_missing_bucket_is_reported() {
     let Some(server) = S3::shared().await else { return };
-    let blobs = ObjectBlobs::open("s3://never-created", &store::options(server)).expect("the options are valid");
+    let blobs =
+        ObjectBlobs::open("s3://never-created", &testkit_blobs::options(server)).expect("the options are valid");
     for refused in [blobs.put("a/b", Bytes::new()).await, blobs.create("a/b", Bytes::new()).await.map(drop)] {
         let reason = refused.expect_err("there is no bucket").to_string();
         assert!(reason.contains("the bucket or folder does not exist; create it"), "{reason}");
     }
-    let ready = Records::new(Arc::new(blobs)).check_ready().await;
-    assert!(matches!(ready, Err(Error::Unavailable(_))), "{ready:?}");
 }
 
 #[test]

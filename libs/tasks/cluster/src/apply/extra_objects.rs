@@ -5,16 +5,26 @@ use std::collections::BTreeMap;
 use domain::{Problem, access::Policy};
 use futures::future::{join_all, try_join_all};
 
-use super::{combine_errors, object_error};
+use super::combine_errors;
+use super::send::send_object;
+use super::write_object::ObjectWriter;
 use crate::{
-    Session, StepError,
+    StepError,
     api::{Error, WriteMode},
     desired::{DesiredObject, ObjectPair},
     pod_security::find_pod_security_problem,
     replicas::Replicas,
+    step_error::object_error,
+    task_api::TaskApi,
 };
 
-impl Session {
+/// Checks objects of extra kinds before the first write.
+pub(crate) struct ExtraObjectCheck {
+    pub cluster: TaskApi,
+    pub writer: ObjectWriter,
+}
+
+impl ExtraObjectCheck {
     /// Sends the objects of extra kinds as a dry run.
     ///
     /// # Errors
@@ -29,8 +39,8 @@ impl Session {
             return Err(StepError::Failed(problems));
         }
         let checks = pairs.iter().filter(|(desired, _)| desired.kind.is_extra).map(async |(desired, live)| {
-            let out = self.prepare_outgoing(desired, live.as_ref(), &Replicas::FromManifest, None);
-            match self.send_object(desired, out, WriteMode::DryRun).await {
+            let out = self.writer.prepare_outgoing(desired, live.as_ref(), &Replicas::FromManifest, None);
+            match send_object(&self.cluster, desired, out, WriteMode::DryRun).await {
                 // Says nothing about the manifest: the object changed in the meantime, and the write will decide again.
                 Err(Error::Refused(refusal)) if refusal.is_race() => Ok(()),
                 other => other.map(drop).map_err(|error| object_error(desired, error)),
@@ -51,7 +61,7 @@ impl Session {
             first_objects.entry(&desired.object.namespace).or_insert(desired);
         }
         let checks = first_objects.into_iter().map(async |(namespace, first)| {
-            let problem = find_pod_security_problem(&self.api, namespace, policy).await?;
+            let problem = find_pod_security_problem(&self.cluster.api, namespace, policy).await?;
             Ok::<_, Error>(problem.map(|problem| first.locate_problem(problem)))
         });
         Ok(try_join_all(checks).await?.into_iter().flatten().collect())

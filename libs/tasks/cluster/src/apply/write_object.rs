@@ -1,19 +1,32 @@
 //! Writes one object.
 
+use std::sync::Arc;
+
 use domain::{ObjectRef, Problem};
 use schema::kinds::Kind;
 use serde_json::{Value, json};
 
-use super::{JOB_RUNNING, Outgoing, object_error, object_error_with_live};
+use super::send::remove_unowned_keys;
+use super::send::send_object;
+use super::{JOB_RUNNING, Outgoing};
 use crate::{
-    Session, StepError,
+    StepError,
     api::{Accept, ApiResponse, Call, Error, WriteMode},
+    autoscalers::find_autoscalers,
+    credential_secrets::CredentialSecrets,
     desired::{DesiredObject, ObjectPair},
-    fair_share, jobs,
+    fair_share,
+    foreign_objects::foreign_problem,
+    jobs,
     ownership::{Owner, find_owner, other_writer},
+    parent::owner_reference,
     records::{JobRecord, TaskNamespace},
     replicas::{self, Replicas},
-    secrets, view,
+    secrets,
+    step_error::object_error,
+    step_error::object_error_with_live,
+    task_api::TaskApi,
+    view,
 };
 
 /// Result of a write.
@@ -44,7 +57,14 @@ impl WriteResult {
     }
 }
 
-impl Session {
+/// Writes single objects.
+pub(crate) struct ObjectWriter {
+    pub cluster: TaskApi,
+    pub secrets: CredentialSecrets,
+    pub queue: Option<Arc<str>>,
+}
+
+impl ObjectWriter {
     /// Writes an object. If another write interferes, reads the object and decides again.
     pub(super) async fn write_object(
         &self,
@@ -78,7 +98,7 @@ impl Session {
             };
             let object = &desired.object;
             tracing::debug!(%object, object.uid = uid, "another write interfered; reading the object again");
-            self.api.pause_after_race(attempt, &refusal).await.map_err(|e| object_error(desired, e))?;
+            self.cluster.api.pause_after_race(attempt, &refusal).await.map_err(|e| object_error(desired, e))?;
             let (desired_now, live_now) = self.reread_object(desired).await.map_err(|e| object_error(desired, e))?;
             if desired.is_job() && live_now.is_none() && uid.is_some() {
                 // A Job with this spec existed, so it ran. `job_ttl` finds out how it ended.
@@ -92,9 +112,9 @@ impl Session {
     /// Reads an object again after somebody else wrote it. Looks up autoscalers again, because the other writer may be
     /// one.
     async fn reread_object(&self, desired: &DesiredObject) -> Result<ObjectPair, Error> {
-        let mut pair = [(desired.clone(), self.read_live_object(desired).await?)];
+        let mut pair = [(desired.clone(), self.cluster.read_live_object(desired).await?)];
         if desired.is_scalable() {
-            self.find_autoscalers(&mut pair, &[]).await?;
+            find_autoscalers(&self.cluster, &mut pair, &[]).await?;
         }
         let [pair] = pair;
         Ok(pair)
@@ -127,27 +147,27 @@ impl Session {
                 }
             }
         }
-        let replicas = replicas::decide(desired, live.as_ref(), &self.task.manager());
+        let replicas = replicas::decide(desired, live.as_ref(), &self.cluster.task.manager());
         let warnings = replicas.warning(desired, live.as_ref()).into_iter().collect();
-        let out = self.prepare_outgoing(
-            desired,
-            live.as_ref(),
-            &replicas,
-            Some(&Self::owner_reference(&task_namespace.parent)),
-        );
-        Ok(WriteAttempt::Sent { response: self.send_object(desired, out, WriteMode::Persist).await, uid, warnings })
+        let out =
+            self.prepare_outgoing(desired, live.as_ref(), &replicas, Some(&owner_reference(&task_namespace.parent)));
+        Ok(WriteAttempt::Sent {
+            response: send_object(&self.cluster, desired, out, WriteMode::Persist).await,
+            uid,
+            warnings,
+        })
     }
 
     /// Returns the uid of the live object; `None` if there is none. Fails if the object belongs to somebody else or is
     /// being deleted.
     async fn find_own_uid(&self, desired: &DesiredObject, live: Option<&Value>) -> Result<Option<String>, StepError> {
-        match find_owner(live, &self.task) {
+        match find_owner(live, &self.cluster.task) {
             Owner::Absent => Ok(None),
             Owner::ThisTask { uid } => Ok(Some(uid)),
             Owner::Terminating => Err(StepError::Later(vec![
                 desired.locate_problem(Problem::error("terminating", "is still being deleted")),
             ])),
-            other => Err(StepError::Failed(vec![self.foreign_problem(desired, other).await])),
+            other => Err(StepError::Failed(vec![foreign_problem(&self.cluster, desired, other).await])),
         }
     }
 
@@ -162,13 +182,13 @@ impl Session {
         let uid = live.map(|live| view::text(live, "/metadata/uid"));
         let mut manifest = desired.build_manifest(parent, uid);
         replicas.write_to(&mut manifest);
-        self.mark_template(desired, &mut manifest);
+        self.secrets.mark_template(desired, &mut manifest);
         if let Some(queue) = &self.queue {
             fair_share::add_labels(queue, desired, live, &mut manifest);
         }
         let mut takeovers: Vec<_> = replicas.takeover_field().into_iter().collect();
         if let Some(live) = live.filter(|_| desired.is_secret()) {
-            takeovers.extend(secrets::string_data_fields(live, &self.task.manager()));
+            takeovers.extend(secrets::string_data_fields(live, &self.cluster.task.manager()));
         }
         Outgoing { manifest, creates: uid.is_none(), takeovers }
     }
@@ -182,7 +202,7 @@ impl Session {
         uid: Option<String>,
         mut warnings: Vec<Problem>,
     ) -> Result<WriteResult, StepError> {
-        let manager = self.task.manager();
+        let manager = self.cluster.task.manager();
         if uid.is_none() && !response.created && other_writer(&response.body, &manager).is_some() {
             let ObjectRef { namespace, api_version, kind, name } = &desired.object;
             let uid = &response.body["metadata"]["uid"];
@@ -191,8 +211,8 @@ impl Session {
                 "metadata": {"name": name, "namespace": namespace, "uid": uid},
             });
             let out = Outgoing { manifest: nothing, creates: false, takeovers: vec![] };
-            self.send_object(desired, out, WriteMode::Persist).await.map_err(|e| object_error(desired, e))?;
-            return Err(StepError::Failed(vec![self.foreign_problem(desired, Owner::Foreign).await]));
+            send_object(&self.cluster, desired, out, WriteMode::Persist).await.map_err(|e| object_error(desired, e))?;
+            return Err(StepError::Failed(vec![foreign_problem(&self.cluster, desired, Owner::Foreign).await]));
         }
         if response.repeated {
             tracing::debug!(object = %desired.object, "applied after an attempt without a response");
@@ -207,7 +227,7 @@ impl Session {
         if desired.is_secret() {
             let remaining_keys;
             (live, remaining_keys) =
-                self.remove_unowned_keys(desired, live).await.map_err(|e| object_error(desired, e))?;
+                remove_unowned_keys(&self.cluster, desired, live).await.map_err(|e| object_error(desired, e))?;
             let text = |keys| format!("the cluster refused to remove {keys}, which only an earlier revision had");
             warnings.extend(
                 remaining_keys.map(|keys| desired.locate_problem(Problem::warning("keys_left", text(keys)).at("data"))),
@@ -219,16 +239,20 @@ impl Session {
     /// Deletes a Job and waits until it is gone.
     async fn remove_job(&self, desired: &DesiredObject, uid: &str) -> Result<(), StepError> {
         let to_step_error = |e| object_error(desired, e);
-        match self.api.send(&Call::delete(&desired.path(), uid, "Background")).await {
+        match self.cluster.api.send(&Call::delete(&desired.path(), uid, "Background")).await {
             Err(e) if !e.is_not_found() => return Err(to_step_error(e)),
             _ => {}
         }
         for attempt in 0.. {
-            let live = self.get_object(&desired.path(), Accept::Metadata).await.map_err(to_step_error)?;
+            let live = self.cluster.get_object(&desired.path(), Accept::Metadata).await.map_err(to_step_error)?;
             if live.is_none_or(|l| view::text(&l, "/metadata/uid") != uid) {
                 break;
             }
-            self.api.pause_for(attempt, "the finished Job is still being deleted").await.map_err(to_step_error)?;
+            self.cluster
+                .api
+                .pause_for(attempt, "the finished Job is still being deleted")
+                .await
+                .map_err(to_step_error)?;
         }
         Ok(())
     }

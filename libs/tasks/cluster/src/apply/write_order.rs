@@ -7,16 +7,19 @@ use domain::ObjectRef;
 use futures::future::join_all;
 use schema::kinds::TIER_COUNT;
 
+use super::write_object::ObjectWriter;
 use super::{
     combine_errors,
     write_object::{WriteError, WriteResult},
 };
 use crate::{
-    Session, StepError,
+    StepError,
+    credential_secrets::CredentialSecrets,
     dependencies::{ReadyObjects, need_not_wait},
     desired::{DesiredObject, ObjectPair},
     health::Phase,
     observation::assess_object,
+    pod_reader::PodReader,
     records::{TaskNamespace, find_job_record},
 };
 
@@ -30,7 +33,14 @@ pub(super) struct Writes {
     pub wrote_waiting_objects: bool,
 }
 
-impl Session {
+/// Writes the objects of a revision in order.
+pub(crate) struct TierWriter {
+    pub writer: ObjectWriter,
+    pub secrets: CredentialSecrets,
+    pub pods: PodReader,
+}
+
+impl TierWriter {
     /// Writes the credentials, then the objects in rounds. Each round writes the objects whose dependencies have become
     /// ready. Returns the objects that still wait.
     pub(super) async fn write_objects(
@@ -39,7 +49,7 @@ impl Session {
         task_namespaces: &BTreeMap<String, TaskNamespace>,
         writes: &mut Writes,
     ) -> Result<Vec<ObjectPair>, StepError> {
-        self.write_credentials(&pairs, task_namespaces).await?;
+        self.secrets.write_credentials(&pairs, task_namespaces).await?;
         // A live object counts as ready only after this apply has written it, because it may have an older spec.
         let mut ready = ReadyObjects::new(&pairs);
         let mut waiting = pairs;
@@ -59,7 +69,7 @@ impl Session {
                 let (live, name) = (written.live.as_ref(), desired.object.to_string());
                 let is_awaited = || held.iter().any(|(other, _)| ready.find_unready(other).contains(&name));
                 if assess_object(desired, live, job, &[]).phase == Phase::Current
-                    && (!is_awaited() || Box::pin(self.has_stayed_up(desired, live)).await?)
+                    && (!is_awaited() || Box::pin(self.pods.has_stayed_up(desired, live)).await?)
                 {
                     ready.mark_ready(&desired.object);
                 }
@@ -79,7 +89,8 @@ impl Session {
             let (now, later): (Vec<_>, Vec<_>) = pairs.into_iter().partition(|(desired, _)| desired.kind.tier == tier);
             pairs = later;
             let running = now.into_iter().map(async |(desired, live)| {
-                let written = self.write_object(&desired, live, &task_namespaces[&desired.object.namespace]).await;
+                let written =
+                    self.writer.write_object(&desired, live, &task_namespaces[&desired.object.namespace]).await;
                 (desired, written)
             });
             let mut errors = vec![];

@@ -4,7 +4,7 @@
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
-use super::{Assessment, MISSING, Phase, WAITING};
+use super::assessment::{Assessment, MISSING, Phase, WAITING};
 use crate::{
     task::WAIT_ANNOTATION,
     view::{annotation, condition, int, is_true, text},

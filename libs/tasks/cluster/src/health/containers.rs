@@ -3,7 +3,10 @@
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
-use super::pods::{EndedContainer, PodProblem, Severity};
+use super::{
+    pod_problem::{EndedContainer, PodProblem, Severity},
+    status::has_ended,
+};
 use crate::{
     problems::shorten,
     view::{int, list, text, time},
@@ -77,7 +80,7 @@ impl<'a> Container<'a> {
     pub(super) fn last_failure(self) -> Option<&'a Value> {
         let end = self.status.pointer("/state/terminated").or_else(|| self.status.pointer("/lastState/terminated"))?;
         // The kubelet stops a sidecar when the other containers of its pod have ended.
-        let is_stopped_sidecar = self.spec["restartPolicy"] == "Always" && super::pods::has_ended(self.pod);
+        let is_stopped_sidecar = self.spec["restartPolicy"] == "Always" && has_ended(self.pod);
         let has_failed = int(end, "/exitCode") != 0 || self.is_long_running || end["reason"] == OUT_OF_MEMORY;
         (has_failed && !is_stopped_sidecar).then_some(end)
     }

@@ -1,13 +1,15 @@
 //! Finds the problems that Kubernetes reports only in the events of a pod: failing probes and missing volumes. Pure.
 
+use domain::object::STARTING;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
 use super::{
-    PodData, STARTING,
     containers::{Container, OUT_OF_MEMORY, list_containers},
-    last_change,
-    pods::{PodProblem, Severity, find_pod_problem, has_ended},
+    pod_data::PodData,
+    pod_problem::{PodProblem, Severity},
+    pods::find_pod_problem,
+    status::{has_ended, last_change},
 };
 use crate::{
     problems::shorten,

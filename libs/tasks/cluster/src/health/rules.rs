@@ -4,10 +4,14 @@ use jiff::Timestamp;
 use schema::kinds::Kind;
 use serde_json::Value;
 
-use super::{Assessment, Phase, conditions::assess_conditions, pods};
+use super::{
+    assessment::{Assessment, Phase},
+    conditions::assess_conditions,
+    status::{failure_reason, last_spec_change},
+};
 use crate::{
     task::WAIT_ANNOTATION,
-    view::{annotation, condition, int, is_terminating, is_true, job_result, kind, list, text, time},
+    view::{annotation, condition, int, is_terminating, is_true, job_result, kind, text, time},
 };
 
 type Rule = fn(&Value) -> Assessment;
@@ -178,13 +182,6 @@ fn is_stale(condition: &Value, live: &Value) -> bool {
     last_spec_change(live).zip(updated).is_some_and(|(changed, updated)| updated <= changed)
 }
 
-/// Returns the time when the spec last changed.
-pub(super) fn last_spec_change(live: &Value) -> Option<Timestamp> {
-    let entries = list(live, "/metadata/managedFields").iter();
-    let specs = entries.filter(|e| text(e, "/subresource") != "status" && !e["fieldsV1"]["f:spec"].is_null());
-    specs.filter_map(|entry| time(entry, "/time")).max()
-}
-
 fn stateful_set(live: &Value) -> Assessment {
     let status = |field: &str| int(live, &format!("/status/{field}"));
     let (wanted, old) = (desired_replicas(live), count_old_pods(live));
@@ -211,7 +208,7 @@ fn pod(live: &Value) -> Assessment {
     let has_to_end = annotation(live, WAIT_ANNOTATION) == "complete" && text(live, "/spec/restartPolicy") != "Always";
     match text(live, "/status/phase") {
         "Succeeded" => Assessment::current("Completed", "complete"),
-        "Failed" => Assessment::failed(pods::failure_reason(live), "failed"),
+        "Failed" => Assessment::failed(failure_reason(live), "failed"),
         "Running" if has_to_end => Assessment::new(Phase::Unbounded, "Running", "running"),
         "Running" if is_true(condition(live, "Ready")) => Assessment::current("", "ready"),
         "Running" => Assessment::progress("", "running, not ready"),

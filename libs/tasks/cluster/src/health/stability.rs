@@ -1,17 +1,20 @@
 //! Decides whether the pods of a ready workload have stayed up for long enough. Without a readiness probe, the kubelet
 //! calls a container ready from its start, even if its program exits at once. Pure.
 
+use domain::object::STARTING;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
 use super::{
-    Assessment, Phase, PodData, STARTING,
+    assessment::{Assessment, Phase},
     containers::{Container, list_containers},
-    last_change, pod_events,
-    pods::{self, PodProblem},
-    rules,
+    pod_data::PodData,
+    pod_events,
+    pod_problem::PodProblem,
+    pods, rules,
+    status::{has_ended, last_change},
 };
-use crate::view::{is_terminating, kind, label, list, time};
+use crate::view::{is_terminating, label, list, time};
 
 /// Longest run of a crashed container that its next run has to outlast.
 const MAX_EARLIER_RUN: SignedDuration = SignedDuration::from_mins(1);
@@ -20,38 +23,6 @@ const MAX_EARLIER_RUN: SignedDuration = SignedDuration::from_mins(1);
 const EVICTION_TIME: SignedDuration = SignedDuration::from_mins(5);
 /// Kubernetes rounds its times down to seconds.
 const ROUNDING: SignedDuration = SignedDuration::from_secs(1);
-
-/// Time for which new containers have to stay up.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum StableTime {
-    /// For containers without a readiness probe.
-    WithoutProbe(SignedDuration),
-    /// For all containers.
-    All(SignedDuration),
-}
-
-impl Default for StableTime {
-    fn default() -> Self {
-        Self::All(SignedDuration::ZERO)
-    }
-}
-
-impl StableTime {
-    /// Returns the time, whichever containers it applies to.
-    pub fn duration(self) -> SignedDuration {
-        let (Self::WithoutProbe(time) | Self::All(time)) = self;
-        time
-    }
-
-    /// Returns true if the pods of this object have to be read even if it is ready.
-    pub(crate) fn applies_to(self, live: &Value) -> bool {
-        (rules::KindRules::of(kind(live)).is_long_running)(live) && self.duration().is_positive()
-    }
-
-    fn covers(self, container: Container<'_>) -> bool {
-        container.is_long_running && (matches!(self, Self::All(_)) || !container.has_probe("readinessProbe"))
-    }
-}
 
 /// Reason why a ready workload is not healthy before a time.
 struct Doubt {
@@ -63,8 +34,7 @@ struct Doubt {
 
 /// Returns the health of a ready workload with these pods.
 pub(super) fn require_stability(ready: Assessment, pods: &[&Value], data: &PodData<'_>) -> Assessment {
-    let running: Vec<&Value> =
-        pods.iter().copied().filter(|pod| !is_terminating(pod) && !pods::has_ended(pod)).collect();
+    let running: Vec<&Value> = pods.iter().copied().filter(|pod| !is_terminating(pod) && !has_ended(pod)).collect();
     let containers = running.iter().flat_map(|pod| list_containers(pod)).filter(|c| data.stable_time.covers(*c));
     let evictions = pods.iter().filter_map(|pod| doubt_eviction(pod, &running));
     let doubts = containers.map(|container| doubt_container(container, data)).chain(evictions);

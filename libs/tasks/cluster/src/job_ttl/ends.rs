@@ -10,12 +10,14 @@ use std::{
 use schema::kinds::Kind;
 use serde_json::Value;
 
+use super::finished_jobs::FinishedJobs;
 use crate::{
-    Session,
     api::{Accept, Call, Error, WatchEvents, collection_path},
     desired::DesiredObject,
     health::{Assessment, Phase},
+    parent::Parents,
     records::{ApplyRecords, JobRecord, MissingEnd, TaskNamespace, job_record_key},
+    task_api::TaskApi,
     view,
 };
 
@@ -43,7 +45,15 @@ pub(crate) enum JobEnds {
     Discard,
 }
 
-impl Session {
+/// Finds out how deleted Jobs ended.
+pub(crate) struct JobEndFinder {
+    pub cluster: TaskApi,
+    pub parents: Parents,
+    pub finished_jobs: FinishedJobs,
+    pub jobs_version: u64,
+}
+
+impl JobEndFinder {
     /// Finds the ends of Jobs: of existing Jobs before their TTL deletes them, and of the revision's deleted Jobs.
     ///
     /// # Errors
@@ -64,7 +74,7 @@ impl Session {
             let gone = wanted.filter(|desired| !jobs.contains_key(&desired.object));
             let has_changed = self.record_deleted_jobs(gone, &mut task_namespace.records).await? || ended;
             if has_changed && job_ends == JobEnds::Save {
-                self.save_records(&task_namespace.parent, &task_namespace.records).await?;
+                self.parents.save_records(&task_namespace.parent, &task_namespace.records).await?;
             }
         }
         Ok(())
@@ -137,14 +147,14 @@ impl Session {
         }
         let job = Kind::Job.definition();
         let (selector, version, seconds) =
-            (self.task.selector(), version.to_string(), REPLAY_TIMEOUT.as_secs().to_string());
+            (self.cluster.task.selector(), version.to_string(), REPLAY_TIMEOUT.as_secs().to_string());
         let query = [
             ("labelSelector", selector.as_str()),
             ("watch", "true"),
             ("resourceVersion", &version),
             ("timeoutSeconds", &seconds),
         ];
-        match self.api.open_stream(&Call::get(&collection_path(job, namespace), &query, Accept::Object)).await {
+        match self.cluster.api.open_stream(&Call::get(&collection_path(job, namespace), &query, Accept::Object)).await {
             Ok(body) => Ok(Some(WatchEvents::from_body(body))),
             Err(error) if error.refusal().is_some() => Ok(None),
             Err(error) => Err(error),
@@ -162,7 +172,7 @@ impl Session {
     pub(crate) async fn list_job_events(&self, desired: &DesiredObject) -> Result<Vec<Value>, Error> {
         let path = format!("/api/v1/namespaces/{}/events", desired.object.namespace);
         let about = format!("involvedObject.kind=Job,involvedObject.name={}", desired.object.name);
-        match self.api.send(&Call::get(&path, &[("fieldSelector", &about)], Accept::Object)).await {
+        match self.cluster.api.send(&Call::get(&path, &[("fieldSelector", &about)], Accept::Object)).await {
             Ok(mut response) => Ok(response.body["items"].as_array_mut().map(std::mem::take).unwrap_or_default()),
             Err(error) if error.refusal().is_some() => Ok(vec![]),
             Err(error) => Err(error),

@@ -7,14 +7,16 @@ use domain::Problem;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
+use super::ends::JobEndFinder;
 use super::ends::parse_event_reason;
 use crate::{
-    Session, StepError,
+    StepError,
     api::{Accept, object_path},
     desired::{DesiredObject, ObjectPair},
     jobs::find_job_limit_problem,
     parent,
     records::{ApplyRecords, Intents, JobRecord, TaskNamespace, job_record_key, read_intents},
+    task_api::TaskApi,
     view,
 };
 
@@ -54,7 +56,14 @@ const EVENT_TIME_TOLERANCE: SignedDuration = SignedDuration::from_secs(10);
 /// Largest difference between the clocks of two replicas.
 const CLOCK_TOLERANCE: SignedDuration = SignedDuration::from_secs(10);
 
-impl Session {
+/// Finds the Jobs that have to run, and the earlier runs of the others.
+pub(crate) struct JobIntents {
+    pub cluster: TaskApi,
+    pub job_ends: JobEndFinder,
+    pub is_first_revision: bool,
+}
+
+impl JobIntents {
     /// Returns the Jobs with a TTL that this apply may create, by namespace.
     ///
     /// # Errors
@@ -108,8 +117,8 @@ impl Session {
     }
 
     async fn read_parent_records(&self, namespace: &str) -> Result<ParentRecords, StepError> {
-        let path = object_path(parent::kind(), namespace, &self.task.manager());
-        let parent = self.get_object(&path, Accept::Object).await?;
+        let path = object_path(parent::kind(), namespace, &self.cluster.task.manager());
+        let parent = self.cluster.get_object(&path, Accept::Object).await?;
         Ok(parent
             .map(|p| ParentRecords { records: ApplyRecords::read(&p), intents: read_intents(&p) })
             .unwrap_or_default())
@@ -146,7 +155,7 @@ impl Session {
         began: Timestamp,
         records: &ApplyRecords,
     ) -> Result<Option<JobRecord>, StepError> {
-        let listed = self.list_job_events(desired).await?;
+        let listed = self.job_ends.list_job_events(desired).await?;
         let is_about_this_run = |event: &&Value| {
             first_seen(event).is_some_and(|at| at >= began - EVENT_TIME_TOLERANCE)
                 && !records.has_job(view::text(event, "/involvedObject/uid"))

@@ -21,6 +21,7 @@ use schema::kinds::Kind;
 use serde_json::Value;
 use tokio::{sync::Notify, time::timeout};
 
+use super::selection::find_selected_pods;
 use super::{
     LogError, LogOptions, LogSource, MAX_CONTAINERS, describe_skipped,
     followed_container::{ContainerState, FollowedContainer},
@@ -28,9 +29,11 @@ use super::{
     selection::{PodFilter, PodSelection},
 };
 use crate::{
-    Session, StepError,
+    StepError,
     api::Api,
+    check::Checker,
     health::{MISSING, WAITING, find_pod_problem},
+    task_api::TaskApi,
     view,
 };
 
@@ -60,7 +63,8 @@ struct ListedPods {
 
 /// Lists the selected pods repeatedly.
 struct PodLister {
-    session: Session,
+    cluster: TaskApi,
+    checker: Checker,
     selection: PodSelection,
     /// Notified when a log has ended.
     log_ended: Arc<Notify>,
@@ -84,15 +88,16 @@ struct LogFollower {
 
 /// Returns the lines of the selected pods until no more are expected. `pods` are the pods that exist now.
 pub(super) fn follow_logs(
-    session: Session,
+    cluster: TaskApi,
+    checker: Checker,
     selection: PodSelection,
     options: &LogOptions,
     pods: &[Value],
 ) -> BoxStream<'static, Bytes> {
-    let mut follower = LogFollower::new(session.api.clone(), options.clone());
+    let mut follower = LogFollower::new(cluster.api.clone(), options.clone());
     let skipped = follower.open_logs(pods, Some(options.tail));
     let log_ended = follower.log_ended.clone();
-    let lister = PodLister { session, selection, log_ended, backoff: LIST_BACKOFF, version: 0 };
+    let lister = PodLister { cluster, checker, selection, log_ended, backoff: LIST_BACKOFF, version: 0 };
     let lists =
         stream::unfold(lister, |mut lister| async move { Some((Event::Listed(lister.list_pods().await), lister)) });
     follower.events.push(lists.boxed());
@@ -106,7 +111,7 @@ impl PodLister {
         tokio::time::sleep(MIN_LIST_INTERVAL).await;
         let rest = self.backoff.next_pause().saturating_sub(MIN_LIST_INTERVAL);
         let has_log_ended = timeout(rest, self.log_ended.notified()).await.is_ok();
-        let listed = self.session.list_followed_pods(&self.selection).await?;
+        let listed = self.list_followed_pods().await?;
         let version = listed.pods.iter().map(view::resource_version).max().unwrap_or_default();
         if has_log_ended || version != self.version {
             self.backoff.reset();
@@ -114,22 +119,20 @@ impl PodLister {
         self.version = version;
         Ok(listed)
     }
-}
 
-impl Session {
-    async fn list_followed_pods(&self, selection: &PodSelection) -> Result<ListedPods, StepError> {
-        let pods = self.find_selected_pods(selection).await?;
+    async fn list_followed_pods(&self) -> Result<ListedPods, StepError> {
+        let pods = find_selected_pods(&self.cluster, &self.selection).await?;
         let has_ended = |pod: &Value| matches!(view::text(pod, "/status/phase"), "Succeeded" | "Failed");
-        let are_last = pods.iter().all(has_ended) && !self.expects_pods(selection).await?;
+        let are_last = pods.iter().all(has_ended) && !self.expects_pods().await?;
         Ok(ListedPods { pods, are_last })
     }
 
     /// Returns true if the selected objects may still get pods. A pod that was selected by its name gets no successor.
-    async fn expects_pods(&self, selection: &PodSelection) -> Result<bool, StepError> {
-        if matches!(selection.filter, PodFilter::Name(_)) {
+    async fn expects_pods(&self) -> Result<bool, StepError> {
+        if matches!(self.selection.filter, PodFilter::Name(_)) {
             return Ok(false);
         }
-        let objects = self.read_health(selection.objects.clone()).await?;
+        let objects = self.checker.read_health(self.selection.objects.clone()).await?;
         Ok(objects.is_some_and(|objects| may_get_pods(&objects)))
     }
 }

@@ -5,8 +5,10 @@ use serde_json::Value;
 
 use super::LogOptions;
 use crate::{
-    Session, StepError,
+    StepError,
     desired::{DesiredObject, desired_objects},
+    owned_pods::find_pods,
+    task_api::TaskApi,
     view,
 };
 
@@ -68,20 +70,18 @@ impl PodSelection {
     }
 }
 
-impl Session {
-    /// Returns the selected pods.
-    pub(super) async fn find_selected_pods(&self, selection: &PodSelection) -> Result<Vec<Value>, StepError> {
-        let objects: Vec<_> = selection.objects.iter().collect();
-        let namespaces = || objects.iter().map(|desired| desired.object.namespace.clone()).collect();
-        match &selection.filter {
-            PodFilter::All => self.list_pods(namespaces()).await,
-            PodFilter::Name(name) => {
-                let mut pods = self.list_pods(namespaces()).await?;
-                pods.retain(|pod| view::text(pod, "/metadata/name") == name);
-                Ok(pods)
-            }
-            PodFilter::OfObjects => Ok(self.find_pods(&objects).await?.into_iter().flatten().collect()),
+/// Returns the selected pods.
+pub(super) async fn find_selected_pods(cluster: &TaskApi, selection: &PodSelection) -> Result<Vec<Value>, StepError> {
+    let objects: Vec<_> = selection.objects.iter().collect();
+    let namespaces = || objects.iter().map(|desired| desired.object.namespace.clone()).collect();
+    match &selection.filter {
+        PodFilter::All => cluster.list_pods(namespaces()).await,
+        PodFilter::Name(name) => {
+            let mut pods = cluster.list_pods(namespaces()).await?;
+            pods.retain(|pod| view::text(pod, "/metadata/name") == name);
+            Ok(pods)
         }
+        PodFilter::OfObjects => Ok(find_pods(cluster, &objects).await?.into_iter().flatten().collect()),
     }
 }
 

@@ -8,7 +8,8 @@ use crate::{ObjectRef, Problem};
 
 /// Effects of applying a revision.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
-pub struct Plan<K = ChangeKind> {
+#[schema(as = Plan)]
+pub struct DryRunResult<K = ChangeKind> {
     /// One change per object, in the order of the revision. Deletions come last.
     #[serde(default, rename = "objects")]
     #[schema(value_type = Vec<Change>, required = true)]
@@ -19,7 +20,7 @@ pub struct Plan<K = ChangeKind> {
     pub problems: Vec<Problem>,
 }
 
-impl<K> Default for Plan<K> {
+impl<K> Default for DryRunResult<K> {
     fn default() -> Self {
         Self { changes: vec![], problems: vec![] }
     }

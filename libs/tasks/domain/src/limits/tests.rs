@@ -18,7 +18,6 @@ fn every_limit_is_documented() {
         ("problems listed in one answer, errors first", MAX_REPORTED_PROBLEMS.to_string()),
         ("message of one problem", format!("{MAX_PROBLEM_MESSAGE_BYTES} bytes")),
         ("`Idempotency-Key`", format!("{MAX_IDEMPOTENCY_KEY_BYTES} bytes")),
-        ("message between services", format!("{} KiB", MAX_MESSAGE_BYTES >> 10)),
     ] {
         let row = format!("| {limited} | {limit} |");
         assert!(DOCUMENT.lines().any(|line| line == row), "task-states.md lacks {row}");

@@ -3,7 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use super::{MANAGER, Memory, Plan, View, new_condition, parse_time, pods};
+use super::{MANAGER, Memory, Reconciliation, View, new_condition, parse_time, pods};
 use crate::{
     api::{Call, Verb, format_time},
     json::{at, int, items, put, text},
@@ -19,8 +19,8 @@ const TOLERANCE: f64 = 0.1;
 /// Seconds for which a lower recommendation must hold.
 const DOWN_WINDOW: i64 = 300;
 
-pub(super) fn reconcile(view: View, key: &Key, object: &Value, memory: &mut Memory) -> Plan {
-    let mut plan = Plan::default();
+pub(super) fn reconcile(view: View, key: &Key, object: &Value, memory: &mut Memory) -> Reconciliation {
+    let mut plan = Reconciliation::default();
     let uid = text(object, "metadata.uid");
     let next = memory.evaluated.get(uid).map(|last| *last + SYNC_PERIOD);
     if let Some(next) = next.filter(|next| *next > view.now()) {

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Plan, View, find_condition, is_terminating, pods, remove_finalizer};
+use super::{Reconciliation, View, find_condition, is_terminating, pods, remove_finalizer};
 use crate::{
     api::{Call, PROTECTION_FINALIZER, Verb},
     json::{at, items, put, text},
@@ -26,8 +26,8 @@ pub(super) fn claims_of_pod(pod: &Value) -> impl Iterator<Item = &str> {
     names.filter(|name| !name.is_empty())
 }
 
-pub(super) fn reconcile(view: View, key: &Key, claim: &Value) -> Plan {
-    let mut plan = Plan::default();
+pub(super) fn reconcile(view: View, key: &Key, claim: &Value) -> Reconciliation {
+    let mut plan = Reconciliation::default();
     let mut users = view
         .store
         .list(resource_of_kind("Pod"), &key.namespace)
@@ -47,7 +47,7 @@ pub(super) fn reconcile(view: View, key: &Key, claim: &Value) -> Plan {
     plan
 }
 
-fn bind_claim(plan: &mut Plan, key: &Key, claim: &Value) {
+fn bind_claim(plan: &mut Reconciliation, key: &Key, claim: &Value) {
     let mut new = claim.clone();
     put(&mut new, "spec.volumeName", format!("pvc-{}", text(claim, "metadata.uid")));
     let capacity = at(claim, "spec.resources.requests").clone();

@@ -6,7 +6,9 @@ use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use schema::cron::Schedule;
 use serde_json::{Value, json};
 
-use super::{MANAGER, Plan, View, controller_reference, delete_object, is_condition_true, is_terminating, parse_time};
+use super::{
+    MANAGER, Reconciliation, View, controller_reference, delete_object, is_condition_true, is_terminating, parse_time,
+};
 use crate::{
     api::{Call, Verb, format_time},
     json::{at, flag, int, put, text},
@@ -16,8 +18,8 @@ use crate::{
 
 type Jobs<'a> = Vec<(&'a Key, &'a Arc<Value>)>;
 
-pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Plan {
-    let mut plan = Plan::default();
+pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation {
+    let mut plan = Reconciliation::default();
     if is_terminating(object) {
         return plan;
     }
@@ -72,7 +74,12 @@ fn find_due(view: View, object: &Value, last: Option<Timestamp>) -> Option<(Opti
     Some((due, next))
 }
 
-fn start_job(plan: &mut Plan, (key, object): (&Key, &Value), active: &Jobs, due: Timestamp) -> Option<Timestamp> {
+fn start_job(
+    plan: &mut Reconciliation,
+    (key, object): (&Key, &Value),
+    active: &Jobs,
+    due: Timestamp,
+) -> Option<Timestamp> {
     match text(object, "spec.concurrencyPolicy") {
         "Forbid" if !active.is_empty() => return None,
         "Replace" => active.iter().for_each(|(key, job)| plan.push_call(delete_object(key, job))),
@@ -91,7 +98,7 @@ fn start_job(plan: &mut Plan, (key, object): (&Key, &Value), active: &Jobs, due:
     Some(due)
 }
 
-fn delete_old_jobs(plan: &mut Plan, object: &Value, jobs: &Jobs) {
+fn delete_old_jobs(plan: &mut Reconciliation, object: &Value, jobs: &Jobs) {
     for (kind, field) in [("Complete", "spec.successfulJobsHistoryLimit"), ("Failed", "spec.failedJobsHistoryLimit")] {
         let mut finished: Jobs =
             jobs.iter().filter(|(_, job)| is_condition_true(job, kind) && !is_terminating(job)).copied().collect();

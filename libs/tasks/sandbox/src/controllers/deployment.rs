@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::{MANAGER, Plan, View, controller_reference, delete_object, is_terminating, pods};
+use super::{MANAGER, Reconciliation, View, controller_reference, delete_object, is_terminating, pods};
 use crate::{
     api::{Call, Verb},
     json::{as_map, at, flag, get_or_insert, int, put, text},
@@ -21,8 +21,8 @@ const REVISION_ANNOTATION: &str = "deployment.kubernetes.io/revision";
 
 type ReplicaSet<'a> = (&'a Key, &'a Arc<Value>);
 
-pub(super) fn reconcile(view: View, key: &Key, deployment: &Value) -> Plan {
-    let mut plan = Plan::default();
+pub(super) fn reconcile(view: View, key: &Key, deployment: &Value) -> Reconciliation {
+    let mut plan = Reconciliation::default();
     if is_terminating(deployment) {
         return plan;
     }
@@ -44,7 +44,7 @@ pub(super) fn reconcile(view: View, key: &Key, deployment: &Value) -> Plan {
 }
 
 /// Takes the next step of a rollout: creates, updates or scales ReplicaSets, and deletes old ones.
-fn roll_out(plan: &mut Plan, key: &Key, deployment: &Value, newest: Option<ReplicaSet>, old: &[ReplicaSet]) {
+fn roll_out(plan: &mut Reconciliation, key: &Key, deployment: &Value, newest: Option<ReplicaSet>, old: &[ReplicaSet]) {
     let revision = newest_revision(newest, old);
     let is_current =
         |set: &Value| revision_of(set) == revision && min_ready_seconds(set) == min_ready_seconds(deployment);
@@ -157,7 +157,7 @@ fn total_replicas(sets: &[ReplicaSet]) -> i64 {
 }
 
 /// Scales the newest ReplicaSet up and the old ones down, as far as the strategy allows.
-fn scale_replica_sets(plan: &mut Plan, deployment: &Value, (key, newest): ReplicaSet, old: &[ReplicaSet]) {
+fn scale_replica_sets(plan: &mut Reconciliation, deployment: &Value, (key, newest): ReplicaSet, old: &[ReplicaSet]) {
     let wanted = int(deployment, "spec.replicas", 1);
     let (current, old_replicas) = (int(newest, "spec.replicas", 0), total_replicas(old));
     let old_pods: i64 = old.iter().map(|(_, set)| int(set, "status.replicas", 0)).sum();
@@ -177,7 +177,7 @@ fn scale_replica_sets(plan: &mut Plan, deployment: &Value, (key, newest): Replic
 }
 
 /// Scales old ReplicaSets down as far as `maxUnavailable` allows, unavailable pods first.
-fn scale_down_old(plan: &mut Plan, deployment: &Value, newest: &Value, old: &[ReplicaSet]) {
+fn scale_down_old(plan: &mut Reconciliation, deployment: &Value, newest: &Value, old: &[ReplicaSet]) {
     let size = |set: &Value| int(set, "spec.replicas", 0);
     let available = |set: &Value| int(set, "status.availableReplicas", 0);
     let min_available = int(deployment, "spec.replicas", 1) - max_unavailable(deployment);
@@ -197,14 +197,14 @@ fn scale_down_old(plan: &mut Plan, deployment: &Value, newest: &Value, old: &[Re
 }
 
 /// Scales a paused Deployment without creating pods from a changed template.
-fn scale_paused(plan: &mut Plan, deployment: &Value, sets: &[ReplicaSet]) {
+fn scale_paused(plan: &mut Reconciliation, deployment: &Value, sets: &[ReplicaSet]) {
     let mut active = sets.iter().filter(|(_, set)| int(set, "spec.replicas", 0) > 0);
     if let (Some((key, set)), None) = (active.next(), active.next()) {
         resize_replica_set(plan, key, set, int(deployment, "spec.replicas", 1));
     }
 }
 
-fn resize_replica_set(plan: &mut Plan, key: &Key, set: &Arc<Value>, size: i64) {
+fn resize_replica_set(plan: &mut Reconciliation, key: &Key, set: &Arc<Value>, size: i64) {
     if int(set, "spec.replicas", 0) != size {
         let mut new = Value::clone(set);
         put(&mut new, "spec.replicas", size);
@@ -213,7 +213,7 @@ fn resize_replica_set(plan: &mut Plan, key: &Key, set: &Arc<Value>, size: i64) {
 }
 
 /// Deletes the oldest ReplicaSets without pods, if there are more than `revisionHistoryLimit`.
-fn delete_old_replica_sets(plan: &mut Plan, deployment: &Value, old: &[ReplicaSet]) {
+fn delete_old_replica_sets(plan: &mut Reconciliation, deployment: &Value, old: &[ReplicaSet]) {
     let keep = usize::try_from(int(deployment, "spec.revisionHistoryLimit", 10)).unwrap_or(0);
     let idle = |set: &Value| int(set, "spec.replicas", 0) == 0 && int(set, "status.replicas", 0) == 0;
     let mut idle: Vec<ReplicaSet> = old.iter().filter(|(_, set)| idle(set) && !is_terminating(set)).copied().collect();

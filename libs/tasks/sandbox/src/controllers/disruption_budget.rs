@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::{Plan, View, new_condition, pods};
+use super::{Reconciliation, View, new_condition, pods};
 use crate::{
     json::{at, int},
     store::Key,
@@ -12,8 +12,8 @@ use crate::{
 /// Seconds after which the status is computed again. Changes of pods do not trigger that.
 const SYNC_PERIOD_SECONDS: i64 = 15;
 
-pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Plan {
-    let mut plan = Plan::default();
+pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation {
+    let mut plan = Reconciliation::default();
     let selected = pods::select_pods(view, &key.namespace, at(object, "spec.selector"));
     let healthy = i64::try_from(selected.iter().filter(|pod| pods::is_ready(pod)).count()).unwrap_or(0);
     let expected = i64::try_from(selected.len()).unwrap_or(0);

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use jiff::SignedDuration;
 use serde_json::Value;
 
-use super::{MANAGER, Plan, View, delete_object, is_terminating, owner_key, parse_time, remove_finalizer, time_after};
+use super::{
+    MANAGER, Reconciliation, View, delete_object, is_terminating, owner_key, parse_time, remove_finalizer, time_after,
+};
 use crate::{
     api::{Call, DeleteOptions, FOREGROUND, ORPHAN, Propagation, Verb},
     json::{at, flag, items, put, text},
@@ -15,7 +17,7 @@ use crate::{
 const OWNERS: &str = "metadata.ownerReferences";
 
 /// Plans the garbage collector's work on an object. Returns `None` if the object's own controller should run.
-pub(super) fn collect_garbage(view: View, key: &Key, object: &Arc<Value>) -> Option<Plan> {
+pub(super) fn collect_garbage(view: View, key: &Key, object: &Arc<Value>) -> Option<Reconciliation> {
     let has = |finalizer: &str| items(object, "metadata.finalizers").iter().any(|f| f == finalizer);
     if is_terminating(object) && has(ORPHAN) {
         return Some(orphan_dependents(view, key, object));
@@ -29,11 +31,11 @@ pub(super) fn collect_garbage(view: View, key: &Key, object: &Arc<Value>) -> Opt
     check_owners(view, key, object)
 }
 
-fn orphan_dependents(view: View, key: &Key, object: &Value) -> Plan {
+fn orphan_dependents(view: View, key: &Key, object: &Value) -> Reconciliation {
     let uid = text(object, "metadata.uid");
     let freed = view.store.dependents(uid).into_iter().map(|(key, object)| remove_owners(key, object, &[uid]));
     let calls = freed.chain(remove_finalizer(key, object, ORPHAN)).collect();
-    Plan { calls, next_run: None }
+    Reconciliation { calls, next_run: None }
 }
 
 fn remove_owners(key: &Key, object: &Value, uids: &[&str]) -> Call {
@@ -45,18 +47,19 @@ fn remove_owners(key: &Key, object: &Value, uids: &[&str]) -> Call {
 }
 
 /// Deletes all dependents, then waits for those that block the deletion.
-fn delete_dependents(view: View, key: &Key, object: &Value) -> Option<Plan> {
+fn delete_dependents(view: View, key: &Key, object: &Value) -> Option<Reconciliation> {
     let uid = text(object, "metadata.uid");
     let dependents = view.store.dependents(uid);
     let blocks = |o: &Value| items(o, OWNERS).iter().any(|r| text(r, "uid") == uid && flag(r, "blockOwnerDeletion"));
     if !dependents.iter().any(|(_, o)| blocks(o)) {
-        return remove_finalizer(key, object, FOREGROUND).map(|call| Plan { calls: vec![call], next_run: None });
+        return remove_finalizer(key, object, FOREGROUND)
+            .map(|call| Reconciliation { calls: vec![call], next_run: None });
     }
     let alive = dependents.iter().filter(|(_, o)| !is_terminating(o));
     let calls: Vec<_> = alive.map(|(key, o)| delete_with(key, o, Propagation::Foreground)).collect();
     // All dependents are being deleted. Returns `None`, because a Job's pods need the Job's controller to remove their
     // finalizer.
-    (!calls.is_empty()).then_some(Plan { calls, next_run: None })
+    (!calls.is_empty()).then_some(Reconciliation { calls, next_run: None })
 }
 
 fn delete_with(key: &Key, object: &Value, propagation: Propagation) -> Call {
@@ -84,7 +87,7 @@ pub(crate) fn find_orphans(store: &Store, write: &Write) -> Vec<Key> {
     is_orphan.then(|| write.key.clone()).into_iter().collect()
 }
 
-fn check_owners(view: View, key: &Key, object: &Value) -> Option<Plan> {
+fn check_owners(view: View, key: &Key, object: &Value) -> Option<Reconciliation> {
     let gone = find_lost_owners(view.store, key, object);
     if gone.is_empty() {
         return None;
@@ -94,12 +97,12 @@ fn check_owners(view: View, key: &Key, object: &Value) -> Option<Plan> {
     } else {
         remove_owners(key, object, &gone)
     };
-    Some(Plan { calls: vec![call], next_run: None })
+    Some(Reconciliation { calls: vec![call], next_run: None })
 }
 
 /// Deletes an event an hour after its last repetition.
-pub(super) fn expire_event(view: View, key: &Key, object: &Value) -> Plan {
-    let mut plan = Plan::default();
+pub(super) fn expire_event(view: View, key: &Key, object: &Value) -> Reconciliation {
+    let mut plan = Reconciliation::default();
     let times = ["metadata.creationTimestamp", "lastTimestamp"].map(|field| parse_time(object, field));
     let Some(last) = times.into_iter().flatten().max() else { return plan };
     let end = time_after(last, SignedDuration::from_hours(1));

@@ -6,7 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use super::{
-    MANAGER, Plan, View, delete_object, is_condition_true, is_terminating, new_condition, parse_time, pods,
+    MANAGER, Reconciliation, View, delete_object, is_condition_true, is_terminating, new_condition, parse_time, pods,
     remove_finalizer, time_after,
 };
 use crate::{
@@ -32,8 +32,8 @@ struct PodResults<'a> {
     last_failure: Option<Timestamp>,
 }
 
-pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Plan {
-    let mut plan = Plan::default();
+pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation {
+    let mut plan = Reconciliation::default();
     if is_terminating(object) {
         release_pods(view, &mut plan, object);
         return plan;
@@ -61,7 +61,7 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Plan {
 }
 
 /// Removes the finalizers of a Job's pods that are deleted or counted.
-fn release_pods(view: View, plan: &mut Plan, object: &Value) {
+fn release_pods(view: View, plan: &mut Reconciliation, object: &Value) {
     for (key, pod) in view.controlled_objects("Pod", text(object, "metadata.uid")) {
         let counted = is_condition_true(object, "Complete") || is_condition_true(object, "Failed");
         if is_terminating(pod) || is_terminating(object) || (counted && pods::has_ended(pod)) {
@@ -71,7 +71,7 @@ fn release_pods(view: View, plan: &mut Plan, object: &Value) {
 }
 
 /// Deletes a finished Job after its time to live.
-fn expire_job(view: View, plan: &mut Plan, key: &Key, object: &Value) {
+fn expire_job(view: View, plan: &mut Reconciliation, key: &Key, object: &Value) {
     let ended = items(object, "status.conditions").iter().filter_map(|c| parse_time(c, "lastTransitionTime")).max();
     let Some((ttl, ended)) = at(object, "spec.ttlSecondsAfterFinished").as_i64().zip(ended) else { return };
     let due = time_after(ended, SignedDuration::from_secs(ttl));
@@ -191,7 +191,7 @@ fn find_end(view: View, object: &Value, results: &PodResults) -> Option<(&'stati
 /// Sets the interim condition while pods are left, then the final one.
 fn finish_job(
     view: View,
-    plan: &mut Plan,
+    plan: &mut Reconciliation,
     object: &Value,
     results: &PodResults,
     (kind, reason, message): (&str, &str, &str),
@@ -219,7 +219,13 @@ fn finish_job(
     status["conditions"] = conditions.into();
 }
 
-fn continue_job(view: View, plan: &mut Plan, owner: (&Key, &Value), results: &PodResults, status: &mut Value) {
+fn continue_job(
+    view: View,
+    plan: &mut Reconciliation,
+    owner: (&Key, &Value),
+    results: &PodResults,
+    status: &mut Value,
+) {
     let object = owner.1;
     let suspended = flag(object, "spec.suspend");
     if suspended || super::find_condition(object, "Suspended").is_some() {
@@ -249,7 +255,7 @@ fn continue_job(view: View, plan: &mut Plan, owner: (&Key, &Value), results: &Po
     create_pods(view, plan, owner, results);
 }
 
-fn create_pods(view: View, plan: &mut Plan, owner: (&Key, &Value), results: &PodResults) {
+fn create_pods(view: View, plan: &mut Reconciliation, owner: (&Key, &Value), results: &PodResults) {
     let (key, object) = owner;
     let left = at(object, "spec.completions").as_i64().map_or(i64::MAX, |c| c - results.succeeded);
     let left = if at(object, "spec.completions").is_null() && results.succeeded > 0 { 0 } else { left };

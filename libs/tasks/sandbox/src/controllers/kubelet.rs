@@ -7,7 +7,7 @@ use schema::image::find_image_fault;
 use serde_json::{Value, json};
 
 use super::{
-    KUBELET, Memory, Plan, SIMULATED, View, claims, is_terminating, new_condition, pods, report_event,
+    KUBELET, Memory, Reconciliation, SIMULATED, View, claims, is_terminating, new_condition, pods, report_event,
     stages::{self, Effect, Outcome, PodState, Stage},
     time_after,
 };
@@ -34,8 +34,8 @@ fn pod_state(pod: &Value) -> PodState {
     }
 }
 
-pub(super) fn reconcile(view: View, key: &Key, pod: &Value, memory: &mut Memory) -> Plan {
-    let mut plan = Plan::default();
+pub(super) fn reconcile(view: View, key: &Key, pod: &Value, memory: &mut Memory) -> Reconciliation {
+    let mut plan = Reconciliation::default();
     let (state, outcome) = (pod_state(pod), stages::requested_outcome(pod));
     let Some(stage) = stages::next_stage(state, outcome, stages::ends_by_itself(pod)) else { return plan };
     let uid = text(pod, "metadata.uid");
@@ -62,7 +62,7 @@ pub(super) fn reconcile(view: View, key: &Key, pod: &Value, memory: &mut Memory)
     plan
 }
 
-fn enter_stage(view: View, plan: &mut Plan, (key, pod): (&Key, &Value), stage: &Stage, outcome: Outcome) {
+fn enter_stage(view: View, plan: &mut Reconciliation, (key, pod): (&Key, &Value), stage: &Stage, outcome: Outcome) {
     match stage.effect {
         Effect::Gone => {
             let deletion = DeleteOptions {
@@ -90,7 +90,7 @@ fn restart_count(pod: &Value) -> i64 {
 }
 
 /// Updates the pod's status if it differs.
-fn update_status(plan: &mut Plan, key: &Key, pod: &Value, fields: &[(&str, Value)], conditions: Vec<Value>) {
+fn update_status(plan: &mut Reconciliation, key: &Key, pod: &Value, fields: &[(&str, Value)], conditions: Vec<Value>) {
     let mut new = pod.clone();
     let mut kept: Vec<Value> = items(pod, "status.conditions").to_vec();
     kept.retain(|c| conditions.iter().all(|n| text(n, "type") != text(c, "type")));
@@ -103,7 +103,7 @@ fn update_status(plan: &mut Plan, key: &Key, pod: &Value, fields: &[(&str, Value
     }
 }
 
-fn bind_pod(view: View, plan: &mut Plan, key: &Key, pod: &Value) {
+fn bind_pod(view: View, plan: &mut Reconciliation, key: &Key, pod: &Value) {
     if !items(pod, "spec.schedulingGates").is_empty() {
         let reason = ("SchedulingGated", "Scheduling is blocked due to non-empty scheduling gates");
         let condition = new_condition(pod, "PodScheduled", "False", reason, view.now());
@@ -127,11 +127,11 @@ fn bind_pod(view: View, plan: &mut Plan, key: &Key, pod: &Value) {
     plan.push_call(bind);
 }
 
-fn mark_unschedulable(view: View, plan: &mut Plan, key: &Key, pod: &Value) {
+fn mark_unschedulable(view: View, plan: &mut Reconciliation, key: &Key, pod: &Value) {
     wait_for_node(view, plan, key, pod, "0/1 nodes are available: the pod's annotation says so");
 }
 
-fn wait_for_node(view: View, plan: &mut Plan, key: &Key, pod: &Value, message: &str) {
+fn wait_for_node(view: View, plan: &mut Reconciliation, key: &Key, pod: &Value, message: &str) {
     if super::find_condition(pod, "PodScheduled").is_none() {
         plan.push_call(report_event(view, (key, pod), "Warning", ("FailedScheduling", message), "default-scheduler"));
     }
@@ -204,7 +204,7 @@ fn readiness_conditions(view: View, pod: &Value, ready: bool, reason: &str) -> V
     conditions
 }
 
-fn set_waiting(view: View, plan: &mut Plan, (key, pod): (&Key, &Value), (reason, message): (&str, &str)) {
+fn set_waiting(view: View, plan: &mut Reconciliation, (key, pod): (&Key, &Value), (reason, message): (&str, &str)) {
     let state = json!({"waiting": {"reason": reason, "message": format!("{message} {SIMULATED}")}});
     if items(pod, "status.containerStatuses").iter().all(|s| at(s, "state") != &state) {
         let kind = match reason {
@@ -225,7 +225,7 @@ fn set_waiting(view: View, plan: &mut Plan, (key, pod): (&Key, &Value), (reason,
 }
 
 /// Sets the status of running containers. Containers that crash at once are never ready.
-fn set_running(view: View, plan: &mut Plan, key: &Key, pod: &Value, ready: bool) {
+fn set_running(view: View, plan: &mut Reconciliation, key: &Key, pod: &Value, ready: bool) {
     let now = format_time(view.now());
     let is_restart = pod_state(pod) == PodState::BackOff;
     let restarts = restart_count(pod) + i64::from(is_restart);
@@ -254,7 +254,7 @@ fn set_running(view: View, plan: &mut Plan, key: &Key, pod: &Value, ready: bool)
 }
 
 /// Sets the status of ended containers: the pod is over, or restarts them after a back-off.
-fn set_ended(view: View, plan: &mut Plan, (key, pod): (&Key, &Value), (code, reason): (i64, &str)) {
+fn set_ended(view: View, plan: &mut Reconciliation, (key, pod): (&Key, &Value), (code, reason): (i64, &str)) {
     let now = format_time(view.now());
     let started = items(pod, "status.containerStatuses").first().map(|s| text(s, "state.running.startedAt").to_owned());
     let terminated = json!({"terminated": {

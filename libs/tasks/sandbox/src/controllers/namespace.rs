@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{MANAGER, Plan, View, delete_object, is_terminating};
+use super::{MANAGER, Reconciliation, View, delete_object, is_terminating};
 use crate::{
     api::{Call, Verb},
     json::{items, put},
@@ -10,11 +10,11 @@ use crate::{
     store::Key,
 };
 
-pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Plan {
+pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation {
     if is_terminating(object) {
         return delete_content(view, key, object);
     }
-    let mut plan = Plan::default();
+    let mut plan = Reconciliation::default();
     let mut ensure = |kind: &str, name: &str, body: Value| {
         let wanted = Key::new(resource_of_kind(kind), &key.name, name);
         if view.store.get(&wanted).is_none() {
@@ -28,8 +28,8 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Plan {
 }
 
 /// Deletes the objects in a namespace, then removes its finalizer.
-fn delete_content(view: View, key: &Key, object: &Value) -> Plan {
-    let mut plan = Plan::default();
+fn delete_content(view: View, key: &Key, object: &Value) -> Reconciliation {
+    let mut plan = Reconciliation::default();
     let mut empty = true;
     for resource in RESOURCES.iter().filter(|r| r.namespaced) {
         for (inside, object) in view.store.list(resource, &key.name) {

@@ -5,7 +5,9 @@ use std::sync::Arc;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use super::{MANAGER, Plan, View, controller_reference, find_condition, is_condition_true, is_terminating, parse_time};
+use super::{
+    MANAGER, Reconciliation, View, controller_reference, find_condition, is_condition_true, is_terminating, parse_time,
+};
 use crate::{
     api::{Call, Verb, generate_name, template_hash},
     json::{at, entries, int, put, text},
@@ -42,7 +44,12 @@ pub(super) fn select_pods<'a>(view: View<'a>, namespace: &str, selector: &Value)
 
 /// Counts the pods that have been ready for their owner's `minReadySeconds`. Also plans a reconciliation for the time
 /// at which the next pod becomes available.
-pub(super) fn count_available(view: View, plan: &mut Plan, owner: &Value, pods: &[(&Key, &Arc<Value>)]) -> i64 {
+pub(super) fn count_available(
+    view: View,
+    plan: &mut Reconciliation,
+    owner: &Value,
+    pods: &[(&Key, &Arc<Value>)],
+) -> i64 {
     let seconds = int(owner, "spec.minReadySeconds", 0);
     let available_from = |pod: &Value| -> Option<Timestamp> {
         let ready = find_condition(pod, "Ready").filter(|_| seconds > 0)?;

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{Memory, Plan, View, delete_object, is_terminating, new_condition, pods};
+use super::{Memory, Reconciliation, View, delete_object, is_terminating, new_condition, pods};
 use crate::{
     json::{at, int, text},
     store::Key,
@@ -14,8 +14,8 @@ const MAX_NEW_PODS: i64 = 500;
 /// Condition that says why pods cannot be created; Deployments copy it.
 pub(super) const FAILURE_CONDITION: &str = "ReplicaFailure";
 
-pub(super) fn reconcile(view: View, key: &Key, object: &Value, memory: &Memory) -> Plan {
-    let mut plan = Plan::default();
+pub(super) fn reconcile(view: View, key: &Key, object: &Value, memory: &Memory) -> Reconciliation {
+    let mut plan = Reconciliation::default();
     let all = view.controlled_objects("Pod", text(object, "metadata.uid"));
     let active: Vec<_> = all.iter().filter(|(_, pod)| pods::is_active(pod)).copied().collect();
     let wanted = int(object, "spec.replicas", 1);

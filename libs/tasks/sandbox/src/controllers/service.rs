@@ -2,15 +2,15 @@
 
 use serde_json::{Value, json};
 
-use super::Plan;
+use super::Reconciliation;
 use crate::{
     api::{Call, Verb, hash_text},
     json::{items, put, text},
     store::Key,
 };
 
-pub(super) fn reconcile(key: &Key, service: &Value) -> Plan {
-    let mut plan = Plan::default();
+pub(super) fn reconcile(key: &Key, service: &Value) -> Reconciliation {
+    let mut plan = Reconciliation::default();
     let needs_address = text(service, "spec.type") == "LoadBalancer";
     let has_address = !items(service, "status.loadBalancer.ingress").is_empty();
     if needs_address != has_address {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::{MANAGER, Plan, View, delete_object, is_terminating, pods};
+use super::{MANAGER, Reconciliation, View, delete_object, is_terminating, pods};
 use crate::{
     api::{Call, Verb},
     json::{as_map, at, get_or_insert, int, items, put, text},
@@ -20,8 +20,8 @@ struct Member<'a> {
     pod: &'a Arc<Value>,
 }
 
-pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Plan {
-    let mut plan = Plan::default();
+pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Reconciliation {
+    let mut plan = Reconciliation::default();
     let revision = format!("{}-{}", key.name, pods::hash_template(at(object, "spec.template")));
     let mut members: Vec<Member> = view
         .controlled_objects("Pod", text(object, "metadata.uid"))
@@ -38,7 +38,7 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value) -> Plan {
 
 /// Takes one step: pod by pod, unless pods are managed in parallel. One pod that is not ready blocks all others, and
 /// its own replacement after its template was corrected; Kubernetes documents this under "forced rollback".
-fn take_step(view: View, plan: &mut Plan, owner: (&Key, &Value), members: &[Member], revision: &str) {
+fn take_step(view: View, plan: &mut Reconciliation, owner: (&Key, &Value), members: &[Member], revision: &str) {
     let object = owner.1;
     let parallel = text(object, "spec.podManagementPolicy") == "Parallel";
     let start = int(object, "spec.ordinals.start", 0);
@@ -67,7 +67,7 @@ fn take_step(view: View, plan: &mut Plan, owner: (&Key, &Value), members: &[Memb
 }
 
 /// Deletes the outdated pod with the highest number once all pods above it are ready.
-fn replace_outdated(plan: &mut Plan, object: &Value, members: &[Member], revision: &str) {
+fn replace_outdated(plan: &mut Reconciliation, object: &Value, members: &[Member], revision: &str) {
     if text(object, "spec.updateStrategy.type") == "OnDelete" {
         return;
     }
@@ -85,7 +85,7 @@ fn replace_outdated(plan: &mut Plan, object: &Value, members: &[Member], revisio
     }
 }
 
-fn create_pod(view: View, plan: &mut Plan, owner: (&Key, &Value), ordinal: i64, revision: &str) {
+fn create_pod(view: View, plan: &mut Reconciliation, owner: (&Key, &Value), ordinal: i64, revision: &str) {
     let (key, object) = owner;
     let name = format!("{}-{ordinal}", key.name);
     let mut template = at(object, "spec.template").clone();
@@ -121,7 +121,7 @@ fn create_claim(object: &Value, template: &Value, key: &Key) -> Call {
     Call::new(Verb::Create, key, MANAGER).with_body(body)
 }
 
-fn update_status(plan: &mut Plan, key: &Key, object: &Value, members: &[Member], revision: &str) {
+fn update_status(plan: &mut Reconciliation, key: &Key, object: &Value, members: &[Member], revision: &str) {
     let count = |fits: &dyn Fn(&Member) -> bool| members.iter().filter(|m| fits(m)).count();
     let current = |m: &Member| at(m.pod, "metadata.labels")[REVISION_LABEL] == revision;
     let (ready, updated) = (count(&|m| pods::is_ready(m.pod)), count(&current));

@@ -9,7 +9,7 @@ use std::{
 };
 
 use async_trait::async_trait;
-use blobs::{BlobEntry, Blobs, Error, Records, embedded::EmbeddedBlobs};
+use blobs::{BlobEntry, Blobs, Error, embedded::EmbeddedBlobs};
 use bytes::Bytes;
 use domain::{
     Action, Outcome, Rendered, TaskId,
@@ -17,6 +17,7 @@ use domain::{
 };
 use embedded::Database;
 use futures::TryStreamExt as _;
+use records::Records;
 use tasks::{History, create_outcome, create_rejection, read_facts};
 use tokio::sync::Barrier;
 

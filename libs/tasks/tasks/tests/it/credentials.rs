@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
-use blobs::{Records, embedded::EmbeddedBlobs};
+use blobs::embedded::EmbeddedBlobs;
 use domain::{Action, Command, Options, Rendered, TaskId, TaskServer};
 use embedded::Database;
+use records::Records;
 use tasks::History;
 
 use crate::publish::command;

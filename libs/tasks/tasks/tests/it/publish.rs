@@ -3,7 +3,7 @@
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use blobs::{Records, embedded::EmbeddedBlobs};
+use blobs::embedded::EmbeddedBlobs;
 use domain::{Action, Command, Fact, Options, TaskId};
 use embedded::Database;
 use jiff::Timestamp;
@@ -12,6 +12,7 @@ use messaging::{
     embedded::EmbeddedBus,
     topology::{CLUSTER_APPLIER, STATUS_WORKER, YAML_MANAGER},
 };
+use records::Records;
 use serde::Serialize;
 use tasks::{History, publish_command, republish_lost};
 use tokio::sync::mpsc;
@@ -94,7 +95,7 @@ async fn commands_among_the_dead_letters_are_not_republished() {
         }
         lost.push((command(task, 1, apply()).key(), vec![1, 2]));
     }
-    let fact = Message::fact(&command(tasks[0], 1, apply()).to_fact());
+    let fact = tasks::to_message(&command(tasks[0], 1, apply()).to_fact());
     let (id, subject, step) = ("a-step".to_owned(), lost[1].0.to_string(), Step { id: tasks[1], revision: 1 });
     let step = Message::event("task.check", id, subject, Timestamp::now(), &step);
     for (queue, message) in [(&YAML_MANAGER, fact), (&CLUSTER_APPLIER, step)] {

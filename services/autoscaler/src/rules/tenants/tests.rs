@@ -1,8 +1,9 @@
 use std::sync::Arc;
 
-use blobs::{Blobs as _, Records, embedded::EmbeddedBlobs};
+use blobs::{Blobs as _, embedded::EmbeddedBlobs};
 use bootstrap::Access;
 use embedded::Database;
+use records::Records;
 
 use super::*;
 

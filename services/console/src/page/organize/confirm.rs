@@ -13,7 +13,7 @@ pub fn confirm_clear(contest: &Contest, counted: Option<u64>, signed_in: bool) -
     let content = html! {
         h1 { "Clear the votes of " (contest.title) "?" }
         p {
-            @if let Some(counted) = counted { "This sets " (format_count(counted.try_into().unwrap_or(usize::MAX), "ballot")) " aside. " }
+            @if let Some(counted) = counted { "This sets " (format_count(counted, "ballot")) " aside. " }
             "A new round begins at the same address, with the same codes, and everybody can vote again."
             @if contest.state == ContestState::Closed { " It waits until you open it." }
         }

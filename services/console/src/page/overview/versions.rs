@@ -56,7 +56,7 @@ fn render_environment(one: &EnvironmentSummary<'_>) -> Markup {
             @if one.behind > 0 {
                 span.soft {
                     (format_count(one.behind, "service")) " behind"
-                    @if one.days > 0 { ", up to " (format_count(one.days as usize, "day")) }
+                    @if one.days > 0 { ", up to " (format_count(one.days, "day")) }
                 }
             }
             @for (service, cell) in one.problems.iter().take(MAX_PROBLEMS) {

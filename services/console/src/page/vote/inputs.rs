@@ -131,7 +131,7 @@ fn field_hint(form: &VoteForm, field: &BallotField) -> String {
     if let FieldType::Integer { min, max } = field.field_type {
         let number = match field.decimals {
             0 => "A whole number".to_owned(),
-            decimals => format!("A number with up to {}", format_count(decimals.into(), "decimal")),
+            decimals => format!("A number with up to {}", format_count(decimals, "decimal")),
         };
         let (min, max) = explicit_bounds(min, max);
         let format = |units| decimal::format(units, field.decimals);

@@ -1,8 +1,8 @@
 //! An organizer in a world that requires tokens.
 
-use blobs::Records;
 use bootstrap::{Access, Secret, issue_token};
 use domain::{Tenant, access::Scope};
+use records::Records;
 use reqwest::{Response, StatusCode};
 
 use super::world::{LONG, World};

@@ -10,7 +10,7 @@ use testkit::until;
 
 use self::jobs::Jobs;
 use super::{platform::Platform, rights::left_over};
-use crate::plan::{Plan, seeded};
+use crate::plan::{Script, seeded};
 
 /// Number of tasks.
 const TASKS: usize = 200;
@@ -24,7 +24,7 @@ const SETTLE_TIMEOUT: Duration = Duration::from_secs(240);
 async fn every_task_ends_correctly_while_services_broker_and_redis_are_killed_and_paused() {
     let Some(line) = Platform::start(3, None).await else { return };
     let mut random = seeded();
-    let plans = Plan::draw_all(TASKS, 20, &mut random);
+    let plans = Script::draw_all(TASKS, 20, &mut random);
     let jobs = Jobs::watch(&line.servers.kube.client().await, line.namespace).await;
 
     let paced = plans.iter().zip(0..).map(async |(plan, number)| {

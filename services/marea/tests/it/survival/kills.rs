@@ -9,10 +9,10 @@ use rand::{SeedableRng as _, rngs::StdRng};
 use testkit::until;
 use tokio::time::sleep;
 
-use super::ledger::Ledger;
+use super::stored_data::StoredData;
 use crate::{
     killed::{READY, Up},
-    plan::{Objects, Plan, Wanted, seeded},
+    plan::{Objects, Script, Wanted, seeded},
 };
 
 /// Number of tasks.
@@ -33,11 +33,11 @@ async fn every_task_ends_correctly_while_the_process_is_killed_20_times() {
     let up = Up::start(&data, &[]);
     up.ready().await;
     up.process.kill();
-    let ledger = Ledger::begin(&data);
+    let stored = StoredData::begin(&data);
     up.process.restart();
 
     let client = Client::new(&up.url, None).expect("a URL").retry_for(Duration::from_secs(60));
-    let plans = Plan::draw_all(TASKS, 10, &mut random);
+    let plans = Script::draw_all(TASKS, 10, &mut random);
     let paced = plans.iter().zip(0..).map(async |(plan, number)| {
         sleep(POST_INTERVAL * number).await;
         plan.run(&client).await
@@ -45,26 +45,26 @@ async fn every_task_ends_correctly_while_the_process_is_killed_20_times() {
     let kills = up.kill_at_random(KILLS, StdRng::from_rng(&mut random));
     let (wanted, ()) = tokio::join!(join_all(paced), kills);
 
-    let checked = check_everything(&client, &ledger, &wanted).await;
+    let checked = check_everything(&client, &stored, &wanted).await;
     checked.unwrap_or_else(|e| panic!("{e}\n{}", up.process.tail()));
     up.process.terminate();
     assert_eq!(up.process.await_end(READY).await, Ok(Some(0)));
 }
 
 /// Checks every task, the cluster, the queues and the Jobs.
-async fn check_everything(client: &Client, ledger: &Ledger, wanted: &[Wanted]) -> Result<(), String> {
+async fn check_everything(client: &Client, stored: &StoredData, wanted: &[Wanted]) -> Result<(), String> {
     let ended = until("every task as asked", SETTLE_TIMEOUT, || check_ended(client, wanted)).await;
     ended
-        .map_err(|error| format!("{error}\nqueued: {}\n{}", ledger.messages().join(", "), ledger.jobs().join("\n")))?;
-    until("exactly the objects asked for", SETTLE_TIMEOUT, async || check_objects(ledger, wanted)).await?;
+        .map_err(|error| format!("{error}\nqueued: {}\n{}", stored.messages().join(", "), stored.jobs().join("\n")))?;
+    until("exactly the objects asked for", SETTLE_TIMEOUT, async || check_objects(stored, wanted)).await?;
     let empty = |found: Vec<String>| if found.is_empty() { Ok(()) } else { Err(found.join("\n")) };
-    until("empty queues", SETTLE_TIMEOUT, async || empty(ledger.messages())).await?;
-    empty(find_wrong_runs(ledger, wanted))
+    until("empty queues", SETTLE_TIMEOUT, async || empty(stored.messages())).await?;
+    empty(find_wrong_runs(stored, wanted))
 }
 
 /// Returns every `kind: Job` that ran twice, or never although its task still exists.
-fn find_wrong_runs(ledger: &Ledger, wanted: &[Wanted]) -> Vec<String> {
-    let runs = ledger.runs();
+fn find_wrong_runs(stored: &StoredData, wanted: &[Wanted]) -> Vec<String> {
+    let runs = stored.runs();
     let twice = runs.iter().filter(|(_, runs)| **runs > 1).map(|(job, _)| format!("{job} ran twice"));
     let jobs = wanted.iter().flat_map(|one| one.objects.keys()).filter_map(|name| name.strip_prefix("Job/"));
     let never = jobs.filter(|job| !runs.contains_key(*job)).map(|job| format!("{job} never ran"));
@@ -91,11 +91,11 @@ async fn describe_difference(client: &Client, one: &Wanted) -> Option<String> {
 }
 
 /// Checks that the cluster has exactly the expected objects, including one parent per task.
-fn check_objects(ledger: &Ledger, wanted: &[Wanted]) -> Result<(), String> {
+fn check_objects(stored: &StoredData, wanted: &[Wanted]) -> Result<(), String> {
     let left: Vec<_> = wanted.iter().filter(|one| !one.objects.is_empty()).collect();
     let parents = left.iter().filter_map(|one| Some((one.parent()?, String::new())));
     let expected: Objects = left.iter().flat_map(|one| one.objects.clone()).chain(parents).collect();
-    let found = ledger.objects(&left.iter().map(|one| one.id.as_str()).collect());
+    let found = stored.objects(&left.iter().map(|one| one.id.as_str()).collect());
     let without = |a: &Objects, b: &Objects| -> Vec<_> {
         a.iter().filter(|(name, value)| b.get(*name) != Some(value)).map(|(n, v)| format!("{n} {v}")).collect()
     };

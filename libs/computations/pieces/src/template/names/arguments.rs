@@ -2,11 +2,29 @@
 
 use std::path::Path;
 
-use super::NameKind;
 use crate::{
     seen::Usage,
     template::word::{Atom, Word, find_shell_code, is_shell_name, to_atoms},
 };
+
+/// What a word is, if it names something.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum NameKind {
+    /// A file, a folder or a pattern.
+    Data(Usage),
+    /// A program, which is searched in `PATH` unless it has a slash.
+    Program,
+    /// A file that an interpreter runs.
+    Script(Language),
+    /// A file whose imports count, if its extension is that of a script.
+    Importer,
+    /// A file that a shell reads by `source`.
+    Sourced,
+    /// A module of Python.
+    Module,
+    /// Code itself, as after `python3 -c`.
+    Inline(Language),
+}
 
 /// Programs that run the command in their arguments.
 const WRAPPERS: [&str; 18] = [

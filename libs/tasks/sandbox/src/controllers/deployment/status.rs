@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use super::{ReplicaSet, max_unavailable};
 use crate::{
     api::format_time,
-    controllers::{Plan, View, find_condition, new_condition, parse_time, replica_set},
+    controllers::{Reconciliation, View, find_condition, new_condition, parse_time, replica_set},
     json::{at, flag, int, remove, text},
     store::Key,
 };
@@ -19,7 +19,7 @@ const PAUSED: &str = "DeploymentPaused";
 /// Updates the status if it differs.
 pub(super) fn update_status(
     view: View,
-    plan: &mut Plan,
+    plan: &mut Reconciliation,
     key: &Key,
     deployment: &Value,
     newest: Option<ReplicaSet>,
@@ -70,7 +70,7 @@ fn updated_at_transition(mut condition: Value) -> Value {
 /// deadline.
 fn progressing_condition(
     view: View,
-    plan: &mut Plan,
+    plan: &mut Reconciliation,
     deployment: &Value,
     newest: Option<ReplicaSet>,
     is_complete: bool,

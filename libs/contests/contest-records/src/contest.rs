@@ -1,0 +1,276 @@
+//! Stores contests: a definition per revision, the current revision, the gate, and the withdrawal after the contest's
+//! file was removed.
+
+use blobs::Error;
+use bytes::Bytes;
+use contests::{ContestRevision, Definition, Gate, NumberedGate};
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::ContestRecords;
+
+const CONTESTS: &str = "_contests/";
+const CURRENT: &str = "current";
+const WITHDRAWN: &str = "withdrawn";
+/// Exists until the first ballot. Contests of earlier versions lack it, because they may have ballots.
+const UNVOTED: &str = "unvoted";
+const REVEALED: &str = "revealed";
+const GATE_CHANGES: &str = "gates/";
+/// Maximum number of attempts to change a gate. Concurrent changes are rare, because people send the commands.
+const MAX_ATTEMPTS: usize = 32;
+
+fn contest_key(name: &str, part: &str) -> String {
+    format!("{CONTESTS}{name}/{part}")
+}
+
+/// Times of the last changes of a contest, by the store's clock.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct ContestChanges {
+    /// Time at which the current revision replaced another one. `None` for the first revision.
+    pub redefined: Option<Timestamp>,
+    /// Time of the gate's last command.
+    pub commanded: Option<Timestamp>,
+}
+
+/// Progress of a reveal.
+#[derive(Serialize, Deserialize)]
+struct RevealRecord {
+    /// Number of the gate. After any further command, the reveal begins again.
+    gate: u32,
+    /// Best place that is shown.
+    place: u64,
+}
+
+/// Reason why [`ContestRecords::change_gate`] failed.
+#[derive(Debug, thiserror::Error)]
+pub enum GateChangeError<E> {
+    /// The function `command` returned this error, so nothing was written.
+    #[error("{0}")]
+    Refused(E),
+    /// The store failed, so the change may or may not be stored.
+    #[error(transparent)]
+    Store(#[from] Error),
+}
+
+impl ContestRecords {
+    /// Stores a definition as the current revision of its contest, after [`ContestRecords::check_definition`].
+    pub async fn put_definition(&self, definition: &Definition) -> Result<(), Error> {
+        let (name, revision) = (definition.name.as_str(), definition.revision());
+        let (current, is_new) = match self.read_current_revision(name).await {
+            // The definition repairs it.
+            Err(Error::Corrupt { .. }) => (None, false),
+            read => read.map(|current| (current, current.is_none()))?,
+        };
+        self.refuse_changed_rules(definition, current).await?;
+        self.store_revision(definition).await?;
+        if is_new {
+            self.blobs.create_json(&contest_key(name, UNVOTED), &true).await?;
+        }
+        if current == Some(revision) {
+            return Ok(());
+        }
+        self.blobs.put_json(&contest_key(name, CURRENT), &revision).await
+    }
+
+    /// Fails with [`Error::Refused`] if a tally had another meaning in an earlier revision, because the counters keep
+    /// the old counts, and if a rule for voters changes after the first ballot.
+    pub async fn check_definition(&self, definition: &Definition) -> Result<(), Error> {
+        self.refuse_changed_rules(definition, self.read_current_revision(&definition.name).await?).await?;
+        self.refuse_redefined_tallies(definition).await
+    }
+
+    /// Stores a definition without making it the current revision. Fails if it redefines a tally.
+    pub async fn store_revision(&self, definition: &Definition) -> Result<(), Error> {
+        let (name, revision) = (definition.name.as_str(), definition.revision());
+        let key = contest_key(check_name(name)?, &revision.to_string());
+        let body = Bytes::copy_from_slice(definition.canonical_json().as_bytes());
+        match self.blobs.get(&key).await? {
+            None => {
+                self.refuse_redefined_tallies(definition).await?;
+                // Concurrent writers store the same content, because the revision is its hash.
+                self.blobs.create(&key, body).await.map(drop)
+            }
+            Some(stored) if stored == body => Ok(()),
+            // Fails if the stored revision is damaged.
+            Some(_) => self.read_definition(name, revision).await.map(drop),
+        }
+    }
+
+    /// Records that a contest has accepted a ballot.
+    pub async fn note_first_ballot(&self, name: &str) -> Result<(), Error> {
+        self.blobs.delete(&contest_key(check_name(name)?, UNVOTED)).await
+    }
+
+    async fn refuse_changed_rules(
+        &self,
+        definition: &Definition,
+        current: Option<ContestRevision>,
+    ) -> Result<(), Error> {
+        let Some(current) = current.filter(|current| *current != definition.revision()) else { return Ok(()) };
+        let earlier = match self.read_definition(&definition.name, current).await {
+            // A return to an older version of Marea must be able to replace it.
+            Err(Error::Corrupt { .. }) => None,
+            read => read?,
+        };
+        match earlier.and_then(|earlier| definition.find_changed_rule(&earlier)) {
+            Some(key) if self.blobs.get(&contest_key(&definition.name, UNVOTED)).await?.is_none() => {
+                Err(Error::Refused(format!(
+                    "`{key}` cannot change like this after the first ballot; keep it as it was, or create another contest"
+                )))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Fails if an earlier revision has a tally with the same name and another meaning.
+    async fn refuse_redefined_tallies(&self, definition: &Definition) -> Result<(), Error> {
+        let prefix = contest_key(check_name(&definition.name)?, "");
+        for entry in self.blobs.list(&prefix, None, usize::MAX).await? {
+            let Some(revision) = entry.key.strip_prefix(&prefix).and_then(|part| part.parse().ok()) else { continue };
+            let Some(earlier) = self.read_definition(&definition.name, revision).await? else { continue };
+            if let Some(tally) = definition.find_redefined_tally(&earlier) {
+                return Err(Error::Refused(format!(
+                    "rename the tally `{tally}`: revision {revision} of the contest has a different tally with that \
+                     name, and the counts of both would be added up"
+                )));
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the definition of a contest at a revision.
+    pub async fn read_definition(&self, name: &str, revision: ContestRevision) -> Result<Option<Definition>, Error> {
+        let key = contest_key(check_name(name)?, &revision.to_string());
+        let Some(body) = self.blobs.get(&key).await? else { return Ok(None) };
+        let text = String::from_utf8_lossy(&body);
+        let definition = Definition::parse_canonical_json(&text).map_err(|_| Error::Corrupt {
+            key,
+            reason: "not a valid definition for this version of Marea".to_owned(),
+        })?;
+        Ok(Some(definition))
+    }
+
+    /// Returns the current revision of a contest.
+    pub async fn read_current_revision(&self, name: &str) -> Result<Option<ContestRevision>, Error> {
+        self.blobs.read_json(&contest_key(check_name(name)?, CURRENT)).await
+    }
+
+    /// Returns every stored revision of a contest.
+    pub async fn list_revisions(&self, name: &str) -> Result<Vec<ContestRevision>, Error> {
+        let prefix = contest_key(check_name(name)?, "");
+        let entries = self.blobs.list(&prefix, None, usize::MAX).await?;
+        Ok(entries.iter().filter_map(|entry| entry.key.strip_prefix(&prefix)?.parse().ok()).collect())
+    }
+
+    /// Returns the times of a contest's last changes.
+    pub async fn find_contest_changes(&self, name: &str) -> Result<ContestChanges, Error> {
+        let prefix = contest_key(check_name(name)?, "");
+        let entries = self.blobs.list(&prefix, None, usize::MAX).await?;
+        let parts = || entries.iter().filter_map(|entry| Some((entry.key.strip_prefix(&prefix)?, entry.modified)));
+        let revisions = parts().filter(|(part, _)| part.parse::<ContestRevision>().is_ok()).count();
+        let current = parts().find(|(part, _)| *part == CURRENT).map(|(_, modified)| modified);
+        let commanded = parts().filter(|(part, _)| part.starts_with(GATE_CHANGES)).map(|(_, modified)| modified).max();
+        Ok(ContestChanges { redefined: current.filter(|_| revisions > 1), commanded })
+    }
+
+    /// Returns the names of all contests with a current revision.
+    pub async fn list_contests(&self) -> Result<Vec<String>, Error> {
+        let entries = self.blobs.list(CONTESTS, None, usize::MAX).await?;
+        let name = |key: &str| Some(key.strip_prefix(CONTESTS)?.strip_suffix(CURRENT)?.strip_suffix('/')?.to_owned());
+        Ok(entries.iter().filter_map(|entry| name(&entry.key)).collect())
+    }
+
+    /// Returns the gate of a contest. Empty before the first command.
+    pub async fn read_gate(&self, name: &str) -> Result<Gate, Error> {
+        Ok(self.read_last_gate(name).await?.gate)
+    }
+
+    /// Returns the gate with the progress of the reveal.
+    pub async fn read_revealed_gate(&self, name: &str) -> Result<NumberedGate, Error> {
+        let key = contest_key(check_name(name)?, REVEALED);
+        let (mut last, record) =
+            futures::try_join!(self.read_last_gate(name), self.blobs.read_json::<RevealRecord>(&key))?;
+        last.gate.revealed_from = record.filter(|record| record.gate == last.number).map(|record| record.place);
+        Ok(last)
+    }
+
+    /// Records the best revealed place. It applies until the gate with this number changes.
+    pub async fn put_reveal(&self, name: &str, gate: u32, place: u64) -> Result<(), Error> {
+        self.blobs.put_json(&contest_key(check_name(name)?, REVEALED), &RevealRecord { gate, place }).await
+    }
+
+    /// Returns the gate if there are changes after number `known`. Without changes, needs only a single read.
+    pub async fn read_gate_after(&self, name: &str, known: u32) -> Result<Option<NumberedGate>, Error> {
+        let (mut number, mut last) = (known, None);
+        while let Some(next) = self.read_next_gate(name, number).await? {
+            number = next.number;
+            last = Some(next);
+        }
+        Ok(last)
+    }
+
+    /// Returns the gate with the number after `known`, if it was stored already. Needs a single read.
+    pub async fn read_next_gate(&self, name: &str, known: u32) -> Result<Option<NumberedGate>, Error> {
+        let number = known + 1;
+        let gate = self.blobs.read_json(&gate_key(check_name(name)?, number)).await?;
+        Ok(gate.map(|gate| NumberedGate { number, gate }))
+    }
+
+    /// Changes the gate of a contest and returns the new one. After a concurrent change, calls `command` again on the
+    /// new gate, so that no change is lost.
+    pub async fn change_gate<E>(
+        &self,
+        name: &str,
+        command: impl Fn(&mut Gate) -> Result<(), E>,
+    ) -> Result<NumberedGate, GateChangeError<E>> {
+        for _ in 0..MAX_ATTEMPTS {
+            let NumberedGate { number: last, mut gate } = self.read_last_gate(name).await?;
+            command(&mut gate).map_err(GateChangeError::Refused)?;
+            let number = last + 1;
+            if self.blobs.create_json(&gate_key(name, number), &gate).await? {
+                return Ok(NumberedGate { number, gate });
+            }
+        }
+        let reason = format!("the gate of `{name}` is being changed by others; try again");
+        Err(Error::Unavailable(reason).into())
+    }
+
+    /// Records when a contest stopped taking ballots because its file was removed. The first record wins.
+    pub async fn withdraw_contest(&self, name: &str, since: Timestamp) -> Result<(), Error> {
+        self.blobs.create_json(&contest_key(check_name(name)?, WITHDRAWN), &since).await.map(drop)
+    }
+
+    /// Records that the file of a contest exists again.
+    pub async fn restore_contest(&self, name: &str) -> Result<(), Error> {
+        self.blobs.delete(&contest_key(check_name(name)?, WITHDRAWN)).await
+    }
+
+    /// Returns when a contest stopped taking ballots because its file was removed. `None` if the file exists.
+    pub async fn read_withdrawal(&self, name: &str) -> Result<Option<Timestamp>, Error> {
+        self.blobs.read_json(&contest_key(check_name(name)?, WITHDRAWN)).await
+    }
+
+    async fn read_last_gate(&self, name: &str) -> Result<NumberedGate, Error> {
+        let changes = contest_key(check_name(name)?, GATE_CHANGES);
+        let entries = self.blobs.list(&changes, None, usize::MAX).await?;
+        let parse_number = |key: &str| key.strip_prefix(&changes)?.parse().ok();
+        let Some(number) = entries.last().and_then(|entry| parse_number(&entry.key)) else {
+            return Ok(NumberedGate::default());
+        };
+        Ok(NumberedGate { number, gate: self.blobs.read_json(&gate_key(name, number)).await?.unwrap_or_default() })
+    }
+}
+
+/// Returns the key of the gate with this number. Each change creates a record with the whole gate, and the last record
+/// is valid.
+fn gate_key(name: &str, number: u32) -> String {
+    contest_key(name, &format!("{GATE_CHANGES}{number:06}"))
+}
+
+/// Checks a name, which may come from any caller, before it becomes part of a key.
+fn check_name(name: &str) -> Result<&str, Error> {
+    if contests::definition::is_contest_name(name) {
+        return Ok(name);
+    }
+    Err(Error::Corrupt { key: CONTESTS.to_owned(), reason: "not the name of a contest".to_owned() })
+}

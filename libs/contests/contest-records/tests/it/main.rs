@@ -1,0 +1,11 @@
+//! Contract tests, which run on every store.
+
+mod contract;
+
+testkit_blobs::contract! {
+    contract:
+        concurrent_changes_of_a_gate_are_all_kept,
+        a_contest_is_withdrawn_once_and_restored,
+        a_tally_cannot_change_what_it_counts,
+        a_definition_is_readable_even_if_it_is_larger_than_its_file;
+}

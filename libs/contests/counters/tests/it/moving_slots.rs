@@ -1,0 +1,45 @@
+//! Slots that move between masters during commands.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use contests::LedgerEntry;
+use counters::{CounterStore, EntryOutcome, RedisCounterStore};
+use futures::future::join_all;
+use testkit::{RedisCluster, until};
+
+use crate::contract::{LONG, entry, expected, slot, soon};
+
+/// Concurrent callers apply entries, some of them twice, while the slot moves between all masters.
+#[tokio::test(flavor = "multi_thread")]
+async fn counters_are_exact_after_their_slot_moved_under_load() {
+    let Some(cluster) = RedisCluster::shared().await else { return };
+    const MOVES: usize = 12;
+    const APPLIERS: usize = 8;
+    let store = RedisCounterStore::connect(&cluster.url()).await.expect("the cluster answers");
+    let slot = slot(1);
+    let key = format!("{{c:{}:{}}}:g1:n", slot.contest, slot.slot);
+    let over = AtomicBool::new(false);
+    let apply_until_moved = async |applier: usize| {
+        let mut entries: Vec<LedgerEntry> = vec![];
+        while !over.load(Ordering::Relaxed) || entries.len() < 20 {
+            let batch: Vec<LedgerEntry> = (0..3).map(|n| entry(&slot, 40 * n + applier)).collect();
+            // Unanswered entries are applied again, as tally does.
+            until("the entries are applied", LONG, || store.apply_entries(1, &batch, soon()))
+                .await
+                .expect("they are applied");
+            entries.extend(batch);
+        }
+        let again =
+            until("an answer", LONG, || store.apply_entries(1, &entries[..3], soon())).await.expect("an answer");
+        assert!(again.iter().all(|applied| matches!(applied, EntryOutcome::AlreadyApplied(_))), "{again:?}");
+        entries
+    };
+    let moving = async {
+        for _ in 0..MOVES {
+            cluster.move_slot(&key).await.expect("the slot moves");
+        }
+        over.store(true, Ordering::Relaxed);
+    };
+    let (applied, ()) = tokio::join!(join_all((0..APPLIERS).map(apply_until_moved)), moving);
+    assert_eq!(store.read_counts(&slot).await.expect("an answer"), expected(&applied.concat()));
+}

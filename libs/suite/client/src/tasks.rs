@@ -1,0 +1,282 @@
+//! Requests about tasks: submit, replace, revert, delete, read, wait.
+
+use std::time::Duration;
+
+use domain::{OnFailure, Rendered, Revision, SourceFile, TaskName, TaskStatus, api::Explanation};
+use reqwest::{
+    Method, RequestBuilder,
+    multipart::{Form as Multipart, Part},
+};
+use serde::de::DeserializeOwned;
+use serde_json::Value;
+use uuid::Uuid;
+
+use crate::{Accepted, Client, DryRunResult, Error, Form, Lines, ObjectPods, RESPONSE_TIMEOUT, TaskPage};
+
+/// Files to send, with options.
+#[derive(Debug, Clone, Default)]
+pub struct Upload {
+    /// Manifest files.
+    pub files: Vec<SourceFile>,
+    /// Name of a new task.
+    pub name: Option<TaskName>,
+    /// Options of the revision.
+    pub options: RevisionOptions,
+    /// Revision to replace. The request fails if the task has another one.
+    pub if_match: Option<Revision>,
+}
+
+/// Options of a revision.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct RevisionOptions {
+    /// Reaction to a failure of the revision; `None`: the server's default.
+    pub on_failure: Option<OnFailure>,
+    /// Time in which running workloads must become healthy, for example `10m`.
+    pub ready_deadline: Option<String>,
+    /// Time for which all new containers must stay up, for example `30s`. Not for computations.
+    pub stable_for: Option<String>,
+    /// Target cluster; `None`: the task's current one, or the default.
+    pub target: Option<String>,
+    /// True if prune may delete PersistentVolumeClaims.
+    pub prune_volumes: bool,
+    /// True if prune may delete more than half of the objects.
+    pub confirm_prune: bool,
+}
+
+/// Filter of a list of tasks; the default selects all.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct TaskFilter<'a> {
+    /// Only tasks in this state, spelt as in the interface.
+    pub state: Option<&'a str>,
+    /// Only tasks whose name contains this text.
+    pub name: Option<&'a str>,
+}
+
+/// Selection of log lines of a task's pods.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct LogSelection<'a> {
+    /// `Kind/name` of an object or one of its pods; `None`: every object that has pods.
+    pub object: Option<&'a str>,
+    /// Name of the container; `None`: all.
+    pub container: Option<&'a str>,
+    /// Number of last lines per container; `None`: the server's default.
+    pub tail: Option<u32>,
+    /// True to follow the log.
+    pub follow: bool,
+}
+
+impl RevisionOptions {
+    /// Returns the query parameters that new tasks and new revisions share.
+    pub(crate) fn shared_query(&self) -> [(&'static str, Option<&str>); 4] {
+        let on_failure = self.on_failure.map(|f| match f {
+            OnFailure::Keep => "keep",
+            OnFailure::Revert => "revert",
+        });
+        let (deadline, target) = (self.ready_deadline.as_deref(), self.target.as_deref());
+        [
+            ("on_failure", on_failure),
+            ("ready_deadline", deadline),
+            ("stable_for", self.stable_for.as_deref()),
+            ("target", target),
+        ]
+    }
+
+    /// Returns the query parameters of a new revision.
+    pub(crate) fn revision_query(&self) -> Vec<(&'static str, &str)> {
+        let flag = |set: bool| set.then_some("true");
+        let prune = [("prune_volumes", flag(self.prune_volumes)), ("confirm_prune", flag(self.confirm_prune))];
+        present_parameters(self.shared_query().into_iter().chain(prune))
+    }
+}
+
+impl Upload {
+    /// Returns the query parameters of a new task, which has nothing to prune.
+    fn new_task_query(&self) -> Vec<(&'static str, &str)> {
+        let name = [("name", self.name.as_ref().map(TaskName::as_str))];
+        present_parameters(self.options.shared_query().into_iter().chain(name))
+    }
+
+    fn attach_files(&self, request: RequestBuilder) -> RequestBuilder {
+        let part = |file: &SourceFile| Part::text(file.content.clone()).file_name(file.name.clone());
+        let form = self.files.iter().fold(Multipart::new(), |form, file| form.part("files", part(file)));
+        let request = match self.if_match {
+            Some(revision) => request.header("if-match", format!("\"{revision}\"")),
+            None => request,
+        };
+        request.multipart(form)
+    }
+}
+
+/// Selects the parameters that have a value.
+pub(crate) fn present_parameters<'a>(
+    all: impl Iterator<Item = (&'static str, Option<&'a str>)>,
+) -> Vec<(&'static str, &'a str)> {
+    all.filter_map(|(key, value)| Some((key, value?))).collect()
+}
+
+/// Creates an idempotency key, with which a command can be sent several times.
+pub(crate) fn new_idempotency_key() -> String {
+    Uuid::now_v7().to_string()
+}
+
+impl Client {
+    /// Submits a new task.
+    pub async fn submit_task(&self, upload: &Upload) -> Result<Accepted, Error> {
+        self.submit_task_with_key(upload, None).await
+    }
+
+    /// Submits a new task. Requests with the same idempotency key create it once; without one, each call creates a
+    /// task.
+    pub async fn submit_task_with_key(&self, upload: &Upload, key: Option<&str>) -> Result<Accepted, Error> {
+        let url = self.build_url(&["yaml"], &upload.new_task_query())?;
+        let key = key.map_or_else(new_idempotency_key, str::to_owned);
+        self.request_json(Method::POST, url, |r| upload.attach_files(r).header("idempotency-key", &key)).await
+    }
+
+    /// Submits a new revision of a task.
+    pub async fn replace_task(&self, task: &str, upload: &Upload) -> Result<Accepted, Error> {
+        let (url, key) = (self.build_url(&["yaml", task], &upload.options.revision_query())?, new_idempotency_key());
+        self.request_json(Method::PUT, url, |r| upload.attach_files(r).header("idempotency-key", &key)).await
+    }
+
+    /// Returns the changes that a new task or revision would make, without making them.
+    pub async fn plan_changes(&self, task: Option<&str>, upload: &Upload) -> Result<DryRunResult, Error> {
+        let dry_run = ("dry_run", "true");
+        let (method, url) = match task {
+            Some(task) => (
+                Method::PUT,
+                self.build_url(&["yaml", task], &[upload.options.revision_query(), vec![dry_run]].concat())?,
+            ),
+            None => (Method::POST, self.build_url(&["yaml"], &[upload.new_task_query(), vec![dry_run]].concat())?),
+        };
+        self.request_json(method, url, |r| upload.attach_files(r)).await
+    }
+
+    /// Reverts a task to an earlier revision.
+    pub async fn revert_task(&self, task: &str, to: Revision, options: &RevisionOptions) -> Result<Accepted, Error> {
+        let (url, key) = (self.revert_url(task, to, options, &[])?, new_idempotency_key());
+        self.request_json(Method::PUT, url, |r| r.header("idempotency-key", &key)).await
+    }
+
+    /// Returns the changes that a revert would make, without making them.
+    pub async fn plan_revert(
+        &self,
+        task: &str,
+        to: Revision,
+        options: &RevisionOptions,
+    ) -> Result<DryRunResult, Error> {
+        self.request_json(Method::PUT, self.revert_url(task, to, options, &[("dry_run", "true")])?, |r| r).await
+    }
+
+    fn revert_url(
+        &self,
+        task: &str,
+        to: Revision,
+        options: &RevisionOptions,
+        more: &[(&'static str, &str)],
+    ) -> Result<reqwest::Url, Error> {
+        let to = to.to_string();
+        let query = [&options.revision_query()[..], &[("revision", to.as_str())], more].concat();
+        self.build_url(&["yaml", task], &query)
+    }
+
+    /// Deletes a task.
+    pub async fn delete_task(&self, task: &str) -> Result<Accepted, Error> {
+        let (url, key) = (self.build_url(&["yaml", task], &[])?, new_idempotency_key());
+        self.request_json(Method::DELETE, url, |r| r.header("idempotency-key", &key)).await
+    }
+
+    /// Returns a revision as JSON; `None`: the latest one.
+    pub async fn get_revision(&self, task: &str, revision: Option<Revision>, form: Form) -> Result<Value, Error> {
+        self.get_json(self.revision_url(task, revision, form)?).await
+    }
+
+    /// Returns the source files of a revision. For a revert, they are those of the earlier revision; a delete has none.
+    pub async fn get_sources(&self, task: &str, revision: Option<Revision>) -> Result<Vec<SourceFile>, Error> {
+        let value = self.get_revision(task, revision, Form::Source).await?;
+        let files = value.get("files").cloned().unwrap_or(value);
+        self.parse_value(task, files)
+    }
+
+    /// Returns the rendered objects of a revision.
+    pub async fn get_rendered(&self, task: &str, revision: Option<Revision>) -> Result<Rendered, Error> {
+        let value = self.get_revision(task, revision, Form::Rendered).await?;
+        self.parse_value(task, value)
+    }
+
+    fn parse_value<T: DeserializeOwned>(&self, task: &str, value: Value) -> Result<T, Error> {
+        let path = self.build_url(&["yaml", task], &[])?.path().to_owned();
+        serde_json::from_value(value).map_err(|e| Error::Unexpected { path, reason: e.to_string() })
+    }
+
+    /// Returns a revision as YAML text.
+    pub async fn get_revision_yaml(&self, task: &str, revision: Option<Revision>, form: Form) -> Result<String, Error> {
+        self.get_text(self.revision_url(task, revision, form)?, "application/yaml").await
+    }
+
+    fn revision_url(&self, task: &str, revision: Option<Revision>, form: Form) -> Result<reqwest::Url, Error> {
+        let number = revision.map(|n| n.to_string());
+        let mut query = vec![("form", form.as_str())];
+        query.extend(number.as_deref().map(|n| ("revision", n)));
+        self.build_url(&["yaml", task], &query)
+    }
+
+    /// Returns a task's status, by id, name or id suffix.
+    pub async fn get_status(&self, task: &str) -> Result<TaskStatus, Error> {
+        let name = domain::RunName::translate(task);
+        match self.get_json(self.build_url(&["status", &name], &[])?).await {
+            // An id in capitals looks like the name of a run.
+            Err(error) if error.status() == Some(404) && name != task => {
+                self.get_json(self.build_url(&["status", task], &[])?).await
+            }
+            answer => answer,
+        }
+    }
+
+    /// Returns a task's status once its version differs from `after`, or after `wait`.
+    pub async fn wait_for_status(&self, task: &str, after: u64, wait: Duration) -> Result<TaskStatus, Error> {
+        let (wait, after) = (format!("{}s", wait.as_secs().max(1)), after.to_string());
+        self.get_json(self.build_url(&["status", task], &[("wait", &wait), ("after", &after)])?).await
+    }
+
+    /// Returns one page of tasks, newest first, starting at `cursor`.
+    pub async fn list_tasks(
+        &self,
+        wanted: TaskFilter<'_>,
+        cursor: Option<&str>,
+        limit: usize,
+    ) -> Result<TaskPage, Error> {
+        let limit = limit.to_string();
+        let filters =
+            [("state", wanted.state), ("name", wanted.name), ("cursor", cursor), ("limit", Some(limit.as_str()))];
+        self.get_json(self.build_url(&["status"], &present_parameters(filters.into_iter()))?).await
+    }
+
+    /// Explains why a task's objects differ from their manifests.
+    pub async fn explain_status(&self, task: &str) -> Result<Value, Error> {
+        self.get_json(self.build_url(&["status", task, "why"], &[])?).await
+    }
+
+    /// Returns the objects of a task that have pods or are not healthy, with their pods.
+    pub async fn get_pods(&self, task: &str) -> Result<Vec<ObjectPods>, Error> {
+        let url = self.build_url(&["status", task, "why"], &[("healthy", "true")])?;
+        Ok(self.get_json::<Explanation>(url).await?.objects)
+    }
+
+    /// Returns the logs of a task's pods. A followed log has no time-out, because pods may be silent.
+    pub async fn get_logs(&self, task: &str, wanted: LogSelection<'_>) -> Result<Lines, Error> {
+        let tail = wanted.tail.map(|n| n.to_string());
+        let follow = wanted.follow.then_some("true");
+        let (object, container) = (wanted.object, wanted.container);
+        let query = present_parameters(
+            [("object", object), ("container", container), ("tail", tail.as_deref()), ("follow", follow)].into_iter(),
+        );
+        let is_run_name = domain::RunName::translate(task) != task;
+        let task = if is_run_name { self.get_status(task).await?.id.to_string() } else { task.to_owned() };
+        let url = self.build_url(&["status", &task, "logs"], &query)?;
+        let client = if wanted.follow { self.without_timeout()? } else { self.clone() };
+        let sent = client.send(&Method::GET, &url, |r| r.header("accept", "text/plain"));
+        let response = tokio::time::timeout(RESPONSE_TIMEOUT, sent).await.map_err(|_| self.no_answer())??;
+        Ok(Lines::new(client, response))
+    }
+}

@@ -1,0 +1,113 @@
+//! Typed records above a store of blobs.
+//!
+//! ```text
+//! <tenant>/tasks/<id>/<revision>/command|rendered|report|outcome|<note>
+//! <tenant>/names/<name>/<number>
+//! <tenant>/idempotency/<hash>    <tenant>/idempotency/<hash>-<ms at which the expired record was created>
+//! _installation    _compared    _logs/<tenant>/<id>
+//! _access/tenants/<tenant>    _access/tokens/<token id>    _access/namespaces/<namespace>/<number>
+//! _access/logins/<token id>    _audit/<time left>-<random>    _usage/<day>/<tenant>/<writer>-<page>
+//! _scaling/rules    _scaling/states/<number>    _scaling/recordings/<start>-<bytes>
+//! _versions/<tenant>/<service>/<number>
+//! ```
+//!
+//! A note is data that a consumer stores while it processes a command.
+//!
+//! Most records are created once and never changed: the first writer wins, and a second writer gets an error or the
+//! first record. Only notes, logs, secrets, tenants, tokens, logins, usage, expired idempotency keys, `_compared` and
+//! `_scaling/rules` are replaced.
+
+mod access;
+mod audit_log;
+mod claims;
+mod keys;
+mod log_excerpts;
+mod logins;
+mod namespaces;
+mod scaling;
+mod secrets;
+mod sweep;
+mod tasks;
+mod usage;
+mod version_histories;
+
+use std::sync::Arc;
+
+use blobs::{Blobs, Error, MeasuredBlobs, PROBE_KEY, json::encode};
+pub use claims::{IdempotencyClaim, NameClaim};
+pub use logins::Login;
+pub use namespaces::{CLAIM_TAKEOVER_AGE, NamespaceClaim};
+pub use scaling::RecordingBlock;
+pub use secrets::SealedSecrets;
+pub use sweep::{IDEMPOTENCY_KEY_LIFETIME, SweepReport};
+pub use tasks::{ABANDONED_AFTER, DELETION_TIMEOUT, ExistingRecords, LOST_AFTER, find_lost, find_unprocessed};
+pub use usage::{PodEnd, PodUsage, USAGE_BACKFILL_DAYS};
+use uuid::Uuid;
+pub use version_histories::VERSION_HISTORIES;
+
+/// Records of tasks, names, idempotency keys, tenants and tokens. Cheap to clone.
+#[derive(Clone)]
+pub struct Records {
+    blobs: Arc<dyn Blobs>,
+}
+
+impl Records {
+    /// Wraps a store, and measures all calls.
+    pub fn new(blobs: Arc<dyn Blobs>) -> Self {
+        Self { blobs: Arc::new(MeasuredBlobs(blobs)) }
+    }
+
+    /// Returns the underlying store, for records that only one service reads.
+    pub fn blobs(&self) -> Arc<dyn Blobs> {
+        Arc::clone(&self.blobs)
+    }
+
+    /// Checks whether the store answers, for `/readyz`.
+    pub async fn check_ready(&self) -> Result<(), Error> {
+        if self.blobs.get(PROBE_KEY).await?.is_some() {
+            return Ok(());
+        }
+        // Stores without this object may have no bucket, which only a list shows. Lists cost more than reads.
+        self.blobs.list(keys::PROBE, None, 1).await.map(drop)
+    }
+
+    /// Checks that the store grants access and supports what records need. [`Error::Refused`] is permanent and names
+    /// the fix, [`Error::Denied`] contains the store's message, and [`Error::Unavailable`] is an outage.
+    pub async fn check_store(&self) -> Result<(), Error> {
+        self.blobs.check().await
+    }
+
+    /// Returns the id of this installation. The first call creates the id, which lasts as long as the records.
+    pub async fn installation_id(&self) -> Result<Uuid, Error> {
+        if let Some(id) = self.blobs.read_json(keys::INSTALLATION).await? {
+            return Ok(id);
+        }
+        let new_id = Uuid::now_v7();
+        self.blobs.create_json(keys::INSTALLATION, &new_id).await?;
+        // If two processes create an id at the same time, the first wins.
+        Ok(self.blobs.read_json(keys::INSTALLATION).await?.unwrap_or(new_id))
+    }
+
+    /// Returns the incarnation of the state store (`StateStore::read_incarnation`) in which the states of all tasks
+    /// were last compared with their records.
+    pub async fn read_compared_incarnation(&self) -> Result<Option<String>, Error> {
+        self.blobs.read_json(keys::COMPARED).await
+    }
+
+    /// Records that the states of all tasks were compared with their records, in this incarnation of the state store.
+    pub async fn put_compared_incarnation(&self, incarnation: &str) -> Result<(), Error> {
+        self.blobs.put_json(keys::COMPARED, &incarnation).await
+    }
+}
+
+/// Returns `None` for an invalid record, and logs an error with its key. For lists and sweeps, which must not fail
+/// because of one record.
+fn skip_invalid<T>(result: Result<T, Error>) -> Result<Option<T>, Error> {
+    match result {
+        Err(error @ Error::Corrupt { .. }) => {
+            tracing::error!(%error, "skipped an invalid record");
+            Ok(None)
+        }
+        result => result.map(Some),
+    }
+}

@@ -1,0 +1,71 @@
+//! The values of a computation's secrets. Unlike its commands, they are replaced, and deleted with the task.
+
+use std::collections::BTreeSet;
+
+use blobs::Error;
+use domain::{Action, TaskKey};
+use jiff::{SignedDuration, Timestamp};
+use serde::{Deserialize, Serialize};
+
+use crate::{Records, keys::SECRETS, skip_invalid, tasks::MAX_KEYS_PER_LIST};
+
+/// Time within which a request that has stored secrets also stores its command.
+const REQUEST_TIME: SignedDuration = SignedDuration::from_mins(10);
+
+/// Encrypted values, which only `cluster-applier` can open.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SealedSecrets {
+    /// Their names.
+    pub names: BTreeSet<String>,
+    /// The values.
+    pub sealed: String,
+}
+
+fn secrets_key(key: &TaskKey) -> String {
+    format!("{SECRETS}{}/{}", key.tenant, key.id)
+}
+
+fn parse_secrets_key(key: &str) -> Option<TaskKey> {
+    let (tenant, id) = key.strip_prefix(SECRETS)?.split_once('/')?;
+    Some(TaskKey { tenant: tenant.parse().ok()?, id: id.parse().ok()? })
+}
+
+impl Records {
+    /// Returns the secrets of a task; `None` if it has none, or if they are damaged.
+    pub async fn read_secrets(&self, key: &TaskKey) -> Result<Option<SealedSecrets>, Error> {
+        Ok(skip_invalid(self.blobs.read_json(&secrets_key(key)).await)?.flatten())
+    }
+
+    /// Replaces the secrets of a task.
+    pub async fn put_secrets(&self, key: &TaskKey, secrets: &SealedSecrets) -> Result<(), Error> {
+        self.blobs.put_json(&secrets_key(key), secrets).await
+    }
+
+    /// Deletes the secrets of a task.
+    pub async fn delete_secrets(&self, key: &TaskKey) -> Result<(), Error> {
+        self.blobs.delete(&secrets_key(key)).await
+    }
+
+    /// Deletes the secrets of requests whose task was never stored, or was deleted meanwhile.
+    pub(crate) async fn sweep_secrets(&self, now: Timestamp) -> Result<(), Error> {
+        let mut after = None;
+        loop {
+            let page = self.blobs.list(SECRETS, after.as_deref(), MAX_KEYS_PER_LIST).await?;
+            let old = page.iter().filter(|entry| now.duration_since(entry.modified) > REQUEST_TIME);
+            for key in old.filter_map(|entry| parse_secrets_key(&entry.key)) {
+                if skip_invalid(self.is_gone(&key).await)? == Some(true) {
+                    self.delete_secrets(&key).await?;
+                }
+            }
+            if page.len() < MAX_KEYS_PER_LIST {
+                return Ok(());
+            }
+            after = page.into_iter().next_back().map(|last| last.key);
+        }
+    }
+
+    async fn is_gone(&self, key: &TaskKey) -> Result<bool, Error> {
+        let Some(last) = self.list_existing_records(key).await?.into_keys().next_back() else { return Ok(true) };
+        Ok(self.read_command(key, last).await?.is_some_and(|command| command.action == Action::Delete))
+    }
+}

@@ -1,0 +1,92 @@
+//! The times for which pods have reserved resources, by day and tenant.
+//!
+//! Each process writes pages of its own, so a pod may be in several. Reading merges them by the pod's uid, and so no
+//! pod counts twice, whatever restarts and however many replicas watch it.
+
+use std::collections::{HashMap, hash_map::Entry};
+
+use blobs::Error;
+use domain::{Revision, TaskId, TaskName, TenantName, api::Reserved};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use jiff::{Timestamp, civil::Date};
+use serde::{Deserialize, Serialize};
+
+use crate::{Records, access::CONCURRENT_READS, keys::USAGE, skip_invalid};
+
+/// Number of days before today for which pages are still written, for example after an outage.
+pub const USAGE_BACKFILL_DAYS: i32 = 3;
+
+/// How well the end of a pod is known, best last.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum PodEnd {
+    /// It was still running.
+    Open,
+    /// It has disappeared.
+    Estimated,
+    /// Its status has the time.
+    Exact,
+}
+
+/// A pod on one day.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct PodUsage {
+    /// Uid of the pod.
+    pub uid: String,
+    /// Tenant of its task.
+    pub tenant: TenantName,
+    /// Id of its task.
+    pub task: TaskId,
+    /// Name of its task.
+    pub name: TaskName,
+    /// Revision during which it was created.
+    pub revision: Revision,
+    /// Sender of that revision.
+    pub person: String,
+    /// What it reserves.
+    pub reserved: Reserved,
+    /// True if its node is a spot node.
+    pub is_spot: bool,
+    /// Its start, or that of the day.
+    pub from: Timestamp,
+    /// Its end, that of the day, or the last time at which it was seen.
+    pub until: Timestamp,
+    /// What `until` means.
+    pub end: PodEnd,
+}
+
+impl Records {
+    /// Writes a page, or replaces it. Its name must be unique to this process.
+    pub async fn put_usage(&self, day: Date, tenant: &TenantName, page: &str, pods: &[&PodUsage]) -> Result<(), Error> {
+        self.blobs.put_json(&format!("{USAGE}{day}/{tenant}/{page}"), &pods).await
+    }
+
+    /// Returns each pod of a day once: those of one tenant, or of all.
+    pub async fn read_usage(&self, day: Date, tenant: Option<&TenantName>) -> Result<Vec<PodUsage>, Error> {
+        let prefix = format!("{USAGE}{day}/{}", tenant.map(|name| format!("{name}/")).unwrap_or_default());
+        let listed = self.blobs.list(&prefix, None, usize::MAX).await?;
+        let reads = listed
+            .into_iter()
+            .map(|blob| async move { skip_invalid(self.blobs.read_json::<Vec<PodUsage>>(&blob.key).await) });
+        let mut pages = stream::iter(reads).buffered(CONCURRENT_READS);
+        let mut by_uid: HashMap<String, PodUsage> = HashMap::new();
+        while let Some(page) = pages.try_next().await? {
+            for pod in page.into_iter().flatten().flatten() {
+                match by_uid.entry(pod.uid.clone()) {
+                    Entry::Vacant(unknown) => _ = unknown.insert(pod),
+                    Entry::Occupied(mut known) => merge_pods(known.get_mut(), pod),
+                }
+            }
+        }
+        Ok(by_uid.into_values().collect())
+    }
+}
+
+fn merge_pods(known: &mut PodUsage, other: PodUsage) {
+    // A process that sees a pod late may find that its node is gone.
+    let is_spot = known.is_spot || other.is_spot;
+    if (other.end, other.until) > (known.end, known.until) {
+        *known = other;
+    }
+    known.is_spot = is_spot;
+}

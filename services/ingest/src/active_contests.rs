@@ -22,7 +22,7 @@ use std::{
 use arc_swap::ArcSwap;
 use bootstrap::Secret;
 use contest_records::{ContestRecords, OrganizedContests};
-use contests::Definition;
+use contests::{Definition, NumberedGate};
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
 use parking_lot::Mutex;
@@ -242,7 +242,7 @@ impl ActiveContests {
         definitions
     }
 
-    /// Returns the contests with these definitions. A contest with a problem stays as it is.
+    /// Returns the contests with these definitions. A contest with a problem keeps its definition.
     async fn activate_contests(
         &self,
         definitions: Vec<OwnedDefinition>,
@@ -257,7 +257,7 @@ impl ActiveContests {
                 Ok(contest) => drop(next.insert(name, contest)),
                 Err(problem) => {
                     problems.add(name.clone(), problem);
-                    next.extend(self.find_contest(&name).map(|last| (name, last)));
+                    next.extend(self.find_contest(&name).map(|last| (name, self.follow_round(last))));
                 }
             }
         }
@@ -270,7 +270,8 @@ impl ActiveContests {
         self.records.read_definition(name, revision).await
     }
 
-    /// Returns the contest in force if it has this definition and the round of its gate. Otherwise stores the definition and creates the contest.
+    /// Returns the contest in force if it has this definition and the round of its gate. Otherwise stores the
+    /// definition and creates the contest.
     async fn activate_contest(
         &self,
         definition: &Definition,
@@ -288,11 +289,24 @@ impl ActiveContests {
         let known = in_force.map_or_else(Default::default, |contest| contest.known_gate());
         let read_at = Timestamp::now();
         let gate = self.records.read_gate_after(&definition.name, known.number).await?.unwrap_or(known);
+        Ok(self.create_contest((definition.clone(), owner), gate, read_at))
+    }
+
+    /// Returns the contest in the round of its gate. Needs no store, so that no problem keeps ballots in a cleared round.
+    fn follow_round(&self, contest: Arc<ActiveContest>) -> Arc<ActiveContest> {
+        let gate = contest.known_gate();
+        if gate.gate.round == contest.round {
+            return contest;
+        }
+        self.create_contest((contest.definition.clone(), contest.owner.clone()), gate, contest.gate_read_at())
+    }
+
+    fn create_contest(&self, owned: OwnedDefinition, gate: NumberedGate, read_at: Timestamp) -> Arc<ActiveContest> {
+        let (definition, _) = &owned;
         let log_name = gate.gate.round.name_log(&definition.name);
         let batch_numbers = self.batch_numbers.lock().entry(log_name).or_default().clone();
-        let contest = ActiveContest::new((definition.clone(), owner), gate, read_at, &batch_numbers, self);
         tracing::info!(contest = definition.name, revision = %definition.revision(), "contest loaded");
-        Ok(Arc::new(contest))
+        Arc::new(ActiveContest::new(owned, gate, read_at, &batch_numbers, self))
     }
 
     /// Fails if the contest needs a setting that this process lacks.

@@ -201,7 +201,7 @@ impl DefinitionCache {
         let Some(definition) = self.read_definition(contest, revision).await? else { return Ok(None) };
         let read_gate = async {
             match definition.has_reveal() {
-                true => Ok(records.read_revealed_gate(contest).await?.gate),
+                true => Ok(records.read_revealed_gate(&definition).await?.gate),
                 false => records.read_gate(contest).await,
             }
         };

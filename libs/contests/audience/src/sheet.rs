@@ -1,6 +1,7 @@
 //! The score sheet: all choices with the scores of one judge, who can change them until the close.
 //!
-//! Only changed rows become ballots, so a sheet that is out of date overwrites no other score.
+//! Only changed rows become ballots, so a sheet that is out of date overwrites no other score. A new name alone
+//! sends the first scored row again.
 
 use contests::{
     Ballot, Definition, Round,

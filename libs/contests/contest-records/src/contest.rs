@@ -37,6 +37,8 @@ pub struct ContestChanges {
 struct RevealRecord {
     /// Number of the gate. After any further command, the reveal begins again.
     gate: u32,
+    /// End of the contest's schedule. If it moves, the contest may open again without a command.
+    scheduled_end: Option<Timestamp>,
     /// Best place that is shown.
     place: u64,
 }
@@ -186,17 +188,21 @@ impl ContestRecords {
     }
 
     /// Returns the gate with the progress of the reveal.
-    pub async fn read_revealed_gate(&self, name: &str) -> Result<NumberedGate, Error> {
+    pub async fn read_revealed_gate(&self, definition: &Definition) -> Result<NumberedGate, Error> {
+        let name = &definition.name;
         let key = contest_key(check_name(name)?, REVEALED);
         let (mut last, record) =
             futures::try_join!(self.read_last_gate(name), self.blobs.read_json::<RevealRecord>(&key))?;
-        last.gate.revealed_from = record.filter(|record| record.gate == last.number).map(|record| record.place);
+        let is_current =
+            |record: &RevealRecord| record.gate == last.number && record.scheduled_end == definition.open.to;
+        last.gate.revealed_from = record.filter(is_current).map(|record| record.place);
         Ok(last)
     }
 
     /// Records the best revealed place. It applies until the gate with this number changes.
-    pub async fn put_reveal(&self, name: &str, gate: u32, place: u64) -> Result<(), Error> {
-        self.blobs.put_json(&contest_key(check_name(name)?, REVEALED), &RevealRecord { gate, place }).await
+    pub async fn put_reveal(&self, definition: &Definition, gate: u32, place: u64) -> Result<(), Error> {
+        let record = RevealRecord { gate, scheduled_end: definition.open.to, place };
+        self.blobs.put_json(&contest_key(check_name(&definition.name)?, REVEALED), &record).await
     }
 
     /// Returns the gate if there are changes after number `known`. Without changes, needs only a single read.

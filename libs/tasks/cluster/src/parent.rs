@@ -7,11 +7,9 @@ use serde_json::{Value, json};
 
 use crate::{
     StepError,
-    api::Accept,
-    api::{ApiResponse, Call, Conflicts, Error, WriteMode, object_path},
+    api::{Accept, ApiResponse, Call, Conflicts, Error, WriteMode, object_path},
     desired::DesiredObject,
-    records::JobRecord,
-    records::{ApplyRecords, DATA_KEY, INTENTS_KEY, Intents},
+    records::{ApplyRecords, DATA_KEY, INTENTS_KEY, Intents, JobRecord},
     task::{NAME_ANNOTATION, TASK_LABEL, TENANT_LABEL},
     task_api::TaskApi,
     view,

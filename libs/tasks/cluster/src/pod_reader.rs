@@ -10,14 +10,11 @@ use crate::{
     api::Error,
     computations::is_worker,
     desired::{DesiredObject, ObjectPair},
-    health::StableTime,
-    health::{self, Phase, PodData},
-    observation::Crash,
-    observation::{Pods, assess_object},
+    health::{self, Phase, PodData, StableTime},
+    observation::{Crash, Pods, assess_object},
     records::{TaskNamespace, find_job_record},
     refused_pods::find_refused_pods,
-    task_api::ObjectList,
-    task_api::TaskApi,
+    task_api::{ObjectList, TaskApi},
     view::text,
 };
 

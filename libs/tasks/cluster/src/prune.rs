@@ -17,8 +17,7 @@ use crate::{
     ownership::{Owner, find_owner},
     step_error::object_error,
     task::ON_DELETE_ANNOTATION,
-    task_api::TaskApi,
-    task_api::propagation_policy,
+    task_api::{TaskApi, propagation_policy},
     view,
 };
 

@@ -14,10 +14,19 @@ use serde_json::Value;
 
 use crate::{
     ApplyResult, Crash, Credentials, Deletion, HealthyObjects, LogOptions, Observation, Pruned, StableTime, StepError,
-    apply::Applier, apply::ExtraObjectCheck, apply::ObjectWriter, apply::TierWriter, check::Checker, computations,
-    credential_secrets::CredentialSecrets, deletion, explanation::Explainer, job_ttl::JobEndFinder,
-    job_ttl::JobIntents, job_ttl::finished_jobs::FinishedJobs, logs, logs::LogReader, parent::Parents, plan::Planner,
-    pod_reader::PodReader, prune, stuck_pods, task_api::TaskApi,
+    apply::{Applier, ExtraObjectCheck, ObjectWriter, TierWriter},
+    check::Checker,
+    computations,
+    credential_secrets::CredentialSecrets,
+    deletion,
+    explanation::Explainer,
+    job_ttl::{JobEndFinder, JobIntents, finished_jobs::FinishedJobs},
+    logs::{self, LogReader},
+    parent::Parents,
+    plan::Planner,
+    pod_reader::PodReader,
+    prune, stuck_pods,
+    task_api::TaskApi,
 };
 
 /// Work on one task.

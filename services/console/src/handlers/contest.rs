@@ -118,10 +118,14 @@ pub async fn show_tally(
     reader: PageReader,
     Path((name, tally)): Path<(String, String)>,
     Query(asked): Query<TableQuery>,
-) -> Result<Markup, PageError> {
+    Query(view): Query<ContestQuery>,
+) -> Result<Response, PageError> {
     let top = asked.page.saturating_add(1).saturating_mul(page::ROWS_PER_PAGE).min(MAX_REQUESTED_ROWS).to_string();
     let query = [("tally", tally.as_str()), ("top", top.as_str())];
     let (defined, standings) =
         tokio::try_join!(reader.client.contest_defined(&name), reader.client.standings(&name, &query))?;
-    Ok(page::tally(&defined.1, &standings, &tally, asked.page, reader.signed_in))
+    if standings.hidden && defined.1.has_reveal() && view.layout() != ContestLayout::Private {
+        return Ok(Redirect::to(&format!("/standings/{}", standings.contest)).into_response());
+    }
+    Ok(page::tally(&defined.1, &standings, &tally, asked.page, reader.signed_in).into_response())
 }

@@ -118,7 +118,7 @@ pub fn contest_live(page: &ContestPage) -> Markup {
             },
             None => p.soft { "No ballots counted yet." }
         }
-        @for tally in page.tallies() { (render_tally(&standings.contest, tally)) }
+        @for tally in page.tallies() { (render_tally(standings, tally)) }
     }
 }
 
@@ -142,7 +142,7 @@ fn render_totals(page: &ContestPage) -> Markup {
     }
 }
 
-fn render_tally(contest: &str, tally: TitledTally<'_>) -> Markup {
+fn render_tally(standings: &Standings, tally: TitledTally<'_>) -> Markup {
     let (id, size) = (format!("tally-{}", tally.name), tally.ranking.size);
     let medals = MedalTable::new(tally);
     let is_complete = medals.as_ref().map_or(size, MedalTable::count_rows) <= MAX_ROWS;
@@ -153,7 +153,7 @@ fn render_tally(contest: &str, tally: TitledTally<'_>) -> Markup {
             None => (render_table(tally, &id, TablePage::new(0, MAX_ROWS, size))),
         }
         @if !is_complete {
-            p { a href={ "/standings/" (contest) "/tallies/" (tally.name) } { "All " (format_number(size as u64)) " rows of " (tally.title()) } }
+            p { a href={ "/standings/" (standings.contest) "/tallies/" (tally.name) @if standings.hidden { "?view=private" } } { "All " (format_number(size as u64)) " rows of " (tally.title()) } }
         }
     }
 }
@@ -165,7 +165,7 @@ pub fn tally(definition: &Definition, standings: &Standings, name: &str, number:
         h1 { span #whole { (standings.title) ": " (title) } }
         (section_links(&standings.contest, standings.state, Section::Tally))
         @match standings.tallies.get(name).map(|ranking| TitledTally { definition, name, ranking }) {
-            Some(tally) if !tally.ranking.rows.is_empty() => (render_tally_page(&standings.contest, tally, number)),
+            Some(tally) if !tally.ranking.rows.is_empty() => (render_tally_page(standings, tally, number)),
             Some(tally) => p.soft { (tally.describe()) ": no ballots counted yet." },
             None => p.soft { "No ballots counted yet." },
         }
@@ -175,7 +175,9 @@ pub fn tally(definition: &Definition, standings: &Standings, name: &str, number:
         .around(&content)
 }
 
-fn render_tally_page(contest: &str, tally: TitledTally<'_>, number: usize) -> Markup {
+fn render_tally_page(standings: &Standings, tally: TitledTally<'_>, number: usize) -> Markup {
+    let contest = &standings.contest;
+    let view = if standings.hidden { "&view=private" } else { "" };
     let page = TablePage::new(number, ROWS_PER_PAGE, tally.ranking.size.min(MAX_REQUESTED_ROWS));
     html! {
         (render_table(tally, "whole", page))
@@ -185,6 +187,6 @@ fn render_tally_page(contest: &str, tally: TitledTally<'_>, number: usize) -> Ma
                 code { "GET /contests/" (contest) "/standings?tally=" (tally.name) }
             }
         }
-        (page.render_links("rows", |number| format!("/standings/{contest}/tallies/{}?page={number}", tally.name)))
+        (page.render_links("rows", |number| format!("/standings/{contest}/tallies/{}?page={number}{view}", tally.name)))
     }
 }

@@ -14,6 +14,7 @@ use crate::{
 
 on_both! {
     changed_files_apply_and_invalid_ones_do_not,
+    votes_are_cleared_although_a_change_of_the_file_is_refused,
     a_contest_is_withdrawn_while_its_file_is_missing,
     a_process_that_accepts_ballots_removes_withdrawal_marks_of_others,
     revoking_a_token_ends_its_stream,
@@ -54,6 +55,23 @@ async fn changed_files_apply_and_invalid_ones_do_not(environment: Environment) {
     .await
     .unwrap();
     assert_eq!(harness.cast("/votes/mine", &nine).await.0, 202);
+}
+
+async fn votes_are_cleared_although_a_change_of_the_file_is_refused(environment: Environment) {
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("mine.yaml");
+    let mine = samples::BANDS.replace("name: bands", "name: mine");
+    std::fs::write(&file, &mine).unwrap();
+    let harness = environment.start_harness(HarnessOptions::with_folder(directory.path())).await;
+    std::fs::write(&file, mine.replace("{by: [name]}", "{by: [album]}")).unwrap();
+
+    let clear = harness.http.put(format!("{}/contests/mine/round", harness.url)).json(&json!({"round": 2}));
+    assert_eq!(harness.send(clear).await.0, 200);
+    let mut ballot = vote("x");
+    ballot["id"] = json!("after-the-clearing");
+    assert_eq!(harness.cast("/votes/mine", &ballot).await.0, 202);
+    let batch = harness.received.expect_ballot("after-the-clearing").await.batch;
+    assert_eq!(harness.received.headers.lock()[&batch].contest, "mine~2");
 }
 
 async fn a_contest_is_withdrawn_while_its_file_is_missing(environment: Environment) {

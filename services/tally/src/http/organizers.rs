@@ -80,7 +80,7 @@ pub async fn put_reveal(
         return Err(HttpError::invalid_parameter("place", "expected a place from 1"));
     }
     // Not from the cache, because another process may have taken the last step.
-    let NumberedGate { number, gate } = records.read_revealed_gate(&name).await?;
+    let NumberedGate { number, gate } = records.read_revealed_gate(&contest.definition).await?;
     let gate = Gate { withdrawn: contest.gate.withdrawn, ..gate };
     let mut data = tally.read_standings_data(contest.definition, &gate).await.map_err(store_unavailable)?;
     let filter = StandingsFilter { top: Some(1), ..StandingsFilter::default() };
@@ -100,7 +100,7 @@ pub async fn put_reveal(
         return Ok(Json(before));
     };
     let place = command.place.unwrap_or(next).min(next);
-    records.put_reveal(&name, number, place).await?;
+    records.put_reveal(&data.definition, number, place).await?;
     definitions.forget_current(&name);
     if before.shown_from.is_none() {
         caller

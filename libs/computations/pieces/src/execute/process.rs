@@ -201,7 +201,8 @@ impl<'e> Watched<'e> {
     }
 
     fn follow(&mut self, time_limit: Option<Duration>, output: OutputSink<'_>) -> Result<()> {
-        let (mut buffer, mut backoff) = (vec![0; READ_BYTES], END_BACKOFF);
+        let mut buffer = vec![0; READ_BYTES];
+        let mut backoff = END_BACKOFF;
         let mut memory_backoff = MEMORY_BACKOFF;
         let mut next_measurement = self.began + memory_backoff.next_pause();
         loop {

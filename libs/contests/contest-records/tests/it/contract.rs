@@ -79,3 +79,12 @@ pub async fn a_definition_is_readable_even_if_it_is_larger_than_its_file(store: 
     let corrected = Definition::parse(&file.replace("title: C", "title: Songs")).expect("a contest");
     records.put_definition(&corrected).await.expect("a corrected file replaces it");
 }
+
+pub async fn a_reveal_ends_when_the_schedule_is_extended(store: Store) {
+    let records = ContestRecords::new(store);
+    let mut contest = contests::samples::bands();
+    records.put_reveal(&contest, 0, 1).await.expect("stored");
+    assert_eq!(records.read_revealed_gate(&contest).await.expect("a read").gate.revealed_from, Some(1));
+    contest.open.to = Some(Timestamp::now());
+    assert_eq!(records.read_revealed_gate(&contest).await.expect("a read").gate.revealed_from, None);
+}

@@ -5,9 +5,7 @@ use std::collections::BTreeMap;
 use domain::{Problem, access::Policy};
 use futures::future::{join_all, try_join_all};
 
-use super::combine_errors;
-use super::send::send_object;
-use super::write_object::ObjectWriter;
+use super::{combine_errors, send::send_object, write_object::ObjectWriter};
 use crate::{
     StepError,
     api::{Error, WriteMode},

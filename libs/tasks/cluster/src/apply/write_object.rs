@@ -6,9 +6,10 @@ use domain::{ObjectRef, Problem};
 use schema::kinds::Kind;
 use serde_json::{Value, json};
 
-use super::send::remove_unowned_keys;
-use super::send::send_object;
-use super::{JOB_RUNNING, Outgoing};
+use super::{
+    JOB_RUNNING, Outgoing,
+    send::{remove_unowned_keys, send_object},
+};
 use crate::{
     StepError,
     api::{Accept, ApiResponse, Call, Error, WriteMode},
@@ -23,8 +24,7 @@ use crate::{
     records::{JobRecord, TaskNamespace},
     replicas::{self, Replicas},
     secrets,
-    step_error::object_error,
-    step_error::object_error_with_live,
+    step_error::{object_error, object_error_with_live},
     task_api::TaskApi,
     view,
 };

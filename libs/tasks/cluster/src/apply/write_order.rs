@@ -7,10 +7,9 @@ use domain::ObjectRef;
 use futures::future::join_all;
 use schema::kinds::TIER_COUNT;
 
-use super::write_object::ObjectWriter;
 use super::{
     combine_errors,
-    write_object::{WriteError, WriteResult},
+    write_object::{ObjectWriter, WriteError, WriteResult},
 };
 use crate::{
     StepError,

@@ -7,8 +7,7 @@ use domain::Problem;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
-use super::ends::JobEndFinder;
-use super::ends::parse_event_reason;
+use super::ends::{JobEndFinder, parse_event_reason};
 use crate::{
     StepError,
     api::{Accept, object_path},

@@ -21,12 +21,11 @@ use schema::kinds::Kind;
 use serde_json::Value;
 use tokio::{sync::Notify, time::timeout};
 
-use super::selection::find_selected_pods;
 use super::{
     LogError, LogOptions, LogSource, MAX_CONTAINERS, describe_skipped,
     followed_container::{ContainerState, FollowedContainer},
     lines::prefix_lines,
-    selection::{PodFilter, PodSelection},
+    selection::{PodFilter, PodSelection, find_selected_pods},
 };
 use crate::{
     StepError,

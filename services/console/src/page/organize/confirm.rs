@@ -16,6 +16,9 @@ pub fn confirm_clear(contest: &Contest, counted: Option<u64>, signed_in: bool) -
             @if let Some(counted) = counted { "This sets " (format_count(counted, "ballot")) " aside. " }
             "A new round begins at the same address, with the same codes, and everybody can vote again."
             @if contest.state == ContestState::Closed { " It waits until you open it." }
+            @else if contest.gate().steps.iter().any(|step| !step.open && step.at > jiff::Timestamp::now()) {
+                " The planned closing still applies."
+            }
         }
         p.hint { "The old round stays in the log, and you can still download it. It cannot be continued." }
         form.row method="post" action={ (path) "/clear" } {

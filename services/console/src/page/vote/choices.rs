@@ -27,6 +27,9 @@ pub fn collect_choices(definition: &Definition, standings: &Standings) -> BTreeM
                 }
             }
         }
+        if standings.hidden {
+            values.sort();
+        }
         values
     };
     free.map(|name| (name.clone(), values(name))).collect()

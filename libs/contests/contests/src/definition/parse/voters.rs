@@ -69,6 +69,8 @@ fn check_corrections(reader: &mut Reader, root: &YamlMap<'_>, map: &YamlMap<'_>,
     let conflicts = [
         (map.get("max_ballots"), rules.corrections, "with `corrections`, only the last ballot counts; remove this key"),
         (root.get("retention"), rules.corrections, "`corrections` keeps every ballot; remove this key"),
+        (root.get("routes"), rules.corrections, "`corrections` needs all ballots in one order; remove this key"),
+        (root.get("hidden"), rules.is_jury, "a jury shows who has scored, so it hides nothing; remove this key"),
         (map.get("jury"), rules.is_jury && !is_jury_complete, "a jury requires `per` and `corrections: true`"),
         (map.get("judges"), !rules.is_jury, "`judges` requires `jury: true`"),
     ];

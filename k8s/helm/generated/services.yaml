@@ -184,7 +184,7 @@ data:
       map "$request_method $uri" $contests {
         default tally;
         ~^POST\ /contests/[^/]+/ballots$ ingest;
-        ~^PUT\ /contests/[^/]+/gate$ ingest;
+        ~^PUT\ /contests/[^/]+/(gate|round)$ ingest;
         ~^(PUT|DELETE)\ /contests/[^/]+$ ingest;
         ~^GET\ /contests/[^/]+/codes$ ingest;
       }
@@ -247,7 +247,7 @@ data:
     }
 kind: ConfigMap
 metadata:
-  name: front-b9t7655626
+  name: front-md82969hd5
   namespace: "@namespace@"
 ---
 apiVersion: v1
@@ -1142,7 +1142,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: front-b9t7655626
+          name: front-md82969hd5
         name: configuration
       - emptyDir:
           sizeLimit: 64Mi

@@ -14,7 +14,7 @@ const GROUPS: [(&str, &[&str]); 9] = [
     ("computations", &["platform", "tasks"]),
     ("contests", &["platform", "tasks"]),
     ("suite", &["platform", "tasks", "versions", "scaling", "computations", "contests"]),
-    ("cli", &["platform", "tasks", "versions", "scaling", "computations", "contests", "suite", "services"]),
+    ("cli", &["platform", "tasks", "versions", "scaling", "computations", "contests", "suite", "services", "docs"]),
 ];
 
 /// Returns the group of a path in the workspace: the folder in `libs`, or else the top folder.

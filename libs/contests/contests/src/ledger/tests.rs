@@ -170,7 +170,9 @@ fn show_rankings(definition: &Definition, entries: &[LedgerEntry]) -> BTreeMap<S
         ..crate::standings::StandingsStatus::new(crate::gate::ContestState::Open)
     };
     let json = serde_json::to_string(&crate::Standings::rank(definition, &counts, status, Default::default())).unwrap();
-    let show = |row: &crate::standings::RankingRow| format!("{} {} {}", row.rank, row.key.concat(), row.format_value());
+    let show = |row: &crate::standings::RankingRow| {
+        format!("{} {} {}", row.rank, row.key.concat(), crate::decimal::format(row.value, row.decimals))
+    };
     let tallies = serde_json::from_str::<crate::Standings>(&json).unwrap().tallies.into_iter();
     tallies.map(|(name, ranking)| (name, ranking.rows.iter().map(show).collect::<Vec<_>>().join(", "))).collect()
 }

@@ -1,5 +1,8 @@
 use super::*;
 
+#[derive(Debug, serde::Deserialize)]
+struct Data {}
+
 #[test]
 fn an_unreadable_message_names_its_type_and_the_fault_without_names_from_the_code() {
     let fault = |body: &str| {
@@ -9,7 +12,7 @@ fn an_unreadable_message_names_its_type_and_the_fault_without_names_from_the_cod
             body: Bytes::copy_from_slice(body.as_bytes()),
             headers: BTreeMap::new(),
         };
-        message.decode_data::<u8>().expect_err("not an event").to_string()
+        message.decode_data::<Data>().expect_err("not an event").to_string()
     };
     let said = "the body is not a valid message of type `dev.marea.task.applied.v1`: invalid type: integer `3`, \
                 expected an object at line 1 column 1";

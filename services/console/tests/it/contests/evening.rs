@@ -110,7 +110,8 @@ impl Evening {
     async fn assert_no_leader(&self) {
         for path in ["/", "/standings", "/standings/jury-prize", "/standings/public-prize", PUBLIC] {
             let (_, page) = self.organizer.read(path).await;
-            assert!(BANDS.iter().all(|band| !page.contains(&format!(">{band}"))), "{path}: {page}");
+            let mut words = page.split(|letter: char| !letter.is_alphabetic());
+            assert!(!words.any(|word| BANDS.contains(&word)), "{path}: {page}");
         }
     }
 }

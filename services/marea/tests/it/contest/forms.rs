@@ -87,7 +87,7 @@ board: fastest\n",
     let table = ok(live.run("contest standings fair"));
     assert!(table.contains("BEST OF TIME (LOWEST WINS)") && table.contains("41.5"), "{table}");
     let table = ok(live.run("contest standings fair --tally usual"));
-    assert!(table.contains("AVERAGE OF TIME") && table.contains("65.750"), "{table}");
+    assert!(table.contains("AVERAGE OF TIME") && table.contains("65.75 "), "{table}");
     live.write("fair.generated.csv", ok(live.run("contest generate contests/fair.yaml -n 50 --format csv")));
     assert_eq!(ok(live.run("cast fair.generated.csv")), "accepted 50, rejected 0\n");
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use document::amounts::format_count;
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use maud::{Markup, html};
 
@@ -46,6 +47,6 @@ pub fn format_period(period: Duration) -> String {
     let (length, unit) = unit.unwrap_or((1, "second"));
     match seconds / length {
         1 => format!("every {unit}"),
-        number => format!("every {number} {unit}s"),
+        number => format!("every {}", format_count(number, unit)),
     }
 }

@@ -30,6 +30,7 @@ pub async fn run(command: ContestCommand, global: &GlobalOptions, ui: &mut Ui) -
         ContestCommand::Create(options) => organize::create(&create_client(global)?, &options, ui).await,
         ContestCommand::Apply(options) => organize::apply(&create_client(global)?, &options, ui).await,
         ContestCommand::Rename(options) => organize::rename(&create_client(global)?, &options, ui).await,
+        ContestCommand::AddChoice(options) => organize::add_choice(&create_client(global)?, &options, ui).await,
         ContestCommand::RemoveChoice(options) => organize::remove_choice(&create_client(global)?, &options, ui).await,
         ContestCommand::Copy(options) => organize::copy(&create_client(global)?, &options, ui).await,
         ContestCommand::Clear(options) => evening::clear(&create_client(global)?, &options, ui).await,

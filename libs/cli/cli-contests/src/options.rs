@@ -8,6 +8,6 @@ pub use contest::{
     GenerateOptions, InitOptions, KindName, RowSelection, StandingsOptions, parse_pair,
 };
 pub use organizer::{
-    ApplyContestOptions, ClearOptions, CodesOptions, CopyOptions, CreateContestOptions, RemoveChoiceOptions,
-    RenameOptions, RevealOptions,
+    ApplyContestOptions, ChoiceOptions, ClearOptions, CodesOptions, CopyOptions, CreateContestOptions, RenameOptions,
+    RevealOptions,
 };

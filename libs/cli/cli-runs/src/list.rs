@@ -13,6 +13,7 @@ use cli_base::{
 };
 use client::{Client, TaskFilter};
 use computation::{RUN_FAILED, RUN_STOPPED};
+use document::amounts::format_count;
 use domain::{State, TaskStatus};
 use jiff::Timestamp;
 use serde_json::json;
@@ -47,8 +48,11 @@ pub async fn run(client: &Client, options: &ListOptions, ui: &mut Ui) -> Command
     }
     if more {
         // Not on stdout, where each name may become an argument of another command.
-        let text =
-            format!("showing the newest {} tasks; for all, add `--limit 0` to `{} list`", tasks.len(), ui.program);
+        let text = format!(
+            "showing the newest {}; for all, add `--limit 0` to `{} list`",
+            format_count(tasks.len(), "task"),
+            ui.program
+        );
         match ui.format {
             OutputFormat::Name => report!("{text}"),
             _ => ui.print_line(ui.paint(Tone::Dim, text))?,

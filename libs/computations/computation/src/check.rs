@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashSet};
 
+use document::amounts::format_bytes;
 use domain::Problem;
 use schema::image::find_image_fault;
 use schema::quantity::Quantity;
@@ -52,8 +53,8 @@ pub(crate) fn find_duration_problem(field: &str, text: Option<&str>) -> Option<P
 fn find_size_problem(settings: &BTreeMap<String, String>) -> Option<Problem> {
     let bytes: usize = settings.iter().map(|(name, value)| name.len() + value.len()).sum();
     let message = format!(
-        "the settings have more than {} KiB in total; pass long values in an input file",
-        MAX_SETTINGS_BYTES >> 10
+        "the settings have more than {} in total; pass long values in an input file",
+        format_bytes(MAX_SETTINGS_BYTES)
     );
     (bytes > MAX_SETTINGS_BYTES).then(|| Problem::error("too_large", message).at("set"))
 }
@@ -105,9 +106,9 @@ fn find_input_problems(inputs: &[InputFile]) -> Vec<Problem> {
     let bytes: usize = inputs.iter().map(|input| input.content.len()).sum();
     if bytes > MAX_INPUT_BYTES {
         let message = format!(
-            "the input files have more than {} KiB in total; put large files on a web server that the pods can reach and \
+            "the input files have more than {} in total; put large files on a web server that the pods can reach and \
              pass their https addresses in variables, or run a plain command, whose files may have any size",
-            MAX_INPUT_BYTES >> 10
+            format_bytes(MAX_INPUT_BYTES)
         );
         problems.push(Problem::error("too_large", message));
     }

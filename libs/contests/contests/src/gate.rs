@@ -72,6 +72,13 @@ pub struct Gate {
     pub revealed_from: Option<u64>,
 }
 
+impl GateStep {
+    /// Returns true for the opening of a contest that only waits for its organizer.
+    pub fn is_postponement(self, now: Timestamp) -> bool {
+        self.open && (POSTPONEMENT / 2..=POSTPONEMENT).contains(&self.at.duration_since(now))
+    }
+}
+
 /// A gate with the number of its last change, which tells a newer gate from an older one.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct NumberedGate {

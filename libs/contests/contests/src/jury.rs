@@ -21,6 +21,8 @@ pub struct Jury {
     pub judges: Vec<Judge>,
     /// Number of judges who have sent none; 0 unless `voters.judges` says how many there are.
     pub absent: u32,
+    /// Number of judges beyond `voters.judges`. Their scores count.
+    pub surplus: u32,
 }
 
 /// One judge.
@@ -57,18 +59,23 @@ impl Jury {
         judges.sort_by(|one, other| one.name.cmp(&other.name));
         let present = u32::try_from(judges.len()).unwrap_or(u32::MAX);
         let absent = definition.voters.judges.map_or(0, |expected| expected.saturating_sub(present));
-        Some(Self { choices: choices.len(), judges, absent })
+        let surplus = definition.voters.judges.map_or(0, |expected| present.saturating_sub(expected));
+        Some(Self { choices: choices.len(), judges, absent, surplus })
     }
 
     /// Returns one sentence for each judge who lacks a score. Empty if all scores are there.
     pub fn describe_gaps(&self) -> Vec<String> {
         let incomplete = self.judges.iter().filter(|judge| !judge.missing.is_empty());
         let gaps = incomplete.map(|judge| format!("{} has not scored {}", judge.name, judge.missing.join(", ")));
-        gaps.chain(self.describe_absent()).collect()
+        gaps.chain(self.describe_attendance()).collect()
     }
 
-    /// Returns a sentence about the judges who have sent nothing, if any are known.
-    pub fn describe_absent(&self) -> Option<String> {
+    /// Returns a sentence if fewer or more judges than expected have sent scores.
+    pub fn describe_attendance(&self) -> Option<String> {
+        if self.surplus > 0 {
+            let present = self.judges.len();
+            return Some(format!("{present} judges have sent scores, {} more than expected; all count", self.surplus));
+        }
         match self.absent {
             0 => self.judges.is_empty().then(|| "No judge has sent a score".to_owned()),
             1 => Some("1 judge has not sent any score".to_owned()),

@@ -70,8 +70,8 @@ impl TemplateAnswers {
         let has_average = matches!(self.template, Template::Stars | Template::Judges);
         let misplaced = [
             ("max_choices", self.max_choices.is_some() && self.template != Template::SeveralChoices, "several choices"),
-            ("judges", self.judges.is_some() && !self.has_jury(), "judges with devices or codes"),
-            ("jury", self.jury == Some(true) && !self.has_jury(), "judges with devices or codes"),
+            ("judges", self.judges.is_some() && !self.has_jury(), "the template `judges` with devices or codes"),
+            ("jury", self.jury == Some(true) && !self.has_jury(), "the template `judges` with devices or codes"),
             ("drop_extremes", self.drop_extremes && !has_average, "judges and stars"),
         ];
         if let Some((field, _, place)) = misplaced.into_iter().find(|(_, is_wrong, _)| *is_wrong) {

@@ -16,7 +16,8 @@ pub fn format_count(number: impl TryInto<i128>, noun: &str) -> String {
 }
 
 /// Returns a size in the largest binary unit: `12 bytes`, `1.5 MiB`.
-pub fn format_bytes(bytes: u64) -> String {
+pub fn format_bytes(bytes: impl TryInto<u64>) -> String {
+    let bytes = bytes.try_into().unwrap_or(u64::MAX);
     let units = [(40, "TiB"), (30, "GiB"), (20, "MiB"), (10, "KiB")];
     let Some((shift, unit)) = units.into_iter().find(|(shift, _)| bytes >> shift > 0) else {
         return format_count(bytes, "byte");

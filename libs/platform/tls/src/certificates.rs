@@ -7,6 +7,7 @@ use std::{
     sync::Arc,
 };
 
+use document::amounts::format_bytes;
 use rustls::{
     ClientConfig, InconsistentKeys, RootCertStore,
     crypto::ring,
@@ -74,7 +75,7 @@ fn read_file(parameter: &str, path: Option<&str>) -> io::Result<Option<String>> 
     let read = File::open(path).and_then(|file| file.take(MAX_FILE_BYTES as u64 + 1).read_to_end(&mut bytes));
     let reason = match read {
         Ok(length) if length <= MAX_FILE_BYTES => return Ok(Some(String::from_utf8_lossy(&bytes).into_owned())),
-        Ok(_) => format!("it is larger than {} MiB", MAX_FILE_BYTES >> 20),
+        Ok(_) => format!("it is larger than {}", format_bytes(MAX_FILE_BYTES)),
         Err(error) => error.to_string(),
     };
     Err(io::Error::other(format!("cannot read {parameter}={path}: {reason}")))

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use document::amounts::format_bytes;
 use domain::TaskServer;
 use tls::{CertificateFiles, Certificates};
 use url::Url;
@@ -54,7 +55,7 @@ fn list_variables(server: TaskServer, certificates: Certificates) -> Result<BTre
     let variables: BTreeMap<_, _> =
         variables.into_iter().filter_map(|(name, pem)| Some((format!("{prefix}_TLS_{name}"), pem?))).collect();
     match variables.iter().find(|(_, pem)| pem.len() > MAX_VARIABLE_BYTES) {
-        Some((name, _)) => Err(format!("the file for {name} is larger than {} KiB", MAX_VARIABLE_BYTES >> 10)),
+        Some((name, _)) => Err(format!("the file for {name} is larger than {}", format_bytes(MAX_VARIABLE_BYTES))),
         None => Ok(variables),
     }
 }

@@ -5,6 +5,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use document::amounts::format_count;
 use domain::{
     Health, ObjectRef, ObjectStatus, Rendered,
     api::{Explanation, ObjectPods, PodStatus},
@@ -128,10 +129,7 @@ fn newest_events(desired: &DesiredObject, pods: &[Value], events: &EventsByObjec
 }
 
 fn summarize(objects: &[ObjectStatus], verdict: &Verdict) -> String {
-    let total = match objects.len() {
-        1 => "1 object".to_owned(),
-        more => format!("{more} objects"),
-    };
+    let total = format_count(objects.len(), "object");
     let waiting = objects.iter().filter(|object| object.reason == WAITING).count();
     let running = objects.iter().filter(|object| object.health != Health::Healthy).count() - waiting;
     let (is, run, wait) = (("is", "are"), ("runs", "run"), ("waits", "wait"));

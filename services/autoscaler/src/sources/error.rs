@@ -2,6 +2,7 @@
 
 use std::{error::Error, time::Duration};
 
+use document::amounts::format_bytes;
 use scaling::MissingReason;
 
 use crate::{address_guard::ForbiddenAddress, credentials::CredentialError};
@@ -39,7 +40,7 @@ pub enum SourceError {
     #[error("unexpected answer: {0}")]
     UnexpectedAnswer(String),
     /// The answer exceeds the size limit.
-    #[error("the answer is larger than {} KiB; choose a query with fewer values", .0 / 1024)]
+    #[error("the answer is larger than {}; choose a query with fewer values", format_bytes(*.0))]
     TooLarge(usize),
     /// A setting of the source or a key of the query is invalid.
     #[error("`{key}`: {reason}")]

@@ -18,6 +18,7 @@ use computation::{
     Computation, DEFAULT_RETRIES, InputFile, MAX_INPUT_BYTES, Part, PartContainer, Workers, split_arguments,
     write_manifests,
 };
+use document::amounts::format_bytes;
 use domain::{Problem, TaskId, TaskName, TaskServer};
 use serde::Deserialize;
 use uuid::Uuid;
@@ -150,8 +151,9 @@ async fn read_parts(
 
 /// Returns the problem of a form that could not be read. Only files can make it too large.
 fn explain_unreadable(error: &MultipartError, max_bytes: usize) -> Problem {
-    let (limit, reason) = (max_bytes >> 10, error.body_text());
-    let message = format!("the form could not be read; expected files of at most {limit} KiB in total ({reason})");
+    let limit = format_bytes(max_bytes);
+    let reason = error.body_text();
+    let message = format!("the form could not be read; expected files of at most {limit} in total ({reason})");
     Problem::error("unreadable", message).at("inputs")
 }
 

@@ -123,8 +123,7 @@ fn render_filter(page: &BoardPage) -> Markup {
 pub fn announce_releases(page: &BoardPage) -> String {
     match count_problems(&page.board) {
         0 => "Every service runs as deployed".to_owned(),
-        1 => "1 problem".to_owned(),
-        number => format!("{number} problems"),
+        number => format_count(number, "problem"),
     }
 }
 

@@ -6,6 +6,7 @@ pub mod inputs;
 use std::collections::BTreeMap;
 
 use computation::{Computation, MAX_INPUT_BYTES};
+use document::amounts::format_bytes;
 use domain::{Problem, TaskId, TaskName, TaskStatus};
 use maud::{Markup, html};
 
@@ -260,7 +261,7 @@ fn render_files(form: &RunForm) -> Markup {
         div {
             label for="inputs" { "Input files" }
             p.hint #inputs-hint {
-                "Optional, up to " (MAX_INPUT_BYTES >> 10) " KiB in total. All pods find them in the folder "
+                "Optional, up to " (format_bytes(MAX_INPUT_BYTES)) " in total. All pods find them in the folder "
                 code { "/input" } "."
                 @if !form.input_names.is_empty() { strong { " Choose them again: " (form.input_names.join(", ")) } }
             }

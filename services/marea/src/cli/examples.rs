@@ -325,6 +325,7 @@ const CONTEST_EXAMPLES: [(&str, &str); 24] = [
         "codes",
         "  marea contest codes gala --count 200 > codes.csv\n  marea contest codes gala --count 50 --from 201 -o json",
     ),
+    ("add-choice", "  marea contest add-choice lunch Soup"),
     ("remove-choice", "  marea contest remove-choice lunch Tacos"),
     ("copy", "  marea contest copy gala final --title 'The final'"),
     ("clear", "  marea contest clear gala --yes"),

@@ -9,6 +9,7 @@ use std::{
 use anyhow::Result;
 use computation::{FileRole, FileUpload, MAX_CLUSTER_PIECES, UploadedFiles};
 use piece_store::{CHUNK_PIECES, MAX_CHUNK_VALUE_BYTES, RunState, UploadError, count_name_bytes};
+use pieces::format::format_bytes;
 use pieces::{
     Bundles as _, Extent, JournalIndex, Phase, Piece, PieceId, PieceInput, PieceKind, PieceList, Record,
     RunDescription, Source, Step, Tracker, open_whole,
@@ -239,7 +240,7 @@ fn check_values(chunk: &[PieceState]) -> pieces::Result<()> {
         return Err(pieces::Error::invalid(message, "pack the files of a piece into an archive"));
     }
     if bytes > MAX_CHUNK_VALUE_BYTES {
-        let message = format!("the values of {CHUNK_PIECES} pieces exceed {} MiB", MAX_CHUNK_VALUE_BYTES >> 20);
+        let message = format!("the values of {CHUNK_PIECES} pieces exceed {}", format_bytes(MAX_CHUNK_VALUE_BYTES));
         return Err(pieces::Error::invalid(message, "put long values into files, and use --each"));
     }
     Ok(())

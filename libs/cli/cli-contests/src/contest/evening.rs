@@ -78,7 +78,7 @@ pub async fn show_jury(client: &Client, name: &str, ui: &mut Ui) -> CommandResul
     if !jury.judges.is_empty() {
         table.print(ui)?;
     }
-    Ok(jury.describe_absent().into_iter().try_for_each(|absent| ui.print_line(absent))?)
+    Ok(jury.describe_attendance().into_iter().try_for_each(|absent| ui.print_line(absent))?)
 }
 
 /// Closes a contest, after a warning if its jury lacks scores.

@@ -40,7 +40,9 @@ impl GateReport<'_> {
         let planned = self.at.filter(|at| *at > Timestamp::now());
         let mut lines =
             if self.open { self.describe_opening(planned, program) } else { self.describe_closing(planned, program) };
-        lines.extend(self.removed_steps.iter().map(|step| {
+        // A contest that waits for its organizer has a plan that nobody made.
+        let is_real = |step: &&GateStep| !step.is_postponement(Timestamp::now());
+        lines.extend(self.removed_steps.iter().filter(is_real).map(|step| {
             let action = if step.open { "open" } else { "close" };
             format!("removed the plan to {action} it at {}", step.at)
         }));

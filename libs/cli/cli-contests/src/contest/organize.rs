@@ -1,4 +1,4 @@
-//! `contest create`, `apply`, `copy`, `rename`, `remove-choice` and `withdraw`: change contests on a server.
+//! `contest create`, `apply`, `copy`, `rename`, `withdraw` and the commands for choices: change contests on a server.
 
 use std::slice;
 
@@ -22,7 +22,7 @@ use serde::Serialize;
 use serde_json::json;
 
 use super::{addresses::PublicPages, check_answer, contest_failure};
-use crate::options::{ApplyContestOptions, CopyOptions, CreateContestOptions, RemoveChoiceOptions, RenameOptions};
+use crate::options::{ApplyContestOptions, ChoiceOptions, CopyOptions, CreateContestOptions, RenameOptions};
 
 /// Result of storing a contest, as JSON and YAML show it.
 #[derive(Serialize)]
@@ -127,8 +127,26 @@ pub async fn rename(client: &Client, options: &RenameOptions, ui: &mut Ui) -> Co
     Ok(ui.print_result(&report, name, format_args!("renamed `{old}` to `{new}` in {name}; it keeps its votes"))?)
 }
 
-pub async fn remove_choice(client: &Client, options: &RemoveChoiceOptions, ui: &mut Ui) -> CommandResult {
-    let RemoveChoiceOptions { contest: name, choice, .. } = options;
+pub async fn add_choice(client: &Client, options: &ChoiceOptions, ui: &mut Ui) -> CommandResult {
+    let ChoiceOptions { contest: name, choice, field: wanted } = options;
+    let (contest, definition) = check_answer(client, name, client.contest_defined(name).await).await?;
+    let listing = definition.fields.iter().filter(|field| !field.field_type.values().is_empty());
+    let fields: Vec<_> = listing.filter(|field| wanted.as_ref().is_none_or(|wanted| *wanted == field.name)).collect();
+    let [field] = fields[..] else {
+        return Err(Failure::usage(format!("expected one field of {name} that has choices; name it with --field")));
+    };
+    refuse_file_contest(&contest, "add the choice to `values`")?;
+    let names = [field.field_type.values(), std::slice::from_ref(choice)].concat();
+    let changed = definition.rename(&definition.title, &field.name, &names);
+    let changed = changed.map_err(|problems| Failure::failed(describe_problems(&problems)))?;
+    let source = ContestSource::File(changed.canonical_json());
+    check_answer(client, name, client.put_contest(name, source, PutContestOptions::default()).await).await?;
+    let report = json!({ "contest": name, "field": field.name, "added": choice });
+    Ok(ui.print_result(&report, name, format_args!("added `{choice}` to {name}"))?)
+}
+
+pub async fn remove_choice(client: &Client, options: &ChoiceOptions, ui: &mut Ui) -> CommandResult {
+    let ChoiceOptions { contest: name, choice, .. } = options;
     let (contest, definition) = check_answer(client, name, client.contest_defined(name).await).await?;
     let field = find_field(&definition, choice, options.field.as_ref())?;
     refuse_file_contest(&contest, "move the choice from `values` to a list `removed` of its field")?;
@@ -137,7 +155,9 @@ pub async fn remove_choice(client: &Client, options: &RemoveChoiceOptions, ui: &
     let source = ContestSource::File(changed.canonical_json());
     check_answer(client, name, client.put_contest(name, source, PutContestOptions::default()).await).await?;
     let report = json!({ "contest": name, "field": field.name, "removed": choice });
-    Ok(ui.print_result(&report, name, format_args!("removed `{choice}` from {name}; its ballots stay in the log"))?)
+    let text =
+        format!("removed `{choice}` from {name}; `{} contest add-choice` restores it with its votes", ui.program);
+    Ok(ui.print_result(&report, name, text)?)
 }
 
 pub async fn copy(client: &Client, options: &CopyOptions, ui: &mut Ui) -> CommandResult {

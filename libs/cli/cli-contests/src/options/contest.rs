@@ -12,8 +12,8 @@ use encoding_rs::Encoding;
 use jiff::Timestamp;
 
 use super::{
-    ApplyContestOptions, ClearOptions, CodesOptions, CopyOptions, CreateContestOptions, RemoveChoiceOptions,
-    RenameOptions, RevealOptions,
+    ApplyContestOptions, ChoiceOptions, ClearOptions, CodesOptions, CopyOptions, CreateContestOptions, RenameOptions,
+    RevealOptions,
 };
 
 /// Default of `--top`.
@@ -36,8 +36,10 @@ pub enum ContestCommand {
     Apply(ApplyContestOptions),
     /// Rename a choice. It keeps its votes, and ballots with the old name still count for it.
     Rename(RenameOptions),
+    /// Add a choice. One that was removed gets its votes back.
+    AddChoice(ChoiceOptions),
     /// Remove a choice, such as a band that has cancelled. Its ballots stay in the log, but rankings leave it out.
-    RemoveChoice(RemoveChoiceOptions),
+    RemoveChoice(ChoiceOptions),
     /// Create a contest with the rules and choices of another one. It has no votes, and codes of its own.
     Copy(CopyOptions),
     /// Clear the votes, for example after a rehearsal: start a new round at the same address, with the same codes.

@@ -141,14 +141,14 @@ pub struct RenameOptions {
     pub field: Option<String>,
 }
 
-/// Options of `contest remove-choice`.
+/// Options of `contest add-choice` and `remove-choice`.
 #[derive(Debug, Args)]
-pub struct RemoveChoiceOptions {
+pub struct ChoiceOptions {
     /// Name of the contest.
     pub contest: String,
     /// Name of the choice.
     pub choice: String,
-    /// Field with the choice [default: the only one that has it].
+    /// Field with the choice [default: the only one that fits].
     #[arg(long)]
     pub field: Option<String>,
 }

@@ -189,7 +189,7 @@ const PLAIN_ONLY: [&str; 39] = [
 pub struct PieceOptions {
     /// Program and arguments; {} is the piece, and {out} a folder for its files.
     ///
-    /// No shell runs. {name} is the file name of the piece, {stem} that name without the extension, {index} its position
+    /// No shell runs. {name} is the file name of the piece, {stem} that name without the extension, {index} its number
     /// from 0, and {COLUMN} a cell of its row or a value of --grid. {.}, {/}, {//} and {/.} are as in GNU parallel.
     /// Without a placeholder, the piece is appended. For the text {name} itself, write {{name}}.
     #[arg(last = true, value_name = "COMMAND")]

@@ -148,7 +148,7 @@ pub struct LogsOptions {
     /// Keep printing new lines as they come; with --piece, until that piece ends.
     #[arg(long, short)]
     pub follow: bool,
-    /// Show one piece of a run: its value, its position from 0 such as '#3', or `join`.
+    /// Show one piece of a run: its value, its index from 0 such as '#3', or `join`.
     #[arg(long, value_name = "PIECE", allow_hyphen_values = true, conflicts_with_all = ["object", "container", "tail"])]
     pub piece: Option<String>,
     /// Show the pieces of a run on this computer, without asking a server.

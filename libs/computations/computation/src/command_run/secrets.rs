@@ -2,6 +2,7 @@
 
 use std::{collections::BTreeMap, fmt};
 
+use document::amounts::format_bytes;
 use domain::Problem;
 use serde::{Deserialize, Serialize};
 
@@ -35,7 +36,7 @@ impl SecretValues {
         let message = if !self.0.keys().eq(&run.secret) {
             "expected a value in the part `secrets` for each of these names, and no other".to_owned()
         } else if self.0.values().map(String::len).sum::<usize>() > MAX_VALUE_BYTES {
-            format!("the values have more than {} KiB in total", MAX_VALUE_BYTES >> 10)
+            format!("the values have more than {} in total", format_bytes(MAX_VALUE_BYTES))
         } else {
             format!("{} contains a zero byte", self.0.iter().find(|(_, value)| value.contains('\0'))?.0)
         };

@@ -62,7 +62,7 @@ pub fn find_piece(data: &dyn RunData, wanted: &str) -> Result<LoggedStep> {
     }
     let joined = data.joined().filter(|_| wanted.trim_start_matches('-') == "join").cloned().map(LoggedStep::Join);
     by_name.or(by_index).map(LoggedStep::Piece).or(joined).ok_or_else(|| {
-        let hint = "expected its value, such as the path of a file, or its position from 0, such as #3";
+        let hint = "expected its value, such as the path of a file, or its index from 0, such as #3";
         Error::invalid(format!("the run has no piece `{}`", RawText::from(wanted)), hint)
     })
 }

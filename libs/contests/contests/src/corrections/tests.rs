@@ -151,6 +151,10 @@ fn a_jury_shows_its_gaps_under_the_current_names_and_without_removed_choices() {
     assert_eq!(changed.find_changed_rule(&contest), None);
     let jury = Jury::review(&changed, &Corrections::read(&changed, &counts.counters)).unwrap();
     assert_eq!(jury.describe_gaps(), ["Code 2 has not scored Moon", "1 judge has not sent any score"]);
+    let mut smaller = changed.clone();
+    smaller.voters.judges = Some(1);
+    let jury = Jury::review(&smaller, &Corrections::read(&smaller, &counts.counters)).unwrap();
+    assert_eq!(jury.describe_attendance().unwrap(), "2 judges have sent scores, 1 more than expected; all count");
     assert_eq!(export(&changed, &counts), "place,band,average,scores\n1,Moon,8.00,1\n2,Sol,6.50,2\n");
     assert!(changed.parse_ballot(br#"{"voter": "ana", "band": "Mar", "score": 1}"#, None).is_err());
     assert!(export(&rename(&changed, &["Moon", "Sol", "Sea"]), &counts).contains("\n1,Sea,9.00,1\n"));

@@ -146,7 +146,7 @@ async fn an_answer_without_end_is_refused() {
     let large = Value::String("x".repeat(5 * 1024 * 1024));
     let server = Mock::constant(large).await;
     let error = find_error(&open(&rule_file(&server.url, "")), query(&[("json_path", "$")])).await;
-    assert_eq!(error, "the answer is larger than 4096 KiB; choose a query with fewer values");
+    assert_eq!(error, "the answer is larger than 4 MiB; choose a query with fewer values");
 }
 
 #[tokio::test]

@@ -16,7 +16,7 @@ pub(super) fn render_jury(jury: &Jury) -> Markup {
                         @else { span.busy { "has not scored " bdi { (judge.missing.join(", ")) } } }
                     }
                 }
-                @if let Some(absent) = jury.describe_absent() { li.busy data-key="absent" { (absent) } }
+                @if let Some(absent) = jury.describe_attendance() { li.busy data-key="absent" { (absent) } }
             }
         }
     }

@@ -1,5 +1,6 @@
 //! The form that runs one command for each piece, on the cluster.
 
+use document::amounts::format_bytes;
 use domain::limits::MAX_BODY_BYTES;
 use maud::{Markup, html};
 
@@ -54,7 +55,7 @@ pub fn render_command_form(form: &RunForm, signed_in: bool) -> Markup {
             // Files come last, so that all texts are known if they are too large.
             h2 { "Pieces" }
             p.hint {
-                "Use one of the next five fields. All files together may have " (MAX_BODY_BYTES >> 20) " MiB; "
+                "Use one of the next five fields. All files together may have " (format_bytes(MAX_BODY_BYTES)) "; "
                 (render_code("marea run")) " sends any size."
                 @if !form.text("upload").is_empty() { " If you choose no file, those of the last run stay." }
                 @if !form.input_names.is_empty() { strong { " Choose the files again: " (form.input_names.join(", ")) } }

@@ -35,6 +35,10 @@ pub(super) struct Cluster {
 
 impl Cluster {
     pub fn new(server: PathBuf, folder: &Path, epmd: u16, nodes: usize, settings: &str) -> Self {
+        // Otherwise each node creates this file, and another one may find it before it has its permissions.
+        write_file(folder, ".erlang.cookie", &rand::random::<u128>().to_string());
+        let private = std::os::unix::fs::PermissionsExt::from_mode(0o400);
+        std::fs::set_permissions(folder.join(".erlang.cookie"), private).expect("a file of our own");
         let names = (0..nodes).map(|number| format!("r{number}@localhost")).collect();
         Self { server, folder: folder.to_owned(), epmd, names, settings: settings.to_owned() }
     }

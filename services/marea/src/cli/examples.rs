@@ -313,7 +313,7 @@ const SCALING_EXAMPLES: [(&str, &str); 6] = [
     ("replay", "  marea scaling replay new-rules.yaml --since 7d --start-up 2m"),
 ];
 
-const CONTEST_EXAMPLES: [(&str, &str); 24] = [
+const CONTEST_EXAMPLES: [(&str, &str); 25] = [
     (
         "create",
         "  marea contest create lunch --title 'Where do we eat?' --choice Tacos --choice Pizza

@@ -146,7 +146,7 @@ fn twenty_failures_before_any_success_stop_the_run_with_one_message() {
     ] {
         let ran = user.run_with(&format!("run hopeless --range 1..5000 --workers 1 {form}"), more);
         assert_reports(&ran, 1, &["0 of 5,000 pieces done, 20 failed", "20 pieces failed before any succeeded"]);
-        assert_eq!(ran.err.matches("failed: ").count(), 1, "{}", ran.err);
+        assert_eq!(ran.err.matches("\nfailed: ").count(), 1, "{}", ran.err);
     }
     assert_reports(&user.run("run plain --range 1..30 -- false"), 1, &["30 failed"]);
 }

@@ -244,7 +244,7 @@ async fn a_short_text_is_shown_and_a_long_one_is_only_linked() {
     let page = start_with_result("result.txt", "text/plain", vec![b'7'; 1 << 20]).await;
     let (_, linked) = pages::get(&page, &format!("/tasks/{ID}")).await;
     assert!(
-        linked.contains(">result.txt</a> <span class=\"soft\">1.0 MiB</span>") && !linked.contains("7777777777"),
+        linked.contains(">result.txt</a> <span class=\"soft\">1 MiB</span>") && !linked.contains("7777777777"),
         "{linked}"
     );
 }

@@ -14,7 +14,7 @@ use crate::{
 
 /// Largest accepted difference, as a part of the pods' own figure.
 const TOLERANCE: f64 = 0.05;
-/// What each pod requests, unless it is a coordinator: the defaults in a tenant's namespace.
+/// Requests of each pod except a coordinator: the defaults in a tenant's namespace.
 const POD_CPU: f64 = 0.1;
 const POD_GIB: f64 = 0.125;
 /// Services that take part in runs and in their usage.

@@ -30,6 +30,7 @@ use cli_base::{
 };
 use client::{Client, Contest};
 use contests::Round;
+use document::amounts::format_phrase;
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -173,8 +174,9 @@ fn begin_cast(
         PreviousCast::Nothing => {
             let accepted = journal.count_accepted_elsewhere(file)?;
             if accepted > 0 {
+                let ballots = format_phrase(accepted, "ballot of this file was", "ballots of this file were");
                 report!(
-                    "note: starting from the first row: {accepted} ballots of this file were cast before, on another server, or on \
+                    "note: starting from the first row: {ballots} cast before, on another server, or on \
                      this one before its data was deleted (installation ids differ)"
                 );
             }

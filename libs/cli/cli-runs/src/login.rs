@@ -73,7 +73,7 @@ fn open_server(global: &GlobalOptions) -> Result<(Client, SessionFile), Failure>
 }
 
 async fn await_session(client: &Client, begun: &DeviceLogin, request: &SessionRequest) -> Result<Session, Failure> {
-    // A provider that is asked a moment too early tells the client to slow down.
+    // A provider responds with `slow_down` to a request that comes a moment too early.
     let pause = Duration::from_secs(begun.interval.min(MAX_INTERVAL_SECONDS)) + Duration::from_millis(500);
     let began = Instant::now();
     while began.elapsed().as_secs() < begun.expires_in {

@@ -17,6 +17,7 @@ use std::path::PathBuf;
 
 use buckets::Bucket;
 use cli_base::{CommandResult, connect::create_client, failure::Failure, options::GlobalOptions, report, ui::Ui};
+use document::amounts::choose_form;
 use pieces::{
     PieceCommands, PieceKind, PieceList, RawText, RunDescription, Work, follow::InputFiles, sources::BucketAddress,
 };
@@ -117,6 +118,6 @@ fn warn(text: String) {
 fn warn_about_options<const N: usize>(options: [(&str, bool); N], place: &str) {
     let names: Vec<&str> = options.into_iter().filter(|(_, is_given)| *is_given).map(|(name, _)| name).collect();
     if !names.is_empty() {
-        warn(format!("{} {} no effect {place}", names.join(", "), if names.len() == 1 { "has" } else { "have" }));
+        warn(format!("{} {} no effect {place}", names.join(", "), choose_form(names.len(), "has", "have")));
     }
 }

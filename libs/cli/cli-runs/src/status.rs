@@ -135,7 +135,7 @@ fn print_task(status: &TaskStatus, run: Option<&RunStatus>, ui: &mut Ui) -> Comm
     let wide = ui.format == OutputFormat::Wide;
     print_head(status, ui)?;
     run.map_or(Ok(()), |run| runs::print_run(run, ui))?;
-    // Marea has written the manifests of a run, which says itself what it waits for and why it has failed.
+    // Marea wrote the manifests of a run, and the run reports its own waits and failures.
     if run.is_some() && !wide {
         return Ok(());
     }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use document::amounts::format_phrase;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -78,8 +79,7 @@ impl Jury {
         }
         match self.absent {
             0 => self.judges.is_empty().then(|| "No judge has sent a score".to_owned()),
-            1 => Some("1 judge has not sent any score".to_owned()),
-            several => Some(format!("{several} judges have not sent any score")),
+            absent => Some(format!("{} not sent any score", format_phrase(absent, "judge has", "judges have"))),
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use document::amounts::format_phrase;
 use domain::{ObjectRef, Options, Problem, Rendered, record::RenderedObject};
 use futures::future::join_all;
 use manifests::find_keep_annotation;
@@ -173,11 +174,10 @@ async fn take_needed_objects(
         let pods = find_pods(cluster, &sets.iter().collect::<Vec<_>>()).await?;
         deletable.extract_if(.., |(object, _)| pods.iter().flatten().any(|pod| refers_to(pod, object))).count()
     };
-    let kept = match held {
-        0 => return Ok(None),
-        1 => "1 object of an earlier revision is kept".to_owned(),
-        more => format!("{more} objects of earlier revisions are kept"),
-    };
+    if held == 0 {
+        return Ok(None);
+    }
+    let kept = format_phrase(held, "object of an earlier revision is kept", "objects of earlier revisions are kept");
     let text = format!(
         "{kept}, because pods of {workload} still run an earlier template and may need old objects. The next \
          revision without such pods deletes these"

@@ -2,6 +2,7 @@
 
 use client::ObjectPods;
 use computation::{RUN_FAILED, RUN_STOPPED};
+use document::amounts::format_phrase;
 use domain::{Health, ObjectStatus, State, TaskStatus, status::RevisionStatus};
 use maud::{Markup, html};
 use releases::PodProblem;
@@ -88,8 +89,7 @@ fn explain_task(task: &TaskStatus, pods: &[ObjectPods]) -> Option<Explanation> {
     };
     let more = match unhealthy().count() - 1 {
         0 => String::new(),
-        1 => "; 1 more object is not healthy".to_owned(),
-        others => format!("; {others} more objects are not healthy"),
+        others => format!("; {} not healthy", format_phrase(others, "more object is", "more objects are")),
     };
     let (cause, detail) = explain_object(worst, pods);
     let text = format!("{} {state}{cause}{more}", worst.object);

@@ -6,6 +6,7 @@ use axum::{
 };
 use bootstrap::HttpError;
 use contests::api::{CastAnswer, Ids, Rejected};
+use document::amounts::format_phrase;
 use http::{HeaderValue, StatusCode, header};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -85,8 +86,11 @@ impl BallotProblem {
             Refusal::Ended(error, ballots) => {
                 let before = match ballots.accepted {
                     0 => "no earlier ballot was accepted".to_owned(),
-                    1 => "1 earlier ballot was accepted and counts; `ids` has its id".to_owned(),
-                    many => format!("{many} earlier ballots were accepted and count; `ids` has the first and last id"),
+                    accepted => format_phrase(
+                        accepted,
+                        "earlier ballot was accepted and counts; `ids` has its id",
+                        "earlier ballots were accepted and count; `ids` has the first and last id",
+                    ),
                 };
                 let detail = format!("{}; {before}", error.detail());
                 Self::new(error.status(), error.code(), &detail).with_ballots(ballots)

@@ -5,7 +5,10 @@ use std::{io::BufRead, ops::RangeInclusive};
 use cli_base::failure::Failure;
 use client::Contest;
 use contests::{Definition, decimal, definition::FieldType};
-use document::csv::{Dialect, Row, SEPARATORS, declared_separator, normalize_name, read_row, split_cells};
+use document::{
+    amounts::choose_form,
+    csv::{Dialect, Row, SEPARATORS, declared_separator, normalize_name, read_row, split_cells},
+};
 use serde_json::Value;
 
 use self::failures::{duplicate_column, missing_heading, unknown_columns};
@@ -92,7 +95,7 @@ impl Heading {
             return Err(unknown_columns(&name.to_string(), &unknown, &missing, expected));
         }
         if !missing.is_empty() {
-            let columns = if missing.len() == 1 { "column" } else { "columns" };
+            let columns = choose_form(missing.len(), "column", "columns");
             let message = format!("{name} has no {columns} {}, which every ballot needs", missing.join(" and "));
             return Err(Failure::usage(message).hint("add what is missing, or name the right contest: --contest NAME"));
         }

@@ -10,6 +10,7 @@ mod rows;
 use std::path::PathBuf;
 
 use cli_base::{CommandResult, failure::Failure, report};
+use document::amounts::format_phrase;
 use rusqlite::{Connection, OptionalExtension as _, Row, params};
 
 use self::database::{journal_failure, open_database};
@@ -157,8 +158,9 @@ impl Journal {
         let is_known = !self.installation.is_empty() && !self.cast.installation.is_empty();
         let accepted = self.cast.accepted;
         if !is_known && !self.cast.ended && accepted > 0 {
+            let ballots = format_phrase(accepted, "ballot of this file was", "ballots of this file were");
             report!(
-                "note: starting from the first row: {accepted} ballots of this file were cast before, but the token may not \
+                "note: starting from the first row: {ballots} cast before, but the token may not \
                  read which server has them; each counts once"
             );
         }

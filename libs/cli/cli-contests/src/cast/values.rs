@@ -87,7 +87,7 @@ fn convert_number(value: Value, decimals: u8) -> Result<Value, String> {
     })
 }
 
-/// Returns the number that a text such as `12.000` is if `separator` stands between its thousands.
+/// Parses a text such as `12.000` with `separator` as the thousands separator.
 pub fn parse_grouped(text: &str, separator: char) -> Option<i64> {
     let (first, rest) = text.trim_start_matches(['+', '-']).split_once(separator)?;
     let is_grouped = (1..=GROUP_DIGITS).contains(&first.len())

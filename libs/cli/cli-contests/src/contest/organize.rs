@@ -120,9 +120,7 @@ pub async fn rename(client: &Client, options: &RenameOptions, ui: &mut Ui) -> Co
     let replace = |value: &String| if is_same_text(value, old) { new.clone() } else { value.clone() };
     let names: Vec<String> = field.field_type.values().iter().map(replace).collect();
     let renamed = definition.rename(&definition.title, &field.name, &names);
-    let renamed = renamed.map_err(|problems| Failure::failed(describe_problems(&problems)))?;
-    let source = ContestSource::File(renamed.canonical_json());
-    check_answer(client, name, client.put_contest(name, source, PutContestOptions::default()).await).await?;
+    store_change(client, name, renamed).await?;
     let report = json!({ "contest": name, "field": field.name, "old": old, "new": new });
     Ok(ui.print_result(&report, name, format_args!("renamed `{old}` to `{new}` in {name}; it keeps its votes"))?)
 }
@@ -138,9 +136,7 @@ pub async fn add_choice(client: &Client, options: &ChoiceOptions, ui: &mut Ui) -
     refuse_file_contest(&contest, "add the choice to `values`")?;
     let names = [field.field_type.values(), std::slice::from_ref(choice)].concat();
     let changed = definition.rename(&definition.title, &field.name, &names);
-    let changed = changed.map_err(|problems| Failure::failed(describe_problems(&problems)))?;
-    let source = ContestSource::File(changed.canonical_json());
-    check_answer(client, name, client.put_contest(name, source, PutContestOptions::default()).await).await?;
+    store_change(client, name, changed).await?;
     let report = json!({ "contest": name, "field": field.name, "added": choice });
     Ok(ui.print_result(&report, name, format_args!("added `{choice}` to {name}"))?)
 }
@@ -151,13 +147,19 @@ pub async fn remove_choice(client: &Client, options: &ChoiceOptions, ui: &mut Ui
     let field = find_field(&definition, choice, options.field.as_ref())?;
     refuse_file_contest(&contest, "move the choice from `values` to a list `removed` of its field")?;
     let changed = definition.remove_choice(&field.name, choice);
-    let changed = changed.map_err(|problems| Failure::failed(describe_problems(&problems)))?;
-    let source = ContestSource::File(changed.canonical_json());
-    check_answer(client, name, client.put_contest(name, source, PutContestOptions::default()).await).await?;
+    store_change(client, name, changed).await?;
     let report = json!({ "contest": name, "field": field.name, "removed": choice });
     let text =
         format!("removed `{choice}` from {name}; `{} contest add-choice` restores it with its votes", ui.program);
     Ok(ui.print_result(&report, name, text)?)
+}
+
+/// Stores a changed definition, or fails with the problems of the change.
+async fn store_change(client: &Client, name: &str, changed: Result<Definition, Vec<Problem>>) -> CommandResult {
+    let changed = changed.map_err(|problems| Failure::failed(describe_problems(&problems)))?;
+    let source = ContestSource::File(changed.canonical_json());
+    check_answer(client, name, client.put_contest(name, source, PutContestOptions::default()).await).await?;
+    Ok(())
 }
 
 pub async fn copy(client: &Client, options: &CopyOptions, ui: &mut Ui) -> CommandResult {

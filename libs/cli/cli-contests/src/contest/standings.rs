@@ -19,6 +19,7 @@ use contests::{
     export::CsvWriter,
     standings::{MAX_REQUESTED_ROWS, Ranking, Standings},
 };
+use document::amounts::{choose_form, format_count};
 use terminal_size::{Height, Width, terminal_size_of};
 use unicode_width::UnicodeWidthStr as _;
 
@@ -128,7 +129,7 @@ fn print_standings(
     if ui.format == OutputFormat::Name {
         return Ok(ranking.rows.iter().try_for_each(|row| ui.print_line(escape_controls(&row.key.join(" "))))?);
     }
-    let (heading, heading_width) = format_heading(&standings, tally, ui);
+    let (heading, heading_width) = format_heading(&standings, tally, options.round.is_some(), ui);
     ui.print_line(&heading)?;
     let mut table = ranking_table(ranking);
     let mut removed = 0;
@@ -151,7 +152,7 @@ fn print_csv(ranking: &Ranking, escapes_formulas: bool, ui: &mut Ui) -> CommandR
 }
 
 /// Returns the heading, and the number of terminal columns that it takes. Color codes take none.
-fn format_heading(standings: &Standings, tally: &str, ui: &Ui) -> (String, usize) {
+fn format_heading(standings: &Standings, tally: &str, asks_for_round: bool, ui: &Ui) -> (String, usize) {
     let totals = &standings.totals;
     let (tone, state) = match standings.r#final {
         true => (Tone::Good, "final"),
@@ -168,9 +169,10 @@ fn format_heading(standings: &Standings, tally: &str, ui: &Ui) -> (String, usize
     .map(|(count, what)| format!(", {count} {what}"))
     .collect();
     let (name, title) = (escape_controls(&standings.contest), escape_controls(&standings.title));
-    let name = if standings.round.is_first() { name } else { format!("{name}, round {}", standings.round) };
+    let names_round = asks_for_round || !standings.round.is_first();
+    let name = if names_round { format!("{name}, round {}", standings.round) } else { name };
     let kind = standings.kind.as_str();
-    let ballots = if totals.counted == 1 { kind.trim_end_matches('s') } else { kind };
+    let ballots = choose_form(totals.counted, kind.trim_end_matches('s'), kind);
     let fill_in =
         |state: &str| format!("{name}: {title} ({state})  {tally}  {} {ballots}{}", totals.counted, aside.concat());
     (fill_in(&ui.paint(tone, state)), fill_in(state).width())
@@ -213,7 +215,7 @@ fn describe_others(ranking: &Ranking) -> Option<String> {
     let others = ranking.others?;
     let amount = match ranking.rows.first() {
         Some(row) if ranking.sum.is_some() => decimal::format(others, row.decimals),
-        _ if ranking.average.is_some() || ranking.best.is_some() => format!("{others} ballots"),
+        _ if ranking.average.is_some() || ranking.best.is_some() => format_count(others, "ballot"),
         _ => others.to_string(),
     };
     Some(format!("{amount} in rows beyond the limit `max_keys`"))

@@ -33,7 +33,7 @@ const PROGRAMS: &str = "With your own splitter, workers and joiner";
 /// Options of `run`.
 #[derive(Debug, Args)]
 pub struct ComputationOptions {
-    /// Name of the run; with the same name again, only what is missing runs.
+    /// Name of the run; with the same name again, only the missing pieces run.
     pub name: RunName,
     /// Options of a plain command.
     #[command(flatten)]

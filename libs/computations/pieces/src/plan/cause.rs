@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use document::amounts::choose_form;
+
 use super::Writers;
 use crate::{Change, RawText, SeenPath, Usage, format::format_count, seen::find_seen};
 
@@ -129,7 +131,8 @@ impl Causes {
     pub fn describe(&self, uses_index: bool) -> impl Iterator<Item = String> {
         self.0.values().map(move |group| {
             let pieces = format_count(group.pieces, "piece");
-            let (runs, is) = if group.pieces == 1 { ("runs", "is") } else { ("run", "are") };
+            let runs = choose_form(group.pieces, "runs", "run");
+            let is = choose_form(group.pieces, "is", "are");
             match group.first.kind {
                 CauseKind::New if uses_index => format!("{pieces} {is} new, unfinished, or at another {{index}}"),
                 CauseKind::New => format!("{pieces} {is} new or unfinished"),

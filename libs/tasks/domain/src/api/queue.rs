@@ -1,5 +1,6 @@
 //! Messages of `GET /queue`.
 
+use document::amounts::format_phrase;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -71,8 +72,10 @@ impl QueuedTask {
         Some(match self.before {
             None => reason.clone(),
             Some(0) => format!("{reason}; no task of the tenant is before it"),
-            Some(1) => format!("{reason}; 1 task of the tenant is before it"),
-            Some(count) => format!("{reason}; {count} tasks of the tenant are before it"),
+            Some(count) => format!(
+                "{reason}; {} before it",
+                format_phrase(count, "task of the tenant is", "tasks of the tenant are")
+            ),
         })
     }
 }

@@ -1,12 +1,7 @@
 //! The live part of the page that manages a contest: its state, its jury, and the buttons that open, close and reveal it.
 
 use client::Contest;
-use contests::{
-    Definition, Gate, Standings,
-    gate::{ContestState, POSTPONEMENT},
-    jury::Jury,
-    standings::Reveal,
-};
+use contests::{Definition, Gate, Standings, gate::ContestState, jury::Jury, standings::Reveal};
 use jiff::Timestamp;
 use maud::{Markup, html};
 
@@ -50,7 +45,9 @@ impl ManagedContest {
     fn find_next_change(&self) -> Option<Timestamp> {
         let next = self.gate.next_change(&self.definition.open, self.now);
         let is_running = matches!(self.contest.state, ContestState::Open | ContestState::Upcoming);
-        next.filter(|at| is_running && at.duration_since(self.now) < POSTPONEMENT / 2)
+        let is_postponed =
+            |at: Timestamp| self.gate.steps.iter().any(|step| step.at == at && step.is_postponement(self.now));
+        next.filter(|at| is_running && !is_postponed(*at))
     }
 }
 

@@ -1,6 +1,7 @@
 //! Tasks on the overview: numbers by state, and the tasks that need attention first.
 
 use client::TaskPage;
+use document::amounts::format_phrase;
 use domain::{State, TaskStatus};
 use jiff::Timestamp;
 use maud::{Markup, html};
@@ -48,8 +49,7 @@ pub fn count_urgent(tasks: &[TaskStatus]) -> usize {
 pub fn describe_urgent(urgent: usize) -> String {
     match urgent {
         0 => "No task needs attention".to_owned(),
-        1 => "1 task needs attention".to_owned(),
-        _ => format!("{urgent} tasks need attention"),
+        _ => format!("{} attention", format_phrase(urgent, "task needs", "tasks need")),
     }
 }
 

@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use client::MeasurementSeries;
+use document::amounts::format_count;
 use jiff::Timestamp;
 use maud::{Markup, html};
 use scaling::{
@@ -71,7 +72,7 @@ pub fn render_replicas(details: &RuleDetails) -> Markup {
     };
     let range = steps.iter().map(|step| step.replicas());
     let (least, most) = (range.clone().min().unwrap_or_default(), range.max().unwrap_or_default());
-    let summary = if least == most { format!("{most} replicas") } else { format!("{least} to {most} replicas") };
+    let summary = if least == most { format_count(most, "replica") } else { format!("{least} to {most} replicas") };
     let figure =
         Figure { key: "Replicas", title: "Replicas", note: "dashed: minimum and maximum", summary: &summary, scale };
     figure.render(details, &paths)

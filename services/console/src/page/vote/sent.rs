@@ -1,6 +1,7 @@
 //! The outcome of a ballot that was sent by the form.
 
 use contests::{ContestKind, Definition, gate::ContestState};
+use document::amounts::choose_form;
 use maud::{Markup, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
@@ -119,7 +120,8 @@ fn describe_outcome(ballot: &SentBallot) -> (&'static str, &'static str, String)
 
 fn describe_limit(definition: &Definition) -> String {
     let most = definition.voters.max_ballots.map_or(0, |most| most as usize);
-    let (ballots, verb) = (format_count(most, "ballot"), if most == 1 { "counts" } else { "count" });
+    let ballots = format_count(most, "ballot");
+    let verb = choose_form(most, "counts", "count");
     let period = describe_period(&definition.voters);
     format!("Only {ballots} per voter {verb}{period}, and this voter had already cast that many.")
 }

@@ -65,7 +65,7 @@ fn a_cast_that_began_on_another_server_starts_over_with_a_note() {
     let ran = run(&fresh, &["cast", &path]);
     assert_eq!((ran.code, ran.out.as_str()), (0, "accepted 2500, rejected 0\n"), "{}", ran.err);
     assert!(
-        ran.err.contains("starting from the first row: 1000 ballots of this file were cast before, on another server"),
+        ran.err.contains("starting from the first row: 1,000 ballots of this file were cast before, on another server"),
         "{}",
         ran.err
     );

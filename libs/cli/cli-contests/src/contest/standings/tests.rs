@@ -11,8 +11,9 @@ fn colors_do_not_make_the_heading_wider() {
         "totals": { "batches": 1, "counted": 15, "duplicate": 0, "conflicting": 0, "over_limit": 0, "dead": 0 },
     }))
     .expect("standings");
-    let (heading, width) =
-        format_heading(&standings, "bands", &Ui::new("marea".to_owned(), OutputFormat::Table, ColorWhen::Always));
+    let ui = Ui::new("marea".to_owned(), OutputFormat::Table, ColorWhen::Always);
+    assert!(format_heading(&standings, "bands", true, &ui).0.starts_with("bands, round 1: "));
+    let (heading, width) = format_heading(&standings, "bands", false, &ui);
     assert_eq!(heading, "bands: 楽団 (\x1b[32mfinal\x1b[0m)  bands  15 votes");
     // A terminal shows each Japanese character in two columns.
     assert_eq!(width, "bands: Band (final)  bands  15 votes".len());

@@ -1,6 +1,9 @@
 //! Audits of a producer's batches.
 
-use crate::{harness::Harness, on_both};
+use crate::{
+    harness::{Harness, expect_counted},
+    on_both,
+};
 
 on_both! {
     "":
@@ -13,12 +16,12 @@ async fn the_audit_settles_when_nothing_is_missing(harness: Harness) {
     let (one, two) = (harness.batch(&[("a", "x", None)]), harness.batch(&[("a", "x", None), ("b", "x", None)]));
     let last = harness.batch_with_header(&[], |header| header.last = true);
     for batch in [one, last] {
-        assert!(harness.new_counter().count_batches(&[batch]).await[0].is_ok());
+        expect_counted(&harness.new_counter().count_batches(&[batch]).await);
     }
     let audit = harness.tally.audit(&name).await.expect("an audit");
     assert!(!audit.settled);
     assert_eq!((audit.received, audit.accepted, audit.in_flight.at_least), (1, 3, 2));
-    assert!(harness.new_counter().count_batches(&[two]).await[0].is_ok());
+    expect_counted(&harness.new_counter().count_batches(&[two]).await);
     let audit = harness.tally.audit(&name).await.expect("an audit");
     assert!(audit.settled, "{audit:?}");
     assert_eq!((audit.received, audit.accepted, audit.totals.duplicate), (3, 3, 1));
@@ -31,7 +34,7 @@ async fn accepted_ballots_are_either_received_or_dead(harness: Harness) {
     let last = harness.batch_with_header(&[], |header| header.last = true);
     // Some of them twice, as after a crash before the acknowledgement.
     for batch in [&some, &unknown, &some, &last, &unknown] {
-        assert!(harness.new_counter().count_batches(std::slice::from_ref(batch)).await[0].is_ok());
+        expect_counted(&harness.new_counter().count_batches(std::slice::from_ref(batch)).await);
     }
     let audit = harness.tally.audit(&name).await.expect("an audit");
     assert!(audit.settled, "{audit:?}");

@@ -4,7 +4,10 @@ use std::{convert::Infallible, sync::Arc};
 
 use contests::{Gate, Round};
 
-use crate::{harness::Harness, on_both};
+use crate::{
+    harness::{Harness, expect_counted},
+    on_both,
+};
 
 async fn a_late_batch_stays_in_its_round_and_its_voter_votes_again(harness: Harness) {
     let (name, second) = (&harness.contest.name, Round::FIRST.next());
@@ -17,7 +20,7 @@ async fn a_late_batch_stays_in_its_round_and_its_voter_votes_again(harness: Harn
     let real =
         harness.batch_with_header(&[("1", "real", Some("ana"))], |header| header.contest = second.name_log(name));
     for batch in [real, late] {
-        assert!(harness.new_counter().count_batches(&[batch]).await[0].is_ok());
+        expect_counted(&harness.new_counter().count_batches(&[batch]).await);
     }
     let counts =
         harness.tally.read_standings_data(Arc::new(harness.contest.clone()), &gate).await.expect("an answer").counts;

@@ -10,7 +10,7 @@ use uuid::Uuid;
 
 use crate::{
     flaky_log::FlakyLog,
-    harness::{Harness, LONG, definition},
+    harness::{Harness, LONG, definition, expect_counted},
     http::Served,
     queues::start_counting,
     settled::is_settled,
@@ -21,7 +21,7 @@ use crate::{
 async fn standings_become_final_some_seconds_after_the_close() {
     let harness = Harness::embedded("").await;
     for batch in [harness.batch(&[("a", "x", None)]), harness.batch(&[])] {
-        assert!(harness.new_counter().count_batches(&[batch]).await[0].is_ok());
+        expect_counted(&harness.new_counter().count_batches(&[batch]).await);
     }
     let closed = Timestamp::now();
     let gate = Gate { steps: vec![GateStep { open: false, at: closed }], ..Gate::default() };
@@ -42,7 +42,7 @@ async fn standings_become_final_some_seconds_after_the_close() {
     let state = standing().await;
     assert!(state.status.settled && state.is_final);
     // After a new ballot, the standings are no longer final.
-    assert!(harness.new_counter().count_batches(&[harness.batch(&[("b", "x", None)])]).await[0].is_ok());
+    expect_counted(&harness.new_counter().count_batches(&[harness.batch(&[("b", "x", None)])]).await);
     testkit::until("it is counted", LONG, async || {
         let state = standing().await;
         if state.status.version == 3 && !state.is_final { Ok(()) } else { Err(format!("{:?}", state.status)) }
@@ -59,7 +59,7 @@ async fn standings_are_not_final_while_an_ingest_does_not_know_of_the_close() {
     let (tally, config, ended) = (harness.tally.clone(), harness.config.clone(), stop.clone());
     let counting = tokio::spawn(async move { tally::run_counting(&tally, &config, ended).await });
     for batch in [harness.batch(&[("a", "x", None)]), harness.batch(&[])] {
-        assert!(harness.new_counter().count_batches(&[batch]).await[0].is_ok());
+        expect_counted(&harness.new_counter().count_batches(&[batch]).await);
     }
     let gate = Gate { steps: vec![GateStep { open: false, at: Timestamp::now() }], ..Gate::default() };
     let close = |stored: &mut Gate| {
@@ -93,7 +93,7 @@ async fn standings_are_not_final_while_an_ingest_does_not_know_of_the_close() {
 async fn standings_are_final_after_a_restart_while_another_contest_is_busy() {
     let harness = Harness::embedded("").await;
     for batch in [harness.batch(&[("a", "x", None)]), harness.batch(&[])] {
-        assert!(harness.new_counter().count_batches(&[batch]).await[0].is_ok());
+        expect_counted(&harness.new_counter().count_batches(&[batch]).await);
     }
     let log = FlakyLog::new(harness.stores.ballots.clone());
     let restarted = harness.with_log(log.clone());
@@ -152,7 +152,7 @@ async fn standings_become_final_again_after_late_batches() {
     // Each pass counts two batches: one with a ballot, and a beat.
     for version in [2, 4] {
         for batch in [harness.batch(&[("a", "x", None)]), harness.batch(&[])] {
-            assert!(harness.new_counter().count_batches(&[batch]).await[0].is_ok());
+            expect_counted(&harness.new_counter().count_batches(&[batch]).await);
         }
         become_final(version).await;
     }

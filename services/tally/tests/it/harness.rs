@@ -24,8 +24,8 @@ use jiff::Timestamp;
 use messaging::{embedded::EmbeddedBus, topology::VOTES};
 use records::Records;
 use state::embedded::EmbeddedStateStore;
-use tally::{BatchCounter, Config, DeliveredBatch, Stores, TallyService};
-use testkit::{Mongo, RedisCluster};
+use tally::{BatchCounter, Config, CountError, DeliveredBatch, Stores, TallyService};
+use testkit::{Mongo, RedisCluster, TIMED_OUT};
 use uuid::Uuid;
 
 pub const LONG: Duration = Duration::from_secs(60);
@@ -170,6 +170,16 @@ impl Harness {
             if verified.agrees { Ok(()) } else { Err(format!("{verified:?}")) }
         });
         verified.await.expect("ledger, log and counters agree");
+    }
+}
+
+/// Checks that all batches were counted. A server that was too slow is a time-out.
+#[track_caller]
+pub fn expect_counted(results: &[Result<(), CountError>]) {
+    match results.iter().find_map(|result| result.as_ref().err()) {
+        Some(CountError::Retry(reason)) => panic!("{TIMED_OUT}{reason}"),
+        Some(error) => panic!("{error}"),
+        None => assert!(!results.is_empty(), "each batch has a result"),
     }
 }
 

@@ -5,7 +5,10 @@ use serde_json::Value;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-use crate::{harness::Harness, on_both};
+use crate::{
+    harness::{Harness, expect_counted},
+    on_both,
+};
 
 on_both! {
     "":
@@ -51,7 +54,7 @@ async fn a_hidden_field_stays_hidden_after_its_contest_drops_it(harness: Harness
     harness.context.contest_records().put_definition(&first).await.expect("stored");
     let batch =
         harness.batch_with_header(&[("a", "ana@example.org", None)], |header| header.revision = first.revision());
-    assert!(harness.new_counter().count_batches(&[batch]).await[0].is_ok());
+    expect_counted(&harness.new_counter().count_batches(&[batch]).await);
     let (_, page) = get_ballots(&harness, "").await;
     assert_eq!(page["ballots"][0]["fields"], serde_json::json!({"rank": 3}), "{page}");
     harness.context.contest_records().put_definition(&second).await.expect("stored");

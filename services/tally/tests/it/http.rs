@@ -11,7 +11,10 @@ use serde_json::{Value, json};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
-use crate::{harness::Harness, on_both};
+use crate::{
+    harness::{Harness, expect_counted},
+    on_both,
+};
 
 on_both! {
     "voters: {max_ballots: 1}\n":
@@ -71,7 +74,7 @@ impl Served {
     }
 
     pub async fn cast(&self, casts: &[(&str, &str, Option<&str>)]) {
-        assert!(self.harness.new_counter().count_batches(&[self.harness.batch(casts)]).await[0].is_ok());
+        expect_counted(&self.harness.new_counter().count_batches(&[self.harness.batch(casts)]).await);
     }
 }
 

@@ -10,7 +10,7 @@ use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 
-use crate::harness::{Cast, Harness};
+use crate::harness::{Cast, Harness, expect_counted};
 
 const GOOD: Cast<'static> = ("a", "x", None);
 
@@ -20,7 +20,7 @@ async fn invalid_ballots_become_dead_letters_and_the_rest_counts() {
     let long = "x".repeat(300);
     let batch = [harness.batch(&[GOOD, ("b", &long, None), ("c", "x", None), ("d", " x", None)])];
     for _ in 0..2 {
-        assert!(harness.new_counter().count_batches(&batch).await[0].is_ok());
+        expect_counted(&harness.new_counter().count_batches(&batch).await);
     }
     let totals = harness.read_counts().await.totals;
     assert_eq!((totals.counted, totals.dead, totals.received()), (2, 2, 2));
@@ -60,7 +60,7 @@ async fn many_invalid_ballots_become_several_dead_letters() {
     segment.finish(&mut segments, "", Uuid::now_v7());
     let batch = harness.batch_of_segments(8_000, &segments, |_| {});
     let done = harness.new_counter().count_batches(&[batch]).await;
-    assert!(done[0].is_ok(), "{done:?}");
+    expect_counted(&done);
     assert_eq!(harness.read_counts().await.totals.dead, 8_000);
     let letters = harness.context.bus.list_dead_letters(10).await.expect("an answer");
     assert_eq!(letters.len(), 2, "{letters:?}");
@@ -83,7 +83,7 @@ async fn a_malformed_batch_fails_without_affecting_others() {
 async fn a_batch_with_an_unknown_revision_is_recorded_as_dead() {
     let harness = Harness::embedded("").await;
     let batch = [harness.batch_with_header(&[GOOD], |header| header.revision.0 ^= 1)];
-    assert!(harness.new_counter().count_batches(&batch).await[0].is_ok());
+    expect_counted(&harness.new_counter().count_batches(&batch).await);
     let totals = harness.read_counts().await.totals;
     assert_eq!((totals.counted, totals.dead), (0, 1));
     assert_eq!(harness.context.bus.list_dead_letters(10).await.expect("an answer").len(), 1);

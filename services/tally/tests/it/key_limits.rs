@@ -5,7 +5,7 @@ use futures::future::join_all;
 use tally::BatchCounter;
 
 use crate::{
-    harness::{Cast, Harness, LONG},
+    harness::{Cast, Harness, LONG, expect_counted},
     on_both,
 };
 
@@ -38,7 +38,7 @@ impl Harness {
 
     async fn count_casts(&self, counter: &BatchCounter, casts: &[Cast<'_>]) {
         let done = counter.count_batches(&[self.batch(casts)]).await;
-        assert!(done[0].is_ok(), "{done:?}");
+        expect_counted(&done);
     }
 
     /// Returns a tally's counters by key.
@@ -84,7 +84,7 @@ async fn replicas_agree_on_the_keys_and_a_rebuild_keeps_them(harness: Harness) {
     // All replicas handle every batch.
     let all = batches.iter().flat_map(|batch| replicas.iter().map(move |counter| (counter, batch)));
     let done = join_all(all.map(|(counter, batch)| counter.count_batches(std::slice::from_ref(batch)))).await;
-    assert!(done.iter().flatten().all(Result::is_ok), "{done:?}");
+    expect_counted(&done.concat());
     let names = harness.read_tally("names").await;
     assert_eq!((names.len(), names.iter().map(|(_, votes)| votes).sum::<i64>()), (31, 180), "{names:?}");
     harness.tally.rebuild(&harness.contest.name).await.expect("rebuilt");

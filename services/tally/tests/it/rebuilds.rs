@@ -13,7 +13,7 @@ use tally::Stores;
 use testkit::{RedisCluster, until};
 
 use crate::{
-    harness::{Harness, LONG},
+    harness::{Harness, LONG, expect_counted},
     on_both,
 };
 
@@ -29,7 +29,7 @@ async fn cast(harness: &Harness, first: usize, batches: usize) {
     for n in first..first + batches {
         let ids: Vec<String> = (0..5).map(|i| format!("{n}.{i}")).collect();
         let casts: Vec<_> = ids.iter().map(|id| (id.as_str(), if n % 2 == 0 { "x" } else { "y" }, None)).collect();
-        assert!(harness.new_counter().count_batches(&[harness.batch(&casts)]).await[0].is_ok());
+        expect_counted(&harness.new_counter().count_batches(&[harness.batch(&casts)]).await);
     }
 }
 

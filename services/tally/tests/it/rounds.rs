@@ -5,7 +5,10 @@ use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use tally::{CountError, DeliveredBatch};
 
-use crate::{harness::Harness, on_both};
+use crate::{
+    harness::{Harness, expect_counted},
+    on_both,
+};
 
 on_both! {
     "voters: {max_ballots: 2}\n":
@@ -27,7 +30,7 @@ async fn log_entries(harness: &Harness, delivered: &[DeliveredBatch]) -> Vec<Led
 
 async fn count_all(harness: &Harness, delivered: &[DeliveredBatch]) {
     let done = harness.new_counter().count_batches(delivered).await;
-    assert!(done.iter().all(Result::is_ok), "{done:?}");
+    expect_counted(&done);
 }
 
 async fn a_crash_after_any_step_counts_once(harness: Harness) {
@@ -46,7 +49,7 @@ async fn a_crash_after_any_step_counts_once(harness: Harness) {
         // Without an acknowledgement, the batch is delivered to another replica; here twice.
         for _ in 0..2 {
             let done = harness.new_replica().count_batches(&batch).await;
-            assert!(done[0].is_ok(), "{done:?}");
+            expect_counted(&done);
         }
         assert_eq!(harness.count_votes("x").await, crash_after + 1);
         assert_eq!(harness.read_counts().await.totals.duplicate, u64::try_from(crash_after + 1).expect("small"));
@@ -60,7 +63,7 @@ async fn a_batch_handled_concurrently_counts_once(harness: Harness) {
     let batch = [harness.batch(&casts)];
     let replicas: Vec<_> = (0..4).map(|_| harness.new_replica()).collect();
     let done = join_all(replicas.iter().map(|counter| counter.count_batches(&batch))).await.concat();
-    assert!(done.iter().all(Result::is_ok), "{done:?}");
+    expect_counted(&done);
     let totals = harness.read_counts().await.totals;
     assert_eq!((totals.batches, totals.counted, totals.over_limit), (1, 20, 30));
     harness.expect_agreement().await;

@@ -19,7 +19,7 @@ use uuid::Uuid;
 
 use crate::{
     flaky_log::FlakyLog,
-    harness::{Harness, Kind, LONG},
+    harness::{Harness, Kind, LONG, expect_counted},
     on_both,
 };
 
@@ -49,7 +49,7 @@ fn message(harness: &Harness, body: bytes::Bytes) -> Message {
 
 async fn a_beat_does_not_settle_while_batches_wait_or_are_delayed(harness: Harness) {
     for batch in [harness.batch(&[("a", "x", None)]), harness.batch(&[])] {
-        assert!(harness.new_counter().count_batches(&[batch]).await[0].is_ok());
+        expect_counted(&harness.new_counter().count_batches(&[batch]).await);
     }
     assert!(is_settled(&harness).await);
     // The next batch is accepted, but no process consumes it yet.
@@ -79,7 +79,7 @@ async fn a_beat_does_not_settle_while_batches_wait_or_are_delayed(harness: Harne
     .await
     .expect("it is counted");
     assert!(!is_settled(&harness).await, "its producer's next beat is missing");
-    assert!(harness.new_counter().count_batches(&[harness.batch(&[])]).await[0].is_ok());
+    expect_counted(&harness.new_counter().count_batches(&[harness.batch(&[])]).await);
     wait_until_settled_is(&harness, true).await;
     stop.cancel();
     counting.await.expect("no panic");
@@ -89,7 +89,7 @@ async fn standings_are_not_settled_while_the_counters_lag_behind_the_ledger(harn
     let batch = [harness.batch(&[("a", "x", None)])];
     let entry = harness.new_counter().log_ballots(&batch).await.expect("logged").remove(0).expect("it fits");
     let stored = harness.new_counter().write_entries(&[entry]).await.expect("written");
-    assert!(harness.new_counter().count_batches(&[harness.batch(&[])]).await[0].is_ok());
+    expect_counted(&harness.new_counter().count_batches(&[harness.batch(&[])]).await);
     assert!(is_settled(&harness).await, "the ledger has all");
     let standing = async || {
         let definition = Arc::new(harness.contest.clone());
@@ -114,7 +114,7 @@ async fn standings_are_not_settled_while_the_counters_lag_behind_the_ledger(harn
 #[tokio::test(flavor = "multi_thread")]
 async fn batches_of_other_processes_keep_a_contest_from_settling() {
     let Some(harness) = Harness::new(Kind::Real, "").await else { return };
-    assert!(harness.new_counter().count_batches(&[harness.batch(&[])]).await[0].is_ok());
+    expect_counted(&harness.new_counter().count_batches(&[harness.batch(&[])]).await);
     wait_until_settled_is(&harness, true).await;
     let name = harness.contest.name.clone();
     let report_of = |number: u64, last: Option<u64>| InFlightReport {
@@ -165,7 +165,7 @@ async fn standings_are_served_while_the_log_does_not_answer() {
     let log = FlakyLog::new(harness.stores.ballots.clone());
     harness = harness.with_log(log.clone());
     for batch in [harness.batch(&[("a", "x", None)]), harness.batch(&[])] {
-        assert!(harness.new_counter().count_batches(&[batch]).await[0].is_ok());
+        expect_counted(&harness.new_counter().count_batches(&[batch]).await);
     }
     let standing = async || {
         let definition = Arc::new(harness.contest.clone());
@@ -197,7 +197,7 @@ async fn concurrent_callers_share_one_reading_of_the_ledger() {
     let mut harness = Harness::embedded("").await;
     let log = FlakyLog::new(harness.stores.ballots.clone());
     harness = harness.with_log(log.clone());
-    assert!(harness.new_counter().count_batches(&[harness.batch(&[("a", "x", None)])]).await[0].is_ok());
+    expect_counted(&harness.new_counter().count_batches(&[harness.batch(&[("a", "x", None)])]).await);
     let began = Instant::now();
     let gate = Gate::default();
     let standing = || harness.tally.read_standings_data(Arc::new(harness.contest.clone()), &gate);
@@ -230,7 +230,7 @@ async fn contests_are_audited_without_requests() {
     let harness = Harness::embedded("").await;
     let flaky = FlakyLog::new(harness.stores.ballots.clone());
     let harness = harness.with_log(flaky.clone());
-    assert!(harness.new_counter().count_batches(&[harness.batch(&[("a", "x", None)])]).await[0].is_ok());
+    expect_counted(&harness.new_counter().count_batches(&[harness.batch(&[("a", "x", None)])]).await);
     let stop = CancellationToken::new();
     let (tally, config, ended) = (harness.tally.clone(), harness.config.clone(), stop.clone());
     let running = tokio::spawn(async move { tally::run_counting(&tally, &config, ended).await });

@@ -6,7 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 use testkit::until;
 
 use crate::{
-    harness::{Harness, LONG},
+    harness::{Harness, LONG, expect_counted},
     key_limits::pairs,
     on_both,
 };
@@ -29,7 +29,7 @@ async fn count_as_before(harness: &Harness, casts: &[crate::harness::Cast<'_>]) 
     });
     let stored = harness.new_counter().write_entries(&older.collect::<Vec<_>>()).await.expect("written");
     let until = Timestamp::now() + SignedDuration::from_secs(60);
-    assert!(harness.new_counter().update_counters(stored, until).await.expect("counted").iter().all(Result::is_ok));
+    expect_counted(&harness.new_counter().update_counters(stored, until).await.expect("counted"));
 }
 
 async fn both_spellings_count_towards_the_row_of_an_earlier_version(harness: Harness) {
@@ -40,7 +40,7 @@ async fn both_spellings_count_towards_the_row_of_an_earlier_version(harness: Har
     count_as_before(&harness, &[("1", DECOMPOSED, Some("v")), ("2", DECOMPOSED, Some("w")), ("3", "Ana", None)]).await;
     // The tally is full: both spellings count towards the existing row, and a new name gets no row.
     let casts = [("4", COMPOSED, None), ("5", DECOMPOSED, None), ("6", "Eva", None), ("1", COMPOSED, Some("v"))];
-    assert!(harness.new_replica().count_batches(&[harness.batch(&casts)]).await[0].is_ok());
+    expect_counted(&harness.new_replica().count_batches(&[harness.batch(&casts)]).await);
     let expected = pairs(&[(COMPOSED, 4), ("Ana", 1), (OTHERS_KEY, 1)]);
     assert_eq!(harness.read_tally("names").await, expected);
     harness.expect_agreement().await;

@@ -9,7 +9,7 @@ use tally::TallyService;
 
 use crate::{
     flaky_log::FlakyLog,
-    harness::{Harness, LONG},
+    harness::{Harness, LONG, expect_counted},
     on_both,
 };
 
@@ -46,9 +46,9 @@ async fn wait_until_forgotten(tally: &TallyService) {
 
 async fn a_batch_with_a_durable_entry_is_only_acknowledged(harness: Harness) {
     let batch = [harness.batch(&[("a", "x", None)])];
-    assert!(harness.new_counter().count_batches(&batch).await[0].is_ok());
+    expect_counted(&harness.new_counter().count_batches(&batch).await);
     wait_until_forgotten(&harness.tally).await;
-    assert!(harness.new_counter().count_batches(&batch).await[0].is_ok());
+    expect_counted(&harness.new_counter().count_batches(&batch).await);
     assert_eq!(harness.count_votes("x").await, 1);
     assert_eq!(harness.tally.sweep(true).await.expect("swept").restored, 0);
 }
@@ -57,7 +57,7 @@ async fn a_batch_with_a_durable_entry_is_only_acknowledged(harness: Harness) {
 async fn the_sweeper_does_not_skip_late_entries(harness: Harness) {
     let late = [harness.batch(&[("late", "x", None)])];
     let entry = harness.new_counter().log_ballots(&late).await.expect("logged").remove(0).expect("it fits");
-    assert!(harness.new_counter().count_batches(&[harness.batch(&[("b", "x", None)])]).await[0].is_ok());
+    expect_counted(&harness.new_counter().count_batches(&[harness.batch(&[("b", "x", None)])]).await);
     wait_until_forgotten(&harness.tally).await;
     harness.new_counter().write_entries(&[entry]).await.expect("written");
     // Only a sweep can count the entry, because the batch is not redelivered.
@@ -90,11 +90,11 @@ async fn the_sweeper_deletes_old_ballots_and_the_names_of_their_voters() {
     let harness = Harness::embedded("voters: {max_ballots: 1, every: 24h}\nretention: 1d\n").await;
     let time = Timestamp::now() - SignedDuration::from_hours(40 * 24);
     let old_batch = |id| [harness.batch_with_header(&[(id, "x", Some("ana"))], |header| header.time = time)];
-    assert!(harness.new_counter().count_batches(&old_batch("a")).await[0].is_ok());
+    expect_counted(&harness.new_counter().count_batches(&old_batch("a")).await);
     harness.tally.sweep(false).await.expect("swept");
     let log = harness.stores.ballots.count_ballots(&harness.contest.name).await.expect("an answer");
     assert_eq!(log.counted, 0);
-    assert!(harness.new_counter().count_batches(&old_batch("b")).await[0].is_ok());
+    expect_counted(&harness.new_counter().count_batches(&old_batch("b")).await);
     assert_eq!(harness.count_votes("x").await, 2, "the voter has a free place again");
 }
 
@@ -103,7 +103,7 @@ async fn a_rebuild_continues_without_its_caller_and_leftovers_are_deleted() {
     let harness = Harness::embedded("").await;
     let flaky = FlakyLog::new(harness.stores.ballots.clone());
     let harness = harness.with_log(flaky.clone());
-    assert!(harness.new_counter().count_batches(&[harness.batch(&[("a", "x", None)])]).await[0].is_ok());
+    expect_counted(&harness.new_counter().count_batches(&[harness.batch(&[("a", "x", None)])]).await);
     flaky.block_calls("start_generation");
     let (tally, name) = (harness.tally.clone(), harness.contest.name.clone());
     let asked = tokio::spawn(async move { tally.rebuild(&name).await.map(drop) });

@@ -10,7 +10,7 @@ ifeq ($(wildcard $(or $(CARGO_TARGET_DIR),target)/debug/incremental/*),)
 export CARGO_INCREMENTAL ?= 0
 endif
 
-.PHONY: help up build test test-all test-quick e2e servers delivery lint fmt clippy doc unused alone bench load clean
+.PHONY: help up build test test-long test-all test-quick e2e servers delivery lint fmt clippy doc unused alone bench load clean
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -23,13 +23,18 @@ up: ## Build and run Marea in one process, with a demo (options: ARGS="--reset")
 build: ## Build all programs and tests
 	$(CARGO) build --workspace --all-targets
 
-test: ## Install the test servers and run all tests, or those with matching names (TESTS=name)
+test: ## Install the test servers and run all tests but the long ones, or those with matching names (TESTS=name)
 	@.ci/test $(TESTS)
 
-test-all: ## Run make test, and the long tests that CI leaves out: more real nodes, Keycloak, OpenSearch, alerts, both installations, and all of make e2e
-	@.ci/test
+test-long: ## Run the long tests that CI leaves out: more faults and real nodes, Keycloak, OpenSearch, and doc tests
 	@libs/testing/testkit/servers/further.sh
-	@.ci/test --ignored real_node:: keycloak:: sources::opensearch::
+	@.ci/test --ignored --skip screenshots_
+	@TESTKIT_SERVERS=trixie .ci/test --include-ignored failures:: as_deployed::survival::
+	$(CARGO) test --workspace --doc --quiet
+
+test-all: ## Run make test and make test-long, and check the alerts, both installations and all of make e2e
+	@$(MAKE) --no-print-directory test
+	@$(MAKE) --no-print-directory test-long
 	@k8s/check-alerts
 	@.ci/install
 	@.ci/e2e

@@ -6,7 +6,8 @@ on:
   workflow_call:
   workflow_dispatch:
   schedule:
-    # Weekly, without caches, to notice downloads that no longer work, and with the Kubernetes that has to be built.
+    # Weekly: without caches, to notice downloads that no longer work, with the Kubernetes that has to be built, and with
+    # the long tests.
     - cron: "17 3 * * 1"
 
 concurrency:
@@ -24,7 +25,7 @@ jobs:
   # Lints and all tests, on the oldest supported broker: Debian 12 has RabbitMQ 3.10.
   checks:
     runs-on: ubuntu-24.04
-    timeout-minutes: 120
+    timeout-minutes: 180
     container:
       image: rust:1.95-bookworm
       # Chromium needs more shared memory than Docker's default of 64 MiB. The real node needs the privileges.
@@ -66,6 +67,9 @@ jobs:
       # In the container, the checkout belongs to another user.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: .ci/run
+      - name: Run the long tests
+        if: github.event_name == 'schedule'
+        run: make test-long
       # Caches dependencies only, because the test binaries would exceed the size limit of GitHub's cache.
       - run: cargo clean --workspace --quiet
 
@@ -104,5 +108,5 @@ jobs:
       - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
       - name: Install RabbitMQ ${{ matrix.rabbitmq }} from its image
         run: .github/scripts/broker "${{ matrix.rabbitmq }}" "$MAREA_CACHE/bin"
-      - run: cargo test --locked --package messaging
+      - run: cargo test --locked --package messaging -- --include-ignored
       - run: cargo clean --workspace --quiet

@@ -75,6 +75,7 @@ fn read_usage(pid: u32) -> Usage {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long runs it"]
 async fn a_thousand_rules_need_a_tenth_of_a_core_and_100_mb() {
     let Some(cluster) = Kubernetes::start(KubernetesOptions::api_server_only()).await else { return };
     create_deployments(&cluster).await;

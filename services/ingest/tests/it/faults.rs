@@ -226,6 +226,7 @@ async fn stop_under_load(stop: fn(&testkit::RabbitMq), restart: fn(&testkit::Rab
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "long: make test-long runs it"]
 async fn ten_thousand_clients_are_refused_in_bounded_memory_while_the_broker_is_paused() {
     stop_under_load(|broker| broker.pause(0), |broker| broker.resume(0)).await;
 }

@@ -54,6 +54,7 @@ fn each_piece_counts_once_whatever_is_killed() {
 }
 
 #[test]
+#[ignore = "long: make test-long runs it"]
 fn heavy_work_gives_the_local_bytes_despite_killed_workers() {
     in_own_network(async || {
         let installation = NodeInstallation::start().await?;
@@ -74,7 +75,7 @@ fn failing_containers_are_never_healthy_and_name_their_cause() {
 }
 
 #[test]
-#[ignore = "long: make test-all runs it"]
+#[ignore = "long: make test-long runs it"]
 fn one_run_has_a_bucket_packages_a_secret_a_private_image_large_pieces_and_a_stop() {
     in_own_network(async || {
         let index = real_programs::PackageIndex::start().await;
@@ -89,7 +90,7 @@ fn one_run_has_a_bucket_packages_a_secret_a_private_image_large_pieces_and_a_sto
 }
 
 #[test]
-#[ignore = "long: make test-all runs it"]
+#[ignore = "long: make test-long runs it"]
 fn pieces_beyond_a_limit_fail_soon_with_their_cause() {
     in_own_network(async || {
         let options = InstallationOptions { has_default_times: true, storage_size: Some("64m"), ..Default::default() };
@@ -105,7 +106,7 @@ fn pieces_beyond_a_limit_fail_soon_with_their_cause() {
 }
 
 #[test]
-#[ignore = "long: make test-all runs it"]
+#[ignore = "long: make test-long runs it"]
 fn a_run_outlives_the_loss_of_a_node() {
     in_own_network(async || {
         let options = InstallationOptions { has_default_times: true, ..Default::default() };
@@ -115,7 +116,7 @@ fn a_run_outlives_the_loss_of_a_node() {
 }
 
 #[test]
-#[ignore = "long: make test-all runs it"]
+#[ignore = "long: make test-long runs it"]
 fn evictions_from_a_small_node_count() {
     in_own_network(async || {
         let installation = NodeInstallation::start().await?;

@@ -11,6 +11,7 @@ async fn a_new_vhost_is_empty_and_has_a_url() {
 }
 
 #[tokio::test]
+#[ignore = "long: make test-long runs it"]
 async fn a_cluster_recovers_after_two_of_three_nodes_were_killed() {
     let Some(broker) = RabbitMq::start(3).await else { return };
     broker.kill(1);

@@ -97,6 +97,7 @@ async fn tasks_survive_kills_over_a_real_broker_redis_and_s3() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "long: make test-long runs it"]
 async fn tasks_survive_kills_over_a_real_broker_redis_and_a_folder() {
     let Some((broker, redis)) = RabbitMq::shared().await.zip(RedisCluster::shared().await) else { return };
     let folder = tempfile::tempdir().expect("a folder");

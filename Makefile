@@ -26,15 +26,18 @@ build: ## Build all programs and tests
 test: ## Install the test servers and run all tests but the long ones, or those with matching names (TESTS=name)
 	@.ci/test $(TESTS)
 
-test-long: ## Run the long tests that CI leaves out: more faults and real nodes, Keycloak, OpenSearch, and doc tests
-	@libs/testing/testkit/servers/further.sh
-	@.ci/test --ignored --skip screenshots_
-	@TESTKIT_SERVERS=trixie .ci/test --include-ignored failures:: as_deployed::survival::
+test-long: ## Run the long tests that CI leaves out, or those with matching names (TESTS=name)
+ifeq ($(TESTS),)
 	$(CARGO) test --workspace --doc --quiet
+	@TESTKIT_SERVERS=trixie .ci/test --include-ignored --skip local_runs:: failures:: as_deployed::survival::
+	@libs/testing/testkit/servers/further.sh keycloak opensearch
+endif
+	@.ci/test --ignored --skip screenshots_ $(TESTS)
 
 test-all: ## Run make test and make test-long, and check the alerts, both installations and all of make e2e
 	@$(MAKE) --no-print-directory test
 	@$(MAKE) --no-print-directory test-long
+	@libs/testing/testkit/servers/further.sh alertmanager
 	@k8s/check-alerts
 	@.ci/install
 	@.ci/e2e

@@ -22,7 +22,7 @@ env:
   CARGO_INCREMENTAL: "0"
 
 jobs:
-  # Lints and all tests, on the oldest supported broker: Debian 12 has RabbitMQ 3.10.
+  # Lints and tests, on the oldest supported broker: Debian 12 has RabbitMQ 3.10.
   checks:
     runs-on: ubuntu-24.04
     timeout-minutes: 180
@@ -45,7 +45,7 @@ jobs:
       - name: Install missing packages
         run: |
           apt-get update -qq
-          apt-get install -y -qq --no-install-recommends python3-venv npm
+          apt-get install -y -qq --no-install-recommends python3-venv npm maven
           rustup component add clippy rustfmt
       - name: Download third-party manifests
         run: .github/scripts/corpus

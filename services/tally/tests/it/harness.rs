@@ -173,14 +173,16 @@ impl Harness {
     }
 }
 
-/// Checks that all batches were counted. A server that was too slow is a time-out.
+/// Checks that all batches were counted. It is a time-out only if each error is a missed deadline.
 #[track_caller]
 pub fn expect_counted(results: &[Result<(), CountError>]) {
-    match results.iter().find_map(|result| result.as_ref().err()) {
-        Some(CountError::Retry(reason)) => panic!("{TIMED_OUT}{reason}"),
-        Some(error) => panic!("{error}"),
-        None => assert!(!results.is_empty(), "each batch has a result"),
-    }
+    assert!(!results.is_empty(), "each batch has a result");
+    let errors: Vec<&CountError> = results.iter().filter_map(|result| result.as_ref().err()).collect();
+    let is_late = |error: &&CountError| {
+        let signs = ["no answer within", "timed out", "took too long"];
+        matches!(error, CountError::Retry(reason) if signs.iter().any(|sign| reason.contains(sign)))
+    };
+    assert!(errors.is_empty(), "{}{errors:?}", if errors.iter().all(is_late) { TIMED_OUT } else { "" });
 }
 
 fn random_name() -> String {

@@ -11,6 +11,7 @@ use std::{
 
 use bootstrap::{CoreContext, Secret};
 use contests::api::SharedAddress;
+use document::amounts::format_phrase;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -128,7 +129,13 @@ impl Ingest {
         let commit = commit.clone();
         readiness.add_check("confirms", move || {
             let overdue = commit.backpressure.overdue_batches();
-            async move { if overdue == 0 { Ok(()) } else { Err(format!("{overdue} batches were not confirmed in time")) } }
+            async move {
+                if overdue == 0 {
+                    Ok(())
+                } else {
+                    Err(format!("{} not confirmed in time", format_phrase(overdue, "batch was", "batches were")))
+                }
+            }
         });
     }
 

@@ -15,7 +15,10 @@ use std::{collections::HashSet, process::ExitCode, time::Duration};
 
 use anyhow::{Result, bail};
 use piece_store::RunState;
-use pieces::{Phase, Record, RunStatus, Step, Tracker, format::format_bytes};
+use pieces::{
+    Phase, Record, RunStatus, Step, Tracker,
+    format::{format_bytes, format_count},
+};
 use tokio::{task::spawn_blocking, time::Instant};
 
 use self::{
@@ -297,7 +300,7 @@ impl<'t, B: Broker> Coordinator<'t, B> {
         self.tracker.set_running(running);
         let status = self.tracker.update(workers);
         if self.logged.elapsed() > LOG_INTERVAL {
-            println!("{}: {}, {workers} workers", status.phase.as_str(), status.describe_counts());
+            println!("{}: {}, {}", status.phase.as_str(), status.describe_counts(), format_count(workers, "worker"));
             self.logged = Instant::now();
         }
         if !status.phase.has_ended() {

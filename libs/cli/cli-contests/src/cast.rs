@@ -30,7 +30,7 @@ use cli_base::{
 };
 use client::{Client, Contest};
 use contests::Round;
-use document::amounts::format_phrase;
+use document::amounts::{choose_form, format_phrase};
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -200,7 +200,8 @@ fn print_summary(contest: &str, summary: &Summary, ui: &mut Ui) -> CommandResult
     });
     if !ui.print_json_or_yaml(&value)? {
         let resumed = if *resumed_at > 0 { format!(" (resumed after {resumed_at})") } else { String::new() };
-        let before = if *cast_before > 0 { format!(" ({cast_before} were cast before)") } else { String::new() };
+        let were = choose_form(*cast_before, "was", "were");
+        let before = if *cast_before > 0 { format!(" ({cast_before} {were} cast before)") } else { String::new() };
         ui.print_line(match accepted + rejected {
             0 => format!("nothing was sent: this file was cast before (ballots accepted then: {cast_before})"),
             _ => format!("accepted {accepted}, rejected {rejected}{resumed}{before}"),

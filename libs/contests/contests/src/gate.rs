@@ -75,7 +75,9 @@ pub struct Gate {
 impl GateStep {
     /// Returns true for the opening of a contest that only waits for its organizer.
     pub fn is_postponement(self, now: Timestamp) -> bool {
-        self.open && (POSTPONEMENT / 2..=POSTPONEMENT).contains(&self.at.duration_since(now))
+        // The clock that set it may be ahead of this one.
+        let longest = POSTPONEMENT + SignedDuration::from_hours(24);
+        self.open && (POSTPONEMENT / 2..=longest).contains(&self.at.duration_since(now))
     }
 }
 

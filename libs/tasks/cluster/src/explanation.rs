@@ -5,7 +5,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use document::amounts::format_count;
+use document::amounts::{choose_form, format_count};
 use domain::{
     Health, ObjectRef, ObjectStatus, Rendered,
     api::{Explanation, ObjectPods, PodStatus},
@@ -132,19 +132,19 @@ fn summarize(objects: &[ObjectStatus], verdict: &Verdict) -> String {
     let total = format_count(objects.len(), "object");
     let waiting = objects.iter().filter(|object| object.reason == WAITING).count();
     let running = objects.iter().filter(|object| object.health != Health::Healthy).count() - waiting;
-    let (is, run, wait) = (("is", "are"), ("runs", "run"), ("waits", "wait"));
-    let verb = |(singular, plural), count: usize| if count == 1 { singular } else { plural };
     match verdict {
         Verdict::Healthy if objects.len() == 1 => "the object is healthy".to_owned(),
         Verdict::Healthy => format!("all {total} are healthy"),
         Verdict::Pending(unready) if unready.is_empty() => {
             let others = match waiting {
                 0 => String::new(),
-                _ => format!(", and {waiting} {} for others", verb(wait, waiting)),
+                _ => format!(", and {waiting} {} for others", choose_form(waiting, "waits", "wait")),
             };
-            format!("{running} of {total} still {}{others}: Jobs have no deadline", verb(run, running))
+            format!("{running} of {total} still {}{others}: Jobs have no deadline", choose_form(running, "runs", "run"))
         }
-        Verdict::Pending(unready) => format!("{} of {total} {} not ready yet", unready.len(), verb(is, unready.len())),
+        Verdict::Pending(unready) => {
+            format!("{} of {total} {} not ready yet", unready.len(), choose_form(unready.len(), "is", "are"))
+        }
         Verdict::Failed(problems) => format!("{} of {total} failed", problems.len()),
     }
 }

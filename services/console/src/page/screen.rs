@@ -1,6 +1,7 @@
 //! Standings without navigation: for the big screen of a hall, and for frames of other sites.
 
 use contests::{ContestKind, gate::ContestState};
+use document::amounts::choose_form;
 use maud::{DOCTYPE, Markup, html};
 
 use super::{
@@ -61,11 +62,9 @@ fn describe_hiding(page: &ContestPage) -> &'static str {
 /// Renders the live part: the title, the totals, the first rows of the board, its history and the first medal table.
 pub(super) fn render_live(page: &ContestPage) -> Markup {
     let standings = &page.standings;
-    let ballots = match (standings.kind, standings.totals.counted) {
-        (ContestKind::Votes, 1) => "vote",
-        (ContestKind::Votes, _) => "votes",
-        (ContestKind::Scores, 1) => "score",
-        (ContestKind::Scores, _) => "scores",
+    let ballots = match standings.kind {
+        ContestKind::Votes => choose_form(standings.totals.counted, "vote", "votes"),
+        ContestKind::Scores => choose_form(standings.totals.counted, "score", "scores"),
     };
     let bars = page.board().map_or(0, |board| board.ranking.size);
     let has_room =

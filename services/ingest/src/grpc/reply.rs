@@ -2,6 +2,7 @@
 
 use bootstrap::HttpError;
 use contests::api::Rejected;
+use document::amounts::format_phrase;
 use http::StatusCode;
 use tonic::{Code, Status};
 
@@ -21,8 +22,10 @@ pub(super) fn to_reply(result: CastResult) -> Result<CastReply, Status> {
         BatchOutcome::Unknown => {
             let why =
                 "the broker did not confirm in time, so the ballots may or may not count; send them again with the ids";
-            let invalid =
-                rejected.first().map(format_for_status).map(|first| format!("; {rejections} are invalid: {first}"));
+            let invalid = rejected
+                .first()
+                .map(format_for_status)
+                .map(|first| format!("; {} invalid: {first}", format_phrase(rejections, "is", "are")));
             let invalid = invalid.unwrap_or_default();
             let detail = format!("{why} {first_id} to {last_id}, which cannot count twice{invalid}");
             return Err(Status::deadline_exceeded(detail));

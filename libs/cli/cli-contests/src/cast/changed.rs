@@ -4,6 +4,7 @@ use std::path::Path;
 
 use cli_base::{CommandResult, failure::Failure, report, ui::format_count};
 use client::Contest;
+use document::amounts::choose_form;
 
 use super::{
     content::digest_content,
@@ -58,9 +59,11 @@ pub fn choose_rows(
         return Ok(RowSelection::All);
     }
     report_removed_rows(path, journal)?;
-    let (ballots, before) = (format_count(found.ballots, "ballot"), found.accepted_before);
+    let ballots = format_count(found.ballots, "ballot");
+    let before = found.accepted_before;
+    let were = choose_form(before, "was", "were");
     let message = format!(
-        "{file} was cast before, and the file changed since: {before} of its {ballots} were accepted then; nothing was sent"
+        "{file} was cast before, and the file changed since: {before} of its {ballots} {were} accepted then; nothing was sent"
     );
     Err(Failure::usage(message).hint(format_args!(
         "run the same command with `--rows new` to cast only what is new ({}), or with `--rows all` to count every row as \

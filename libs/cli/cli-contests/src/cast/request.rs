@@ -4,6 +4,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use cli_base::failure::Failure;
 use client::{CastAnswer, Client, Error, Rejected};
+use document::amounts::format_count;
 
 use super::journal::SentBallot;
 use crate::contest::cast_failure;
@@ -91,7 +92,12 @@ impl RequestResult {
         let known = match refused.last() {
             _ if refused.len() >= count => sent,
             Some(last) => last + 1,
-            None => return Err(Failure::failed(format!("the server refused {count} ballots and did not say which"))),
+            None => {
+                return Err(Failure::failed(format!(
+                    "the server refused {} and did not say which",
+                    format_count(count, "ballot")
+                )));
+            }
         };
         Ok(Self { faults, refused, known })
     }

@@ -134,6 +134,9 @@ pub async fn add_choice(client: &Client, options: &ChoiceOptions, ui: &mut Ui) -
         return Err(Failure::usage(format!("expected one field of {name} that has choices; name it with --field")));
     };
     refuse_file_contest(&contest, "add the choice to `values`")?;
+    if field.field_type.values().iter().any(|value| is_same_text(value, choice)) {
+        return Err(Failure::failed(format!("`{choice}` is already a choice of {name}")));
+    }
     let names = [field.field_type.values(), std::slice::from_ref(choice)].concat();
     let changed = definition.rename(&definition.title, &field.name, &names);
     store_change(client, name, changed).await?;

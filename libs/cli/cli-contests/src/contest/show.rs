@@ -8,6 +8,7 @@ use cli_base::{
 };
 use client::{Client, Contest};
 use contests::{Audit, Round, gate::ContestState};
+use document::amounts::format_phrase;
 use serde_json::{Value, json};
 
 use super::check_answer;
@@ -74,15 +75,19 @@ pub async fn audit(client: &Client, name: &str, round: Option<Round>, ui: &mut U
         return Ok(());
     }
     let settled = if audit.settled { ui.paint(Tone::Good, "settled") } else { ui.paint(Tone::Busy, "not settled") };
-    ui.print_line(format_args!("{}: {settled}", escape_controls(&audit.contest)))?;
+    let round = round.map(|round| format!(", round {round}")).unwrap_or_default();
+    ui.print_line(format_args!("{}{round}: {settled}", escape_controls(&audit.contest)))?;
     audit_rows(&audit)
         .into_iter()
         .filter(|(what, _)| *what != "replaced" || audit.totals.replaced > 0)
         .try_for_each(|(what, number)| ui.print_line(format_args!("  {what:<12} {number:>12}")))?;
     if audit.lost > 0 {
-        ui.print_line(
-            ui.paint(Tone::Bad, format_args!("  {} accepted ballots are missing: a queue lost them", audit.lost)),
-        )?;
+        let lost = format_phrase(
+            audit.lost,
+            "accepted ballot is missing: a queue lost it",
+            "accepted ballots are missing: a queue lost them",
+        );
+        ui.print_line(ui.paint(Tone::Bad, format_args!("  {lost}")))?;
     }
     Ok(())
 }

@@ -115,8 +115,8 @@ pub enum ContestCommand {
     },
     /// Print ballots, newest first.
     ///
-    /// If voters are devices or codes, ballots have no id and no time and are sorted by their content, so that nobody
-    /// can link a voter to a choice.
+    /// If voters are devices or codes and no jury, ballots have no id and no time and are sorted by their content,
+    /// so that nobody can link a voter to a choice.
     Log(BallotLogOptions),
     /// Show what became of every accepted ballot: counted, duplicate, over the limit, replaced, or still queued.
     Audit {

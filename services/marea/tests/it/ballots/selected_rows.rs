@@ -131,7 +131,7 @@ fn rows_that_were_cast_without_an_id_need_a_choice_after_they_got_one() {
     write(",Luna,a,1989,5\n");
     assert_eq!(scene.cast(&[]).out, "accepted 1, rejected 0\n");
     write(",Luna,a,1989,5\nb-2,Sol,a,1989,5\n");
-    assert_eq!(scene.cast(&["--rows", "new"]).out, "accepted 1, rejected 0 (1 were cast before)\n");
+    assert_eq!(scene.cast(&["--rows", "new"]).out, "accepted 1, rejected 0 (1 was cast before)\n");
     write("a-1,Luna,a,1989,5\nb-2,Sol,a,1989,5\n");
     let stopped = scene.cast(&[]);
     assert!(stopped.code == 2 && stopped.err.contains("--rows new"), "{}", stopped.err);
@@ -148,6 +148,6 @@ fn a_corrected_row_that_had_been_accepted_counts_in_both_versions_and_a_note_say
     let stopped = scene.cast(&[]);
     assert!(stopped.code == 2 && stopped.err.contains("and still count: 1\n"), "{}", stopped.err);
     let ran = scene.cast(&["--rows", "new"]);
-    assert_eq!((ran.out.as_str(), scene.counted()), ("accepted 1, rejected 0 (1 were cast before)\n", 3));
+    assert_eq!((ran.out.as_str(), scene.counted()), ("accepted 1, rejected 0 (1 was cast before)\n", 3));
     assert!(ran.err.contains("and still count: 1\n"), "{}", ran.err);
 }

@@ -309,7 +309,7 @@ fn casts_to_several_servers_are_kept_apart() {
     // The same file for another server, as after a trial.
     assert_eq!(run(&other, &["cast", &path]).out, "accepted 1, rejected 0\n");
     scene.write(&table(&["Luna,a,1989,5", "Sol,a,1989,5"]));
-    assert_eq!(run(&other, &["cast", &path, "--rows", "new"]).out, "accepted 1, rejected 0 (1 were cast before)\n");
+    assert_eq!(run(&other, &["cast", &path, "--rows", "new"]).out, "accepted 1, rejected 0 (1 was cast before)\n");
     let stopped = scene.cast(&[]);
     assert!(stopped.code == 2 && stopped.err.contains("1 of its 2 ballots"), "{}", stopped.err);
 }

@@ -134,6 +134,7 @@ fn a_jury_rehearses_corrects_and_is_revealed_on_the_command_line() {
     score(second, "choice=Plum score=6.5");
     ok(live.run("contest remove-choice fair Fig"));
     assert_eq!(ok(live.run("contest add-choice fair Fig")), "added `Fig` to fair\n");
+    assert!(live.run("contest add-choice fair Fig").err.contains("`Fig` is already a choice of fair"));
     ok(live.run("contest remove-choice fair Fig"));
     let ranking = "place,choice,average,scores\n1,Lime,8.00,1\n2,Plum,7.75,2\n";
     live.wait_for("contest standings fair -o csv", |ran| ran.out == ranking);

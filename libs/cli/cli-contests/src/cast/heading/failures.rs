@@ -3,6 +3,7 @@
 use cli_base::{failure::Failure, shell::quote_text, ui::escape_controls};
 use client::Contest;
 use contests::generate::csv_columns;
+use document::amounts::choose_form;
 use document::csv::csv_line;
 use document::csv::normalize_name;
 
@@ -43,10 +44,9 @@ pub fn unknown_columns(file: &str, unknown: &[&str], missing: &[String], expecte
     let names = unknown.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ");
     let options: Vec<String> = unknown.iter().map(|name| format!("--ignore-column {}", quote_text(name))).collect();
     let (options, needed) = (options.join(" "), missing.join(" and "));
-    let message = match unknown {
-        [_] => format!("the heading of {file} has the column {names}, which is no field of {contest}"),
-        _ => format!("the heading of {file} has the columns {names}, which are no fields of {contest}"),
-    };
+    let columns = choose_form(unknown.len(), "column", "columns");
+    let verdict = choose_form(unknown.len(), "is no field", "are no fields");
+    let message = format!("the heading of {file} has the {columns} {names}, which {verdict} of {contest}");
     let advice = match (unknown, missing) {
         ([_], []) => format!("Rename the column, or leave it out: {options}"),
         (_, []) => format!("Rename the columns, or leave them out: {options}"),

@@ -4,12 +4,13 @@
 use std::{path::Path, process::Command};
 
 use serde_json::json;
-use testkit::{Process, cache_folder, workspace};
+use testkit::{cache_folder, workspace};
 
 use crate::{
     installer::TAG,
     step,
-    user::{PATIENCE, User, assert_says, await_ok, run},
+    tasks::{SQUARES, run_printed_commands},
+    user::{User, assert_says, await_ok, run},
 };
 
 /// Namespace of the release. The stores are in `marea`.
@@ -18,8 +19,6 @@ const NAMESPACE: &str = "platform";
 const NEXT_TAG: &str = "next";
 /// Name under which KEDA's adapter serves metrics.
 const METRICS_API: &str = "v1beta1.external.metrics.k8s.io";
-/// Result of the computation in the chart's notes.
-const SQUARES: &str = "1\n4\n9\n16\n25\n36\n49\n64\n81\n";
 
 pub async fn check_helm(user: &User, programs: &Path) {
     for name in user.cluster.load_marea(programs, TAG) {
@@ -99,18 +98,8 @@ async fn prepare_cluster(user: &User) {
 /// Runs the commands that Helm has printed, without any other setting.
 async fn check_notes(user: &User, notes: &str) {
     assert!(!notes.contains("mrt_"), "{notes}");
-    let commands: Vec<&str> = notes.lines().filter_map(|line| line.strip_prefix("  ")).collect();
-    let (forward, others) = commands.split_first().expect("it prints commands");
-    let shell = |script: &str| {
-        let mut command = user.cluster.command("bash");
-        command.args(["-ec", script]);
-        command
-    };
-    let forwarder = Process::start("port-forward", shell(forward), &user.cluster.home().join("forward.log"));
-    let probe = || user.http.get("http://127.0.0.1:8080/livez").send();
-    forwarder.await_ready(PATIENCE, probe).await;
-    let running = tokio::time::timeout(PATIENCE, run(shell(&others.join("\n"))));
-    assert_says(&running.await.expect("in time").expect_success(), SQUARES);
+    let (output, _forwarder) = run_printed_commands(user, notes).await;
+    assert_says(&output, SQUARES);
 }
 
 async fn check_upgrade(user: &User) {

@@ -6,6 +6,8 @@ use testkit::{BUSYBOX_IMAGE, Process};
 
 use crate::user::{PATIENCE, User, assert_says, await_ok, run};
 
+/// Result of the run that both installers suggest.
+pub const SQUARES: &str = "1\n4\n9\n16\n25\n36\n49\n64\n81\n";
 /// Number of tasks whose program exits at once.
 const CRASHES: usize = 20;
 /// Number of them that are applied at the same time.
@@ -27,8 +29,9 @@ pub async fn read_state(user: &User, task: &str) -> Value {
     await_ok("the status", async || user.ask_marea(&format!("status {task}")).await).await["state"].clone()
 }
 
-/// Runs the commands that `k8s/install` has printed, without any other setting.
-pub async fn check_printed_commands(user: &User, advice: &str) {
+/// Runs the commands that an installer has printed, without any other setting. Returns their output, and the process
+/// that forwards the port.
+pub async fn run_printed_commands(user: &User, advice: &str) -> (String, Process) {
     let commands: Vec<&str> = advice.lines().filter_map(|line| line.strip_prefix("  ")).collect();
     let (forward, others) = commands.split_first().expect("it prints commands");
     let shell = |script: &str| {
@@ -40,7 +43,13 @@ pub async fn check_printed_commands(user: &User, advice: &str) {
     let probe = || user.http.get("http://127.0.0.1:8080/livez").send();
     forwarder.await_ready(PATIENCE, probe).await;
     let running = tokio::time::timeout(PATIENCE, run(shell(&others.join("\n"))));
-    assert_eq!(running.await.expect("in time").expect_success(), "1\n4\n9\n16\n25\n36\n49\n64\n81\n");
+    (running.await.expect("in time").expect_success(), forwarder)
+}
+
+/// Checks the commands that `k8s/install` has printed.
+pub async fn check_printed_commands(user: &User, advice: &str) {
+    let (output, _forwarder) = run_printed_commands(user, advice).await;
+    assert_eq!(output, SQUARES);
     let page = user.http.get("http://127.0.0.1:8080/login").send().await.expect("the page answers");
     assert_says(&page.text().await.expect("text"), "Marea");
 }

@@ -20,7 +20,7 @@ pub(crate) struct PodFindings<'a> {
     pub deaths: Vec<Death>,
     /// Workers that a step has killed, and that would start again only after a pause, or never.
     pub spent: Vec<&'a Value>,
-    /// Why the run cannot go on.
+    /// Why the run cannot continue.
     pub obstacle: Option<String>,
     pub has_coordinator: bool,
 }

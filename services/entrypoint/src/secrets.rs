@@ -8,7 +8,7 @@ use domain::{Problem, TaskKey};
 use crate::EntrypointService;
 
 impl EntrypointService {
-    /// Returns what is wrong with the values in a request. Without any, the task must have them already.
+    /// Checks the values in a request. Without any, the task must have them already.
     pub(crate) async fn check_secrets(
         &self,
         run: &CommandRun,

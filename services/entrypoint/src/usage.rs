@@ -26,10 +26,11 @@ use domain::{
     api::{UsageColumn, UsageReport, UsageRow},
 };
 use jiff::{Timestamp, civil::Date};
+use records::find_day;
 use serde::Deserialize;
 use utoipa::{IntoParams, ToSchema};
 
-use self::meter::{Share, find_day};
+use self::meter::Share;
 pub use self::{budget::KnownCosts, meter::Meter, prices::Prices};
 use crate::{
     EntrypointService,

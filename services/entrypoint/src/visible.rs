@@ -15,5 +15,10 @@ pub fn choose_tenant(caller: &Caller, wanted: Option<TenantName>) -> Result<Opti
 /// Returns 404 unless the tenant exists.
 pub async fn require_tenant(access: &Access, name: &TenantName) -> Result<(), HttpError> {
     let tenant = access.find_tenant(name).await?;
-    tenant.map(drop).ok_or_else(|| HttpError::not_found(format!("tenant `{name}` not found")))
+    tenant.map(drop).ok_or_else(|| tenant_not_found(name))
+}
+
+/// Returns the 404 for a tenant that does not exist.
+pub fn tenant_not_found(name: &TenantName) -> HttpError {
+    HttpError::not_found(format!("tenant `{name}` not found"))
 }

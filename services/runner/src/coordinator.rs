@@ -58,7 +58,7 @@ pub async fn run(task: Task) -> Result<ExitCode> {
     Ok(ExitCode::SUCCESS)
 }
 
-/// Leads the start while no other coordinator does. After a lapse of the lease, it continues from what is stored.
+/// Leads the start while no other coordinator does. After a lapse of the lease, it continues from the stored state.
 async fn lead_alone(task: &Task, broker: &impl Broker, lease: &Lease) -> Result<RunStatus> {
     loop {
         let Some(end) = lease.acquire().await? else { bail!("a later coordinator has taken over") };

@@ -23,7 +23,7 @@ const IMAGE_CERTIFICATE_VARIABLE: &str = "MAREA_IMAGE_SSL_CERT_FILE";
 pub fn install(needs_uv: bool) -> Result<()> {
     let folder = Path::new(RUNNER_FOLDER);
     copy_file(&env::current_exe()?, &folder.join("runner"), 0o555)?;
-    // Without it, the worker explains what is missing.
+    // Without it, the worker reports that uv is missing.
     if needs_uv && Path::new(UV).exists() {
         copy_file(Path::new(UV), &folder.join("uv"), 0o555)?;
     }

@@ -57,7 +57,7 @@ impl BucketSaver {
         Self { bucket, run, overwrites, uploads: JoinSet::new(), report: SaveReport::default() }
     }
 
-    /// Waits for the last files, and returns what was saved and what was refused.
+    /// Waits for the last files, and returns the report.
     pub fn finish(mut self) -> Result<SaveReport> {
         self.await_uploads(0)?;
         self.report.refusals.sort_unstable();

@@ -103,7 +103,7 @@ struct UvCall<'c> {
 }
 
 impl UvCall<'_> {
-    /// Runs uv with words that spaces separate, and further arguments. Returns what it prints.
+    /// Runs uv with words that spaces separate, and further arguments. Returns its output.
     fn run(&self, words: &str, arguments: &[&Path]) -> Result<Option<String>> {
         let PythonEnvironment { folder, uv, is_in_image, .. } = self.environment;
         let options = ["--quiet", "--color=never"].into_iter().chain(is_in_image.then_some("--no-cache"));

@@ -132,7 +132,7 @@ impl Saver {
         Ok(Self { inventory: Some(inventory), ..self })
     }
 
-    /// Returns what was saved and what was refused.
+    /// Returns the report on saved and refused files.
     pub fn finish(mut self) -> SaveReport {
         self.kept.sort_unstable();
         let is_outdated = |entry: &DirEntry| {

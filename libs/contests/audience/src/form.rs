@@ -71,7 +71,7 @@ impl Answers {
     }
 }
 
-/// Converts what was typed into a field.
+/// Converts typed text to the value of a field.
 pub(crate) fn read_value(field: &BallotField, text: String) -> FieldValue<'static> {
     match (&field.field_type, field.decimals, text.trim().parse()) {
         (FieldType::Integer { .. }, 0, Ok(number)) => FieldValue::Integer(number),
@@ -130,7 +130,7 @@ impl Notice {
 pub struct Form<'a> {
     /// The contest.
     pub definition: &'a Definition,
-    /// What is filled in.
+    /// Current values of the inputs.
     pub answers: &'a Answers,
     /// Message above it.
     pub notice: Option<Notice>,

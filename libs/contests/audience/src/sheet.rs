@@ -64,7 +64,7 @@ pub struct Sheet<'a> {
     pub round: Round,
     /// Name of the judge in the log.
     pub voter: &'a str,
-    /// What is filled in.
+    /// Current values of the inputs.
     pub answers: &'a Answers,
 }
 

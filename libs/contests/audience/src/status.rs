@@ -14,7 +14,7 @@ use crate::{
 /// Seconds after which a page that waits for the contest or for Marea loads again.
 const RELOAD_SECONDS: u32 = 5;
 
-/// What is known about a ballot.
+/// State of a ballot, as its voter sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Outcome {
     /// The broker has stored it.

@@ -41,7 +41,7 @@ pub use scaling::RecordingBlock;
 pub use secrets::SealedSecrets;
 pub use sweep::{IDEMPOTENCY_KEY_LIFETIME, SweepReport};
 pub use tasks::{ABANDONED_AFTER, DELETION_TIMEOUT, ExistingRecords, LOST_AFTER, find_lost, find_unprocessed};
-pub use usage::{PodEnd, PodUsage, USAGE_BACKFILL_DAYS};
+pub use usage::{PodEnd, PodUsage, USAGE_BACKFILL_DAYS, find_day};
 use uuid::Uuid;
 pub use version_histories::VERSION_HISTORIES;
 

@@ -8,13 +8,18 @@ use std::collections::{HashMap, hash_map::Entry};
 use blobs::Error;
 use domain::{Revision, TaskId, TaskName, TenantName, api::Reserved};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use jiff::{Timestamp, civil::Date};
+use jiff::{Timestamp, civil::Date, tz::TimeZone};
 use serde::{Deserialize, Serialize};
 
 use crate::{Records, access::CONCURRENT_READS, keys::USAGE, skip_invalid};
 
 /// Number of days before today for which pages are still written, for example after an outage.
 pub const USAGE_BACKFILL_DAYS: i32 = 3;
+
+/// Returns the day to which usage at this time belongs. Days are in UTC.
+pub fn find_day(time: Timestamp) -> Date {
+    TimeZone::UTC.to_datetime(time).date()
+}
 
 /// How well the end of a pod is known, best last.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]

@@ -1,4 +1,4 @@
-//! Tells a computation of the runner what has happened to its pods, and reads its outcome.
+//! Reports the state of a run's pods to its coordinator, and reads the outcome of the run.
 
 use std::{io, time::Duration};
 

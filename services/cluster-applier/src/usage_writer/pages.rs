@@ -7,7 +7,7 @@ use std::collections::HashMap;
 
 use domain::TenantName;
 use jiff::{SignedDuration, Timestamp, ToSpan as _, civil::Date, tz::TimeZone};
-use records::{PodEnd, PodUsage, Records, USAGE_BACKFILL_DAYS};
+use records::{PodEnd, PodUsage, Records, USAGE_BACKFILL_DAYS, find_day};
 use uuid::Uuid;
 
 /// Number of ended pods after which a page is complete, so that no write is large.
@@ -29,10 +29,6 @@ struct Page {
     written: Option<Timestamp>,
     /// True if anything has changed since.
     is_outdated: bool,
-}
-
-fn find_day(time: Timestamp) -> Date {
-    TimeZone::UTC.to_datetime(time).date()
 }
 
 fn find_midnight(day: Date) -> Timestamp {

@@ -98,7 +98,7 @@ pub fn task_live(task: &TaskStatus, details: &TaskDetails, chosen: &ObjectChoice
                 (render_code("marea up --kube-context NAME")) "."
             }
         }
-        // A run says itself what it waits for, and why it has failed.
+        // A run shows its own reasons for waiting or failing.
         @if details.run.is_none() { (render_reason(task, &details.pods)) }
         @if let Some(run) = &details.run { (run_live(run)) h2 #task { "Task" } }
         (render_details(task, now))

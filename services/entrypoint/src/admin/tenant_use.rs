@@ -14,8 +14,7 @@ use domain::{
     api::{NamespaceState, TenantUse},
 };
 
-use super::tenants::tenant_not_found;
-use crate::EntrypointService;
+use crate::{EntrypointService, visible::tenant_not_found};
 
 /// Get what a tenant uses
 ///

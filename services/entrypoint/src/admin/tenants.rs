@@ -18,7 +18,7 @@ use serde::Deserialize;
 use utoipa::IntoParams;
 
 use super::audit_log::describe_differences;
-use crate::EntrypointService;
+use crate::{EntrypointService, visible::tenant_not_found};
 
 /// Names that no other tenant may have: those of the tenants of `marea up` and of the configured administrator, and
 /// those in the keys of [leases](state::ServiceLease), also of earlier versions.
@@ -155,10 +155,6 @@ pub async fn delete_tenant(
     tracing::info!(tenant = %name, actor = caller.actor, "tenant deleted");
     caller.record_change(&service.context.records, "tenant.deleted", name.as_str(), "").await;
     Ok(StatusCode::NO_CONTENT)
-}
-
-pub(super) fn tenant_not_found(name: &TenantName) -> HttpError {
-    HttpError::not_found(format!("tenant `{name}` not found"))
 }
 
 fn check_tenant(name: &TenantName, tenant: &Tenant) -> Result<(), HttpError> {

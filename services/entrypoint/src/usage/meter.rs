@@ -10,9 +10,9 @@ use domain::{
     api::{Reserved, UsageRow},
 };
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use jiff::{SignedDuration, Timestamp, ToSpan as _, civil::Date, tz::TimeZone};
+use jiff::{SignedDuration, Timestamp, ToSpan as _, civil::Date};
 use parking_lot::Mutex;
-use records::{PodEnd, PodUsage, Records, USAGE_BACKFILL_DAYS};
+use records::{PodEnd, PodUsage, Records, USAGE_BACKFILL_DAYS, find_day};
 
 /// Age of its record up to which a running pod counts until now. Records of young pods are written every 5 s.
 const FRESH_AGE: SignedDuration = SignedDuration::from_secs(15);
@@ -47,11 +47,6 @@ type KnownDays = HashMap<(Date, Option<TenantName>), Arc<[Share]>>;
 pub struct Meter {
     records: Records,
     known_days: Mutex<KnownDays>,
-}
-
-/// Returns the day of a time, in UTC.
-pub fn find_day(time: Timestamp) -> Date {
-    TimeZone::UTC.to_datetime(time).date()
 }
 
 impl Meter {

@@ -3,8 +3,9 @@
 use domain::api::UsageRow;
 use jiff::SignedDuration;
 use pieces::{RunCost, RunStatus};
+use records::find_day;
 
-use super::meter::{Share, find_day};
+use super::meter::Share;
 use crate::{EntrypointService, run_progress::FoundRun};
 
 /// Time after a run's last report within which its pods are gone.

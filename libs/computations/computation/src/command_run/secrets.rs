@@ -31,7 +31,7 @@ impl fmt::Debug for SecretValues {
 }
 
 impl SecretValues {
-    /// Returns what is wrong with the values for a computation, without quoting one.
+    /// Checks the values against a computation. The problem quotes none of them.
     pub fn find_problem(&self, run: &CommandRun) -> Option<Problem> {
         let message = if !self.0.keys().eq(&run.secret) {
             "expected a value in the part `secrets` for each of these names, and no other".to_owned()

@@ -76,7 +76,7 @@ impl SecondNode {
         Some(Self { node: Node::start_with(cluster, &settings, Some(&locate(&network))).await?, network })
     }
 
-    /// Drops all packets from and to the node. Its containers go on.
+    /// Drops all packets from and to the node. Its containers keep running.
     pub fn cut_off(&self) {
         let script = "nft add table ip cut
             nft 'add chain ip cut in { type filter hook prerouting priority -300; iifname first drop; }'

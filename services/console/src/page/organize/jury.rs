@@ -1,4 +1,4 @@
-//! The judges of a contest, and what each has not scored yet.
+//! The judges of a contest, and their missing scores.
 
 use contests::jury::Jury;
 use maud::{Markup, html};

@@ -92,7 +92,7 @@ pub(super) fn show_again(
     set_cookies(form.render(visit.texts).with_status(status), device.map(|device| visit.remember_proof(&device)))
 }
 
-/// Returns the device, or else what was typed as the code or the name.
+/// Returns the device, or else the typed code or name.
 fn choose_proof<'a>(visit: &Visit<'a>, answers: &'a Answers) -> &'a str {
     visit.cookie.filter(|_| visit.proof == VoterProof::Device).unwrap_or(answers.get("voter"))
 }

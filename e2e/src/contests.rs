@@ -6,7 +6,7 @@ use serde_json::Value;
 use testkit::cache_folder;
 
 use crate::{
-    load::cast,
+    load::{cast, count_ballots},
     user::{PATIENCE, User, assert_says, await_ok, run},
 };
 
@@ -15,21 +15,6 @@ const LOCUST_USERS: u64 = 10;
 const BATCH_BALLOTS: usize = 200;
 /// Number of messages that wait in the queues: several times the autoscaler's target, and counted within a minute.
 const WAITING_BATCHES: usize = 500;
-
-/// Returns the number of counted ballots, once the audit accounts for all of them and the standings agree.
-pub async fn count_ballots(user: &User, contest: &str) -> u64 {
-    await_ok("all ballots are counted", async || {
-        let audit = user.ask_marea(&format!("contest audit {contest}")).await?;
-        let standings = user.ask_marea(&format!("contest standings {contest}")).await?;
-        let is_complete = audit["in_flight"]["at_most"] == 0 || audit["settled"] == true;
-        if !is_complete || audit["counted"] != standings["totals"]["counted"] {
-            return Err(format!("{audit}\n{}", standings["totals"]));
-        }
-        assert!(audit["lost"] == 0 && audit["dead"] == 0 && audit["conflicting"] == 0, "{audit}");
-        Ok(audit["counted"].as_u64().expect("a number"))
-    })
-    .await
-}
 
 pub async fn check_locust(user: &User) {
     for (contest, options, batch) in [("bands", "", 1), ("bands", "--grpc", 50), ("olympics", "", 1)] {

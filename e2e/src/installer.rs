@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::{
-    contests::count_ballots,
+    load::count_ballots,
     user::{Ran, User, assert_says, await_ok, run},
 };
 

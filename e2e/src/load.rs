@@ -7,7 +7,6 @@ use serde_json::json;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    contests::count_ballots,
     tasks::read_state,
     user::{User, await_ok},
 };
@@ -32,6 +31,21 @@ pub async fn cast(user: &User, ids: impl Iterator<Item = String>) {
         (status == 202).then_some(()).ok_or(text)
     })
     .await;
+}
+
+/// Returns the number of counted ballots, once the audit accounts for all of them and the standings agree.
+pub async fn count_ballots(user: &User, contest: &str) -> u64 {
+    await_ok("all ballots are counted", async || {
+        let audit = user.ask_marea(&format!("contest audit {contest}")).await?;
+        let standings = user.ask_marea(&format!("contest standings {contest}")).await?;
+        let is_complete = audit["in_flight"]["at_most"] == 0 || audit["settled"] == true;
+        if !is_complete || audit["counted"] != standings["totals"]["counted"] {
+            return Err(format!("{audit}\n{}", standings["totals"]));
+        }
+        assert!(audit["lost"] == 0 && audit["dead"] == 0 && audit["conflicting"] == 0, "{audit}");
+        Ok(audit["counted"].as_u64().expect("a number"))
+    })
+    .await
 }
 
 /// Votes until the end, and returns the number of votes.

@@ -7,9 +7,8 @@ use std::{fs, os::unix::fs::PermissionsExt as _, path::Path};
 use testkit::workspace;
 
 use crate::{
-    contests::count_ballots,
     installer::{list_pod_ids, read_secrets},
-    load::{cast, run_under_load},
+    load::{cast, count_ballots, run_under_load},
     step,
     tasks::read_state,
     user::{Ran, User, assert_says, await_ok, run},

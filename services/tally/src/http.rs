@@ -5,6 +5,7 @@ pub mod audience;
 pub mod contests;
 pub mod log;
 pub mod organizers;
+mod public_contest;
 pub mod receipts;
 pub mod standings;
 

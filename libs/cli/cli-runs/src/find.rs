@@ -1,15 +1,53 @@
-//! Finds the task that an argument names. Commands that change a task require its full name, its id, or an end of the
-//! id that is unlikely to be meant as a name; for a part of a name, the error lists the matching tasks.
+//! Finds the task or run that an argument names. Commands that change a task require its full name, its id, or an end of
+//! the id that is unlikely to be meant as a name; for a part of a name, the error lists the matching tasks.
 
-use cli_base::{connect::RETRY_TIME, failure::Failure};
+use cli_base::{
+    connect::{RETRY_TIME, create_client},
+    failure::Failure,
+    options::GlobalOptions,
+    report,
+};
 use client::{Client, TaskFilter};
 use document::find_nearest;
-use domain::{RunName, TaskId, TaskStatus, id::is_distinct_suffix};
+use domain::{RunName, State, TaskId, TaskStatus, id::is_distinct_suffix};
+use pieces::local::RunFolder;
+
+use crate::runs::find_local_run;
 
 /// Maximum number of tasks that a request for a list asks for. Longer lists take several requests.
 pub const MAX_TASKS_PER_REQUEST: usize = 100;
 /// Maximum number of names that an error lists.
 const MAX_CANDIDATES: usize = 5;
+
+/// What a name refers to.
+pub enum Found {
+    /// A run on this computer.
+    Local(RunFolder),
+    /// A task of a server.
+    Task(Client, Box<TaskStatus>),
+}
+
+/// Finds what a command that only reads means by a name: a server's task, or else a run of this folder.
+pub async fn find_task_or_run(name: &str, is_local: bool, global: &GlobalOptions) -> Result<Found, Failure> {
+    if is_local {
+        return find_local_run(name).map(Found::Local);
+    }
+    let client = create_client(global)?;
+    match (client.get_status(name).await, find_local_run(name)) {
+        (Ok(task), Ok(folder)) if task.state == State::RolledBack || task.name.as_str() != RunName::translate(name) => {
+            Ok(Found::Local(folder))
+        }
+        (Ok(task), local) => {
+            if local.is_ok() {
+                report!("note: this is the server's task; for the run of this name in this folder, add --local");
+            }
+            Ok(Found::Task(client, Box::new(task)))
+        }
+        (Err(error), Ok(folder)) if matches!(error.status(), None | Some(404 | 502..=504)) => Ok(Found::Local(folder)),
+        (Err(error), _) if error.status() == Some(404) => Err(missing_task(&client, name).await),
+        (Err(error), _) => Err(error.into()),
+    }
+}
 
 /// Finds a task to change. Returns it with a client that retries for a while, because the server has just answered: a
 /// later failure is probably temporary.
@@ -46,7 +84,7 @@ pub async fn missing_task(client: &Client, text: &str) -> Failure {
     let page = client.list_tasks(wanted, None, MAX_TASKS_PER_REQUEST).await;
     let found = page.map(|page| page.tasks).unwrap_or_default();
     let failure = Failure::failed(format!("there is no task `{text}`"));
-    if super::runs::find_local_run(text).is_ok() {
+    if find_local_run(text).is_ok() {
         return failure.hint("for the run of this name in this folder, add --local");
     }
     let mut names = Vec::new();

@@ -4,6 +4,7 @@
 
 mod bucket;
 pub mod delete;
+mod download;
 pub mod find;
 mod kept_claims;
 pub mod list;

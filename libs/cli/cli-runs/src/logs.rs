@@ -11,8 +11,9 @@ use client::{Client, Error, LogSelection, RunOutput};
 use domain::text::split_log_line;
 
 use crate::{
+    find::{Found, find_task_or_run},
     options::LogsOptions,
-    runs::{Found, Run, find_local_run, find_task_or_run},
+    runs::{Run, find_local_run},
 };
 
 /// Runs the command `logs`.

@@ -9,7 +9,7 @@ use std::{
 
 use cli_base::{
     CommandResult,
-    failure::{Exit, Failure},
+    failure::Failure,
     options::{GlobalOptions, OutputTarget},
     report,
     shell::quote_path,
@@ -17,12 +17,13 @@ use cli_base::{
 };
 use client::{Client, ComputationResult, Error, RunOutput};
 use domain::{State, TaskStatus};
-use futures::TryStreamExt as _;
 use pieces::{EarlierResult, RunStatus, format::format_count};
 
 use crate::{
+    download::{copy, copy_result},
+    find::{Found, find_task_or_run},
     options::ResultOptions,
-    runs::{Found, Run, find_task_or_run, refuse_incomplete},
+    runs::{Run, refuse_incomplete},
 };
 
 #[cfg(test)]
@@ -182,39 +183,4 @@ async fn write_file(
         Err(error) if error.error.kind() == io::ErrorKind::AlreadyExists => Err(exists()),
         Err(error) => Err(failed(error.error)),
     }
-}
-
-/// Error while a result is copied.
-enum CopyError {
-    /// The result could not be read.
-    Read(Error),
-    /// The output could not be written.
-    Write(io::Error),
-}
-
-impl CopyError {
-    /// Returns the failure; `describe_write` converts an error of the output.
-    fn describe(self, describe_write: impl Fn(io::Error) -> Failure) -> Failure {
-        match self {
-            Self::Read(Error::Unreachable { reason, .. }) => {
-                Failure::new(Exit::Unreachable, format!("the connection broke before the end of the result: {reason}"))
-                    .hint("try again; nothing incomplete was saved")
-            }
-            Self::Read(error) => error.into(),
-            Self::Write(error) => describe_write(error),
-        }
-    }
-}
-
-/// Writes a result as it arrives.
-pub async fn copy_result(result: ComputationResult, output: &mut dyn Write) -> CommandResult {
-    copy(result, output).await.map_err(|error| error.describe(Failure::from))
-}
-
-async fn copy(result: ComputationResult, output: &mut dyn Write) -> Result<(), CopyError> {
-    let mut parts = result.into_stream();
-    while let Some(part) = parts.try_next().await.map_err(CopyError::Read)? {
-        output.write_all(&part).map_err(CopyError::Write)?;
-    }
-    output.flush().map_err(CopyError::Write)
 }

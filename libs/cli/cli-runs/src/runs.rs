@@ -12,14 +12,12 @@ use std::io::{self, IsTerminal as _, Write};
 
 use cli_base::{
     CommandResult,
-    connect::create_client,
     failure::{Exit, Failure},
-    options::{GlobalOptions, OutputFormat},
+    options::OutputFormat,
     report,
     ui::Ui,
 };
 use client::{Client, RunOutput};
-use domain::{RunName, State, TaskStatus};
 use pieces::{Phase, RunStatus, format::format_count, local::RunFolder, results, sources::BucketAddress};
 
 pub use self::{
@@ -32,9 +30,8 @@ pub(crate) use self::{
     terminal::TerminalText,
 };
 use crate::{
-    find,
+    download::copy_result,
     options::{ComputationOptions, PieceOptions},
-    result::copy_result,
 };
 
 /// Number of lines of the result that `run` shows on a terminal.
@@ -46,36 +43,6 @@ pub enum Run {
     Local(RunFolder),
     /// With the id of its task.
     Remote(Client, String),
-}
-
-/// What a name refers to.
-pub enum Found {
-    /// A run on this computer.
-    Local(RunFolder),
-    /// A task of a server.
-    Task(Client, Box<TaskStatus>),
-}
-
-/// Finds what a command that only reads means by a name: a server's task, or else a run of this folder.
-pub async fn find_task_or_run(name: &str, is_local: bool, global: &GlobalOptions) -> Result<Found, Failure> {
-    if is_local {
-        return find_local_run(name).map(Found::Local);
-    }
-    let client = create_client(global)?;
-    match (client.get_status(name).await, find_local_run(name)) {
-        (Ok(task), Ok(folder)) if task.state == State::RolledBack || task.name.as_str() != RunName::translate(name) => {
-            Ok(Found::Local(folder))
-        }
-        (Ok(task), local) => {
-            if local.is_ok() {
-                report!("note: this is the server's task; for the run of this name in this folder, add --local");
-            }
-            Ok(Found::Task(client, Box::new(task)))
-        }
-        (Err(error), Ok(folder)) if matches!(error.status(), None | Some(404 | 502..=504)) => Ok(Found::Local(folder)),
-        (Err(error), _) if error.status() == Some(404) => Err(find::missing_task(&client, name).await),
-        (Err(error), _) => Err(error.into()),
-    }
 }
 
 impl Run {

@@ -21,11 +21,12 @@ use jiff::Timestamp;
 use pieces::RunStatus;
 
 use crate::{
+    find::{Found, find_task_or_run},
     kept_claims, list,
     options::{ListOptions, StatusOptions},
     problems,
     progress::{MANY_OBJECTS, Progress, describe_added},
-    runs::{self, FollowedTask, Found},
+    runs::{self, FollowedTask},
     wait,
 };
 
@@ -46,7 +47,7 @@ pub async fn run(options: &StatusOptions, global: &GlobalOptions, ui: &mut Ui) -
             list::run(&create_client(global)?, &all, ui).await
         };
     };
-    match runs::find_task_or_run(task, options.local, global).await? {
+    match find_task_or_run(task, options.local, global).await? {
         Found::Local(_) if options.events || options.why => {
             Err(Failure::usage(format!("`{task}` is a run on this computer, which has no events and no objects")))
         }

@@ -11,9 +11,8 @@ use cli_base::{
 use pieces::{Phase, RunStatus};
 
 use crate::{
-    find,
+    find::{self, Found, find_task_or_run},
     options::StopOptions,
-    runs::{Found, find_task_or_run},
 };
 
 /// Time to wait for the end.

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use domain::{TaskName, TaskServer};
 use manifests::annotations::{AUTOSCALE, MAX_REPLICAS, SCALING_RULES};
 
-use crate::{Computation, Workers, command_run::name_workers};
+use crate::{Computation, Workers};
 
 /// Queue with one message per piece of work.
 pub const QUEUE: &str = "work";
@@ -13,6 +13,11 @@ pub const QUEUE: &str = "work";
 pub(crate) const IDLE_TIME: &str = "5s";
 /// Queue to which each idle runner adds a binding, with the name of its pod as the key.
 pub const IDLE_QUEUE: &str = "idle";
+
+/// Returns the name of the Deployment with the workers of a size.
+pub(crate) fn name_workers(task: &TaskName, size: u8) -> String {
+    if size == 0 { format!("{task}-worker") } else { format!("{task}-worker{}", size + 1) }
+}
 
 /// Returns the queue with the pieces for the runners of a size.
 pub fn name_work_queue(size: u8) -> String {

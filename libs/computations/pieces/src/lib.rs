@@ -12,6 +12,7 @@ mod batch;
 mod bundle;
 mod cost;
 mod description;
+pub mod earlier_starts;
 mod error;
 mod execute;
 pub mod follow;

@@ -9,14 +9,9 @@ pub(crate) mod format1;
 #[cfg(test)]
 mod tests;
 
-use std::{
-    fs::File,
-    io::{self, Read, Write},
-};
+use std::io;
 
 use serde::{Serialize, de::DeserializeOwned};
-
-use crate::{JournalIndex, frames::FileCursor, plan::History};
 
 /// Version of the files of a run that this program writes.
 pub const FORMAT: u32 = 2;
@@ -72,27 +67,6 @@ pub fn decode_object<T: Stored>(bytes: &[u8]) -> io::Result<T> {
         None if bytes.starts_with(&MARK[..2]) => Err(io::Error::other("a newer version of Marea stored this run")),
         None => T::take_format1(bytes).map(|(value, _)| value),
     }
-}
-
-impl Stored for History {}
-
-/// Writes all that a planner needs to know about earlier starts: the history, and then a journal.
-pub fn write_earlier_starts(history: &History, journal: &File, output: &mut dyn Write) -> io::Result<()> {
-    let history = encode_object(history);
-    output.write_all(&(history.len() as u32).to_le_bytes())?;
-    output.write_all(&history)?;
-    io::copy(&mut FileCursor { file: journal, offset: 0 }, output).map(drop)
-}
-
-/// Reads what [`write_earlier_starts`] has written.
-pub fn read_earlier_starts(mut input: impl Read) -> io::Result<(History, JournalIndex)> {
-    let mut length = [0; 4];
-    input.read_exact(&mut length)?;
-    let mut history = vec![];
-    (&mut input).take(u32::from_le_bytes(length).into()).read_to_end(&mut history)?;
-    let mut journal = tempfile::tempfile()?;
-    io::copy(&mut input, &mut journal)?;
-    Ok((decode_object(&history)?, JournalIndex::read(journal)?))
 }
 
 /// Returns true for a field that need not be stored.

@@ -19,8 +19,8 @@ use domain::TaskId;
 use piece_store::{RemoteData, RunStore, STORAGE_FULL};
 use pieces::{
     IoContext as _, RunStatus,
+    earlier_starts::write_earlier_starts,
     results::{self, TableFormat, TableOrder},
-    stored::write_earlier_starts,
 };
 use serde::Deserialize;
 use tokio::sync::{Semaphore, SemaphorePermit};

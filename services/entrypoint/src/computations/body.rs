@@ -16,7 +16,6 @@ use domain::{TaskName, encoding::decode_text};
 use serde::{Serialize, de::IgnoredAny};
 use utoipa::ToSchema;
 
-use super::command_runs::AttachedFile;
 use crate::request_files::{check_encoding, malformed_multipart, open_multipart};
 
 /// Media type of the computation.
@@ -80,6 +79,13 @@ pub struct SentRun {
     pub run: CommandRun,
     pub files: Vec<AttachedFile>,
     pub secrets: Option<SecretValues>,
+}
+
+/// File in the body of a request.
+pub struct AttachedFile {
+    pub path: String,
+    pub role: FileRole,
+    pub content: Bytes,
 }
 
 impl SentComputation {

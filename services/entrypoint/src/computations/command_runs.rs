@@ -8,22 +8,18 @@ use axum::{
 };
 use bootstrap::HttpError;
 use computation::{
-    DEFAULT_MAX_WORKERS, FileRole, FileUpload, Installation, PART_BYTES, RunSpec, UploadFile, UploadState, Workers,
+    DEFAULT_MAX_WORKERS, FileUpload, Installation, PART_BYTES, RunSpec, UploadFile, UploadState, Workers,
     check_worker_limit, digest_bytes, read_run_spec,
 };
 use domain::{Problem, RunName, SourceFile, State, TaskId, TaskKey, TaskServer, Tenant, api::PodLimits};
 use jiff::Timestamp;
 use pieces::Phase;
 
-use super::{body::SentRun, invalid_computation};
+use super::{
+    body::{AttachedFile, SentRun},
+    invalid_computation,
+};
 use crate::EntrypointService;
-
-/// File in the body of a request.
-pub struct AttachedFile {
-    pub path: String,
-    pub role: FileRole,
-    pub content: Bytes,
-}
 
 /// Returns the upload of attached files, and the content of each part.
 pub fn list_attached(files: &[AttachedFile]) -> (FileUpload, HashMap<String, Bytes>) {

@@ -1,20 +1,20 @@
 //! Public pages of contests with an audience. They ignore tokens, and show standings only if the contest allows it.
 
-use audience::{Page, Screen, Texts, find_base_url, show_message};
+use audience::{Page, Screen, Texts, find_base_url};
 use axum::{
     Router,
     extract::{Path, State},
-    http::{HeaderMap, StatusCode, Uri},
+    http::{HeaderMap, Uri},
     routing::get,
 };
 use contests::standings::StandingsFilter;
 use jiff::Timestamp;
 
-use super::receipts::{show_receipt, show_sheet};
-use crate::{
-    TallyService,
-    definitions::{CurrentContest, DefinitionCache},
+use super::{
+    public_contest::{find_public_contest, show_outage},
+    receipts::{show_receipt, show_sheet},
 };
+use crate::{TallyService, definitions::CurrentContest};
 
 /// Number of rows that are ranked for the big screen: as many as a field can list.
 const MAX_SCREEN_ROWS: usize = 256;
@@ -27,21 +27,6 @@ pub fn audience_routes(tally: &TallyService) -> Router {
         .route("/screen/{contest}", get(show_screen))
         .route("/screen/{contest}/live", get(show_live_part))
         .with_state(tally.clone())
-}
-
-fn show_outage(texts: &Texts) -> Page {
-    show_message(texts, None, StatusCode::SERVICE_UNAVAILABLE)
-}
-
-/// Treats a contest without an audience as missing, so that its name stays private.
-pub(super) async fn find_public_contest(
-    definitions: &DefinitionCache,
-    name: &str,
-    texts: &Texts,
-) -> Result<CurrentContest, Page> {
-    let found = definitions.read_current(name).await.map_err(|_| show_outage(texts))?;
-    let public = found.filter(|contest| contest.definition.audience.is_some());
-    public.ok_or_else(|| show_message(texts, None, StatusCode::NOT_FOUND))
 }
 
 async fn render_screen(

@@ -16,7 +16,7 @@ use contests::{
 use jiff::Timestamp;
 use serde::Deserialize;
 
-use super::audience::find_public_contest;
+use super::public_contest::find_public_contest;
 use crate::{TallyService, definitions::CurrentContest};
 
 /// Highest number of ballots from one sheet.

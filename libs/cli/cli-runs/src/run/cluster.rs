@@ -16,8 +16,8 @@ use computation::{CommandRun, FileUpload, MAX_CLUSTER_PIECES, MAX_UPLOAD_FILES, 
 use domain::{RunName, State};
 use pieces::{
     IoContext as _, JournalIndex, PieceCommands, PieceKind, PieceList, RunDescription, Source, Work,
+    earlier_starts::read_earlier_starts,
     plan::{Decision, History, Planner},
-    stored::read_earlier_starts,
 };
 
 use super::{
@@ -33,9 +33,9 @@ use super::{
 };
 use crate::{
     bucket::read_variable,
+    download::copy_result,
     find,
     options::ComputationOptions,
-    result::copy_result,
     runs::{FollowedTask, Run, finish_run, follow_task},
     wait,
 };

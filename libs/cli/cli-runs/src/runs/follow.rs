@@ -16,7 +16,7 @@ use domain::{Revision, State, TaskId, TaskName, TaskStatus};
 use pieces::{Phase, RunStatus};
 
 use super::{RunProgress, TerminalText};
-use crate::{problems, result::copy_result, wait::find_end};
+use crate::{download::copy_result, problems, wait::find_end};
 
 /// Pause between two requests. It grows from the first to the second, so that a short run ends soon.
 const POLL_INTERVALS: (Duration, Duration) = (Duration::from_millis(50), Duration::from_millis(500));

@@ -1,6 +1,6 @@
 //! Manifests of a computation that consists of one command: a coordinator, and workers with their scaling rule.
 
-use domain::{SourceFile, TaskName};
+use domain::SourceFile;
 use manifests::{
     annotations::{COMPUTATION, FROM, NEEDS, PRIORITY, QUEUE_LABEL, REPLACE, UPLOAD},
     parse_objects, to_yaml,
@@ -10,7 +10,12 @@ use serde_json::{Value, json};
 use super::{
     DEFAULT_MAX_WORKERS, Installation, RunSpec, placement::list_lost_node_tolerations, resources::read_amount,
 };
-use crate::{Workers, manifest_files::NO_PROGRESS_DEADLINE, pod::encode_resources, scaling_rule::write_demand_rules};
+use crate::{
+    Workers,
+    manifest_files::NO_PROGRESS_DEADLINE,
+    pod::encode_resources,
+    scaling_rule::{name_workers, write_demand_rules},
+};
 
 /// Environment variable with the [`RunSpec`] as JSON.
 pub const SPEC_VARIABLE: &str = "MAREA_SPEC";
@@ -31,11 +36,6 @@ const COORDINATOR_MEMORY: &str = "512Mi";
 const DEFAULT_USER: u32 = 1_000;
 /// User of Marea's images.
 const RUNNER_USER: u32 = 65_532;
-
-/// Returns the name of the Deployment with the workers of a size.
-pub(crate) fn name_workers(task: &TaskName, size: u8) -> String {
-    if size == 0 { format!("{task}-worker") } else { format!("{task}-worker{}", size + 1) }
-}
 
 /// Returns the coordinator's file, and then that of the workers.
 pub(super) fn write_manifests(spec: &RunSpec, installation: &Installation) -> Vec<SourceFile> {

@@ -2,7 +2,8 @@
 
 use domain::{Health, ObjectStatus, object::QUEUED};
 
-use super::{RunSpec, manifests::name_workers};
+use super::RunSpec;
+use crate::scaling_rule::name_workers;
 
 impl RunSpec {
     /// Returns what the run, or some of its workers, wait for. `objects` are those of its revision, and `queued` is

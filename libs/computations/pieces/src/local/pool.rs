@@ -1,4 +1,4 @@
-//! Runs the pieces of a plan on several threads, and commits their records in groups.
+//! Holds the state that the threads of a start share, and commits their records in groups.
 
 use std::{
     collections::HashSet,
@@ -16,16 +16,14 @@ use parking_lot::Mutex;
 
 use super::{
     LocalRun, RunFolder, Stop,
-    feed::Feed,
     folder::{STOP_FILE, sync_folder},
     memory::Memory,
     stream::OutputStream,
     tails::TailWriter,
-    work::WorkerThread,
 };
 use crate::{
-    BundleWriter, Change, Error, GPU_VARIABLE, IoContext as _, Journal, JournalIndex, ListedPiece, LiveLog, PieceKind,
-    PieceWorker, RawText, Record, Result, RunStatus, SeenPath, Start, Tracker, Usage, WorkContext,
+    BundleWriter, Change, Error, IoContext as _, Journal, ListedPiece, LiveLog, RawText, Record, Result, RunStatus,
+    SeenPath, Start, Tracker, Usage, WorkContext,
     follow::Follower,
     plan::{EditionId, Writers},
 };
@@ -51,7 +49,7 @@ pub(super) struct PlannedStart {
 
 /// State that the threads of a start share.
 pub(super) struct Pool<'p> {
-    run: &'p LocalRun,
+    pub run: &'p LocalRun,
     pub context: WorkContext<'p>,
     pub folder: &'p RunFolder,
     pub follower: &'p Follower<'p>,
@@ -63,7 +61,7 @@ pub(super) struct Pool<'p> {
     journal: Mutex<Journal>,
     pub stream: Mutex<OutputStream>,
     /// The live log of each worker.
-    logs: Vec<Arc<LiveLog>>,
+    pub logs: Vec<Arc<LiveLog>>,
     tails: Mutex<Vec<TailWriter>>,
     /// Records that are not in the journal yet.
     pending: Mutex<Vec<Record>>,
@@ -142,7 +140,8 @@ impl<'p> Pool<'p> {
         self.tails.lock().iter_mut().try_for_each(|tail| tail.write(self.folder, is_last))
     }
 
-    fn note_error(&self, result: Result<()>) {
+    /// Stops the run at an error, and keeps the first one.
+    pub fn note_error(&self, result: Result<()>) {
         if let Err(error) = result {
             if matches!(error, Error::ShiftedAnswers(_)) {
                 let mut memory = self.memory.lock();
@@ -227,32 +226,6 @@ impl<'p> Pool<'p> {
         let bundles = numbers.map(|number| BundleWriter::create(&self.folder.bundle_path(number), number));
         let bundles = bundles.collect::<Result<_>>()?;
         sync_folder(&self.folder.join("bundles")).map(|()| bundles)
-    }
-
-    /// Runs the pieces of a feed on this many threads.
-    pub fn run_pieces(
-        &self,
-        feed: &mut dyn Feed,
-        workers: u32,
-        kind: &PieceKind,
-        earlier: &JournalIndex,
-    ) -> Result<()> {
-        let feed = &Mutex::new(feed);
-        let bundles = self.create_bundles(0..u64::from(workers))?;
-        self.active.store(workers, Ordering::Relaxed);
-        self.read_status();
-        thread::scope(|scope| {
-            for (number, (bundle, log)) in bundles.into_iter().zip(&self.logs).enumerate() {
-                let scratch = self.folder.join("tmp");
-                let mut worker = PieceWorker::new(number as u32, &scratch, self.context.run, kind, Arc::clone(log));
-                self.run.gpus.get(number).into_iter().for_each(|gpus| worker.set_variable(GPU_VARIABLE, gpus));
-                scope.spawn(move || {
-                    self.note_error(WorkerThread { pool: self, earlier, worker, bundle, held: None }.work(feed));
-                    self.active.fetch_sub(1, Ordering::Relaxed);
-                });
-            }
-        });
-        Ok(())
     }
 }
 

@@ -19,6 +19,7 @@ use super::{
     pool::{BUNDLES_PER_START, Pool},
     prepare::PlanWriter,
     stream::{OutputStream, print_outputs},
+    work::run_pieces,
 };
 use crate::{
     Batcher, BundleWriter, Bundles, Error, Executor, Folders, IoContext as _, Job, JournalIndex, MAX_PIECES,
@@ -250,7 +251,7 @@ impl LocalRun {
                 let workers = self.workers.min(pool.tracker.lock().status.count_unfinished());
                 let plan = Plan::open(folder)?;
                 let batcher = Batcher::new(&self.description, &commands.pieces);
-                pool.run_pieces(&mut PlanFeed::new(&plan, batcher), workers, &kind, &index)
+                run_pieces(&pool, &mut PlanFeed::new(&plan, batcher), workers, &kind, &index)
             }
         });
         drop(index);
@@ -288,7 +289,7 @@ impl LocalRun {
             ready: VecDeque::new(),
             last_line: None,
         };
-        pool.run_pieces(&mut feed, self.workers, kind, earlier)?;
+        run_pieces(pool, &mut feed, self.workers, kind, earlier)?;
         if feed.lines.is_some() && self.stopped().is_some() {
             self.end_early(pool);
         }

@@ -1,4 +1,9 @@
-//! One thread of a start: takes pieces, runs them, and looks at their paths before and after.
+//! The threads of a start. Each takes pieces, runs them, and looks at their paths before and after.
+
+use std::{
+    sync::{Arc, atomic::Ordering},
+    thread,
+};
 
 use parking_lot::Mutex;
 
@@ -7,19 +12,46 @@ use super::{
     pool::Pool,
 };
 use crate::{
-    BundleWriter, Error, IoContext as _, JournalIndex, ListedPiece, Outcome, PieceWorker, Record, Result, SeenPath,
+    BundleWriter, Error, GPU_VARIABLE, IoContext as _, JournalIndex, ListedPiece, Outcome, PieceKind, PieceWorker,
+    Record, Result, SeenPath,
 };
 
 /// Time for which a worker waits for the feed before it takes its owner to be waiting for a line.
 const FEED_PATIENCE: std::time::Duration = std::time::Duration::from_millis(5);
 
-pub(super) struct WorkerThread<'t> {
-    pub pool: &'t Pool<'t>,
-    pub earlier: &'t JournalIndex,
-    pub worker: PieceWorker,
-    pub bundle: BundleWriter,
+/// Runs the pieces of a feed on this many threads.
+pub(super) fn run_pieces(
+    pool: &Pool<'_>,
+    feed: &mut dyn Feed,
+    workers: u32,
+    kind: &PieceKind,
+    earlier: &JournalIndex,
+) -> Result<()> {
+    let feed = &Mutex::new(feed);
+    let bundles = pool.create_bundles(0..u64::from(workers))?;
+    pool.active.store(workers, Ordering::Relaxed);
+    pool.read_status();
+    thread::scope(|scope| {
+        for (number, (bundle, log)) in bundles.into_iter().zip(&pool.logs).enumerate() {
+            let scratch = pool.folder.join("tmp");
+            let mut worker = PieceWorker::new(number as u32, &scratch, pool.context.run, kind, Arc::clone(log));
+            pool.run.gpus.get(number).into_iter().for_each(|gpus| worker.set_variable(GPU_VARIABLE, gpus));
+            scope.spawn(move || {
+                pool.note_error(WorkerThread { pool, earlier, worker, bundle, held: None }.work(feed));
+                pool.active.fetch_sub(1, Ordering::Relaxed);
+            });
+        }
+    });
+    Ok(())
+}
+
+struct WorkerThread<'t> {
+    pool: &'t Pool<'t>,
+    earlier: &'t JournalIndex,
+    worker: PieceWorker,
+    bundle: BundleWriter,
     /// The last piece, until it is known that its process has printed nothing more.
-    pub held: Option<(ListedPiece, Record)>,
+    held: Option<(ListedPiece, Record)>,
 }
 
 /// The paths of a piece.
@@ -32,7 +64,7 @@ struct PiecePaths {
 
 impl WorkerThread<'_> {
     /// Works until the feed has ended or the run is stopped.
-    pub fn work(mut self, feed: &Mutex<&mut dyn Feed>) -> Result<()> {
+    fn work(mut self, feed: &Mutex<&mut dyn Feed>) -> Result<()> {
         let worked = self.take_pieces(feed);
         let closed = self.worker.close(self.pool.context);
         let released = self.release(closed.as_ref().ok().cloned().flatten());

@@ -10,7 +10,7 @@ ifeq ($(wildcard $(or $(CARGO_TARGET_DIR),target)/debug/incremental/*),)
 export CARGO_INCREMENTAL ?= 0
 endif
 
-.PHONY: help up build test test-long test-all test-quick e2e servers delivery lint fmt clippy doc unused alone bench load clean
+.PHONY: help up build test test-long test-all test-quick e2e servers delivery lint fmt clippy doc unused light alone bench load clean
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -28,6 +28,7 @@ test: ## Install the test servers and run all tests but the long ones, or those 
 
 test-long: ## Run the long tests that CI leaves out, or those with matching names (TESTS=name)
 ifeq ($(TESTS),)
+	@$(MAKE) --no-print-directory alone
 	$(CARGO) test --workspace --doc --quiet
 	@TESTKIT_SERVERS=trixie .ci/test --include-ignored --skip local_runs:: failures:: as_deployed::survival::
 	@libs/testing/testkit/servers/further.sh keycloak opensearch
@@ -54,7 +55,7 @@ servers: ## Install the test servers: RabbitMQ, Redis, MongoDB, S3, Kubernetes
 delivery: ## Check scripts, workflows, Dockerfiles, Kubernetes overlays, alert rules, dashboards, Terraform and Locust files
 	@.ci/delivery
 
-lint: fmt clippy doc unused alone ## Run fmt, clippy, doc, unused and alone
+lint: fmt clippy doc unused light ## Run fmt, clippy, doc, unused and light
 
 fmt: ## Check the format of the code (cargo fmt --all corrects it)
 	$(CARGO) fmt --all --check
@@ -64,6 +65,9 @@ clippy: ## Run clippy; a warning is an error
 
 doc: ## Build the documentation of the code; a warning is an error
 	RUSTDOCFLAGS="-D warnings" $(CARGO) doc --workspace --no-deps --quiet
+
+light: ## Run clippy on the light marea, which is built without the default features
+	$(CARGO) clippy --locked --quiet --bins --package marea --no-default-features -- -D warnings
 
 alone: ## Check that the programs build without the features that only tests enable
 	@CARGO="$(CARGO)" docker/build --check

@@ -19,8 +19,8 @@ const START_TIMEOUT: Duration = Duration::from_secs(240);
 const LOG_INTERVAL: Duration = Duration::from_secs(1);
 /// Time without a new line in the log after which a node that does not serve is stuck.
 const MAX_SILENCE: Duration = Duration::from_secs(30);
-/// First line of a node's log after each start.
-const STARTED: &str = "Starting RabbitMQ";
+/// The same before the node's first line, which takes a minute on a busy machine.
+const MAX_FIRST_SILENCE: Duration = Duration::from_secs(120);
 /// Line in the log of a node that has waited for the tables of other nodes for 30 s. It waits ten times.
 const STILL_WAITING: &str = "Waiting for Mnesia tables for 30000 ms, 8 retries left";
 
@@ -204,12 +204,14 @@ impl RabbitMq {
     /// slowly, so only their logs show whether they are stuck.
     async fn stuck_nodes(&self) -> Vec<usize> {
         let (mut stuck, began) = (vec![], Instant::now());
-        for node in self.running_nodes() {
+        let count_waits = |node| (node, self.log(node).matches(STILL_WAITING).count());
+        let earlier_waits: Vec<_> = self.running_nodes().into_iter().map(count_waits).collect();
+        for (node, earlier_waits) in earlier_waits {
             let serves_or_is_stuck = || async move {
                 let serves = management::check_nodes(&self.nodes[node].management, 1).await;
                 if serves.is_err() {
                     sleep(LOG_INTERVAL).await;
-                    if self.is_stuck(node, began) {
+                    if self.is_stuck(node, began, earlier_waits) {
                         return Ok(false);
                     }
                 }
@@ -223,13 +225,14 @@ impl RabbitMq {
     }
 
     /// Returns true if a node that does not serve hangs during its start, or waits for the tables of other nodes.
-    /// `restarted` is the time of the last restart, because the last line may be older.
-    fn is_stuck(&self, node: usize, restarted: Instant) -> bool {
+    /// `restarted` is the time of the last restart, because the last line may be older. The log also keeps
+    /// the `earlier_waits` of earlier starts.
+    fn is_stuck(&self, node: usize, restarted: Instant, earlier_waits: usize) -> bool {
         let changed = self.process(node).log().metadata().and_then(|log| log.modified());
         let silence = changed.ok().and_then(|changed| changed.elapsed().ok()).unwrap_or_default();
-        let log = self.log(node);
-        silence.min(restarted.elapsed()) > MAX_SILENCE
-            || log.rfind(STARTED).is_some_and(|start| log[start..].contains(STILL_WAITING))
+        let age = restarted.elapsed();
+        let is_silent = if silence < age { silence > MAX_SILENCE } else { age > MAX_FIRST_SILENCE };
+        is_silent || self.log(node).matches(STILL_WAITING).count() > earlier_waits
     }
 
     /// Makes a stopped node treat its own tables as the newest at the next start.

@@ -31,6 +31,8 @@ const MAX_CLIENTS: usize = 3_000;
 /// Maximum number of concurrent clients per ballot per second. All of them repeat their requests during an outage, and
 /// must leave the servers enough processor time to start again.
 const CLIENTS_PER_RATE: f64 = 1.5;
+/// Factor up to which a client lengthens its pauses during an outage, for the same reason.
+const MAX_PAUSE_FACTOR: u32 = 8;
 /// Indexes in [`Platform::contests`].
 pub const BANDS: usize = 0;
 const OLYMPICS: usize = 1;
@@ -179,7 +181,7 @@ impl Clients {
     async fn cast_until_accepted(self: Arc<Self>, contest: usize, mut casts: Vec<BallotToCast>, mut random: StdRng) {
         let records = &self.records[contest];
         records.record_contents(&casts);
-        loop {
+        for attempt in 1.. {
             let without_id = casts.iter().filter(|cast| cast.id.is_none()).count();
             records.record_sent(casts.len(), without_id);
             match self.send_request(contest, &casts, &mut random).await {
@@ -206,7 +208,7 @@ impl Clients {
                 Answer::Broken => drop(self.refusals[2].fetch_add(1, Ordering::Relaxed)),
                 Answer::Wrong(answer) => return self.violations.lock().push(answer),
             }
-            sleep(Duration::from_millis(random.random_range(100..1_000))).await;
+            sleep(Duration::from_millis(random.random_range(100..1_000)) * MAX_PAUSE_FACTOR.min(attempt)).await;
         }
     }
 

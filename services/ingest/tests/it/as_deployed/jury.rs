@@ -64,7 +64,7 @@ pub async fn send_scores(platform: &Platform, rehearsal: Duration, end: &AtomicB
     };
     let judge = async |judge: usize| {
         let mut sent = Vec::new();
-        // Each band gets two more scores after the faults and the clearing.
+        // Each band gets two more scores after `end` and the clearing.
         let mut left = 4;
         while left > 0 {
             left -= usize::from(end.load(Ordering::Relaxed) && is_cleared.load(Ordering::Relaxed));

@@ -22,6 +22,9 @@ use super::{
 const DEFAULT_DURATION: Duration = Duration::from_secs(40);
 /// Default number of ballots per second.
 const DEFAULT_RATE: u32 = 200;
+/// Time for which clients begin new requests while the last fault is being repaired. A busy machine takes minutes to
+/// start a broker, and would not catch up with the ballots of that time.
+const MAX_OVERTIME: Duration = Duration::from_secs(20);
 /// Minimum number of faults in a short run; long runs have at least six per minute.
 const MIN_FAULTS: usize = 8;
 
@@ -37,25 +40,36 @@ async fn every_acknowledged_ballot_counts_once_while_processes_and_servers_are_k
     let request_sizes = minutes.map_or(2..9, |_| 30..300);
     let clients = Clients::new(Arc::new(platform), request_sizes);
     let platform = &clients.platform;
-    let (repaired, acknowledged) = (AtomicBool::new(false), AtomicBool::new(false));
+    let (casting_is_over, acknowledged) = (AtomicBool::new(false), AtomicBool::new(false));
     let (time_is_over, mut fault_random) = (AtomicBool::new(false), StdRng::from_rng(&mut random));
 
     let time = async {
         sleep(minutes.unwrap_or(DEFAULT_DURATION)).await;
         time_is_over.store(true, Ordering::Relaxed);
+        let deadline = Instant::now() + MAX_OVERTIME;
+        while Instant::now() < deadline && !casting_is_over.load(Ordering::Relaxed) {
+            sleep(Duration::from_millis(100)).await;
+        }
+        casting_is_over.store(true, Ordering::Relaxed);
     };
     let faults = async {
         let count = faults::cause_faults(platform, &mut fault_random, &time_is_over).await;
-        // Some ballots are cast after the last fault.
-        sleep(Duration::from_secs(2)).await;
-        repaired.store(true, Ordering::Relaxed);
+        // Some ballots are cast after the last fault, even if the overtime has ended.
+        let burst_is_over = AtomicBool::new(false);
+        let end_burst = async {
+            sleep(Duration::from_secs(2)).await;
+            burst_is_over.store(true, Ordering::Relaxed);
+            casting_is_over.store(true, Ordering::Relaxed);
+        };
+        tokio::join!(clients.cast(rate.into(), &burst_is_over, fault_random), end_burst);
         count
     };
     let casting = async {
-        let (casting, codes) = (clients.cast(rate.into(), &repaired, random), codes::cast_codes(platform, &repaired));
-        let judging = Box::pin(jury::send_scores(platform, minutes.unwrap_or(DEFAULT_DURATION) / 3, &repaired));
+        let over = &casting_is_over;
+        let (casting, codes) = (clients.cast(rate.into(), over, random), codes::cast_codes(platform, over));
+        let judging = Box::pin(jury::send_scores(platform, minutes.unwrap_or(DEFAULT_DURATION) / 3, over));
         let (codes, scores, ..) =
-            tokio::join!(Box::pin(codes), judging, casting, clients.publish_invalid_batches(&repaired));
+            tokio::join!(Box::pin(codes), judging, casting, clients.publish_invalid_batches(over));
         acknowledged.store(true, Ordering::Relaxed);
         (codes, scores)
     };

@@ -1,11 +1,19 @@
 //! Limits that protect the autoscaler, its credentials and its neighbors. All servers belong to the tests.
 
+use std::convert::Infallible;
+
 use autoscaler::sources::{Connections, SourceOwner};
-use axum::{Router, http::StatusCode, response::Redirect};
+use axum::{
+    Router,
+    body::{Body, Bytes},
+    http::StatusCode,
+    response::Redirect,
+};
+use futures::stream;
 use k8s_openapi::api::core::v1::{Namespace, Secret};
 use kube::api::{Api, PostParams};
 use scaling::Measurement;
-use serde_json::{Value, json};
+use serde_json::json;
 use testkit::Folder;
 use tokio::net::{TcpListener, TcpSocket};
 
@@ -143,9 +151,9 @@ async fn redirects_are_reported_and_not_followed() {
 
 #[tokio::test]
 async fn an_answer_without_end_is_refused() {
-    let large = Value::String("x".repeat(5 * 1024 * 1024));
-    let server = Mock::constant(large).await;
-    let error = find_error(&open(&rule_file(&server.url, "")), query(&[("json_path", "$")])).await;
+    let spaces = Ok::<_, Infallible>(Bytes::from(vec![b' '; 64 * 1024]));
+    let url = serve(Router::new().fallback(async move || Body::from_stream(stream::repeat(spaces)))).await;
+    let error = find_error(&open(&rule_file(&url, "")), query(&[("json_path", "$")])).await;
     assert_eq!(error, "the answer is larger than 4 MiB; choose a query with fewer values");
 }
 

@@ -20,6 +20,7 @@ permissions:
 env:
   CARGO_TERM_COLOR: always
   CARGO_INCREMENTAL: "0"
+  CARGO_PROFILE_DEV_DEBUG: "0"
 
 jobs:
   # Lints and tests, on the oldest supported broker: Debian 12 has RabbitMQ 3.10.

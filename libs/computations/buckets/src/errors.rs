@@ -5,7 +5,8 @@ use object_store::Error;
 use crate::Bucket;
 
 const KEY_HINT: &str = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and for a cluster pass them with --secret";
-const NETWORK_HINT: &str = "check AWS_ENDPOINT_URL; pods reach a private address only if the administrator allows it";
+pub(crate) const NETWORK_HINT: &str =
+    "check AWS_ENDPOINT_URL; pods reach a private address only if the administrator allows it";
 
 /// Returns the reason and a hint, which may be empty.
 pub(crate) fn explain_error(error: &Error, bucket: &Bucket) -> (String, &'static str) {

@@ -25,7 +25,7 @@ use pieces::{
 };
 use tokio::runtime::Handle;
 
-use self::errors::explain_error;
+use self::errors::{NETWORK_HINT, explain_error};
 pub use self::saver::BucketSaver;
 
 /// Variables with the user's key.
@@ -147,7 +147,8 @@ impl Bucket {
 
     fn convert(&self, error: &object_store::Error) -> io::Error {
         let (reason, hint) = explain_error(error, self);
-        io::Error::other(Error::invalid(reason, hint).describe())
+        let kind = if hint == NETWORK_HINT { io::ErrorKind::NotConnected } else { io::ErrorKind::Other };
+        io::Error::new(kind, Error::invalid(reason, hint).describe())
     }
 }
 

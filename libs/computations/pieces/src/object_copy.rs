@@ -33,7 +33,8 @@ pub struct ObjectVersion {
 
 /// The bucket of `--each`.
 pub trait ObjectSource: Sync {
-    /// Writes this version of an object. Fails if it has changed, and ends early if the executor is stopped.
+    /// Writes this version of an object. Fails if it has changed, and ends early if the executor is stopped. If
+    /// the store cannot be reached, the error is of the kind [`io::ErrorKind::NotConnected`].
     fn download(&self, key: &str, version: &ObjectVersion, file: &File, executor: &Executor) -> io::Result<()>;
 }
 

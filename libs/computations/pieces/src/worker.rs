@@ -4,7 +4,7 @@ use std::{
     borrow::Cow,
     ffi::OsString,
     fs::{self, File},
-    io::{BufRead as _, BufReader, Read as _, Write},
+    io::{self, BufRead as _, BufReader, Read as _, Write},
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
@@ -13,9 +13,9 @@ use std::{
 use back_off::Backoff;
 
 use crate::{
-    Attempts, BatchPlace, BundleWriter, Bundles, Ending, Executor, Extent, Folders, IoContext as _, Job, ListedPiece,
-    LiveLog, ObjectSource, Pacer, PieceCommands, PieceInput, PieceKind, Record, Result, RunDescription, Source,
-    Template, WORKER_VARIABLE, Work,
+    Attempts, BatchPlace, BundleWriter, Bundles, Ending, Error, Executor, Extent, Folders, IoContext as _, Job,
+    ListedPiece, LiveLog, ObjectSource, Pacer, PieceCommands, PieceInput, PieceKind, Record, Result, RunDescription,
+    Source, Template, WORKER_VARIABLE, Work,
     bundle::OutputJoiner,
     execute::{Finished, InputWriter, RequestWriter, Resident, ResidentJob},
     frames::FileCursor,
@@ -27,6 +27,8 @@ use crate::{
 
 /// Pauses before the retries of a piece.
 const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(60));
+/// Number of pieces in a row for which a worker does not reach the bucket, at which the run ends.
+const MAX_UNREACHED_PIECES: u32 = 3;
 
 /// What all workers of a start share.
 #[derive(Clone, Copy)]
@@ -74,6 +76,8 @@ pub struct PieceWorker {
     requests: RequestWriter,
     resident: Option<Resident>,
     remark: Option<String>,
+    /// Number of pieces since the bucket last answered.
+    unreached_pieces: u32,
 }
 
 impl PieceWorker {
@@ -87,6 +91,7 @@ impl PieceWorker {
             requests: RequestWriter::new(&run.work, kind),
             resident: None,
             remark: None,
+            unreached_pieces: 0,
         }
     }
 
@@ -196,10 +201,14 @@ impl PieceWorker {
         let (_copies, pieces) = match fetch_objects(context, pieces) {
             Ok(fetched) => fetched,
             Err(_) if executor.is_stopped() => return Ok(None),
-            Err(reason) => {
-                return executor.store_outputs(Finished::without_process(reason), bundle.end(), None, bundle).map(Some);
+            Err(error) => {
+                // The halves of a batch and the retries of a piece fetch the same object again.
+                self.note_failed_fetch(&error, pieces.len() == 1 && attempt == 1)?;
+                let failure = Finished::without_process(format!("its object cannot be fetched: {error}"));
+                return executor.store_outputs(failure, bundle.end(), None, bundle).map(Some);
             }
         };
+        self.unreached_pieces = 0;
         let pieces = &*pieces;
         let template = context.commands.select(&pieces[0].piece).and_then(|template| match context.commands {
             PieceCommands::Listed => context.executor.check_shell(&template).map(|()| template),
@@ -216,6 +225,17 @@ impl PieceWorker {
             remove_folder(&self.inputs);
         }
         ran
+    }
+
+    /// Ends the run if the bucket stays out of reach, because each of the remaining pieces would wait for it and fail.
+    fn note_failed_fetch(&mut self, error: &io::Error, is_new_piece: bool) -> Result<()> {
+        let is_unreached = error.kind() == io::ErrorKind::NotConnected;
+        self.unreached_pieces = if is_unreached { self.unreached_pieces + u32::from(is_new_piece) } else { 0 };
+        if self.unreached_pieces >= MAX_UNREACHED_PIECES {
+            let message = format!("cannot fetch the objects of --each: {error}");
+            return Err(Error::invalid(message, "the same command runs only what is missing"));
+        }
+        Ok(())
     }
 
     fn folders(&self) -> Folders<'_> {
@@ -323,12 +343,11 @@ impl PieceWorker {
     }
 }
 
-/// Fetches the objects of pieces, and returns the pieces with the paths of the copies as values. The error is their
-/// failure.
+/// Fetches the objects of pieces, and returns the pieces with the paths of the copies as values.
 fn fetch_objects<'p>(
     context: WorkContext<'_>,
     pieces: &'p [ListedPiece],
-) -> Result<(Vec<ObjectCopy>, Cow<'p, [ListedPiece]>), String> {
+) -> io::Result<(Vec<ObjectCopy>, Cow<'p, [ListedPiece]>)> {
     let (Some(source), Source::Objects(address)) = (context.objects, &context.run.source) else {
         return Ok((vec![], pieces.into()));
     };
@@ -338,8 +357,7 @@ fn fetch_objects<'p>(
         let Some(PieceInput::Object(version)) = &listed.input else { continue };
         let key = listed.piece.value();
         let download = |file: &File| source.download(&String::from_utf8_lossy(&key.0), version, file, context.executor);
-        let copy = ObjectCopy::open(locate_copy(&address.bucket, key), version, download)
-            .map_err(|error| format!("its object cannot be fetched: {error}"))?;
+        let copy = ObjectCopy::open(locate_copy(&address.bucket, key), version, download)?;
         listed.piece.0[0] = copy.path.as_path().into();
         copies.push(copy);
     }

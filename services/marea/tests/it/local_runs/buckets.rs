@@ -1,14 +1,13 @@
 //! `--each s3://…` and `--save s3://…`, with a real server.
 
-use std::fs;
+use std::{fs, thread, time::Duration};
 
-use testkit::S3;
+use testkit::{Folder, S3};
 
 use super::{User, assert_reports};
 
-#[tokio::test]
-async fn objects_are_pieces_by_their_version_and_only_own_objects_are_replaced() {
-    let Some(s3) = S3::start().await else { return };
+/// Creates the bucket `lab`, and a user with its key.
+fn create_user_with_bucket(s3: &S3) -> User {
     s3.create_bucket("lab");
     let mut user = User::new();
     user.variables = vec![
@@ -16,6 +15,13 @@ async fn objects_are_pieces_by_their_version_and_only_own_objects_are_replaced()
         ("AWS_SECRET_ACCESS_KEY", s3.secret().to_owned()),
         ("AWS_ENDPOINT_URL", s3.url().to_owned()),
     ];
+    user
+}
+
+#[tokio::test]
+async fn objects_are_pieces_by_their_version_and_only_own_objects_are_replaced() {
+    let Some(s3) = S3::start().await else { return };
+    let mut user = create_user_with_bucket(&s3);
     let read = |key: &str| fs::read_to_string(s3.data().join("lab").join(key)).expect("saved");
     let fill = |options: &str| {
         user.run_shell(&format!("run fill --each here --save s3://lab/in {options}"), "cp {} {out}/{name}")
@@ -63,4 +69,39 @@ async fn objects_are_pieces_by_their_version_and_only_own_objects_are_replaced()
     assert_eq!(user.list("."), ["here"], "copies of objects stay in the working folder");
     user.variables[1].1 = "wrong".to_owned();
     assert_reports(&user.run("run gone --each s3://lab/in -- cat"), 2, &["refuses this key"]);
+}
+
+#[tokio::test]
+#[ignore = "long: make test-long runs it"]
+async fn a_run_ends_when_its_bucket_stays_out_of_reach_and_continues_later() {
+    let Some(s3) = S3::start().await else { return };
+    let mut user = create_user_with_bucket(&s3);
+    let marks = Folder::new("marks");
+    user.variables.push(("MARKS", marks.path().display().to_string()));
+    let lines: Vec<String> = (10..30).map(|number| format!("{number}\n")).collect();
+    for line in &lines {
+        user.write(&format!("here/{}.txt", line.trim()), line);
+    }
+    assert_reports(&user.run_shell("run fill --each here --save s3://lab/in", "cp {} {out}/{name}"), 0, &[]);
+
+    let copy = || user.run_shell("run copy --each s3://lab/in --workers 1 --rate 2/s", "touch $MARKS/ran; cat {}");
+    let ran = thread::scope(|scope| {
+        let run = scope.spawn(copy);
+        while !marks.path().join("ran").exists() && !run.is_finished() {
+            thread::sleep(Duration::from_millis(20));
+        }
+        s3.kill();
+        run.join().expect("the run ends")
+    });
+    assert_reports(
+        &ran,
+        2,
+        &["error: cannot fetch the objects of --each: ", "cannot be reached", "only what is missing"],
+    );
+
+    s3.restart().await;
+    let ran = copy();
+    assert_reports(&ran, 0, &["20 of 20 pieces done"]);
+    assert!(!ran.err.contains(" 0 reused"), "{}", ran.err);
+    assert_eq!(ran.out, lines.concat());
 }

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use document::amounts::{choose_form, format_count, format_phrase};
 use jiff::Timestamp;
 
 use crate::{
@@ -107,9 +108,10 @@ fn explain_busy_pods(
     }
     let unknown = removal_order.iter().filter(|candidate| candidate.work.is_infinite()).count();
     let working = removal_order.iter().filter(|candidate| candidate.work > 0.0).count() - unknown;
-    let mut text = format!("{working} of {} pods are working", removal_order.len());
+    let pods = format_count(removal_order.len(), "pod");
+    let mut text = format!("{working} of {pods} {} working", choose_form(working, "is", "are"));
     if unknown > 0 {
-        text = format!("{text}, and {unknown} have no value ({place})");
+        text = format!("{text}, and {} no value ({place})", format_phrase(unknown, "has", "have"));
     }
     match removal_order.get(free) {
         Some(next) if rule.workload.kind == WorkloadKind::StatefulSet => {

@@ -104,13 +104,13 @@ fn a_step_that_keeps_idle_pods_is_explained() {
     };
     assert_eq!(
         explain("StatefulSet", &pods(3), &[0.0, 1.0, 0.0]),
-        "idle; 1 of 3 pods are working; `web-1` would go next"
+        "idle; 1 of 3 pods is working; `web-1` would go next"
     );
     let mut rollout = pods(3);
     rollout[0].revision = "2".into();
-    assert_eq!(explain("Deployment", &rollout, &[0.0, 0.0, 1.0]), "idle; 1 of 3 pods are working during a rollout");
+    assert_eq!(explain("Deployment", &rollout, &[0.0, 0.0, 1.0]), "idle; 1 of 3 pods is working during a rollout");
     // For example with a wrong `pod_label`.
-    let unknown = "idle; 1 of 3 pods are working, and 2 have no value (rule `gateway`, line 11, rules[0].busy)";
+    let unknown = "idle; 1 of 3 pods is working, and 2 have no value (rule `gateway`, line 11, rules[0].busy)";
     assert_eq!(explain("Deployment", &pods(3), &[1.0]), unknown);
 }
 

@@ -2,7 +2,8 @@
 
 use std::{fs, thread, time::Duration};
 
-use testkit::{Folder, S3};
+use testkit::{Folder, S3, until};
+use tokio::{runtime::Handle, task::block_in_place};
 
 use super::{User, assert_reports};
 
@@ -71,7 +72,7 @@ async fn objects_are_pieces_by_their_version_and_only_own_objects_are_replaced()
     assert_reports(&user.run("run gone --each s3://lab/in -- cat"), 2, &["refuses this key"]);
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread")]
 #[ignore = "long: make test-long runs it"]
 async fn a_run_ends_when_its_bucket_stays_out_of_reach_and_continues_later() {
     let Some(s3) = S3::start().await else { return };
@@ -80,16 +81,16 @@ async fn a_run_ends_when_its_bucket_stays_out_of_reach_and_continues_later() {
     user.variables.push(("MARKS", marks.path().display().to_string()));
     let lines: Vec<String> = (10..30).map(|number| format!("{number}\n")).collect();
     for line in &lines {
-        user.write(&format!("here/{}.txt", line.trim()), line);
+        user.write(format!("here/{}.txt", line.trim()), line);
     }
     assert_reports(&user.run_shell("run fill --each here --save s3://lab/in", "cp {} {out}/{name}"), 0, &[]);
 
     let copy = || user.run_shell("run copy --each s3://lab/in --workers 1 --rate 2/s", "touch $MARKS/ran; cat {}");
+    let has_begun = async || marks.path().join("ran").metadata();
     let ran = thread::scope(|scope| {
         let run = scope.spawn(copy);
-        while !marks.path().join("ran").exists() && !run.is_finished() {
-            thread::sleep(Duration::from_millis(20));
-        }
+        let begun = until("a piece runs", Duration::from_secs(60), has_begun);
+        block_in_place(|| Handle::current().block_on(begun)).expect("in time");
         s3.kill();
         run.join().expect("the run ends")
     });

@@ -51,7 +51,7 @@ impl Ingest {
     /// Returns a contest that the caller may manage.
     pub(crate) fn find_managed_contest(&self, name: &str, caller: &Caller) -> Result<Arc<ActiveContest>, HttpError> {
         caller.require_scope(Scope::Contests).or_else(|_| caller.require_scope(Scope::Admin))?;
-        let contest = self.0.contests.find_contest(name).ok_or_else(|| self.missing_contest(name))?;
+        let contest = self.require_contest(name)?;
         if caller.may_manage(contest.owner.as_ref()) { Ok(contest) } else { Err(foreign_contest(name)) }
     }
 
@@ -61,7 +61,7 @@ impl Ingest {
         name: &str,
         kind: Option<ContestKind>,
     ) -> Result<Arc<ActiveContest>, Refusal> {
-        let contest = self.0.contests.find_contest(name).ok_or_else(|| self.missing_contest(name))?;
+        let contest = self.require_contest(name)?;
         let accepted = contest.definition.kind;
         if kind.is_some_and(|kind| kind != accepted) {
             let detail = format!("the contest `{name}` takes {accepted}: POST /{accepted}/{name}");
@@ -76,6 +76,13 @@ impl Ingest {
             // Does not occur here: withdrawals are stored separately from gates, and only tally combines the two.
             ContestState::Withdrawn => Err(self.missing_contest(name).into()),
         }
+    }
+
+    /// Returns a contest in force.
+    fn require_contest(&self, name: &str) -> Result<Arc<ActiveContest>, HttpError> {
+        let find = || self.0.contests.find_contest(name);
+        // Looks again, because the contests may have been loaded between the first look and the choice of the error.
+        find().ok_or_else(|| self.missing_contest(name)).or_else(|error| find().ok_or(error))
     }
 
     /// Returns the error for a contest that is missing, withdrawn or not loaded yet.

@@ -42,10 +42,12 @@ impl<'a> Visit<'a> {
         headers: &'a HeaderMap,
     ) -> Result<Self, Page> {
         let (texts, contests) = (Texts::for_request(headers), &ingest.0.contests);
+        // Read first, because the contests may be loaded right after the search.
+        let is_loaded = contests.is_loaded();
         let found = contests.find_contest(&name.to_ascii_lowercase());
         let Some((proof, contest)) = found.and_then(|contest| Some((contest.definition.audience?.voters, contest)))
         else {
-            let status = if contests.is_loaded() { StatusCode::NOT_FOUND } else { StatusCode::SERVICE_UNAVAILABLE };
+            let status = if is_loaded { StatusCode::NOT_FOUND } else { StatusCode::SERVICE_UNAVAILABLE };
             return Err(show_message(texts, None, status));
         };
         let state = contest.current_state();

@@ -3,17 +3,12 @@
 
 CARGO ?= cargo
 .DEFAULT_GOAL := help
+export PACKAGE
 
-# Writing incremental data makes the first build a tenth longer, so `make` writes none. Once `cargo` without `make` has
-# written some, `make` uses it, too, because a change of this setting compiles the whole workspace again.
-ifeq ($(wildcard $(or $(CARGO_TARGET_DIR),target)/debug/incremental/*),)
-export CARGO_INCREMENTAL ?= 0
-endif
-
-.PHONY: help up build test test-long test-all test-quick e2e servers delivery lint fmt clippy doc unused light alone bench load clean
+.PHONY: help up build test test-servers test-long test-all test-quick e2e servers delivery lint fmt clippy doc unused light alone bench bench-limits load clean
 
 help: ## List the commands
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-10s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 up: ## Build and run Marea in one process, with a demo (options: ARGS="--reset")
 	@# Selects features for the whole workspace, so that the tests reuse the build.
@@ -23,28 +18,31 @@ up: ## Build and run Marea in one process, with a demo (options: ARGS="--reset")
 build: ## Build all programs and tests
 	$(CARGO) build --workspace --all-targets
 
-test: ## Install the test servers and run all tests but the long ones, or those with matching names (TESTS=name)
-	@.ci/test $(TESTS)
+test: ## Run the tests that need no server (only some: PACKAGE=name, TESTS=text)
+	@.ci/test local $(TESTS)
 
-test-long: ## Run the long tests that CI leaves out, or those with matching names (TESTS=name)
-ifeq ($(TESTS),)
+test-servers: ## Install real servers, a browser and a Kubernetes node, and run the tests with them (PACKAGE, TESTS)
+	@.ci/test servers $(TESTS)
+
+test-long: ## Run the slow tests that CI leaves out (PACKAGE, TESTS)
+ifeq ($(PACKAGE)$(TESTS),)
 	@$(MAKE) --no-print-directory alone
 	$(CARGO) test --workspace --doc --quiet
-	@TESTKIT_SERVERS=trixie .ci/test --include-ignored --skip local_runs:: failures:: as_deployed::survival::
-	@libs/testing/testkit/servers/further.sh keycloak opensearch
 endif
-	@.ci/test --ignored --skip screenshots_ $(TESTS)
+	@.ci/test long $(TESTS)
 
-test-all: ## Run make test and make test-long, and check the alerts, both installations and all of make e2e
+test-all: ## Run test, test-servers, test-long, bench-limits and e2e, and check the alerts and installations
 	@$(MAKE) --no-print-directory test
+	@$(MAKE) --no-print-directory test-servers
 	@$(MAKE) --no-print-directory test-long
+	@$(MAKE) --no-print-directory bench-limits
 	@libs/testing/testkit/servers/further.sh alertmanager
 	@k8s/check-alerts
 	@.ci/install
 	@.ci/e2e
 
-test-quick: ## Run the unit tests of all libraries and services, which need no server
-	$(CARGO) test --workspace --lib --quiet -- --skip messages_in_the_data_folder_move $(TESTS)
+test-quick: ## Run only the unit tests of make test
+	$(CARGO) test --workspace --lib --quiet -- $(TESTS)
 
 e2e: ## Install Marea on a real node with k8s/install, and use it; needs root (ARGS="--short" takes minutes)
 	@.ci/e2e $(ARGS)
@@ -73,13 +71,17 @@ alone: ## Check that the programs build without the features that only tests ena
 	@CARGO="$(CARGO)" docker/build --check
 
 unused: ## Find unused dependencies
-	@.ci/unused
+	@# If CARGO is set, cargo-machete expects to be called as a subcommand of cargo.
+	@tools=$$(.ci/tools cargo-machete) && env -u CARGO PATH="$$tools:$$PATH" cargo-machete
 
 ifneq ($(wildcard loadtest/Cargo.toml),)
 bench: ## Run the benchmarks and print a table (ARGS="--help" lists them)
 	$(CARGO) build --release --workspace --bins
 	$(CARGO) run --release --quiet --package loadtest -- $(ARGS)
 endif
+
+bench-limits: ## Run the tests that measure a time, each alone, and check their limits
+	@.ci/test limits $(TESTS)
 
 load: ## Run a load test with Locust against a running Marea (ARGS="--web", "--grpc", "--host URL")
 	@loadtest/locust/run $(ARGS)

@@ -34,7 +34,8 @@ RUN docker/build \
 
 FROM dependencies AS build
 COPY . .
-RUN docker/build && docker/collect target/release /out
+ARG REVISION
+RUN SOURCE_COMMIT="${REVISION:-}" docker/build && docker/collect target/release /out
 COPY --from=uv /uv /out/tools/runner/uv
 
 # Locust with 100,000 ballots: --target locust.

@@ -33,6 +33,8 @@ jobs:
       options: --privileged --shm-size=1g --ulimit nofile=65536
     env:
       MAREA_CACHE: /opt/marea-cache
+      # The steps below cache the folder `target` instead, by the lock file.
+      BUILD_CACHE_GIB: "0"
       TESTKIT_KUBERNETES: ${{ github.event_name == 'schedule' && '1.35.4' || '' }}
       DEBIAN_FRONTEND: noninteractive
     steps:
@@ -54,7 +56,7 @@ jobs:
         uses: actions/cache@0400d5f644dc74513175e3cd8d07132dd4860809 # v4.2.4
         with:
           path: /opt/marea-cache
-          key: servers-${{ runner.arch }}-${{ hashFiles('libs/testing/testkit/servers/**', '.ci/unused', '.ci/tools', 'k8s/crds.lock') }}
+          key: servers-${{ runner.arch }}-${{ hashFiles('libs/testing/testkit/servers/**', '.ci/tools', 'k8s/crds.lock') }}
       - if: github.event_name != 'schedule'
         uses: actions/cache@0400d5f644dc74513175e3cd8d07132dd4860809 # v4.2.4
         with:

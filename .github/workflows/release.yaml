@@ -79,15 +79,7 @@ jobs:
         run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
       - if: matrix.container != ''
         run: apt-get update && apt-get install --yes --no-install-recommends python3-venv
-      - name: Build
-        run: |
-          python3 -m venv "$RUNNER_TEMP/venv"
-          "$RUNNER_TEMP/venv/bin/pip" install maturin==1.17.0
-          "$RUNNER_TEMP/venv/bin/maturin" build --release --out dist
-      - name: Install the wheel, and test it
-        run: |
-          "$RUNNER_TEMP/venv/bin/pip" install --no-index dist/*.whl
-          "$RUNNER_TEMP/venv/bin/python" -m unittest discover -s python/tests
+      - run: .ci/wheel dist
       - uses: actions/attest-build-provenance@977bb373ede98d70efdf65b84cb5f73e068dcc2a # v3.0.0
         with:
           subject-path: dist/*.whl

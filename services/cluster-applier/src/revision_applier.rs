@@ -83,13 +83,13 @@ impl RevisionApplier<'_> {
         if let Some(index) = self.servers.python_index().filter(|_| spec.has_packages) {
             variables.insert(INDEX_VARIABLE.to_owned(), index.to_owned());
         }
-        if spec.run.secret.is_empty() {
+        if spec.run.options.secret.is_empty() {
             return Ok(variables);
         }
         let stored = self.context.records.read_secrets(self.key).await.map_err(records_unavailable)?;
         let json = stored.and_then(|stored| self.servers.unseal(self.key, &stored.sealed));
         let SecretValues(mut values) = json.and_then(|json| serde_json::from_slice(&json).ok()).unwrap_or_default();
-        for name in &spec.run.secret {
+        for name in &spec.run.options.secret {
             let message = || format!("the task has no value for the secret {name}; run it again with --secret {name}");
             let value =
                 values.remove(name).ok_or_else(|| StepError::Failed(vec![Problem::error(RUN_FAILED, message())]))?;

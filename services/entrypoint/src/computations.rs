@@ -148,7 +148,7 @@ pub async fn rerun_computation(
     let mut secrets = None;
     let sources = match sent {
         SentComputation::Command(sent) => {
-            secrets = sent.secrets.clone().or_else(|| sent.run.secret.is_empty().then(Default::default));
+            secrets = sent.secrets.clone().or_else(|| sent.run.options.secret.is_empty().then(Default::default));
             // The number of Deployments changes with the sizes of workers.
             options.confirm_prune = true;
             let (history, command) = service.read_history(&key).await?;

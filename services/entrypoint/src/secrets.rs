@@ -15,9 +15,9 @@ impl EntrypointService {
         sent: Option<&SecretValues>,
         task: Option<&TaskKey>,
     ) -> Result<Option<Problem>, HttpError> {
-        if let (None, Some(key), false) = (sent, task, run.secret.is_empty()) {
+        if let (None, Some(key), false) = (sent, task, run.options.secret.is_empty()) {
             let stored = self.context.records.read_secrets(key).await?;
-            if stored.is_some_and(|stored| stored.names.is_superset(&run.secret)) {
+            if stored.is_some_and(|stored| run.options.secret.iter().all(|name| stored.names.contains(name))) {
                 return Ok(None);
             }
         }

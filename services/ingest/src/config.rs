@@ -3,6 +3,7 @@
 use std::{net::SocketAddr, time::Duration};
 
 use bootstrap::{Secret, http::Limits};
+use contests::ContestKind;
 
 bootstrap::settings! {
     /// Settings of ingest, in addition to the shared ones.
@@ -14,9 +15,9 @@ bootstrap::settings! {
         /// Accept ballots for the two sample contests.
         samples: bool = false,
         /// Contest for `POST /votes`, which names none.
-        votes_contest: String = "bands".into(),
+        votes_contest: String = ContestKind::Votes.default_contest().into(),
         /// Contest for `POST /scores`, which names none.
-        scores_contest: String = "olympics".into(),
+        scores_contest: String = ContestKind::Scores.default_contest().into(),
         /// Key for drawing missing values and for signing the devices and codes of audiences, the same in every process.
         /// Required by contests that do either. Another key makes all codes invalid, and lets each device vote again.
         draw_key: Secret = Secret::default(),

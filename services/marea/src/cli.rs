@@ -23,7 +23,8 @@ use cli_up::options::{FractalOptions, UpOptions};
 /// Run one command over many inputs, here or on a cluster; apply Kubernetes manifests as tasks; run contests and count
 /// each vote once.
 #[derive(Debug, Parser)]
-#[command(name = "marea", version, arg_required_else_help = true, propagate_version = true, max_term_width = 100)]
+#[command(name = "marea", arg_required_else_help = true, max_term_width = 100)]
+#[command(version = env!("VERSION_WITH_COMMIT"), propagate_version = true)]
 pub struct Cli {
     /// Options of every command.
     #[command(flatten)]
@@ -179,13 +180,26 @@ fn add_examples(command: clap::Command) -> clap::Command {
     })
 }
 
+/// Moves the section of the help that has this option behind the others.
+fn move_section_to_end(command: clap::Command, id: &str) -> clap::Command {
+    let heading = command.get_arguments().find(|option| option.get_id() == id).and_then(clap::Arg::get_help_heading);
+    let section = command.get_arguments().filter(|option| option.get_help_heading() == heading);
+    let ids: Vec<clap::Id> = section.map(|option| option.get_id().clone()).collect();
+    // Sections follow the order of their options, and `mut_arg` appends the option that it changes.
+    ids.iter().fold(command, |command, id| command.mut_arg(id, |option| option))
+}
+
 /// Puts the examples of `run` first, and lets `-h` fit on one screen.
 fn arrange_run_help(command: clap::Command) -> clap::Command {
     let hide_rare = |option: clap::Arg| {
-        let is_common = cli_runs::options::COMMON_RUN_OPTIONS.contains(&option.get_id().as_str());
-        option.hide_short_help(!is_common)
+        let common = cli_runs::options::COMMON_RUN_OPTIONS;
+        let position = common.iter().position(|id| option.get_id() == id);
+        let order = position.unwrap_or(common.len() + option.get_display_order());
+        option.hide_short_help(position.is_none()).display_order(order)
     };
-    command
+    ["detach", "work"]
+        .into_iter()
+        .fold(command, move_section_to_end)
         .mut_args(hide_rare)
         .help_template("{about-with-newline}\n{before-help}{usage-heading} {usage}\n\n{all-args}{after-help}")
         .before_help(examples::examples_for("run"))

@@ -5,7 +5,7 @@
 mod cli;
 mod commands;
 mod completion;
-#[cfg(test)]
+#[cfg(all(test, feature = "full"))]
 mod manual;
 mod version;
 

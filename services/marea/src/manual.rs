@@ -81,7 +81,9 @@ fn write_notes(command: &Command, page: &mut String) {
 /// Writes what the programs of all services have in common. The page of settings lists their options.
 fn write_services(page: &mut String) {
     let folders = fs::read_dir(testkit::workspace().join("services")).expect("services");
-    let names = folders.map(|folder| folder.expect("services").file_name().to_string_lossy().into_owned());
+    let programs =
+        folders.map(|folder| folder.expect("services")).filter(|folder| folder.path().join("src/main.rs").exists());
+    let names = programs.map(|folder| folder.file_name().to_string_lossy().into_owned());
     let names: BTreeSet<String> =
         names.filter(|name| name != "marea" && name != "runner").map(|name| format!("`{name}`")).collect();
     let names = names.into_iter().collect::<Vec<_>>().join(", ");

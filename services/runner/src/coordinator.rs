@@ -14,9 +14,10 @@ mod verdicts;
 use std::{collections::HashSet, process::ExitCode, time::Duration};
 
 use anyhow::{Result, bail};
+use piece_engine::Tracker;
 use piece_store::RunState;
 use pieces::{
-    Phase, Record, RunStatus, Step, Tracker,
+    Phase, Record, RunStatus, Step,
     format::{format_bytes, format_count},
 };
 use tokio::{task::spawn_blocking, time::Instant};
@@ -203,10 +204,10 @@ impl<'t, B: Broker> Coordinator<'t, B> {
             let limit = format_bytes(spec.max_bytes);
             let advice = "delete computations, or ask an administrator to raise `max_storage_bytes`";
             status.end(Phase::Failed, format!("the outputs exceed the {limit} that the tenant has left; {advice}"));
-        } else if spec.run.fail_fast && status.failed > 0 && status.count_unfinished() > 0 {
+        } else if spec.run.options.fail_fast && status.failed > 0 && status.count_unfinished() > 0 {
             self.tracker.fail_fast();
         } else if status.count_unfinished() > 0 && status.done == 0 && self.router.has_only_deaths() {
-            let limit = spec.run.memory.as_ref().and(spec.find_memory(spec.count_sizes() - 1));
+            let limit = spec.run.options.memory.as_ref().and(spec.find_memory(spec.count_sizes() - 1));
             let worker = limit.map_or("their workers".to_owned(), |limit| format!("workers with {limit}"));
             let reason = format!("the first {MAX_EARLY_DEATHS} pieces all died on {worker}, probably out of memory");
             status.end(Phase::Failed, format!("{reason}, so the run was stopped; raise --memory"));
@@ -221,7 +222,7 @@ impl<'t, B: Broker> Coordinator<'t, B> {
     /// Decides the outcome of the pieces, and has their outputs joined.
     async fn finish(&mut self, mut state: RunState) -> Result<RunState> {
         let data = self.task.store.open_data(Some(RunState { joined: None, ..state.clone() }));
-        let has_join = self.task.spec.run.join.is_some();
+        let has_join = self.task.spec.run.options.join.is_some();
         let mut tracker = self.tracker.clone();
         self.tracker = spawn_blocking(move || tracker.end_pieces(&data, has_join).map(|()| tracker)).await??;
         if !self.has_ended() && state.joined.is_none() {

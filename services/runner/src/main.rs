@@ -46,7 +46,7 @@ fn run() -> Result<ExitCode> {
         Some("work") => install::use_own_certificates().and_then(|()| run_role(worker::run)),
         Some("coordinate") => run_role(coordinator::run),
         Some("--version") => {
-            println!("runner {}", env!("CARGO_PKG_VERSION"));
+            println!("runner {}", document::version::add_commit(env!("CARGO_PKG_VERSION")));
             Ok(ExitCode::SUCCESS)
         }
         _ => bail!("expected `install`, `work` or `coordinate`; Marea starts this program in the pods of `marea run`"),

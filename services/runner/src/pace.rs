@@ -8,7 +8,7 @@ use lapin::{
     BasicProperties,
     options::{BasicAckOptions, BasicPublishOptions},
 };
-use pieces::{Executor, Pacer};
+use piece_engine::{Executor, Pacer};
 use tokio::{
     runtime::Handle,
     sync::Mutex,
@@ -35,7 +35,9 @@ async fn connect(task: &Task) -> Result<Queue> {
 
 /// Publishes turns until it is dropped, if the run has a rate.
 pub async fn issue_turns(task: &Task) -> Infallible {
-    let Some(rate) = task.spec.run.describe(None).rate else { return std::future::pending().await };
+    let Some(rate) = task.spec.run.options.rate.as_ref().and_then(pieces::Parsed::value) else {
+        return std::future::pending().await;
+    };
     let mut ticks = tokio::time::interval(rate.interval);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut publish = async || -> Result<Infallible> {

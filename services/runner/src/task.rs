@@ -71,16 +71,17 @@ impl Task {
 
     /// Returns a variable that the user has given to the commands. Never one of the runner's own.
     pub fn read_user_variable(&self, name: &str) -> Option<String> {
-        match self.spec.run.secret.contains(name) {
+        match self.spec.run.options.secret.iter().any(|secret| secret == name) {
             true => env::var(format!("{SECRET_PREFIX}{name}")).ok(),
-            false => self.spec.run.set.get(name).cloned(),
+            false => self.spec.run.options.set.iter().find(|(set, _)| set == name).map(|(_, value)| value.clone()),
         }
     }
 
     /// Opens a bucket of the user, with the user's key.
     pub fn open_bucket(&self, address: &BucketAddress) -> pieces::Result<Bucket> {
         let run = &self.spec.run;
-        let defaults = [(ENDPOINT_VARIABLES[1], &run.s3_endpoint), (REGION_VARIABLES[1], &run.s3_region)];
+        let defaults =
+            [(ENDPOINT_VARIABLES[1], &run.options.s3_endpoint), (REGION_VARIABLES[1], &run.options.s3_region)];
         let read_default = |name: &str| defaults.iter().find(|(known, _)| *known == name)?.1.clone();
         Bucket::open(address, |name| self.read_user_variable(name).or_else(|| read_default(name)))
     }
@@ -92,7 +93,7 @@ impl Task {
 
     /// Reads the list of the computation's files.
     pub async fn read_upload(&self) -> Result<FileUpload, UploadError> {
-        self.uploads.read_list(self.spec.run.upload.as_deref().unwrap_or_default()).await
+        self.uploads.read_list(self.spec.run.options.upload.as_deref().unwrap_or_default()).await
     }
 }
 

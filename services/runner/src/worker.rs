@@ -20,19 +20,21 @@ use lapin::{
     message::Delivery,
     options::{BasicAckOptions, BasicNackOptions},
 };
+use piece_engine::Outcome;
 use piece_store::{Death, DeathCause, Report};
-use pieces::{Ending, ListedPiece, Outcome, PieceId, Record, Step};
+use pieces::{Ending, ListedPiece, PieceId, Record, Step};
 use tokio::{
     sync::watch,
     time::{sleep, sleep_until},
 };
 
-pub use self::{marks::Marks, signs::HEARTBEAT_INTERVAL};
 use self::{outbox::Outbox, signs::SignSender, workspace::Workspace};
 use crate::{
     queue::{Broker as _, Message, Queue, StepQueue as _, limit_time, return_messages},
     task::{TERMINATION_LOG, Task, listen_for_termination},
 };
+
+pub use self::{marks::Marks, signs::HEARTBEAT_INTERVAL};
 
 /// Work that a worker holds at a time, and whose outputs share a bundle. Longer pieces are taken one by one.
 const BATCH_TIME: Duration = Duration::from_millis(500);
@@ -184,7 +186,7 @@ impl Worker<'_> {
 
     /// Stores the results while no piece runs.
     async fn store_results(&mut self) -> Result<()> {
-        let checked = match self.task.spec.run.persistent && !self.outbox.is_empty() {
+        let checked = match self.task.spec.run.options.persistent && !self.outbox.is_empty() {
             true => self.call_workspace(Workspace::check_last_answer).await?,
             false => Ok(()),
         };
@@ -280,7 +282,7 @@ impl Worker<'_> {
         subscription: &mut Option<Subscription>,
     ) -> Result<bool> {
         // The next ones are at the end.
-        let mut pending: Vec<Vec<ListedPiece>> = if self.task.spec.run.batch.is_some() || pieces.is_empty() {
+        let mut pending: Vec<Vec<ListedPiece>> = if self.task.spec.run.options.batch.is_some() || pieces.is_empty() {
             vec![pieces]
         } else {
             pieces.into_iter().rev().map(|listed| vec![listed]).collect()
@@ -318,7 +320,7 @@ impl Worker<'_> {
     fn needs_larger_worker(&self, records: &[Record]) -> bool {
         let Task { spec, size, .. } = self.task;
         matches!(records, [Record { ending: Ending::OutOfMemory(_), .. }])
-            && spec.run.memory.is_some()
+            && spec.run.options.memory.is_some()
             && size + 1 < spec.count_sizes()
     }
 

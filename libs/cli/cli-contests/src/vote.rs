@@ -79,12 +79,11 @@ fn refused_ballot(error: Error, contest: &str) -> Failure {
 
 /// Returns the contest that is used if none is named. The variables and defaults are those of ingest's settings.
 fn default_contest(kind: ContestKind) -> String {
-    let ingest::Config { votes_contest, scores_contest, .. } = ingest::Config::default();
-    let (variable, default) = match kind {
-        ContestKind::Votes => ("MAREA_VOTES_CONTEST", votes_contest),
-        ContestKind::Scores => ("MAREA_SCORES_CONTEST", scores_contest),
+    let variable = match kind {
+        ContestKind::Votes => "MAREA_VOTES_CONTEST",
+        ContestKind::Scores => "MAREA_SCORES_CONTEST",
     };
-    std::env::var(variable).ok().filter(|name| !name.is_empty()).unwrap_or(default)
+    std::env::var(variable).ok().filter(|name| !name.is_empty()).unwrap_or_else(|| kind.default_contest().to_owned())
 }
 
 /// Reads a contest. Returns `None` if the token has neither the scope `ballots` nor `read`; the server then refuses the

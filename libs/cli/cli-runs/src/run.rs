@@ -18,9 +18,8 @@ use std::path::PathBuf;
 use buckets::Bucket;
 use cli_base::{CommandResult, connect::create_client, failure::Failure, options::GlobalOptions, report, ui::Ui};
 use document::amounts::choose_form;
-use pieces::{
-    PieceCommands, PieceKind, PieceList, RawText, RunDescription, Work, follow::InputFiles, sources::BucketAddress,
-};
+use piece_engine::follow::InputFiles;
+use pieces::{PieceCommands, PieceKind, PieceList, RawText, RunDescription, Work, sources::BucketAddress};
 
 use crate::{
     bucket::{open_bucket, parse_address},
@@ -105,7 +104,7 @@ fn find_save_address(options: &ComputationOptions) -> Result<Option<BucketAddres
 
 /// Lists the objects of `--each` from this computer.
 async fn list_objects(address: &BucketAddress, options: &ComputationOptions) -> Result<(PieceList, Bucket), Failure> {
-    let (bucket, save) = (open_bucket(address, &options.set)?, find_save_address(options)?);
+    let (bucket, save) = (open_bucket(address, &options.run.set)?, find_save_address(options)?);
     let list = move || bucket.list_pieces(save.as_ref()).map(|list| (list, bucket));
     Ok(tokio::task::spawn_blocking(list).await.map_err(Failure::failed)??)
 }
@@ -115,7 +114,7 @@ fn warn(text: String) {
 }
 
 /// Names the given options that have no effect, and why.
-fn warn_about_options<const N: usize>(options: [(&str, bool); N], place: &str) {
+fn warn_about_options<'o>(options: impl IntoIterator<Item = (&'o str, bool)>, place: &str) {
     let names: Vec<&str> = options.into_iter().filter(|(_, is_given)| *is_given).map(|(name, _)| name).collect();
     if !names.is_empty() {
         warn(format!("{} {} no effect {place}", names.join(", "), choose_form(names.len(), "has", "have")));

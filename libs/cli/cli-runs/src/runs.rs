@@ -29,10 +29,7 @@ pub(crate) use self::{
     progress::{RunProgress, StatusLine},
     terminal::TerminalText,
 };
-use crate::{
-    download::copy_result,
-    options::{ComputationOptions, PieceOptions},
-};
+use crate::{download::copy_result, options::ComputationOptions};
 
 /// Number of lines of the result that `run` shows on a terminal.
 const PREVIEW_LINES: usize = 20;
@@ -82,8 +79,7 @@ impl Run {
 
 /// Reports the end of a run, saves its files and prints its result.
 pub async fn finish_run(run: &Run, status: &RunStatus, options: &ComputationOptions, ui: &mut Ui) -> CommandResult {
-    let ComputationOptions { pieces: options, set, .. } = options;
-    let saving = &options.saving;
+    let saving = &options.pieces.saving;
     describe_run(status).iter().for_each(|line| report!("{line}"));
     if status.error_output.is_some() && status.failures.is_empty() {
         report!("see all of it: {} logs {}{}", ui.program, status.name, run.option());
@@ -91,7 +87,7 @@ pub async fn finish_run(run: &Run, status: &RunStatus, options: &ComputationOpti
     let saved = match saving.save.as_ref().filter(|_| status.phase != Phase::Interrupted) {
         // The coordinator has written to the bucket.
         Some(place) if matches!(run, Run::Remote(..)) && BucketAddress::is_meant(place) => Ok(()),
-        Some(place) if status.has_files() => run.save(status, place, saving.overwrite, set).await,
+        Some(place) if status.has_files() => run.save(status, place, saving.overwrite, &options.run.set).await,
         _ => Ok(()),
     };
     print_outcome(run, status, options, ui).await.or_else(Failure::ignore_closed_output)?;
@@ -104,7 +100,7 @@ pub async fn finish_run(run: &Run, status: &RunStatus, options: &ComputationOpti
     }
 }
 
-async fn print_outcome(run: &Run, status: &RunStatus, options: &PieceOptions, ui: &mut Ui) -> CommandResult {
+async fn print_outcome(run: &Run, status: &RunStatus, options: &ComputationOptions, ui: &mut Ui) -> CommandResult {
     if ui.print_json_or_yaml(status)? {
         return Ok(());
     }
@@ -116,9 +112,9 @@ async fn print_outcome(run: &Run, status: &RunStatus, options: &PieceOptions, ui
 }
 
 /// Prints the output of a successful run; on a terminal only its beginning.
-async fn print_result(run: &Run, status: &RunStatus, options: &PieceOptions, ui: &mut Ui) -> CommandResult {
+async fn print_result(run: &Run, status: &RunStatus, options: &ComputationOptions, ui: &mut Ui) -> CommandResult {
     let command = format!("{} result {}{}", ui.program, status.name, run.option());
-    let has_output = status.output_bytes > 0 && !options.stream;
+    let has_output = status.output_bytes > 0 && !options.pieces.stream;
     if has_output && !io::stdout().is_terminal() {
         run.write(RunOutput::Text, ui.writer()).await.or_else(Failure::ignore_closed_output)?;
     } else if has_output {
@@ -128,10 +124,10 @@ async fn print_result(run: &Run, status: &RunStatus, options: &PieceOptions, ui:
             report!("… print the whole result: {command}");
         }
     }
-    if status.file_count > 0 && options.saving.save.is_none() {
+    if status.file_count > 0 && options.pieces.saving.save.is_none() {
         report!("save the result's {}: {command} --save DIR", format_count(status.file_count, "file"));
     }
-    if !options.grid.is_empty() && io::stdout().is_terminal() {
+    if !options.run.grid.is_empty() && io::stdout().is_terminal() {
         report!("compare the combinations: {command} --table csv");
     }
     Ok(())

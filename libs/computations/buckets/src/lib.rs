@@ -19,13 +19,12 @@ use object_store::{
     list::{PaginatedListOptions, PaginatedListStore as _},
     path::Path,
 };
-use pieces::{
-    Error, Executor, ObjectSource, ObjectVersion, PieceList, Result,
-    sources::{BucketAddress, ObjectLister},
-};
+use piece_engine::{Executor, ObjectSource, sources::ObjectLister};
+use pieces::{Error, ObjectVersion, PieceList, Result, sources::BucketAddress};
 use tokio::runtime::Handle;
 
 use self::errors::{NETWORK_HINT, explain_error};
+
 pub use self::saver::BucketSaver;
 
 /// Variables with the user's key.

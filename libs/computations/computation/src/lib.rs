@@ -16,13 +16,11 @@ mod scaling_rule;
 mod tests;
 mod upload;
 mod warnings;
-mod workers;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain::{ObjectStatus, Problem, SourceFile, TaskName, TaskServer};
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 pub use check::{MAX_INPUT_BYTES, find_variable_problem};
 pub use command_run::{
@@ -33,16 +31,15 @@ pub use command_run::{
 };
 pub use manifest_reader::{is_computation, read_manifests};
 pub use part::{Part, PartContainer, join_arguments, split_arguments};
+pub use pieces::options::{InvalidWorkers, Workers};
 pub use scaling_rule::{IDLE_QUEUE, QUEUE, name_demand_queue, name_work_queue};
 pub use upload::{
     FileRole, FileUpload, MAX_UPLOAD_FILES, PART_BYTES, UploadFile, UploadState, digest_bytes, is_digest,
 };
 pub use warnings::{SERVER_VARIABLES, find_argument_warnings, find_setting_warnings};
-pub use workers::{InvalidWorkers, Workers};
 
 use manifest_files::ManifestWriter;
 use manifest_reader::read_last_start;
-use workers::WorkersForm;
 
 /// Failed attempts that a Job repeats by default.
 pub const DEFAULT_RETRIES: u16 = 3;
@@ -53,15 +50,16 @@ const DEFAULT_NEEDS: [TaskServer; 2] = [TaskServer::Rabbitmq, TaskServer::Storag
 ///
 /// The splitter puts one message per piece into the queue `work`, the workers handle the pieces, and the joiner stores
 /// the result.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct Computation {
     /// Name of the task. The names of its objects begin with it.
-    #[schema(value_type = String, pattern = "^[a-z]([a-z0-9-]{0,50}[a-z0-9])?$", example = "pi")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, pattern = "^[a-z]([a-z0-9-]{0,50}[a-z0-9])?$", example = "pi"))]
     pub name: TaskName,
     /// Container image of the parts that do not name their own.
     #[serde(default, skip_serializing_if = "String::is_empty")]
-    #[schema(example = "ghcr.io/marea/swj:0.1.0")]
+    #[cfg_attr(feature = "openapi", schema(example = "ghcr.io/marea/swj:0.1.0"))]
     pub image: String,
     /// Splitter, which runs first.
     pub split: Part,
@@ -70,25 +68,25 @@ pub struct Computation {
     /// Joiner, which starts when the splitter has ended.
     pub join: Part,
     /// Number of workers while there is work.
-    #[schema(value_type = WorkersForm)]
+    #[cfg_attr(feature = "openapi", schema(value_type = pieces::options::WorkersForm))]
     pub workers: Workers,
     /// Environment variables of all parts.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub set: BTreeMap<String, String>,
     /// CPU for each pod, as a Kubernetes quantity.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(example = "500m")]
+    #[cfg_attr(feature = "openapi", schema(example = "500m"))]
     pub cpu: Option<String>,
     /// Memory for each pod, as a Kubernetes quantity. A pod that uses more is stopped.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(example = "2Gi")]
+    #[cfg_attr(feature = "openapi", schema(example = "2Gi"))]
     pub memory: Option<String>,
     /// NVIDIA GPUs for each worker.
     #[serde(default)]
     pub gpu: u16,
     /// Time after which the splitter or the joiner fails, for example `2h`. The joiner also waits for the workers.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(example = "2h")]
+    #[cfg_attr(feature = "openapi", schema(example = "2h"))]
     pub time_limit: Option<String>,
     /// Number of times that a failed splitter or joiner starts again.
     #[serde(default = "default_retries")]

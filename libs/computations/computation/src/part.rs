@@ -7,12 +7,12 @@ use serde::{
     Deserialize, Deserializer, Serialize,
     de::{Error, MapAccess, Visitor, value::MapAccessDeserializer},
 };
-use utoipa::ToSchema;
 
 use crate::{Computation, check};
 
 /// Program of a part: arguments for the image of the computation, or a container of its own.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(untagged)]
 pub enum Part {
     /// Arguments for the image's program, separated and quoted like in a shell.
@@ -22,7 +22,8 @@ pub enum Part {
 }
 
 /// Container of a part.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(default, deny_unknown_fields)]
 pub struct PartContainer {
     /// Container image; empty for the image of the computation.

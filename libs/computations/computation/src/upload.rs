@@ -12,7 +12,6 @@ use pieces::{
 };
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
-use utoipa::ToSchema;
 
 /// Size of each part of a file except the last.
 pub const PART_BYTES: u64 = 4 << 20;
@@ -24,7 +23,8 @@ pub const MAX_PARENT_STEPS: usize = 16;
 const MAX_PATH_BYTES: usize = 3_000;
 
 /// Purpose of an uploaded file.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum FileRole {
     /// Input of one piece. The pieces have the order of these files.
@@ -53,11 +53,12 @@ impl FileRole {
 }
 
 /// File of an upload.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct UploadFile {
     /// Path from the working folder; a list of bytes if it is not UTF-8.
-    #[schema(value_type = Value)]
+    #[cfg_attr(feature = "openapi", schema(value_type = Value))]
     pub path: RawText,
     /// Purpose.
     pub role: FileRole,
@@ -71,7 +72,8 @@ pub struct UploadFile {
 }
 
 /// The files of a computation.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct FileUpload {
     /// At most 40,000 files.
@@ -79,7 +81,8 @@ pub struct FileUpload {
 }
 
 /// State of an upload.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct UploadState {
     /// Id, which depends only on the list of files.
     pub id: String,

@@ -1,14 +1,6 @@
 //! How often, how long and at which pace the commands of pieces run, and which exit codes are a success.
 
-use std::{
-    fmt,
-    str::FromStr,
-    time::{Duration, Instant},
-};
-
-use parking_lot::Mutex;
-
-use crate::Executor;
+use std::{str::FromStr, time::Duration};
 
 /// Lowest and highest rate, per second.
 const RATES: std::ops::RangeInclusive<f64> = 1.0 / 86_400.0..=10_000.0;
@@ -46,17 +38,11 @@ impl ExitCodes {
     pub fn contains(self, code: u8) -> bool {
         self.0[usize::from(code / 64)] >> (code % 64) & 1 == 1
     }
-
-    /// Returns the codes; none for the default set.
-    pub fn list(self) -> Vec<u8> {
-        (0..=u8::MAX).filter(|code| self != Self::default() && self.contains(*code)).collect()
-    }
 }
 
 /// Number of starts in some time, such as `5/s`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Rate {
-    text: String,
     /// Time between two starts.
     pub interval: Duration,
 }
@@ -74,39 +60,6 @@ impl FromStr for Rate {
             _ => return Err(expected.to_owned()),
         };
         let rate = count.parse::<f64>().ok().map(|count| count / seconds).filter(|rate| RATES.contains(rate));
-        Ok(Self { text: text.to_owned(), interval: Duration::from_secs_f64(1.0 / rate.ok_or(expected)?) })
-    }
-}
-
-impl fmt::Display for Rate {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.text)
-    }
-}
-
-/// Keeps the [`Rate`] of all workers of a run.
-pub trait Pacer: Sync {
-    /// Blocks until an attempt may start, or the executor is stopped.
-    fn await_turn(&self, executor: &Executor);
-}
-
-/// Keeps the rate of the workers in this process.
-pub(crate) struct LocalPacer {
-    interval: Duration,
-    next_turn: Mutex<Instant>,
-}
-
-impl LocalPacer {
-    pub fn new(rate: &Rate) -> Self {
-        Self { interval: rate.interval, next_turn: Mutex::new(Instant::now()) }
-    }
-}
-
-impl Pacer for LocalPacer {
-    fn await_turn(&self, executor: &Executor) {
-        // Held during the wait, so that the workers do not all start at once after a pause of the run.
-        let mut next_turn = self.next_turn.lock();
-        executor.sleep(next_turn.saturating_duration_since(Instant::now()));
-        *next_turn = Instant::now() + self.interval;
+        Ok(Self { interval: Duration::from_secs_f64(1.0 / rate.ok_or(expected)?) })
     }
 }

@@ -96,7 +96,7 @@ impl BundleWriter {
     }
 
     /// Of everything from `offset` on, keeps only the last `bytes`, without secrets.
-    pub(crate) fn keep_end(&mut self, offset: u64, bytes: u64, masker: &Masker) -> Result<()> {
+    pub fn keep_end(&mut self, offset: u64, bytes: u64, masker: &Masker) -> Result<()> {
         // More, because a secret may begin before these bytes.
         let mut end = vec![0; (2 * bytes).min(self.length - offset) as usize];
         let from = self.length - end.len() as u64;
@@ -108,7 +108,7 @@ impl BundleWriter {
 
     /// Appends the files in a folder, sorted by name, and lists them in the record. The inner error says why the folder
     /// is no valid output.
-    pub(crate) fn append_folder(&mut self, folder: &Path, record: &mut Record) -> Result<Result<(), String>> {
+    pub fn append_folder(&mut self, folder: &Path, record: &mut Record) -> Result<Result<(), String>> {
         let mut files = vec![];
         let mut folders = vec![];
         let usual_mode = folder.metadata().map(|about| about.permissions().mode() & PERMISSION_BITS).ok();
@@ -148,7 +148,8 @@ impl BundleWriter {
 
 /// Leaves out all headings but the first.
 #[derive(Default)]
-pub(crate) struct OutputJoiner {
+pub struct OutputJoiner {
+    /// True once an output has given the heading.
     pub has_heading: bool,
 }
 

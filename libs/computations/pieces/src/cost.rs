@@ -2,12 +2,12 @@
 
 use domain::api::Reserved;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::format::{format_cost, format_reserved_hours};
 
 /// What the pods of a run have reserved, and the cost of that.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct RunCost {
     /// CPU hours, GiB hours and GPU hours.
     pub hours: Reserved,

@@ -1,15 +1,11 @@
-//! What a run does, the same on this computer and on a cluster. Where and with which means it runs is not part of it.
+//! What a run does, the same on this computer and on a cluster.
 
-use std::{
-    borrow::Cow,
-    collections::{BTreeMap, BTreeSet},
-    time::Duration,
-};
+use std::{borrow::Cow, collections::BTreeMap};
 
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Attempts, CommandLine, Error, Piece, PieceKind, Rate, RawText, Result, Signature, Template,
+    CommandLine, Error, Parsed, Piece, PieceKind, RawText, Result, RunOptions, Signature, Template,
     sources::{BucketAddress, ChunkRules, Grid, NumberRange, Separator},
 };
 
@@ -29,24 +25,8 @@ pub struct RunDescription {
     pub grid: Grid,
     /// What runs for each piece.
     pub work: Work,
-    /// True if the first line of each output is a heading, which the result has only once.
-    pub has_output_heading: bool,
-    /// Text for a shell that joins the outputs.
-    pub join: Option<RawText>,
-    /// Further environment variables.
-    pub variables: BTreeMap<String, String>,
-    /// Names of the variables whose values are secret. They do not count for reuse.
-    pub secrets: BTreeSet<String>,
-    /// How often and how long a piece may run.
-    pub attempts: Attempts,
-    /// Limit of the starts of all workers.
-    pub rate: Option<Rate>,
-    /// Time after which the run fails.
-    pub time_limit: Option<Duration>,
-    /// True if the first failed piece ends the run.
-    pub fails_fast: bool,
-    /// Which earlier results count.
-    pub reuse: Reuse,
+    /// The options as they were given.
+    pub options: RunOptions,
 }
 
 /// Where the pieces come from.
@@ -223,6 +203,25 @@ impl PieceCommands {
 }
 
 impl RunDescription {
+    /// Describes a run. `files` is the source that its files give, if the options name no other.
+    pub fn new(name: String, options: RunOptions, command: CommandLine, files: Option<Source>) -> Self {
+        let range = options.range.as_ref().and_then(Parsed::value).copied().map(Source::Range);
+        let split = options.split.as_deref().map(|text| Source::Split(text.into(), options.separator()));
+        let objects = options.each.as_deref().and_then(|address| address.parse().ok()).map(Source::Objects);
+        let earlier = options.from.as_ref().map(|name| Source::Earlier(name.text().to_owned()));
+        let fallback = if options.grid.is_empty() { Source::Files } else { Source::Grid };
+        let source = range.or(split).or(objects).or(earlier).or(files).unwrap_or(fallback);
+        let work = match (options.call.as_ref().and_then(Parsed::value), options.batch) {
+            _ if options.commands => Work::Listed,
+            (Some(function), _) => Work::Call(function.clone()),
+            _ if options.persistent => Work::Persistent(command),
+            (None, Some(size)) => Work::Batch(command, size),
+            (None, None) => Work::Command(command),
+        };
+        let grid = Grid(options.grid.iter().filter_map(Parsed::value).cloned().collect());
+        Self { name, source, grid, work, options }
+    }
+
     /// Checks the command against the kind of the pieces.
     pub fn check_commands(&self, kind: &PieceKind) -> Result<PieceCommands> {
         self.check_combination()?;
@@ -271,13 +270,13 @@ impl RunDescription {
 
     /// Checks the command of `--join`, if there is one.
     pub fn check_join(&self) -> Result<Option<Template>> {
-        self.join.as_ref().map(|text| Template::for_join(&CommandLine::from_text(text.clone()))).transpose()
+        self.options.join.as_deref().map(|text| Template::for_join(&CommandLine::from_text(text.into()))).transpose()
     }
 
     /// Returns the variables as the search for files sees them. It must not depend on a secret, or store one.
     pub fn list_followed_variables(&self) -> BTreeMap<String, String> {
-        let secrets = self.secrets.iter().map(|name| (name.clone(), format!("${name}")));
-        self.variables.clone().into_iter().chain(secrets).collect()
+        let secrets = self.options.secret.iter().map(|name| (name.clone(), format!("${name}")));
+        self.options.set.iter().cloned().chain(secrets).collect()
     }
 
     /// Returns the command of the pieces, for people.
@@ -309,10 +308,10 @@ impl RunDescription {
         if let Source::Objects(address) = &self.source {
             signature.add("the bucket", &address.bucket);
         }
-        if self.has_output_heading {
+        if self.options.output_heading {
             signature.add("--output-heading", &());
         }
-        signature.add("a value of --set", &self.variables);
+        signature.add("a value of --set", &self.options.collect_variables());
         match kind {
             PieceKind::Rows(columns) if self.source == Source::Rows => {
                 signature.add("the heading of the table", columns)

@@ -30,8 +30,10 @@ pub(crate) fn append_frame(buffer: &mut Vec<u8>, value: &impl Serialize) {
 }
 
 /// Reads a file from a position. Does not move the position that all handles of the file share.
-pub(crate) struct FileCursor<F> {
+pub struct FileCursor<F> {
+    /// The file.
     pub file: F,
+    /// Position of the next byte.
     pub offset: u64,
 }
 

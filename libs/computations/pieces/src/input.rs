@@ -49,7 +49,7 @@ impl Stored for PieceInput {}
 
 impl PieceInput {
     /// Keeps what a later step needs of a record.
-    pub(crate) fn from_record(record: Record) -> Self {
+    pub fn from_record(record: Record) -> Self {
         let Record { id, start, stdout, heading_bytes, files, folders, .. } = record;
         Self::Earlier(Box::new(Record { id, start, stdout, heading_bytes, files, folders, ..Record::default() }))
     }
@@ -65,7 +65,7 @@ impl PieceInput {
     }
 
     /// Returns the heading with which the input begins; empty if it has none.
-    pub(crate) fn read_heading(&self, data: &dyn Bundles) -> Result<Vec<u8>> {
+    pub fn read_heading(&self, data: &dyn Bundles) -> Result<Vec<u8>> {
         let place = match self {
             Self::Chunk(chunk) => Extent { bytes: chunk.heading_bytes, ..Extent::default() },
             Self::Earlier(record) => Extent { bytes: record.heading_bytes, ..record.stdout },
@@ -77,7 +77,7 @@ impl PieceInput {
     }
 
     /// Writes the input; of several in a batch, `joiner` keeps one heading. Fails if the file of a chunk has changed since it was cut.
-    pub(crate) fn write(&self, data: &dyn Bundles, joiner: &mut OutputJoiner, output: &mut dyn Write) -> Result<()> {
+    pub fn write(&self, data: &dyn Bundles, joiner: &mut OutputJoiner, output: &mut dyn Write) -> Result<()> {
         let chunk = match self {
             Self::Chunk(chunk) => chunk,
             Self::Object(_) => return Ok(()),
@@ -100,7 +100,7 @@ impl PieceInput {
     }
 
     /// Creates a folder with the files of an earlier piece.
-    pub(crate) fn save_files(&self, data: &dyn Bundles, folder: &Path) -> Result<()> {
+    pub fn save_files(&self, data: &dyn Bundles, folder: &Path) -> Result<()> {
         let Self::Earlier(record) = self else { return Ok(()) };
         std::fs::create_dir_all(folder).on_path("create", folder)?;
         let mut saver = Saver::open(folder, false)?;

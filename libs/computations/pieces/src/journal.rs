@@ -131,7 +131,7 @@ impl JournalIndex {
     }
 
     /// Returns true if most records are replaced by newer ones, or the history has dropped an edition.
-    pub(crate) fn needs_compaction(&self, history: &History) -> bool {
+    pub fn needs_compaction(&self, history: &History) -> bool {
         self.replaced >= self.entries.len().max(1) || self.entries.iter().any(|entry| !history.keeps(entry.edition))
     }
 

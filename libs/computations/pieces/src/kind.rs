@@ -71,17 +71,17 @@ impl PieceKind {
     }
 
     /// Returns true if each piece has a standard input.
-    pub(crate) fn has_standard_input(&self) -> bool {
+    pub fn has_standard_input(&self) -> bool {
         matches!(self.without_grid(), Self::Chunks | Self::Earlier { .. })
     }
 
     /// Returns true if the value at this position of a piece is a file of `--each`.
-    pub(crate) fn is_file(&self, position: usize) -> bool {
+    pub fn is_file(&self, position: usize) -> bool {
         position == 0 && *self.without_grid() == Self::Files
     }
 
     /// Returns true if the value at this position may name a file that the piece reads.
-    pub(crate) fn may_be_path(&self, position: usize) -> bool {
+    pub fn may_be_path(&self, position: usize) -> bool {
         match self {
             Self::Files | Self::Lines | Self::Rows(_) => true,
             Self::Numbers | Self::Chunks | Self::Earlier { .. } | Self::Batches | Self::Objects => false,

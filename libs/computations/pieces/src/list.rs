@@ -15,7 +15,7 @@ use crate::{
 /// Maximum number of pieces. A run needs some 60 bytes of memory for each.
 pub const MAX_PIECES: u32 = 10_000_000;
 /// Maximum size of the values of a piece. Linux allows 128 KiB per argument.
-pub(crate) const MAX_VALUE_BYTES: usize = 64 << 10;
+pub const MAX_VALUE_BYTES: usize = 64 << 10;
 /// Maximum size of a list.
 const MAX_LIST_BYTES: u64 = 4 << 30;
 /// Bytes that are collected before they are written.
@@ -89,12 +89,13 @@ pub struct ListedPiece {
 
 /// Gives indexes and ids to pieces that arrive while the run is in progress. The ids are those of a [`PieceList`].
 #[derive(Default)]
-pub(crate) struct PieceCounter {
+pub struct PieceCounter {
     count: u32,
     occurrences: HashMap<u64, u32>,
 }
 
 impl PieceCounter {
+    /// Gives the next piece its index and its id.
     pub fn add(&mut self, piece: Piece, uses_index: bool) -> Result<ListedPiece> {
         let index = self.count;
         check_piece(&piece, index, MAX_PIECES)?;
@@ -142,7 +143,7 @@ impl PieceList {
     }
 
     /// Adds a piece, which must have an input if its kind has one.
-    pub(crate) fn push_with_input(&mut self, piece: &Piece, input: Option<&PieceInput>) -> Result<()> {
+    pub fn push_with_input(&mut self, piece: &Piece, input: Option<&PieceInput>) -> Result<()> {
         check_piece(piece, self.count(), self.limit)?;
         self.hashes.push(PieceId::from_hash(piece.hash_values()).to_number());
         append_frame(&mut self.buffer, piece);
@@ -201,7 +202,7 @@ fn check_piece(piece: &Piece, index: u32, limit: u32) -> Result<()> {
 }
 
 /// Fails if a run would have more than `limit` pieces.
-pub(crate) fn check_count(count: u64, limit: u32) -> Result<()> {
+pub fn check_count(count: u64, limit: u32) -> Result<()> {
     if count <= u64::from(limit) {
         return Ok(());
     }

@@ -1,17 +1,15 @@
 //! What a running piece has printed so far. The record of a piece has its outputs only when it has ended.
 
-use jiff::Timestamp;
-use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
-use crate::{ListedPiece, Masker, Piece, RawText, stored::Stored, text::find_last_lines};
+use crate::{Masker, RawText, stored::Stored};
 
 /// Kept end of each output of a running piece.
 pub(crate) const TAIL_BYTES: usize = 64 << 10;
 
 /// A piece that runs.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct RunningPiece {
     /// Position in the list, from 0.
     pub index: u32,
@@ -24,17 +22,19 @@ pub struct RunningPiece {
 }
 
 /// End of one output.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct StreamTail {
     /// Number of bytes before it.
     pub offset: u64,
     /// The text; a list of bytes if it is not UTF-8.
-    #[schema(value_type = Value)]
+    #[cfg_attr(feature = "openapi", schema(value_type = Value))]
     pub text: RawText,
 }
 
 impl StreamTail {
-    fn append(&mut self, bytes: &[u8]) {
+    /// Adds output, and forgets its beginning if it grows too long.
+    pub fn append(&mut self, bytes: &[u8]) {
         self.text.0.extend_from_slice(bytes);
         // More than is shown, because a secret may begin before that.
         if self.text.0.len() > 3 * TAIL_BYTES {
@@ -49,7 +49,7 @@ impl StreamTail {
     }
 
     /// Returns the end that others may see.
-    fn publish(&self, masker: &Masker) -> Self {
+    pub fn publish(&self, masker: &Masker) -> Self {
         let mut shown = self.clone();
         masker.mask_beginning(&mut shown.text.0);
         shown.shorten(TAIL_BYTES);
@@ -58,7 +58,8 @@ impl StreamTail {
 }
 
 /// The ends of the outputs of a piece, of at most 64 KiB each.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(default)]
 pub struct PieceTail {
     /// Position of the piece; for a batch, that of its first piece.
@@ -81,82 +82,5 @@ impl PieceTail {
     /// Returns true if it belongs to the piece with this index.
     pub fn covers(&self, index: u32) -> bool {
         index.checked_sub(self.index).is_some_and(|position| position < self.pieces)
-    }
-}
-
-/// One of the outputs of a process.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) enum Stream {
-    Stdout,
-    #[default]
-    Stderr,
-}
-
-#[derive(Default)]
-struct LiveState {
-    tail: PieceTail,
-    piece: Piece,
-    began: Timestamp,
-    last_stream: Stream,
-    /// Grows with every change.
-    version: u64,
-    masker: Masker,
-}
-
-/// The piece that one worker runs. Other threads read it. A piece that is interrupted stays.
-#[derive(Default)]
-pub struct LiveLog(Mutex<LiveState>);
-
-impl LiveLog {
-    /// Begins an attempt of a batch.
-    pub(crate) fn begin(&self, pieces: &[ListedPiece], attempt: u32, masker: &Masker) {
-        let state = &mut *self.0.lock();
-        state.masker.clone_from(masker);
-        state.tail = PieceTail { index: pieces[0].index, pieces: pieces.len() as u32, attempt, ..PieceTail::default() };
-        state.piece.clone_from(&pieces[0].piece);
-        state.began = Timestamp::now();
-        state.version += 1;
-    }
-
-    pub(crate) fn append(&self, stream: Stream, bytes: &[u8]) {
-        let state = &mut *self.0.lock();
-        if stream == Stream::Stdout { &mut state.tail.stdout } else { &mut state.tail.stderr }.append(bytes);
-        state.last_stream = stream;
-        state.version += 1;
-    }
-
-    pub(crate) fn end(&self) {
-        self.0.lock().tail.pieces = 0;
-    }
-
-    /// Returns the piece that runs.
-    pub fn describe(&self) -> Option<RunningPiece> {
-        let state = self.0.lock();
-        let PieceTail { index, pieces, stdout, stderr, .. } = &state.tail;
-        let more = pieces.checked_sub(1)?;
-        let text = &if state.last_stream == Stream::Stdout { stdout } else { stderr }.publish(&state.masker).text.0;
-        Some(RunningPiece {
-            index: *index,
-            label: if more == 0 { state.piece.label() } else { format!("{} and {more} more", state.piece.label()) },
-            seconds: Timestamp::now().duration_since(state.began).as_secs_f64().max(0.0),
-            last_line: find_last_lines(text, 1).pop().unwrap_or_default(),
-        })
-    }
-
-    /// Returns the outputs of the piece that runs, if they have changed since the call that set `version`.
-    pub fn read_changes(&self, version: &mut u64) -> Option<PieceTail> {
-        let state = &mut *self.0.lock();
-        if state.tail.pieces == 0 || std::mem::replace(version, state.version) == state.version {
-            return None;
-        }
-        let PieceTail { index, pieces, attempt, stderr, stdout, .. } = &state.tail;
-        Some(PieceTail {
-            index: *index,
-            pieces: *pieces,
-            attempt: *attempt,
-            stderr: stderr.publish(&state.masker),
-            stdout: stdout.publish(&state.masker),
-            ending: None,
-        })
     }
 }

@@ -17,18 +17,9 @@
 //! ```
 
 mod data;
-mod feed;
 mod folder;
-mod memory;
 mod moves;
-mod packages;
-mod pool;
 mod prepare;
-mod run;
-mod start;
-mod stream;
-mod tails;
-mod work;
 
 use std::{
     fs::{self, DirBuilder},
@@ -37,10 +28,10 @@ use std::{
     path::{Path, PathBuf},
 };
 
-pub use data::LocalData;
-pub use folder::RunFolder;
-pub use packages::LocalPackages;
-pub use run::{LocalPieces, LocalRun, MAX_WORKERS, Stop};
+pub use data::{LocalBundles, LocalData, Plan, PlanHead, PlannedPiece};
+pub use folder::{Description, RunFolder, STOP_FILE, sync_folder};
+pub use moves::list_landmarks;
+pub use prepare::PlanWriter;
 
 use crate::{IoContext as _, RawText, Result, Saver, hash_value};
 

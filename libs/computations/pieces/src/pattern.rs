@@ -15,7 +15,7 @@ const MAX_WORDS: usize = 1_000_000;
 
 /// What a pattern has found.
 #[derive(Debug, PartialEq, Eq)]
-pub(crate) enum PatternMatch {
+pub enum PatternMatch {
     /// An entry of any type.
     Found(PathBuf),
     /// A hidden entry that would match otherwise, or a link that was not followed.
@@ -25,12 +25,12 @@ pub(crate) enum PatternMatch {
 }
 
 /// Returns true if a text has a character that makes it a pattern.
-pub(crate) fn is_pattern(text: &[u8]) -> bool {
+pub fn is_pattern(text: &[u8]) -> bool {
     text.iter().any(|byte| b"*?[{".contains(byte))
 }
 
 /// Visits the matches of a pattern. Does not look into folders for which `is_skipped` returns true.
-pub(crate) fn visit_matches(
+pub fn visit_matches(
     pattern: &[u8],
     is_skipped: &dyn Fn(&Path) -> bool,
     visit: &mut dyn FnMut(PatternMatch) -> Result<()>,
@@ -50,7 +50,7 @@ pub(crate) fn visit_matches(
 }
 
 /// Returns true if the key of an object, or a folder of it, matches a pattern without braces.
-pub(crate) fn matches_key(pattern: &[u8], key: &str) -> bool {
+pub fn matches_key(pattern: &[u8], key: &str) -> bool {
     fn matches(parts: &[&[u8]], names: &[&str]) -> bool {
         let is_shown = |name: &str| !name.starts_with('.');
         match (parts, names) {
@@ -250,7 +250,7 @@ fn is_in_class(class: &str, character: char) -> bool {
 }
 
 /// Expands `{a,b}` and `{1..3}`. Returns `None` for more than `limit` words.
-pub(crate) fn expand_braces(text: &[u8], limit: usize) -> Option<Vec<Vec<u8>>> {
+pub fn expand_braces(text: &[u8], limit: usize) -> Option<Vec<Vec<u8>>> {
     let mut words = vec![];
     let mut pending = vec![text.to_vec()];
     while let Some(text) = pending.pop() {

@@ -3,23 +3,20 @@
 mod logs;
 mod table;
 
-use std::{
-    io::{self, BufWriter, Read, Write},
-    path::Path,
-};
+use std::io::{self, BufWriter, Read, Write};
 
 use serde::{Deserialize, Serialize};
+
+use crate::{
+    Bundles, Conflict, Error, Extent, FileMerger, FileSink, IoContext as _, ListedPiece, OutputFolder, Permissions,
+    PieceKind, PieceTail, RawText, Record, Result, RunStatus,
+    bundle::{OutputJoiner, WholeReader},
+    open_whole,
+};
 
 pub use self::{
     logs::{LoggedStep, find_piece, read_tail, write_piece_log, write_run_log},
     table::{SortedTable, TableFormat, TableOrder, read_sorted_table, write_table},
-};
-use crate::{
-    BundleWriter, Bundles, Conflict, Ending, Error, Executor, Extent, FileMerger, FileSink, Folders, IoContext as _,
-    Job, ListedPiece, OutputFolder, Permissions, PieceKind, PieceTail, RawText, Record, Result, RunStatus, Saver,
-    Template,
-    bundle::{OutputJoiner, WholeReader},
-    open_whole, remove_folder,
 };
 
 /// Size of the buffer for an output.
@@ -148,38 +145,6 @@ pub fn save_files(data: &dyn RunData, saver: &mut impl FileSink) -> Result<()> {
         saver.save(&file.path, file.permissions, Some(file.place), || open_whole(data, file.place))
     })?;
     visit_folders(data, |folder| saver.save_folder(&folder.path, folder.mode))
-}
-
-/// Runs the command of `--join` with the outputs of the pieces. Its folders are created below `scratch`. Returns `None`
-/// if the executor was stopped.
-pub fn run_join(
-    executor: &Executor,
-    template: &Template,
-    data: &dyn RunData,
-    scratch: &Path,
-    bundle: &mut BundleWriter,
-) -> Result<Option<Record>> {
-    let out = scratch.join("joined");
-    let results = scratch.join("results");
-    if template.uses_results() {
-        remove_folder(&results);
-        let mut saver = Saver::open(&results, false)?;
-        save_files(data, &mut saver)?;
-        if let Some(refusal) = saver.finish().refusals.first() {
-            remove_folder(&results);
-            let reason = refusal.replacen(&RawText::from(&*results).to_string(), "{results}", 1);
-            let reason = format!(
-                "it would miss a file: {}; give each piece its own names",
-                reason.split(';').next().unwrap_or_default()
-            );
-            return Ok(Some(Record { ending: Ending::Other(reason), stdout: bundle.end(), ..Record::default() }));
-        }
-    }
-    let input = |pipe: &mut dyn Write| write_output(data, pipe);
-    let job = Job { input: Some(&input), ..Job::once(template, Folders { out: &out, results: &results }) };
-    let record = executor.run(job, bundle);
-    remove_folder(&results);
-    record
 }
 
 /// Writes the files of the result as a tar archive.

@@ -52,7 +52,7 @@ impl Masker {
     }
 
     /// Masks an error that may quote a command's output.
-    pub(crate) fn mask_error(&self, error: Error) -> Error {
+    pub fn mask_error(&self, error: Error) -> Error {
         match error {
             Error::Invalid { message, hint } => Error::invalid(self.mask_text(message), self.mask_text(hint)),
             Error::ShiftedAnswers(reason) => Error::ShiftedAnswers(self.mask_text(reason)),

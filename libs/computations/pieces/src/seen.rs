@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use crate::{RawText, stored::is_default};
 
 /// The part of a stamp that only a write changes.
-pub(crate) const WRITE_BITS: u64 = u64::MAX << 32;
+pub const WRITE_BITS: u64 = u64::MAX << 32;
 
 /// State of a file, a folder or the matches of a pattern.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -100,6 +100,6 @@ pub struct SeenPath {
 }
 
 /// Finds a path among those of a piece, which are sorted.
-pub(crate) fn find_seen<'s>(seen: &'s [SeenPath], path: &RawText) -> Option<&'s SeenPath> {
+pub fn find_seen<'s>(seen: &'s [SeenPath], path: &RawText) -> Option<&'s SeenPath> {
     seen.binary_search_by(|other| other.path.cmp(path)).ok().map(|at| &seen[at])
 }

@@ -13,7 +13,7 @@ pub struct Signature(BTreeMap<String, u64>);
 
 impl Signature {
     /// Name of the part that is the command.
-    pub(crate) const COMMAND: &str = "the command";
+    pub const COMMAND: &str = "the command";
 
     /// Adds a part, such as `the command`. Several values under one name are combined.
     pub fn add(&mut self, name: &str, value: &impl Serialize) {
@@ -22,17 +22,17 @@ impl Signature {
     }
 
     /// Returns the names of the parts.
-    pub(crate) fn list_names(&self) -> impl Iterator<Item = &str> {
+    pub fn list_names(&self) -> impl Iterator<Item = &str> {
         self.0.keys().map(String::as_str)
     }
 
     /// Returns true if a part is the same in both, or missing in both.
-    pub(crate) fn has_same_part(&self, other: &Self, name: &str) -> bool {
+    pub fn has_same_part(&self, other: &Self, name: &str) -> bool {
         self.0.get(name) == other.0.get(name)
     }
 
     /// Takes over a part of another signature.
-    pub(crate) fn copy_part(&mut self, other: &Self, name: &str) {
+    pub fn copy_part(&mut self, other: &Self, name: &str) {
         self.0.extend(other.0.get(name).map(|hash| (name.to_owned(), *hash)));
     }
 

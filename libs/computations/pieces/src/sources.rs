@@ -1,31 +1,16 @@
-//! Lists the pieces of a run: files, objects, lines, rows, numbers, combinations, chunks or earlier results.
+//! The arguments that choose the pieces of a run. `piece-engine` reads the files and buckets that they name.
 
-mod chunks;
-mod earlier;
-mod files;
+mod bucket_address;
+mod chunk_rules;
 mod grid;
-mod objects;
-mod own_outputs;
-mod rows;
-#[cfg(test)]
-mod tests;
 
-use std::{fmt, io::BufRead, str::FromStr};
+use std::{fmt, str::FromStr};
 
-pub(crate) use chunks::MAX_HEADING_BYTES;
-pub use chunks::{ChunkRules, DEFAULT_CHUNK_BYTES, list_chunks};
-use document::csv::remove_byte_order_mark;
-pub use earlier::{check_earlier_run, list_earlier};
-pub use files::{FileSearch, FoundFiles};
+pub use bucket_address::BucketAddress;
+pub use chunk_rules::{ChunkRules, DEFAULT_CHUNK_BYTES};
 pub use grid::{Grid, GridAxis};
-pub use objects::{BucketAddress, MAX_OBJECTS, ObjectLister};
-pub use own_outputs::OwnOutputs;
-pub use rows::list_rows;
 
-use crate::{
-    IoContext as _, Piece, PieceKind, PieceList, RawText, Result,
-    list::{MAX_VALUE_BYTES, check_count},
-};
+use crate::{Error, Phase, Piece, PieceKind, PieceList, Result, RunStatus, list::check_count};
 
 /// Whole numbers from `first` to `last`, both included.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -83,41 +68,15 @@ pub enum Separator {
     Null,
 }
 
-/// Lists one piece per line that is not blank. `name` is for messages.
-pub fn list_lines(reader: impl BufRead, separator: Separator, name: &str, limit: u32) -> Result<PieceList> {
-    let mut list = PieceList::new(PieceKind::Lines, limit)?;
-    visit_lines(reader, separator, name, |piece| list.push(&piece)).map(|()| list)
-}
-
-/// Visits the same pieces, each as soon as its line has ended.
-pub fn visit_lines(
-    mut reader: impl BufRead,
-    separator: Separator,
-    name: &str,
-    mut visit: impl FnMut(Piece) -> Result<()>,
-) -> Result<()> {
-    let mut line = vec![];
-    let action = format!("read {name}");
-    let is_end = |byte: &u8| if separator == Separator::Null { *byte == 0 } else { matches!(byte, b'\n' | b'\r') };
-    loop {
-        let bytes = reader.fill_buf().during(&action)?;
-        let end = bytes.iter().position(is_end);
-        let is_last = bytes.is_empty();
-        line.extend_from_slice(&bytes[..end.unwrap_or(bytes.len())]);
-        let used = end.map_or(bytes.len(), |end| end + 1);
-        reader.consume(used);
-        // The list refuses a line that is too long, so the rest of it need not be read.
-        if end.is_some() || is_last || line.len() > 2 * MAX_VALUE_BYTES {
-            let mut value = std::mem::take(&mut line);
-            if separator == Separator::Line {
-                remove_byte_order_mark(&mut value);
-            }
-            if !value.is_empty() && (separator == Separator::Null || !value.trim_ascii().is_empty()) {
-                visit(Piece(vec![RawText(value)]))?;
-            }
-        }
-        if is_last {
-            return Ok(());
-        }
-    }
+/// Fails unless the run `name` is complete. Its pieces may have written the same names, because each keeps its folder.
+pub fn check_earlier_run(name: &str, status: &RunStatus) -> Result<()> {
+    let (fault, hint) = match status.phase {
+        Phase::Done => return Ok(()),
+        Phase::Failed if !status.conflicts.is_empty() && status.done == status.total => return Ok(()),
+        Phase::Failed | Phase::Interrupted => ("is incomplete", "repeat its command until it succeeds"),
+        Phase::Starting | Phase::Running | Phase::Joining => ("is incomplete, and in progress", "wait for its end"),
+    };
+    let state =
+        status.error.clone().filter(|_| status.done == status.total).unwrap_or_else(|| status.describe_counts());
+    Err(Error::invalid(format!("--from: the run `{name}` {fault}: {state}"), hint))
 }

@@ -2,7 +2,6 @@
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::{
     Extent, RunCost, RunningPiece, Start,
@@ -13,9 +12,10 @@ use crate::{
 pub const STOPPED: &str = "the run was stopped";
 
 /// Stage of a run.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
-#[schema(as = RunPhase)]
+#[cfg_attr(feature = "openapi", schema(as = RunPhase))]
 pub enum Phase {
     /// The pieces are not listed yet.
     #[default]
@@ -52,7 +52,8 @@ impl Phase {
 }
 
 /// A piece, or the command of `--split` or `--join`, that has failed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct FailedPiece {
     /// Position in the list, from 0.
     pub index: u32,
@@ -74,7 +75,8 @@ impl FailedPiece {
 }
 
 /// What commands that succeeded have written to standard error. It may be the only sign of a failure within a pipe.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ErrorOutput {
     /// Number of such pieces.
     pub pieces: u32,
@@ -99,7 +101,8 @@ impl ErrorOutput {
 }
 
 /// File of the result.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ResultFile {
     /// Path. Control characters and bytes that are not UTF-8 are escaped.
     pub path: String,
@@ -108,12 +111,13 @@ pub struct ResultFile {
     /// Position of the piece that wrote it.
     pub index: u32,
     /// Where Marea keeps it. Not meant for clients.
-    #[schema(value_type = Object)]
+    #[cfg_attr(feature = "openapi", schema(value_type = Object))]
     pub place: Extent,
 }
 
 /// Number of workers at one time.
-#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct WorkerSample {
     /// Seconds since the start.
     pub seconds: f64,
@@ -122,7 +126,8 @@ pub struct WorkerSample {
 }
 
 /// Pieces that have succeeded on a larger worker than the others.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct LargePieces {
     /// Memory of that worker, as a Kubernetes quantity.
     pub memory: String,
@@ -141,7 +146,8 @@ impl LargePieces {
 }
 
 /// What is still stored of the last start that listed its pieces.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct EarlierResult {
     /// Number of its pieces.
     pub total: u32,
@@ -154,7 +160,8 @@ pub struct EarlierResult {
 }
 
 /// Progress and outcome of the latest start of a run.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(default)]
 pub struct RunStatus {
     /// Name of the run.
@@ -162,7 +169,7 @@ pub struct RunStatus {
     /// Command of the pieces.
     pub command: String,
     /// Time of the start, in milliseconds since 1970.
-    #[schema(value_type = u64)]
+    #[cfg_attr(feature = "openapi", schema(value_type = u64))]
     pub start: Start,
     /// Seconds from the start to the last report.
     pub seconds: f64,

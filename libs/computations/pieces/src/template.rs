@@ -3,7 +3,7 @@
 
 mod bash;
 mod fill;
-pub(crate) mod names;
+pub mod names;
 mod out_paths;
 mod placeholder;
 mod shell;
@@ -32,7 +32,7 @@ use crate::{Error, Piece, PieceKind, RawText, Result};
 /// Shell that runs the text of `--shell`, `--split` and `--join`.
 const SHELL: &str = "/bin/sh";
 /// Shell for a text with its syntax.
-pub(crate) const BASH: &str = "bash";
+pub const BASH: &str = "bash";
 
 /// A command as the user wrote it.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -229,7 +229,7 @@ impl Template {
     }
 
     /// Returns true if the command names the folder with the files of an earlier piece.
-    pub(crate) fn uses_inputs(&self) -> bool {
+    pub fn uses_inputs(&self) -> bool {
         self.uses(Placeholder::Inputs)
     }
 
@@ -260,7 +260,7 @@ impl Template {
     }
 
     /// Returns the first program of the command, unless it depends on the piece or on the shell.
-    pub(crate) fn program(&self) -> Option<RawText> {
+    pub fn program(&self) -> Option<RawText> {
         let mut commands = list_commands(&self.parsed.statements);
         let first = commands.next().filter(|command| command.assignments.is_empty())?;
         // A single word before further commands may define a function.
@@ -269,17 +269,17 @@ impl Template {
     }
 
     /// Returns the paths, programs and variables that the command names.
-    pub(crate) fn list_names(&self, environment: Environment<'_>) -> Names {
+    pub fn list_names(&self, environment: Environment<'_>) -> Names {
         Names::collect(&self.parsed, environment)
     }
 
     /// Returns the text of each placeholder for a piece, as [`names::Name`] takes it.
-    pub(crate) fn list_values(&self, index: u32, piece: &Piece) -> Vec<Vec<u8>> {
+    pub fn list_values(&self, index: u32, piece: &Piece) -> Vec<Vec<u8>> {
         self.parsed.slots.iter().map(|slot| slot.placeholder.select_value(index, piece)).collect()
     }
 
     /// Returns the shell and its options, which the text follows.
-    pub(crate) fn list_shell_words(&self) -> &'static [&'static str] {
+    pub fn list_shell_words(&self) -> &'static [&'static str] {
         match self.bash_syntax() {
             Some(_) if self.parsed.has_extended_pattern => &[BASH, "-O", "extglob", "-c"],
             Some(_) => &[BASH, "-c"],

@@ -89,7 +89,7 @@ impl<'de> Deserialize<'de> for RawText {
 }
 
 /// Returns the last lines that are not blank. Of a line that redraws itself with `\r`, only its last state counts.
-pub(crate) fn find_last_lines(text: &[u8], count: usize) -> Vec<String> {
+pub fn find_last_lines(text: &[u8], count: usize) -> Vec<String> {
     let lines = text.rsplit(|byte| *byte == b'\n');
     let lines = lines.filter_map(|line| line.rsplit(|byte| *byte == b'\r').find(|part| !part.trim_ascii().is_empty()));
     let show = |line: &[u8]| {

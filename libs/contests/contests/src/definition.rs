@@ -55,6 +55,14 @@ pub enum ContestKind {
 }
 
 impl ContestKind {
+    /// Returns the contest that gets a ballot which names none, unless a setting chooses another.
+    pub fn default_contest(self) -> &'static str {
+        match self {
+            Self::Votes => "bands",
+            Self::Scores => "olympics",
+        }
+    }
+
     /// Returns the word for routing keys and paths.
     pub fn as_str(self) -> &'static str {
         match self {

@@ -20,6 +20,7 @@ mod tests;
 pub mod text;
 pub mod time_zone;
 mod tree;
+pub mod version;
 
 pub use decode::decode;
 pub use invisible::{StrayCharacter, find_invisible_cause, find_stray_character};

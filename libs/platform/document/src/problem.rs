@@ -3,7 +3,6 @@
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 mod groups;
 mod limited;
@@ -12,7 +11,8 @@ pub use groups::group_problems;
 pub use limited::{MAX_PROBLEM_MESSAGE_BYTES, MAX_REPORTED_PROBLEMS, limit_problems};
 
 /// Severity of a [`Problem`].
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Severity {
     /// The input is rejected, or the command fails or is blocked.
@@ -23,7 +23,8 @@ pub enum Severity {
 }
 
 /// An error or warning with its location and a fix. Never contains a value of a Secret.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(default)]
 pub struct Problem {
     /// Severity.

@@ -17,7 +17,7 @@ const LOCK_FILE: &str = "marea.lock";
 /// Exclusive right to a data folder until dropped. [`Database`](crate::Database) acquires it itself; use this type only
 /// to work on the files without opening the database.
 #[derive(Debug)]
-pub struct FolderLock(#[expect(dead_code, reason = "the lock lasts as long as the file is open")] File);
+pub struct FolderLock(File);
 
 impl FolderLock {
     /// Locks the folder, and creates it if absent. Fails with [`Error::InUse`] if another process has locked it.
@@ -41,6 +41,13 @@ impl FolderLock {
         };
         let _unsupported = File::open(parent).and_then(|parent| parent.sync_all());
         Ok(Self(file))
+    }
+}
+
+impl Drop for FolderLock {
+    fn drop(&mut self) {
+        // Closing is not enough: a child that another thread is starting has a copy of the file until it calls `exec`.
+        let _ = self.0.unlock();
     }
 }
 

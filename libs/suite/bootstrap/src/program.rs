@@ -149,7 +149,7 @@ fn build_command<T: Settings>(program: &Program, wanted: SettingFilter) -> Comma
         // In container images, every program's file is named `program`.
         .bin_name(program.name)
         .about(program.about)
-        .version(program.version)
+        .version(document::version::add_commit(program.version))
         .after_help(HELP_NOTES)
         .args([config, print])
         .next_help_heading("Settings of the service")

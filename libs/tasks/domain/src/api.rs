@@ -14,7 +14,6 @@ mod usage;
 use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 pub use admin::{AuditEntry, AuditPage, CreatedToken, DeadLetter, NamespaceState, QuotaUse, TenantUse, TokenRequest};
 pub use explanation::{Explanation, ObjectPods, PodStatus};
@@ -26,7 +25,8 @@ pub use usage::{Reserved, UsageColumn, UsageReport, UsageRow};
 use crate::{Action, Command, Problem, Revision, State, TaskId, TaskName, TaskStatus};
 
 /// Response to an accepted command. The command is stored and will run, even after a crash.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Accepted {
     /// Id of the task.
     pub id: TaskId,
@@ -39,13 +39,14 @@ pub struct Accepted {
     pub state: State,
     /// Related resources.
     #[serde(default)]
-    #[schema(value_type = Links, required = true)]
+    #[cfg_attr(feature = "openapi", schema(value_type = Links, required = true))]
     pub links: BTreeMap<String, String>,
 }
 
 /// Related resources of a task.
 // Only the schema of `Accepted::links`, which is a map so that clients pass on the links of newer servers.
-#[derive(Debug, ToSchema)]
+#[derive(Debug)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Links {
     /// Status of the task; also available as a stream (`Accept: text/event-stream`).
     pub status: String,
@@ -70,17 +71,19 @@ impl Accepted {
 
 /// One page of tasks, newest first.
 // status-worker sends `Arc<TaskStatus>`, so that it copies no status.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct TaskPage<T = TaskStatus> {
     /// The tasks. May be fewer than `limit`, or none, although there are more pages.
-    #[schema(value_type = Vec<TaskStatus>)]
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<TaskStatus>))]
     pub tasks: Vec<T>,
     /// `cursor` of the next page. `null` on the last page.
     pub next: Option<String>,
 }
 
 /// Form in which to read a revision.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Form {
     /// Submitted files.
@@ -104,32 +107,33 @@ impl Form {
 }
 
 /// Body of every error, `application/problem+json`.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ProblemDetails {
     /// Stable identifier of the kind of error, `urn:marea:problem:<code>`.
     #[serde(default, rename = "type")]
-    #[schema(required = true)]
+    #[cfg_attr(feature = "openapi", schema(required = true))]
     pub kind: String,
     /// Name of the HTTP status.
     #[serde(default)]
-    #[schema(required = true)]
+    #[cfg_attr(feature = "openapi", schema(required = true))]
     pub title: String,
     /// HTTP status.
     #[serde(default)]
-    #[schema(required = true)]
+    #[cfg_attr(feature = "openapi", schema(required = true))]
     pub status: u16,
     /// Explanation: what was expected, and what to do.
     #[serde(default)]
-    #[schema(required = true)]
+    #[cfg_attr(feature = "openapi", schema(required = true))]
     pub detail: String,
     /// For `outcome-unknown`, id of the task that may have been stored. For `name-taken`, id of the task that has the
     /// name.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "read_own_id")]
-    #[schema(value_type = Option<String>, nullable = false)]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, nullable = false))]
     pub id: Option<TaskId>,
     /// Problems found, each with its place.
     #[serde(default)]
-    #[schema(required = true)]
+    #[cfg_attr(feature = "openapi", schema(required = true))]
     pub errors: Vec<Problem>,
 }
 

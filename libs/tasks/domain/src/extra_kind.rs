@@ -3,15 +3,15 @@
 use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 #[cfg(test)]
 mod tests;
 
 /// Plural of a kind with its API group, as `kubectl api-resources -o name` prints it: `jobsets.jobset.x-k8s.io`.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(try_from = "String", into = "String")]
-#[schema(value_type = String)]
+#[cfg_attr(feature = "openapi", schema(value_type = String))]
 pub struct ResourceName(String);
 
 /// Error for a malformed resource name.
@@ -78,7 +78,8 @@ impl From<ResourceName> for String {
 }
 
 /// Kind that only some tenants may use, because an administrator allowed it.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ExtraKind {
     /// Plural and API group, for example `jobsets.jobset.x-k8s.io`.
     pub name: ResourceName,

@@ -2,7 +2,6 @@
 //! of a command.
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::{
     Health, ObjectRef, ObjectStatus, Revision, State, TaskStatus,
@@ -17,7 +16,8 @@ mod tests;
 const MAX_LINES: usize = 20;
 
 /// Last lines of a container that has crashed.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct LogExcerpt {
     /// Object that the container belongs to.
     pub object: ObjectRef,

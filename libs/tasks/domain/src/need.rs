@@ -3,7 +3,6 @@
 use std::{fmt, str::FromStr};
 
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::TaskId;
 
@@ -11,9 +10,10 @@ use crate::TaskId;
 mod tests;
 
 /// Server that a task can ask for.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
-#[schema(as = Need)]
+#[cfg_attr(feature = "openapi", schema(as = Need))]
 pub enum TaskServer {
     /// A virtual host of RabbitMQ.
     Rabbitmq,

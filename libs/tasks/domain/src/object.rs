@@ -4,7 +4,6 @@ use std::fmt;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 mod flat;
 mod groups;
@@ -17,7 +16,8 @@ pub const STARTING: &str = "Starting";
 pub const QUEUED: &str = "Queued";
 
 /// Reference to one Kubernetes object. Sorts by namespace, API version, kind and name.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct ObjectRef {
     /// Namespace; empty for a cluster-scoped object.
     pub namespace: String,
@@ -37,7 +37,8 @@ impl fmt::Display for ObjectRef {
 }
 
 /// Health of one object or of a whole task.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Health {
     /// The object is in the state that its manifest asks for.
@@ -50,7 +51,8 @@ pub enum Health {
 }
 
 /// Status of one object, as seen by a check.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(from = "flat::FlatStatus")]
 pub struct ObjectStatus {
     /// The object.
@@ -67,6 +69,6 @@ pub struct ObjectStatus {
     /// Time of the last change that the cluster reports: of the object's conditions and, if it is unhealthy, also of
     /// its spec and pods. The creation time if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>, format = DateTime)]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, format = DateTime))]
     pub since: Option<Timestamp>,
 }

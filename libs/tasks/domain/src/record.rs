@@ -5,7 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use utoipa::ToSchema;
 
 use crate::{
     ExtraKind, Fact, FactBody, ObjectRef, ObjectStatus, Problem, Revision, TaskId, TaskKey, TaskName, TaskServer,
@@ -15,7 +14,8 @@ use crate::{
 };
 
 /// A submitted file.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct SourceFile {
     /// Relative path without `..`.
     pub name: String,
@@ -24,7 +24,8 @@ pub struct SourceFile {
 }
 
 /// Reaction to a failed revision.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum OnFailure {
     /// Leave the applied objects as they are.
@@ -35,7 +36,8 @@ pub enum OnFailure {
 }
 
 /// Options of a revision.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(default)]
 pub struct Options {
     /// Reaction to a failure of the revision.
@@ -45,7 +47,7 @@ pub struct Options {
     /// Time for which all new containers have to stay up, in seconds. If missing, the server's default applies, and only
     /// to containers without a readiness probe.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
+    #[cfg_attr(feature = "openapi", schema(nullable = false))]
     pub stable_for_seconds: Option<u32>,
     /// Cluster to apply to; empty for the default cluster.
     #[serde(skip_serializing_if = "String::is_empty")]
@@ -161,7 +163,8 @@ impl Command {
 }
 
 /// One object of a rendered revision.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct RenderedObject {
     /// The object as applied: checked, defaulted and labeled. The owner reference to the parent ConfigMap is missing
     /// because its uid is not known yet.
@@ -175,7 +178,8 @@ pub struct RenderedObject {
 }
 
 /// Record `<n>/rendered`: the manifests that are applied, and applied again by a revert.
-#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Default, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Rendered {
     /// Objects, in document order.
     pub objects: Vec<RenderedObject>,
@@ -214,7 +218,8 @@ pub struct ValidationReport {
 }
 
 /// Final result of a command.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum Ending {
     /// The revision's objects are applied and healthy.

@@ -3,7 +3,6 @@
 
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::{
     Health, LogExcerpt, ObjectRef, ObjectStatus, Problem, Revision, TaskId, TaskName, TenantName, fact::CommandKind,
@@ -16,7 +15,8 @@ mod tests;
 pub use compute::compute_status;
 
 /// State of a revision. A task has the state of its highest revision.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum State {
     /// Stored, but not applied yet.
@@ -79,19 +79,21 @@ impl State {
 }
 
 /// Fact about a revision, with the state that follows from it. That state can be the same as before.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Transition {
     /// Type of the fact, for example `task.validated`. For SUPERSEDED, a fact of the revision that took over.
     pub event: String,
     /// State that follows from the fact.
     pub state: State,
     /// Time of the fact. For ROLLBACK_BLOCKED, the time since which the deletion is blocked.
-    #[schema(value_type = String, format = DateTime)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, format = DateTime))]
     pub time: Timestamp,
 }
 
 /// Status of one revision.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct RevisionStatus {
     /// Number of the revision, from 1.
     pub revision: Revision,
@@ -99,7 +101,7 @@ pub struct RevisionStatus {
     pub command: CommandKind,
     /// For a revert, the revision that is applied again.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
+    #[cfg_attr(feature = "openapi", schema(nullable = false))]
     pub to: Option<Revision>,
     /// True for a revert that also gives the task new credentials for its servers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -108,7 +110,7 @@ pub struct RevisionStatus {
     pub state: State,
     /// For SUPERSEDED, the revision that took over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
+    #[cfg_attr(feature = "openapi", schema(nullable = false))]
     pub superseded_by: Option<Revision>,
     /// Facts so far with the resulting states, in the order of a revision's steps, not of their times. Does not contain
     /// `task.progress`.
@@ -121,7 +123,7 @@ pub struct RevisionStatus {
     pub files: u32,
     /// Who sent the revision: a person, the id of a token, or `local`. May be missing for old revisions.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
+    #[cfg_attr(feature = "openapi", schema(nullable = false))]
     pub actor: Option<String>,
 }
 
@@ -151,10 +153,11 @@ pub fn format_elapsed(duration: SignedDuration) -> String {
 }
 
 /// Response of `GET /status/<id>`.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct TaskStatus {
     /// Id of the task.
-    #[schema(value_type = String)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String))]
     pub id: TaskId,
     /// Tenant that owns the task.
     pub tenant: TenantName,
@@ -171,10 +174,10 @@ pub struct TaskStatus {
     /// Version of the status, for `?after=` and `ETag`. Grows with every fact.
     pub version: u64,
     /// Time at which the task was submitted.
-    #[schema(value_type = String, format = DateTime)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, format = DateTime))]
     pub created: Timestamp,
     /// Time of the latest fact.
-    #[schema(value_type = String, format = DateTime)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, format = DateTime))]
     pub updated: Timestamp,
     /// Revisions, newest first.
     pub revisions: Vec<RevisionStatus>,

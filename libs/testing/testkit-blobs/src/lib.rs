@@ -71,14 +71,15 @@ pub fn options(server: &S3) -> Options {
 #[expect(clippy::crate_in_macro_def, reason = "the functions are the caller's")]
 macro_rules! contract {
     ($($module:ident: $($name:ident),+ $(,)?;)+) => {
-        $crate::contract!(@on embedded Embedded $($module: $($name),+;)+);
-        $crate::contract!(@on folder Folder $($module: $($name),+;)+);
-        $crate::contract!(@on s3 S3 $($module: $($name),+;)+);
+        $crate::contract!(@on embedded Embedded false $($module: $($name),+;)+);
+        $crate::contract!(@on folder Folder false $($module: $($name),+;)+);
+        $crate::contract!(@on s3 S3 true $($module: $($name),+;)+);
     };
-    (@on $kind:ident $variant:ident $($module:ident: $($name:ident),+;)+) => {
+    (@on $kind:ident $variant:ident $has_server:tt $($module:ident: $($name:ident),+;)+) => {
         mod $kind {
             $($(
                 #[tokio::test(flavor = "multi_thread")]
+                #[cfg_attr($has_server, ignore = "servers")]
                 async fn $name() {
                     if let Some(store) = $crate::Store::open($crate::Kind::$variant).await {
                         crate::$module::$name(store.blobs.clone()).await;

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Installs the servers that only `make test-all` starts: Java and OpenSearch from conda-forge, Keycloak by Maven, and
+# Installs the servers of `make test-long` and `test-all`: Java and OpenSearch from conda-forge, Keycloak by Maven, and
 # Alertmanager from Debian's package, which is only unpacked, so that no service starts. Everything is cached by
 # version, next to the servers of install.sh. Arguments choose among keycloak, opensearch and alertmanager; the default
 # is all. Exits with 3 if something is missing that the script does not install, and lists it.

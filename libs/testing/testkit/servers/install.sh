@@ -2,9 +2,9 @@
 # Installs the servers and tools that tests start: brokers and stores by apt (as root, never by sudo), newer versions of
 # them next to these, MongoDB and Kubernetes from conda-forge, kwok and an S3 server built from Go modules, and Python
 # tools by pip. With TESTKIT_KUBERNETES=1.35.4, that version is built from its Go module, which takes a quarter of an
-# hour. Everything is cached by version, so that a second run is quick. Options: `--download` only fetches the
-# modules to build; `--scaling` also installs the adapter and exporters of Prometheus for the scaling scenarios, and
-# `--adapter` only the adapter; `--kubernetes-folder` only prints the folder of its programs.
+# hour. Everything is cached by version, so that a second run is quick. Options: `--scaling` also installs the adapter
+# and exporters of Prometheus for the scaling scenarios, and `--adapter` only the adapter;
+# `--kubernetes-folder` only prints the folder of its programs.
 # Exits with 3 if something is missing that the script may not install, and lists it.
 set -euo pipefail
 [[ ${1:-} != -h && ${1:-} != --help ]] || { sed -n '2,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"; exit 0; }
@@ -352,27 +352,12 @@ install_nodejs() {
   ln -s "$folder/bin/node" "$folder/bin/npm" "$folder/links/"
 }
 
-# Fetches the modules to build. This needs hardly any CPU time.
-download() {
-  has go || return 0
-  if [[ ! -x $cache/bin/network-policies ]]; then
-    copy_kubernetes_module
-    go -C "$cache/module-kubernetes" list -mod=mod -deps ./network-policies >/dev/null
-  fi
-  [[ -x $cache/bin/kwok ]] || go mod download "sigs.k8s.io/kwok@$kwok"
-  [[ -x $cache/bin/versitygw ]] || go mod download "github.com/versity/versitygw@$versitygw"
-}
-
 # --- Main ---------------------------------------------------------------------------------
 [[ ${1:-} != --kubernetes-folder ]] || { echo "$cache/kubernetes-$kubernetes"; exit 0; }
 mkdir -p "$cache/bin"
 if has flock; then
   exec 9>"$cache/.lock"
   flock -n 9 || { say "waiting for another run"; flock 9; }
-fi
-if [[ ${1:-} == --download ]]; then
-  download
-  exit
 fi
 install_packages
 install_newer

@@ -1,7 +1,7 @@
 //! Real brokers, stores and API servers for tests, on loopback, on free ports, in temporary folders.
 //!
-//! Each `start` returns a server for one test, which may kill and pause it. Each `shared` returns the server of this
-//! test binary (or of the whole test run, see [`shared`]): use your own vhost, prefix, bucket or namespace there. Both
+//! Each `start` returns a server for one test, which may kill and pause it. Each `shared` returns the server of the
+//! whole test run (or of this process, see [`shared`]): use your own vhost, prefix, bucket or namespace there. Both
 //! return `None` if the server's programs are not installed, and report it on stderr. With `CI=true` they panic
 //! instead. They always panic if a server does not start.
 //!
@@ -14,7 +14,6 @@
 //! This crate contains no assertions, and does not know Marea's queues, keys or records.
 
 mod containers;
-mod corpus;
 mod folder;
 mod gateway;
 mod http;
@@ -28,7 +27,6 @@ mod otlp;
 mod pod_runner;
 mod ports;
 mod process;
-mod programs;
 mod rabbitmq;
 mod reaper;
 mod redis;
@@ -36,10 +34,8 @@ mod s3;
 mod service;
 pub mod shared;
 mod tls_files;
-mod wait;
 
 pub use containers::ContainerFiles;
-pub use corpus::{corpus, workspace};
 pub use folder::Folder;
 pub use gateway::Gateway;
 pub use http::http;
@@ -56,11 +52,14 @@ pub use pod_runner::PodRunner;
 pub use ports::free_port;
 pub use process::Process;
 pub use programs::{
-    SERVERS, cache_folder, find_programs, is_ci, kubernetes_version, report_skipped, report_unsuitable,
+    SERVERS, assert_level_has_servers, cache_folder, find_programs, is_ci, kubernetes_version, report_skipped,
+    report_unsuitable,
 };
 pub use rabbitmq::{QueueDepth, RabbitMq, TlsListener};
 pub use redis::{RedisCluster, RedisServer, SlotMove};
 pub use s3::S3;
 pub use service::{Service, binary};
+pub use testkit_base::{compare_speed, corpus, workspace};
+use testkit_base::{programs, wait};
 pub use tls_files::TlsFiles;
 pub use wait::{TIMED_OUT, until};

@@ -21,6 +21,8 @@ const LOG_INTERVAL: Duration = Duration::from_secs(1);
 const MAX_SILENCE: Duration = Duration::from_secs(30);
 /// The same before the node's first line, which takes a minute on a busy machine.
 const MAX_FIRST_SILENCE: Duration = Duration::from_secs(120);
+/// Pause between two searches for abandoned vhosts; about the time of one test.
+const SWEEP_INTERVAL: Duration = Duration::from_secs(10);
 /// Line in the log of a node that has waited for the tables of other nodes for 30 s. It waits ten times.
 const STILL_WAITING: &str = "Waiting for Mnesia tables for 30000 ms, 8 retries left";
 
@@ -135,6 +137,15 @@ impl RabbitMq {
     pub async fn delete_vhost(&self, name: &str) {
         let deleted = management::delete_vhost(&self.nodes[0].management, name).await;
         deleted.unwrap_or_else(|e| panic!("{e}"));
+    }
+
+    /// Keeps deleting the vhosts of processes that have ended. The idle queues of a whole run would take a third of a core.
+    pub(crate) async fn sweep_vhosts(&self) {
+        loop {
+            tokio::time::sleep(SWEEP_INTERVAL).await;
+            // The next sweep tries again.
+            let _ = management::delete_abandoned_vhosts(&self.nodes[0].management).await;
+        }
     }
 
     /// Returns the log of a node.

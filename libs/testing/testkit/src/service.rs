@@ -87,8 +87,13 @@ async fn check_ready(url: &str) -> Result<(), String> {
 /// # Panics
 /// If the binary is not built.
 pub fn binary(name: &str) -> PathBuf {
+    // With `PACKAGE`, any other program may be left from an earlier build.
+    let is_own = std::env::var("CARGO_PKG_NAME").is_ok_and(|package| package == name);
+    let is_current =
+        std::env::var("TESTKIT_PROGRAMS").map_or(true, |built| built.split(' ').any(|other| other == name));
+    assert!(is_own || is_current, "add `{name}` to `package.metadata.test-programs` in the Cargo.toml of this test");
     let test = std::env::current_exe().expect("a running test knows its file");
     // The test is target/<profile>/deps/it-1234 or target/<profile>/testkit.
     let built = test.ancestors().skip(1).take(2).map(|folder| folder.join(name)).find(|path| path.is_file());
-    built.unwrap_or_else(|| panic!("the binary `{name}` is not built (cargo build --workspace, as make test does)"))
+    built.unwrap_or_else(|| panic!("the binary `{name}` is not built (run make build)"))
 }

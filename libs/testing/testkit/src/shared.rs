@@ -1,6 +1,6 @@
 //! Servers that many tests share.
 //!
-//! [`RabbitMq::shared`](crate::RabbitMq::shared) and the like start one server per test binary. If the variables below
+//! [`RabbitMq::shared`](crate::RabbitMq::shared) and the like start one server per process. If the variables below
 //! are set, they use the running servers that these name, so that a whole test run starts each server once. `testkit
 //! COMMAND…` starts all of them, sets the variables and runs the command.
 
@@ -15,10 +15,12 @@ pub const S3: &str = "TESTKIT_S3";
 /// Port of a running MongoDB.
 pub const MONGO: &str = "TESTKIT_MONGO";
 /// Folder of a running Kubernetes cluster.
-pub const KUBERNETES: &str = "TESTKIT_KUBERNETES";
+pub const KUBERNETES: &str = "TESTKIT_KUBERNETES_FOLDER";
 
 /// Returns the parts of a variable's value; `None` if it is not set.
 pub(crate) fn read_list(variable: &str) -> Option<Vec<String>> {
+    // Starting a server does this too, and the clients of the tests rely on it.
+    tls::install_tls();
     let value = std::env::var(variable).ok().filter(|value| !value.is_empty())?;
     Some(value.split(',').map(str::to_owned).collect())
 }
@@ -34,6 +36,7 @@ pub async fn start_all() -> Vec<(&'static str, String)> {
     );
     let mut variables = Vec::new();
     if let Some(broker) = broker {
+        tokio::spawn(broker.sweep_vhosts());
         variables.push((AMQP, broker.authorities().join(",")));
         variables.push((AMQP_MANAGEMENT, broker.managements().join(",")));
     }

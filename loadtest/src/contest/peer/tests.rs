@@ -29,6 +29,7 @@ async fn post(peer: &Peer, vote: &'static str) -> u16 {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn every_peer_refuses_the_same_votes_and_queues_all_others() {
     let Some(rabbit) = RabbitMq::shared().await else { return };
     let amqp = rabbit.create_vhost(VHOST).await;

@@ -36,6 +36,7 @@ macro_rules! suite {
         mod real {
             $(mod $module { $(
                 #[tokio::test(flavor = "multi_thread")]
+                #[ignore = "servers"]
                 async fn $case() {
                     let Some(world) = crate::world::World::real().await else { return };
                     crate::$module::$case(world).await;

@@ -75,7 +75,7 @@ fn read_usage(pid: u32) -> Usage {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: make test-long runs it"]
+#[ignore = "long"]
 async fn a_thousand_rules_need_a_tenth_of_a_core_and_100_mb() {
     let Some(cluster) = Kubernetes::start(KubernetesOptions::api_server_only()).await else { return };
     create_deployments(&cluster).await;
@@ -105,5 +105,6 @@ async fn a_thousand_rules_need_a_tenth_of_a_core_and_100_mb() {
     let (share, memory) = ((after.cpu_seconds - before.cpu_seconds) / PERIOD.as_secs_f64(), after.memory_kib);
     println!("{RULES} rules: {share:.3} cores, {} MiB, {asked} requests for metrics", memory / 1024);
     assert!(asked <= 3 * QUERIES, "equal queries are asked once per interval: {asked} requests");
-    assert!(share < MAX_CPU && memory < MAX_MEMORY_KIB, "{share:.3} cores and {memory} KiB");
+    testkit::compare_speed("CPU time for two intervals", PERIOD.mul_f64(share), PERIOD.mul_f64(MAX_CPU));
+    assert!(memory < MAX_MEMORY_KIB, "{memory} KiB");
 }

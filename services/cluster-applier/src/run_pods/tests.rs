@@ -6,7 +6,7 @@ use super::*;
 const MARK: &str = "7-3-1-0-99      ";
 
 fn create_spec(start: u64) -> RunSpec {
-    let run = CommandRun::new("fit".parse().unwrap(), "lab/fit:1".into());
+    let run = CommandRun { name: "fit".parse().unwrap(), image: "lab/fit:1".into(), options: Default::default() };
     RunSpec { run, start, max_bytes: 1, earlier_task: None, larger_memories: vec![], has_packages: false }
 }
 

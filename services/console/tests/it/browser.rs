@@ -10,6 +10,7 @@ use crate::api::{ID, start, start_changing};
 
 /// Returns the browser; `None`, with a message, if it is not installed. In CI it is required.
 pub fn chromium() -> Option<&'static Path> {
+    testkit::assert_level_has_servers();
     let found = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
     let found = found.into_iter().map(Path::new).find(|path| path.exists());
     if found.is_none() {
@@ -37,6 +38,7 @@ fn complaints(output: &Output) -> Vec<String> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_browser_shows_the_task_without_errors() {
     let Some(browser) = chromium() else { return };
     let (page, _) = start().await;
@@ -55,6 +57,7 @@ async fn a_browser_shows_the_task_without_errors() {
 /// Repeated until the page shows the change: the browser dumps the page when its virtual time is over, which does not
 /// wait for events. On a busy machine that may be before the first event.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn the_page_of_a_task_uses_events_and_does_not_poll() {
     let Some(browser) = chromium() else { return };
     let followed = testkit::until("the page shows the change", Duration::from_secs(120), || async {
@@ -71,7 +74,7 @@ async fn the_page_of_a_task_uses_events_and_does_not_poll() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes screenshots: set MAREA_SCREENSHOTS to a folder, and add --ignored"]
+#[ignore = "takes screenshots: set MAREA_SCREENSHOTS to a folder, and add --ignored screenshots_"]
 async fn screenshots_are_taken_on_request() {
     let folder = PathBuf::from(std::env::var_os("MAREA_SCREENSHOTS").expect("MAREA_SCREENSHOTS names a folder"));
     let Some(browser) = chromium() else { return };

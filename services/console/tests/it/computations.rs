@@ -280,6 +280,7 @@ async fn the_page_of_a_computation_explains_a_missing_result() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_browser_shows_the_form_and_the_picture_on_a_desktop_and_a_phone() {
     let Some(mut browser) = Browser::start().await else { return };
     let page = start_with_result("result.png", "image/png", STANDARD.decode(PICTURE).expect("base64")).await;

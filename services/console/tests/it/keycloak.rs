@@ -163,7 +163,7 @@ async fn check_browser(marea: &Installation, browser: &mut Browser) {
 }
 
 #[tokio::test]
-#[ignore = "long: make test-long runs it"]
+#[ignore = "long"]
 async fn people_log_in_see_their_tenant_and_lose_access_when_the_provider_removes_them() {
     let (Some(marea), Some(mut browser)) = (Installation::start().await, Browser::start().await) else { return };
     check_command_line(&marea).await;

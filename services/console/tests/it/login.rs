@@ -105,6 +105,7 @@ async fn error_pages_offer_to_sign_out() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn an_open_page_sends_no_further_requests_while_it_reloads_for_a_login() {
     let Some(mut browser) = Browser::start().await else { return };
     let (has_expired, updates) = (Arc::new(AtomicBool::new(false)), Arc::new(AtomicUsize::new(0)));
@@ -136,6 +137,7 @@ async fn an_open_page_sends_no_further_requests_while_it_reloads_for_a_login() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_link_on_another_site_leads_to_the_page_without_a_new_login() {
     let Some(mut browser) = Browser::start().await else { return };
     let (page, _) = start().await;

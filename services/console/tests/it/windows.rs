@@ -43,6 +43,7 @@ async fn check_page(browser: &mut Browser, address: &str, (window, width): (&str
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn the_board_shows_a_rollout_of_sixty_services_and_its_end() {
     let Some(mut browser) = Browser::start().await else { return };
     let shop = Shop::start().await;
@@ -62,6 +63,7 @@ async fn the_board_shows_a_rollout_of_sixty_services_and_its_end() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn the_board_has_a_whole_frame_and_a_readable_example_of_a_search() {
     let Some(mut browser) = Browser::start().await else { return };
     let shop = Shop::start().await;
@@ -74,6 +76,7 @@ async fn the_board_has_a_whole_frame_and_a_readable_example_of_a_search() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn the_page_of_a_service_shows_its_workloads_and_its_history() {
     let Some(mut browser) = Browser::start().await else { return };
     let shop = Shop::start().await;
@@ -89,6 +92,7 @@ async fn the_page_of_a_service_shows_its_workloads_and_its_history() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn the_overview_names_what_needs_attention() {
     let Some(mut browser) = Browser::start().await else { return };
     let shop = Shop::start().await;
@@ -107,6 +111,7 @@ async fn the_overview_names_what_needs_attention() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn the_page_of_a_task_names_its_broken_image_before_anything_else() {
     let Some(mut browser) = Browser::start().await else { return };
     let shop = Shop::start().await;
@@ -125,6 +130,7 @@ async fn the_page_of_a_task_names_its_broken_image_before_anything_else() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn the_decisions_of_a_scaling_rule_fit_on_a_phone() {
     let Some(mut browser) = Browser::start().await else { return };
     let (page, _) = start().await;
@@ -137,6 +143,7 @@ async fn the_decisions_of_a_scaling_rule_fit_on_a_phone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn pages_are_visible_at_once() {
     let Some(mut browser) = Browser::start().await else { return };
     let shop = Shop::start().await;

@@ -64,15 +64,15 @@ impl EntrypointService {
     ) -> Result<Vec<SourceFile>, HttpError> {
         let SentRun { mut run, files: attached, secrets } = sent;
         let Place { tenant, last, is_dry_run, .. } = place;
-        if run.upload.is_some() && !attached.is_empty() {
+        if run.options.upload.is_some() && !attached.is_empty() {
             let problem = Problem::error("upload", "expected either an upload or files in the request");
             return Err(invalid_computation(vec![problem.at("upload")]));
         }
         let default = Workers::new(1, DEFAULT_MAX_WORKERS.min(tenant.max_replicas).max(1)).expect("it is at least 1");
-        let workers = *run.workers.get_or_insert(default);
+        let workers = *run.options.workers.get_or_insert(default);
         let task = last.map(|(key, _)| key.id);
         let (upload, parts) = list_attached(&attached);
-        let known = match run.upload.as_deref().filter(|id| computation::is_digest(id)) {
+        let known = match run.options.upload.as_deref().filter(|id| computation::is_digest(id)) {
             Some(id) => Some(self.read_upload(tenant, id, task).await?),
             None => None,
         };
@@ -87,7 +87,7 @@ impl EntrypointService {
         if !problems.is_empty() {
             return Err(invalid_computation(problems));
         }
-        let earlier_task = self.find_earlier_run(run.from.as_deref(), tenant).await?;
+        let earlier_task = self.find_earlier_run(run.options.from.as_ref().map(pieces::Parsed::text), tenant).await?;
         let state = match known {
             Some(state) => state,
             None if is_dry_run => UploadState {
@@ -100,7 +100,7 @@ impl EntrypointService {
             None => self.store_attached(tenant, &upload, parts, task).await?,
         };
         self.check_runnable(&state, is_dry_run)?;
-        run.upload = Some(state.id);
+        run.options.upload = Some(state.id);
         let earlier = last.and_then(|(_, files)| read_run_spec(files));
         let is_unchanged = earlier.as_ref().is_some_and(|earlier| earlier.run == run && run.is_repeatable());
         if let Some((key, files)) = last.filter(|_| is_unchanged)

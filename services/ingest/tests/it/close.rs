@@ -86,6 +86,7 @@ async fn a_stream_continues_under_the_next_revision(environment: Environment) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn a_process_paused_during_the_close_accepts_no_late_ballots() {
     let (Some(broker), Some(redis)) = (testkit::RabbitMq::shared().await, testkit::RedisCluster::shared().await) else {
         return;

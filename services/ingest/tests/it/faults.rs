@@ -93,6 +93,7 @@ async fn wait_for_refusal(responses: &Responses) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn a_paused_broker_is_reported_at_once_and_no_ballot_is_lost() {
     let Some(broker) = testkit::RabbitMq::start(1).await else { return };
     let harness = start_harness(&broker).await;
@@ -112,6 +113,7 @@ async fn a_paused_broker_is_reported_at_once_and_no_ballot_is_lost() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn no_ballot_is_lost_when_a_node_dies_or_the_quorum_is_lost() {
     let Some(broker) = testkit::RabbitMq::start(3).await else { return };
     let harness = start_harness(&broker).await;
@@ -171,12 +173,8 @@ async fn cast_on_connection(address: String, is_over: Arc<AtomicBool>, counts: A
     }
 }
 
-/// Locked by tests with 10,000 clients. Each client is an open file, and a process may often have only 20,000.
-static CLIENTS: tokio::sync::Mutex<()> = tokio::sync::Mutex::const_new(());
-
 /// Stops and restarts a broker under the load of 10,000 clients.
 async fn stop_under_load(stop: fn(&testkit::RabbitMq), restart: fn(&testkit::RabbitMq)) {
-    let _lock = CLIENTS.lock().await;
     let Some(broker) = testkit::RabbitMq::start(1).await else { return };
     let Some(redis) = testkit::RedisCluster::shared().await else { return };
     let blobs = tempfile::tempdir().unwrap();
@@ -226,12 +224,13 @@ async fn stop_under_load(stop: fn(&testkit::RabbitMq), restart: fn(&testkit::Rab
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "long: make test-long runs it"]
+#[ignore = "long"]
 async fn ten_thousand_clients_are_refused_in_bounded_memory_while_the_broker_is_paused() {
     stop_under_load(|broker| broker.pause(0), |broker| broker.resume(0)).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn ten_thousand_clients_are_refused_in_bounded_memory_while_the_broker_is_down() {
     stop_under_load(|broker| broker.kill(0), |broker| broker.restart(0)).await;
 }

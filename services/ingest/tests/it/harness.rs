@@ -123,6 +123,7 @@ macro_rules! on_both {
         )+ }
         mod real { $(
             #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+            #[ignore = "servers"]
             async fn $name() {
                 use $crate::harness::{Environment, Kind};
                 if let Some(environment) = Environment::new(Kind::Real, stringify!($name)).await {

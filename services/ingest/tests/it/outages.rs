@@ -184,16 +184,19 @@ async fn check_votes_in_outage(name: &str, stop: fn(&S3), restart: impl AsyncFnO
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn votes_are_accepted_while_object_storage_is_paused() {
     check_votes_in_outage("ingest-silent-store", S3::pause, async |s3| s3.resume()).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn votes_are_accepted_while_object_storage_is_down() {
     check_votes_in_outage("ingest-stopped-store", S3::kill, S3::restart).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn a_process_paused_during_the_close_accepts_no_late_ballots_although_object_storage_is_down() {
     let Some(deployment) = Deployment::start("ingest-paused-before-outage").await else { return };
     let ingest = deployment.start_ingest();
@@ -234,6 +237,7 @@ async fn a_process_paused_during_the_close_accepts_no_late_ballots_although_obje
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn a_damaged_command_for_one_contest_does_not_stop_the_others_after_a_pause() {
     let Some(deployment) = Deployment::start("ingest-damaged-gate").await else { return };
     let ingest = deployment.start_ingest();

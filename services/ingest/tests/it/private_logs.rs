@@ -116,6 +116,7 @@ async fn delete_queues_of_ballots(vhost: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn logs_and_traces_contain_no_ballots_or_voters() {
     const VHOST: &str = "private-logs";
     bootstrap::install_tls();

@@ -150,6 +150,7 @@ async fn a_bus_with_a_single_queue_gets_no_copies_for_other_queues() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn the_queues_exist_before_the_first_vote() {
     let Some(environment) = Environment::new(Kind::Real, "prepared").await else { return };
     let harness = environment.start_harness(HarnessOptions::default()).await;

@@ -193,6 +193,7 @@ async fn a_renamed_choice_wins_within_seconds() {
 }
 
 #[test]
+#[ignore = "servers"]
 fn the_address_for_phones_follows_the_laptop_into_another_network() {
     in_own_network(async || {
         let ip = |arguments: &str| assert!(Command::new("ip").args(arguments.split(' ')).status().unwrap().success());

@@ -73,6 +73,7 @@ fn files(corpus: &Path) -> Vec<CorpusFile> {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn on_a_real_api_server_each_file_is_applied_or_refused_with_a_reason() {
     let Some(corpus) = testkit::corpus() else { return };
     let Some(kube) = testkit::Kubernetes::start(testkit::KubernetesOptions::default()).await else { return };

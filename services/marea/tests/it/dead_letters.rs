@@ -46,6 +46,7 @@ fn a_limit_of_0_lists_all_messages_that_the_server_returns_at_once() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn many_dead_letters_are_dropped_at_once_and_a_missing_one_is_reported() {
     let Some(broker) = testkit::RabbitMq::shared().await else { return };
     let url = broker.create_vhost("marea-dead-letters").await;

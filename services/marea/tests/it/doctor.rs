@@ -66,6 +66,7 @@ fn run_doctors(gateways: &[Gateway]) -> Vec<Ran> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn an_outage_of_mongodb_is_found_behind_every_gateway() {
     let Some(mongo) = Mongo::start().await else { return };
     let dir = tempfile::tempdir().expect("a folder");

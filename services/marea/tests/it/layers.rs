@@ -1,8 +1,14 @@
 //! Dependencies between the groups of crates point one way.
 
-use std::{collections::BTreeMap, path::Path, process::Command};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    path::Path,
+    process::Command,
+};
 
 use serde_json::Value;
+
+use crate::program::ok;
 
 /// Each group in `libs`, with the other groups that it may use. All tests may also use `testing`.
 const GROUPS: [(&str, &[&str]); 9] = [
@@ -14,7 +20,7 @@ const GROUPS: [(&str, &[&str]); 9] = [
     ("computations", &["platform", "tasks"]),
     ("contests", &["platform", "tasks"]),
     ("suite", &["platform", "tasks", "versions", "scaling", "computations", "contests"]),
-    ("cli", &["platform", "tasks", "versions", "scaling", "computations", "contests", "suite", "services", "docs"]),
+    ("cli", &["platform", "tasks", "versions", "scaling", "computations", "contests", "suite"]),
 ];
 
 /// Returns the group of a path in the workspace: the folder in `libs`, or else the top folder.
@@ -39,10 +45,42 @@ fn no_library_uses_a_group_above_it() {
         for dependency in package["dependencies"].as_array().expect("a list") {
             let Some(used) = find_group(&dependency["path"]) else { continue };
             let is_for_tests = used == "testing" && dependency["kind"] == "dev";
-            let is_allowed = used == group || allowed.contains(&used) || is_for_tests;
+            // `marea scaling check` reads rules with the sources of the service.
+            let is_exception = package["name"] == "cli-platform" && dependency["name"] == "autoscaler";
+            let is_allowed = is_exception || used == group || allowed.contains(&used) || is_for_tests;
             assert!(is_allowed, "{} in `{group}` uses {} in `{used}`", package["name"], dependency["name"]);
             checked += 1;
         }
     }
     assert!(checked > 0, "found no dependencies");
+}
+
+/// Returns the crates that `cargo tree` lists for these arguments, each with its version, folder and features.
+fn list_crates(arguments: &str) -> BTreeSet<String> {
+    let mut cargo = Command::new(env!("CARGO"));
+    cargo.args(["tree", "--locked", "--prefix=none", "--format={p} {f}"]).args(arguments.split(' '));
+    let tree = ok(cargo.env("CARGO_TERM_COLOR", "never").output().expect("cargo runs").into());
+    tree.lines().filter(|line| !line.is_empty()).map(|line| line.trim_end_matches(" (*)").to_owned()).collect()
+}
+
+#[test]
+fn an_edit_of_the_engine_rebuilds_only_the_runner_and_the_command_line() {
+    let users = list_crates("--workspace --invert=piece-engine");
+    let services = testkit::workspace().join("services").display().to_string();
+    let names: Vec<_> =
+        users.iter().filter(|line| line.contains(&services)).filter_map(|line| line.split(' ').next()).collect();
+    assert_eq!(names, ["all-features", "cli-up", "marea", "marea-light", "runner"]);
+}
+
+#[test]
+fn the_light_program_is_built_without_schemas_and_servers() {
+    let crates = list_crates("--package=marea --no-default-features --edges=no-dev");
+    let has = |name: &str| crates.iter().any(|line| line.split(' ').next() == Some(name));
+    assert!(has("piece-engine") && !["utoipa", "axum", "kube"].into_iter().any(has), "{crates:#?}");
+}
+
+#[test]
+fn the_tests_of_one_package_share_the_build_of_the_workspace() {
+    let others = &list_crates("--package=all-features") - &list_crates("--workspace");
+    assert!(others.is_empty(), "add the features that these crates lack to services/all-features: {others:#?}");
 }

@@ -19,11 +19,9 @@ fn ephemeral() -> (tempfile::TempDir, Up) {
 }
 
 #[test]
+#[ignore = "servers"]
 fn schemathesis_finds_nothing() {
-    let program = testkit::cache_folder().join("bin/schemathesis");
-    if !program.is_file() {
-        return testkit::report_skipped("schemathesis is not installed (run libs/testing/testkit/servers/install.sh)");
-    }
+    let Some([program]) = testkit::find_programs(["schemathesis"]) else { return };
     let (dir, up) = ephemeral();
     let (_files, path) = folder("shop", POD);
     assert_eq!(up.run(&["apply", "-f", &path, "--wait"]).code, 0);

@@ -3,23 +3,13 @@
 use std::{
     io::Write as _,
     path::{Path, PathBuf},
-    process::{Child, Command, Output, Stdio},
+    process::{Child, Command, Stdio},
     time::{Duration, Instant},
 };
 
-/// Result of a run.
-pub struct Ran {
-    pub code: i32,
-    pub out: String,
-    pub err: String,
-}
+use testkit_base::user::prepare_kill;
 
-impl From<Output> for Ran {
-    fn from(output: Output) -> Self {
-        let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
-        Self { code: output.status.code().unwrap_or(-1), out: text(&output.stdout), err: text(&output.stderr) }
-    }
-}
+pub use testkit_base::user::{Ran, ok};
 
 /// Returns the state folder of tests that start no local runs.
 fn shared_state() -> PathBuf {
@@ -27,13 +17,9 @@ fn shared_state() -> PathBuf {
 }
 
 pub fn command(server: &str) -> Command {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_marea"));
-    for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("MAREA_")) {
-        command.env_remove(name);
-    }
+    let mut command = testkit_base::user::prepare_program(env!("CARGO_BIN_EXE_marea"), server);
     // Keeps the user's own runs out of the tests.
     command.env("XDG_STATE_HOME", shared_state());
-    command.env("MAREA_SERVER", server).stdin(Stdio::null());
     command
 }
 
@@ -80,6 +66,7 @@ impl Up {
         Self::spawn(command, base, &["--ephemeral"])
     }
 
+    #[expect(clippy::disallowed_methods, reason = "callers block; spinning would take a core from other tests")]
     fn spawn(mut command: Command, base: &Path, more: &[&str]) -> Self {
         let ready = base.with_extension(format!("ready-{}", std::process::id()));
         std::fs::remove_file(&ready).ok();
@@ -102,7 +89,7 @@ impl Up {
             }
             assert!(child.try_wait().expect("asked").is_none(), "it ended instead of being ready");
             assert!(Instant::now() < until, "not ready in time");
-            std::thread::yield_now();
+            std::thread::sleep(Duration::from_millis(5));
         };
         std::fs::remove_file(&ready).expect("it was there");
         Self { child, server, out }
@@ -143,7 +130,7 @@ impl Up {
     /// Sends SIGINT, and returns the exit code.
     pub fn interrupt(mut self) -> i32 {
         let pid = self.pid().to_string();
-        assert!(Command::new("kill").args(["-INT", &pid]).status().expect("sent").success());
+        assert!(prepare_kill().args(["-INT", &pid]).status().expect("sent").success());
         self.child.wait().expect("ended").code().unwrap_or(-1)
     }
 }
@@ -167,9 +154,3 @@ pub fn folder(name: &str, manifest: &str) -> (tempfile::TempDir, String) {
 }
 
 pub const CONFIG: &str = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: settings}\ndata: {a: \"1\"}\n";
-
-/// Returns the output of a command, which must have succeeded.
-pub fn ok(ran: Ran) -> String {
-    assert_eq!(ran.code, 0, "{}\n{}", ran.out, ran.err);
-    ran.out
-}

@@ -25,6 +25,7 @@ use crate::program::{Ran, command};
 const PATIENCE: Duration = Duration::from_secs(300);
 
 #[test]
+#[ignore = "servers"]
 fn plain_commands_run_in_stock_images() {
     in_own_network(async || {
         let installation = NodeInstallation::start().await?;
@@ -41,6 +42,7 @@ fn plain_commands_run_in_stock_images() {
 }
 
 #[test]
+#[ignore = "servers"]
 fn each_piece_counts_once_whatever_is_killed() {
     in_own_network(async || {
         let installation = NodeInstallation::start().await?;
@@ -54,7 +56,7 @@ fn each_piece_counts_once_whatever_is_killed() {
 }
 
 #[test]
-#[ignore = "long: make test-long runs it"]
+#[ignore = "long"]
 fn heavy_work_gives_the_local_bytes_despite_killed_workers() {
     in_own_network(async || {
         let installation = NodeInstallation::start().await?;
@@ -66,6 +68,7 @@ fn heavy_work_gives_the_local_bytes_despite_killed_workers() {
 }
 
 #[test]
+#[ignore = "servers"]
 fn failing_containers_are_never_healthy_and_name_their_cause() {
     in_own_network(async || {
         let installation = NodeInstallation::start().await?;
@@ -75,7 +78,7 @@ fn failing_containers_are_never_healthy_and_name_their_cause() {
 }
 
 #[test]
-#[ignore = "long: make test-long runs it"]
+#[ignore = "long"]
 fn one_run_has_a_bucket_packages_a_secret_a_private_image_large_pieces_and_a_stop() {
     in_own_network(async || {
         let index = real_programs::PackageIndex::start().await;
@@ -90,7 +93,7 @@ fn one_run_has_a_bucket_packages_a_secret_a_private_image_large_pieces_and_a_sto
 }
 
 #[test]
-#[ignore = "long: make test-long runs it"]
+#[ignore = "long"]
 fn pieces_beyond_a_limit_fail_soon_with_their_cause() {
     in_own_network(async || {
         let options = InstallationOptions { has_default_times: true, storage_size: Some("64m"), ..Default::default() };
@@ -106,7 +109,7 @@ fn pieces_beyond_a_limit_fail_soon_with_their_cause() {
 }
 
 #[test]
-#[ignore = "long: make test-long runs it"]
+#[ignore = "long"]
 fn a_run_outlives_the_loss_of_a_node() {
     in_own_network(async || {
         let options = InstallationOptions { has_default_times: true, ..Default::default() };
@@ -116,7 +119,7 @@ fn a_run_outlives_the_loss_of_a_node() {
 }
 
 #[test]
-#[ignore = "long: make test-long runs it"]
+#[ignore = "long"]
 fn evictions_from_a_small_node_count() {
     in_own_network(async || {
         let installation = NodeInstallation::start().await?;

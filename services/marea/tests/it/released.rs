@@ -4,11 +4,11 @@ use std::{
     collections::BTreeSet,
     fs,
     path::{Path, PathBuf},
-    process::Command,
     time::Duration,
 };
 
 use serde_json::Value;
+use testkit_base::released::{locate_version, unpack};
 
 use crate::{
     manual::http_api,
@@ -21,23 +21,18 @@ const ADMIN: &str = "mrt_0123456789ab_0123456789abcdef0123456789abcdef0123456789
 
 /// Version whose data has neither a computation nor reported versions.
 const FIRST_VERSION: &str = "d982ea0";
-/// Line that the list of `c98bb28` has wrong, and its correction: that version required a value, too.
-const CORRECTION: (&str, &str) = ("run --workers  flag", "run --workers  value");
+/// Lines that the released lists have wrong, each with what that version accepted.
+const CORRECTIONS: [(&str, &str); 4] = [
+    ("run --workers  flag", "run --workers  value"),
+    ("run --work  flag", "run --work  value"),
+    ("run --wait  flag", "run --wait -w flag"),
+    // The value is optional.
+    ("up --share  flag", "up --share  value"),
+];
 
 /// Returns one folder per released version.
 fn versions() -> Vec<PathBuf> {
-    ["d982ea0", "c98bb28", "2d3e3171"].map(locate_version).into()
-}
-
-/// Returns the folder with the data and the interfaces of a released version.
-pub fn locate_version(version: &str) -> PathBuf {
-    testkit::workspace().join("services/marea/tests/released").join(version)
-}
-
-/// Unpacks an archive of a released version.
-pub fn unpack(archive: &Path, folder: &Path) {
-    let unpacked = Command::new("tar").arg("-xzf").arg(archive).arg("-C").arg(folder).status().expect("tar runs");
-    assert!(unpacked.success(), "{}", archive.display());
+    ["d982ea0", "c98bb28", "2d3e3171", "7afdc0a7"].map(locate_version).into()
 }
 
 /// A released data folder, opened by this version.
@@ -115,14 +110,29 @@ async fn check_computation_and_versions(opened: &Opened) {
 
 #[tokio::test]
 async fn the_scores_and_codes_of_a_released_audience_stay_valid() {
+    check_audience("2d3e3171").await;
+    check_audience("7afdc0a7").await;
+}
+
+async fn check_audience(version: &str) {
     let folder = tempfile::tempdir().expect("a folder");
-    unpack(&locate_version("2d3e3171").join("runs-and-audience.tar.gz"), folder.path());
+    unpack(&locate_version(version).join("runs-and-audience.tar.gz"), folder.path());
     let up = Up::start(&folder.path().join("data"), &[]);
     let standings = ok(command(&up.server).args(["contest", "standings", "gala"]).output().expect("started").into());
     assert!(standings.contains("Ceiba") && standings.contains("8.5"), "{standings}");
     let codes = read(&folder.path().join("codes.csv"));
     let code = codes.lines().nth(2).and_then(|line| line.split(',').nth(1)).expect("a second code");
-    let page = testkit::http().get(format!("{}/vote/gala?code={code}", up.server)).send().await.expect("it runs");
+    tls::install_tls();
+    let browser =
+        reqwest::Client::builder().no_proxy().redirect(reqwest::redirect::Policy::none()).build().expect("a client");
+    let mut page = browser.get(format!("{}/vote/gala?code={code}", up.server)).send().await.expect("it runs");
+    // In a contest with corrections, a code leads to the judge's sheet.
+    if let Some(sheet) = page.headers().get("location") {
+        let cookies = page.headers().get_all("set-cookie").iter();
+        let cookies: Vec<_> = cookies.filter_map(|cookie| cookie.to_str().ok()?.split(';').next()).collect();
+        let request = browser.get(format!("{}{}", up.server, sheet.to_str().expect("a path")));
+        page = request.header("cookie", cookies.join("; ")).send().await.expect("it runs");
+    }
     assert!(page.status().is_success() && page.text().await.expect("text").contains("Quetzal"));
 }
 
@@ -132,8 +142,15 @@ fn read(path: &Path) -> String {
 
 /// Checks that a list of names that must keep working contains all names of a released version.
 fn check_pinned(list: &str, version: &Path, released: &BTreeSet<String>) {
-    let pinned = read(&testkit::workspace().join("services/marea/tests/interfaces").join(list));
-    let pinned: BTreeSet<&str> = pinned.lines().collect();
+    let folder = testkit::workspace().join("services/marea/tests/interfaces");
+    let mut pinned: BTreeSet<String> = read(&folder.join(list)).lines().map(str::to_owned).collect();
+    if list == "settings.txt" {
+        // The settings of `7afdc0a7` include the options of `up`, which are pinned with the command line.
+        let options = read(&folder.join("command-line.txt"));
+        pinned.extend(
+            options.lines().filter_map(|line| Some(format!("up --{}", line.strip_prefix("up --")?.split(' ').next()?))),
+        );
+    }
     let missing = released.iter().filter(|name| !pinned.contains(name.as_str())).collect::<Vec<_>>();
     assert!(missing.is_empty(), "{}: {list} lacks {missing:#?}", version.display());
 }
@@ -144,8 +161,10 @@ fn options_settings_metrics_and_routes_of_released_versions_are_pinned() {
         for (released, list) in
             [("cli.txt", "command-line.txt"), ("settings.txt", "settings.txt"), ("metrics.txt", "metrics.txt")]
         {
-            let released =
-                read(&version.join(released)).replace(CORRECTION.0, CORRECTION.1).lines().map(str::to_owned).collect();
+            let text = CORRECTIONS
+                .iter()
+                .fold(read(&version.join(released)), |text, (wrong, right)| text.replace(wrong, right));
+            let released = text.lines().map(str::to_owned).collect();
             check_pinned(list, &version, &released);
         }
         let released = list_declarations(&read(&version.join("proto/ingest.proto")));

@@ -39,7 +39,7 @@ const MAX_KILLS: usize = 10;
 const TIMEOUT: Duration = Duration::from_secs(240);
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: make test-long runs it"]
+#[ignore = "long"]
 async fn a_computation_survives_killed_workers_follows_its_queue_sees_no_other_task_and_leaves_nothing() {
     let Some((line, pods)) = start().await else { return };
     let folder = Folder::new("run");

@@ -3,12 +3,13 @@
 use std::{
     io::{BufRead as _, BufReader},
     net::TcpListener,
-    process::{Child, Command, Stdio},
+    process::{Child, Stdio},
     sync::mpsc::{self, Receiver},
     time::{Duration, Instant},
 };
 
 use testkit::{Mongo, RabbitMq, RedisCluster, Service};
+use testkit_base::user::prepare_kill;
 
 use crate::program::command;
 
@@ -49,7 +50,7 @@ impl StartingUp {
     /// Sends a signal. Returns the exit code and the log.
     fn stop(mut self, signal: &str) -> (Option<i32>, String) {
         let began = Instant::now();
-        let kill = Command::new("kill").args([signal, &self.child.id().to_string()]).status().expect("kill runs");
+        let kill = prepare_kill().args([signal, &self.child.id().to_string()]).status().expect("kill runs");
         assert!(kill.success());
         let (code, log) = self.end();
         assert!(began.elapsed() < STOP_TIMEOUT, "{signal}: it ended after {:?}: {log}", began.elapsed());
@@ -148,6 +149,7 @@ async fn start_refused(flag: &'static str, url: String) -> String {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_server_s_refusal_is_reported_in_its_own_words() {
     if let Some(mongo) = Mongo::shared().await {
         let address = format!("127.0.0.1:{}", mongo.port());

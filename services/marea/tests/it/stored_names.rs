@@ -21,6 +21,7 @@ use self::installation::Installation;
 const INTERFACES: &str = "services/marea/tests/interfaces";
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn stored_and_sent_names_keep_working() {
     let otlp = Otlp::start().await;
     let contest = ("the-contest", scenario::CONTEST);
@@ -54,7 +55,7 @@ fn collect_log_targets(names: &mut BTreeSet<String>) {
             let Ok(manifest) = fs::read_to_string(manifest) else { continue };
             let package = manifest.lines().find_map(|line| line.strip_prefix("name = ")).expect("a package");
             let target = package.trim_matches('"').replace('-', "_");
-            if !target.starts_with("testkit") {
+            if !target.starts_with("testkit") && !["all_features", "marea_light"].contains(&target.as_str()) {
                 names.insert(format!("log target {target}"));
             }
         }

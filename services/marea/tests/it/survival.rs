@@ -42,6 +42,7 @@ fn a_kill_loses_nothing_and_a_reset_keeps_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_start_with_other_stores_warns_about_unused_data_in_the_folder() {
     let dir = tempfile::tempdir().expect("a folder");
     let data = dir.path().join("data");

@@ -1,8 +1,10 @@
 use std::{
     io::{BufRead as _, BufReader},
-    process::{Command, Stdio},
+    process::Stdio,
     time::Duration,
 };
+
+use testkit_base::user::prepare_kill;
 
 use crate::program::{CONFIG, Ran, Up, command, folder, marea, ok};
 
@@ -238,7 +240,7 @@ fn a_process_can_be_stopped_before_it_is_ready() {
     let mut up = up.args(arguments).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().expect("started");
     let mut output = BufReader::new(up.stderr.take().expect("piped")).lines().map_while(Result::ok);
     assert!(output.by_ref().any(|line| line.contains("no connection to the broker")), "it ended by itself");
-    let sent = Command::new("kill").arg(up.id().to_string()).status().expect("kill runs");
+    let sent = prepare_kill().arg(up.id().to_string()).status().expect("kill runs");
     assert!(sent.success());
     let rest: Vec<String> = output.collect();
     assert!(up.wait().expect("it ends").success(), "{rest:#?}");

@@ -21,6 +21,7 @@ async fn get(up: &Up, path: &str) -> (u16, Value) {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn up_takes_votes_while_redis_and_object_storage_are_down_and_counts_them_afterwards() {
     let (Some(redis), Some(s3)) = (RedisCluster::start().await, S3::start().await) else { return };
     let dir = tempfile::tempdir().expect("a folder");
@@ -68,6 +69,7 @@ async fn up_takes_votes_while_redis_and_object_storage_are_down_and_counts_them_
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn up_ends_soon_while_redis_is_down_and_counts_the_votes_at_the_next_start() {
     let Some(redis) = RedisCluster::start().await else { return };
     let dir = tempfile::tempdir().expect("a folder");

@@ -4,8 +4,9 @@ use std::collections::{BTreeMap, VecDeque, btree_map::Entry};
 
 use anyhow::Result;
 use computation::Workers;
+use piece_engine::{Batcher, Tracker};
 use piece_store::{CHUNK_PIECES, MAX_CHUNK_NAME_BYTES, RunState, count_name_bytes, refuse_names};
-use pieces::{BatchPlace, Batcher, ListedPiece, Record, Step, Tracker, plan::EditionId, results::PieceState};
+use pieces::{BatchPlace, ListedPiece, Record, Step, plan::EditionId, results::PieceState};
 
 use crate::task::Task;
 
@@ -59,7 +60,7 @@ impl<'t> Backlog<'t> {
         let run = task.spec.run.describe(None);
         let mut batcher = Batcher::new(&run, &run.check_commands(&state.kind)?);
         if run.work.is_resident() {
-            let workers = task.spec.run.workers.map_or(1, Workers::max);
+            let workers = task.spec.run.options.workers.map_or(1, Workers::max);
             let size = tracker.status.count_unfinished() / workers / MIN_MESSAGES_PER_WORKER;
             batcher = batcher.with_size(size.clamp(1, MAX_MESSAGE_PIECES));
         }

@@ -7,8 +7,9 @@ use std::{
 
 use anyhow::Result;
 use computation::Workers;
+use piece_engine::MAX_REPORTED_RUNNING;
 use piece_store::Heartbeat;
-use pieces::{MAX_REPORTED_RUNNING, RunningPiece, Step};
+use pieces::{RunningPiece, Step};
 use tokio::time::Instant;
 
 use crate::{
@@ -182,7 +183,7 @@ impl<'t, B: Broker> Dispatcher<'t, B> {
     pub async fn ask_for_workers(&mut self) {
         let mut counts = vec![0; self.task.spec.count_sizes().into()];
         self.sizes.values().for_each(|size| counts[usize::from(*size)] += 1);
-        let mut left = self.task.spec.run.workers.map_or(1, Workers::max);
+        let mut left = self.task.spec.run.options.workers.map_or(1, Workers::max);
         for count in &mut counts {
             *count = left.max(1).min(*count);
             left = left.saturating_sub(*count);

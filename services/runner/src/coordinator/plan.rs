@@ -8,14 +8,19 @@ use std::{
 
 use anyhow::Result;
 use computation::{FileRole, FileUpload, MAX_CLUSTER_PIECES, UploadedFiles};
+use piece_engine::{
+    Tracker,
+    planner::{Planner, find_joined},
+    sources::{list_chunks, list_earlier, list_lines, list_rows},
+};
 use piece_store::{CHUNK_PIECES, MAX_CHUNK_VALUE_BYTES, RunState, UploadError, count_name_bytes};
-use pieces::format::format_bytes;
 use pieces::{
     Bundles as _, Extent, JournalIndex, Phase, Piece, PieceId, PieceInput, PieceKind, PieceList, Record,
-    RunDescription, Source, Step, Tracker, open_whole,
-    plan::{Planner, find_joined},
+    RunDescription, Source, Step,
+    format::format_bytes,
+    open_whole,
     results::{PieceState, copy_extent},
-    sources::{ChunkRules, Separator, check_earlier_run, list_chunks, list_earlier, list_lines, list_rows},
+    sources::{ChunkRules, Separator, check_earlier_run},
 };
 use tokio::task::spawn_blocking;
 
@@ -60,8 +65,8 @@ impl<B: Broker> Coordinator<'_, B> {
         let basis = files.sign(&run, &commands, &list.kind, &spec.run);
         let journal = JournalIndex::read(store.copy_records(earlier.as_ref()).await?)?;
         let history = earlier.map(|earlier| earlier.history).unwrap_or_default();
-        let mut planner = Planner::new(history, &journal.list_editions(), &basis, run.reuse, spec.start)
-            .with_ok_exits(run.attempts.ok_exits);
+        let mut planner = Planner::new(history, &journal.list_editions(), &basis, run.options.reuse(), spec.start)
+            .with_ok_exits(run.options.attempts().ok_exits);
         let mut state =
             RunState::new(spec.start, planner.history().clone(), planner.edition(), list.kind.clone(), list.count());
         let mut reused = Tracker::new(&run.name, String::new(), spec.start);
@@ -87,13 +92,13 @@ impl<B: Broker> Coordinator<'_, B> {
             }
         }
         state.notes = [list.notes, planner.finish(commands.uses_index()).1].concat();
-        if reused.status.done > 0 && !spec.run.mount.is_empty() {
+        if reused.status.done > 0 && !spec.run.options.mount.is_empty() {
             state
                 .notes
                 .push("Marea does not follow the files of --mount; if they have changed, add --again".to_owned());
         }
         state.join_stamp = files.sign_join(&run);
-        if run.join.is_some() && reused.status.count_unfinished() == 0 {
+        if run.options.join.is_some() && reused.status.count_unfinished() == 0 {
             let joined = find_joined(journal.find_all(PieceId::JOIN)?, reused.stamp_join(state.join_stamp), |_| vec![]);
             state.joined = joined.map(|record| Record { edition: state.edition, ..record });
             used.add(state.joined.as_ref());
@@ -150,7 +155,7 @@ impl<B: Broker> Coordinator<'_, B> {
             Source::Earlier(name) => self.read_earlier_run(name.clone()).await?,
             Source::Objects(address) => {
                 let bucket = self.task.open_bucket(address)?;
-                let save = self.task.spec.run.save.as_deref().and_then(|address| address.parse().ok());
+                let save = self.task.spec.run.options.save.as_deref().and_then(|address| address.parse().ok());
                 spawn_blocking(move || bucket.list_pieces(save.as_ref())).await??
             }
             Source::Range(range) => range.list(MAX_CLUSTER_PIECES)?,

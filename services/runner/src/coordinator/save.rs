@@ -14,13 +14,13 @@ impl<B: Broker> Coordinator<'_, B> {
     pub(super) async fn save_files(&mut self, state: RunState) -> Result<()> {
         let run = &self.task.spec.run;
         let status = &mut self.tracker.status;
-        let address = run.save.as_deref().and_then(|address| address.parse::<BucketAddress>().ok());
+        let address = run.options.save.as_deref().and_then(|address| address.parse::<BucketAddress>().ok());
         let Some(address) = address.filter(|_| status.file_count > 0 && status.phase != Phase::Interrupted) else {
             return Ok(());
         };
         let bucket = self.task.open_bucket(&address);
         let data = self.task.store.open_data(Some(state));
-        let saver = bucket.map(|bucket| BucketSaver::new(bucket, run.name.as_str(), run.overwrite));
+        let saver = bucket.map(|bucket| BucketSaver::new(bucket, run.name.as_str(), run.options.overwrite));
         let save = move || saver.and_then(|mut saver| save_files(&data, &mut saver).and_then(|()| saver.finish()));
         let await_stop = async {
             while !self.task.store.is_stop_requested(self.task.spec.start).await.unwrap_or_default() {

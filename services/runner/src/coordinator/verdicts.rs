@@ -43,7 +43,8 @@ impl Deaths {
     /// Returns true if a piece has died where no more memory is to be had. A death without a known cause counts only if
     /// there are more than one restart of all workers would explain.
     pub fn has_died_at_top(&self, spec: &RunSpec, index: u32) -> bool {
-        let is_frequent = || self.0.values().flatten().count() > spec.run.workers.map_or(1, Workers::max) as usize;
+        let is_frequent =
+            || self.0.values().flatten().count() > spec.run.options.workers.map_or(1, Workers::max) as usize;
         let is_at_top = |death: &Death| {
             let is_memory = match death.cause {
                 DeathCause::Memory | DeathCause::NodeMemory => true,
@@ -61,7 +62,7 @@ impl Deaths {
         let count = |causes: &[DeathCause]| deaths().filter(|death| causes.contains(&death.cause)).count();
         let fail = |ending| Verdict::Fail(ending, deaths().count() as u32);
         if count(&[DeathCause::Disk]) >= MAX_DISK_DEATHS {
-            let limit = spec.run.disk.as_deref().unwrap_or("the limit of the tenant");
+            let limit = spec.run.options.disk.as_deref().unwrap_or("the limit of the tenant");
             return fail(Ending::Other(format!("out of disk space: it exceeded {limit}; raise --disk")));
         } else if count(&[DeathCause::Disk, DeathCause::NodeDisk]) >= MAX_DEATHS {
             let reason =
@@ -73,8 +74,13 @@ impl Deaths {
         let size = needed.max().unwrap_or_default().min(spec.count_sizes() - 1);
         let causes = deaths().filter(|death| death.mark.size == size).map(|death| death.cause);
         let causes: Vec<DeathCause> = causes.filter(|cause| *cause <= DeathCause::NodeMemory).collect();
-        let limit =
-            spec.run.memory.as_ref().and(spec.find_memory(size)).filter(|_| causes.contains(&DeathCause::Memory));
+        let limit = spec
+            .run
+            .options
+            .memory
+            .as_ref()
+            .and(spec.find_memory(size))
+            .filter(|_| causes.contains(&DeathCause::Memory));
         let reason = match (limit, causes.iter().max()) {
             (Some(limit), _) => format!("out of memory: it exceeded {limit}"),
             _ if causes.len() < MAX_DEATHS => return Verdict::Run(size),
@@ -90,7 +96,7 @@ impl Deaths {
 fn asks_for_memory(spec: &RunSpec, death: &Death) -> bool {
     match death.cause {
         DeathCause::Memory | DeathCause::NodeMemory => true,
-        DeathCause::Killed => spec.run.memory.is_some(),
+        DeathCause::Killed => spec.run.options.memory.is_some(),
         DeathCause::Disk | DeathCause::NodeDisk => false,
     }
 }

@@ -9,7 +9,7 @@ use std::{
 use computation::{
     INDEX_VARIABLE, PROGRAM_FOLDER, RUNNER_FOLDER, SECRET_PREFIX, SERVER_VARIABLES, SIZE_VARIABLE, SPEC_VARIABLE,
 };
-use pieces::{packages::PythonEnvironment, share_threads};
+use piece_engine::{PythonEnvironment, share_threads};
 
 use crate::{install::restore_certificates, task::Task};
 
@@ -33,11 +33,12 @@ pub fn list_variables(task: &Task, home: PathBuf, working_folder: PathBuf) -> Ve
     variables.extend(restore_certificates());
     variables.extend([("HOME", home), ("PWD", working_folder)].map(|(name, path)| (name.into(), Some(path.into()))));
     // The image may have no entry for the user, without which Python's `getpass.getuser` fails.
-    let user = if run.user == Some(0) { "root" } else { "marea" };
+    let user = if run.options.user == Some(0) { "root" } else { "marea" };
     let unset = ["USER", "LOGNAME"].into_iter().filter(|name| env::var_os(name).is_none_or(|value| value.is_empty()));
     variables.extend(unset.map(|name| (name.into(), Some(user.into()))));
-    variables.extend(share_threads(run.count_cores(), |name| run.set.contains_key(name)));
-    let given = run.set.keys().chain(&run.secret);
+    let set = run.options.collect_variables();
+    variables.extend(share_threads(run.count_cores(), |name| set.contains_key(name)));
+    let given = set.keys().chain(&run.options.secret);
     variables.extend(given.map(|name| (name.into(), task.read_user_variable(name).map(Into::into))));
     if task.spec.has_packages {
         let path = task.read_user_variable("PATH").map(Into::into).or_else(|| env::var_os("PATH"));

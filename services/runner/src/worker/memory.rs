@@ -10,7 +10,8 @@ use std::{
     time::Duration,
 };
 
-use pieces::{Executor, MemoryLimit, format::format_bytes, remove_folder};
+use piece_engine::{Executor, MemoryLimit};
+use pieces::{format::format_bytes, remove_folder};
 
 /// Memory that stays free.
 const MARGIN_BYTES: u64 = 8 << 20;

@@ -12,11 +12,13 @@ use std::{
 use anyhow::{Context as _, Result};
 use buckets::Bucket;
 use computation::{FileRole, FileUpload, RUNNER_FOLDER, UploadFile, list_seen_paths};
+use piece_engine::{
+    Executor, Job, LiveLog, MemoryLimit as _, ObjectSource, Outcome, Pacer, PieceWorker, WorkContext, run_join,
+};
 use piece_store::UploadError;
 use pieces::{
-    BundleWriter, Bundles, Ending, Executor, Folders, IoContext as _, Job, ListedPiece, LiveLog, MemoryLimit as _,
-    ObjectSource, Outcome, Pacer, PieceCommands, PieceWorker, RawText, Record, RunDescription, Source, Step, Template,
-    WorkContext, remove_folder, results::run_join,
+    BundleWriter, Bundles, Ending, Folders, IoContext as _, ListedPiece, PieceCommands, RawText, Record,
+    RunDescription, Source, Step, Template, remove_folder,
 };
 use tokio::runtime::Handle;
 
@@ -81,7 +83,7 @@ impl Workspace {
         std::env::set_current_dir(&working_folder)?;
         let bundle = BundleWriter::create(&locate("outputs"), 0)?;
         clear_shared_memory();
-        let executor = Executor::new(list_variables(task, locate("home"), working_folder)).hiding(&run.secrets);
+        let executor = Executor::new(list_variables(task, locate("home"), working_folder)).hiding(&run.options.secret);
         let outputs = bundle.file().try_clone()?;
         let state = Mutex::new(WorkState { bundle, prepared: None, fetched: HashSet::new(), has_packages: false });
         let chunks = files.iter().find(|file| file.role == FileRole::Chunks);
@@ -92,7 +94,7 @@ impl Workspace {
         };
         // The coordinator reports a bucket that cannot be opened.
         let bucket = if let Source::Objects(address) = &run.source { task.open_bucket(address).ok() } else { None };
-        let limit = task.spec.run.memory.as_ref().and(task.spec.find_memory(task.size));
+        let limit = task.spec.run.options.memory.as_ref().and(task.spec.find_memory(task.size));
         Ok(Self {
             executor,
             memory: MemoryWatch::open(Path::new("/sys/fs/cgroup"), limit),
@@ -100,7 +102,7 @@ impl Workspace {
             outputs,
             live: Arc::default(),
             inputs,
-            pacer: run.rate.as_ref().map(|_| QueuePacer::new(task)),
+            pacer: run.options.rate.as_ref().map(|_| QueuePacer::new(task)),
             fault: Mutex::default(),
             task: task.clone(),
             run,
@@ -164,7 +166,7 @@ impl Workspace {
             Err(error) => error,
         };
         let Some(pieces::Error::Io { cause, .. }) = error.downcast_ref() else { return Err(error) };
-        match (cause.raw_os_error(), &self.task.spec.run.from) {
+        match (cause.raw_os_error(), &self.task.spec.run.options.from) {
             // Such as a full disk, which other workers may not have. Errors of the storage have no code of the system.
             (Some(_), _) if pieces.len() > 1 => Ok(Outcome::Halved(pieces.len().div_ceil(2))),
             (Some(_), _) => {
@@ -172,7 +174,7 @@ impl Workspace {
                 Ok(Outcome::Ended(vec![Record { ending, attempts: 1, ..Record::default() }]))
             }
             (None, Some(name)) if step != Step::Join => {
-                let message = format!("the results of the run `{name}` cannot be read: {cause}");
+                let message = format!("the results of the run `{}` cannot be read: {cause}", name.text());
                 Err(pieces::Error::invalid(message, "if it was deleted or started again, repeat this step").into())
             }
             (None, _) => Err(error),

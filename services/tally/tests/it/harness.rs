@@ -209,6 +209,7 @@ macro_rules! on_both {
         }
         mod real {
             $(#[tokio::test(flavor = "multi_thread")]
+            #[ignore = "servers"]
             async fn $name() {
                 let harness = $crate::harness::Harness::new($crate::harness::Kind::Real, $voters).await;
                 if let Some(harness) = harness {

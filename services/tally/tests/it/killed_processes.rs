@@ -58,6 +58,7 @@ async fn get_json(url: &str, contest: &str, what: &str) -> Result<Value, String>
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn ballots_count_once_although_processes_are_killed_and_paused() {
     let (Some(broker), Some(redis), Some(mongo)) =
         (testkit::RabbitMq::start(1).await, RedisCluster::shared().await, Mongo::start().await)

@@ -120,6 +120,7 @@ async fn a_lost_slot_is_rebuilt_although_it_has_new_counts(harness: Harness) {
 
 /// First all masters lose everything, then a fail-over loses what the replica did not have.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_cluster_that_lost_all_counters_is_restored_from_the_ledger() {
     let Some(cluster) = RedisCluster::start().await else { return };
     let database = Database::open_temporary().expect("a database");

@@ -112,6 +112,7 @@ async fn standings_are_not_settled_while_the_counters_lag_behind_the_ledger(harn
 /// Brokers do not report messages that consumers have, so each process reports its own. The embedded store has a
 /// single process.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn batches_of_other_processes_keep_a_contest_from_settling() {
     let Some(harness) = Harness::new(Kind::Real, "").await else { return };
     expect_counted(&harness.new_counter().count_batches(&[harness.batch(&[])]).await);

@@ -35,6 +35,7 @@ async fn start_setup(name: &str) -> Option<(BrokerHarness, String)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn two_processes_settle_within_seconds_and_keep_markers_out_of_the_ledger() {
     let Some((setup, url)) = start_setup("quiet").await else { return };
     let (one, two) = join(setup.start_process(&url), setup.start_process(&url)).await;
@@ -50,8 +51,7 @@ async fn two_processes_settle_within_seconds_and_keep_markers_out_of_the_ledger(
         assert!(setup.audit(&one).await.settled, "there are no new ballots");
     }
     let took = began.elapsed() / 5;
-    println!("a settled audit of two processes takes {took:?}");
-    assert!(took < Duration::from_secs(2), "{took:?}");
+    testkit::compare_speed("a settled audit of two processes", took, Duration::from_secs(2));
     let known = setup.harness.stores.ballots.list_contests().await.expect("an answer");
     assert_eq!(known.len(), 1, "markers stay out of the ledger: {known:?}");
     one.stop().await;
@@ -65,6 +65,7 @@ async fn two_processes_settle_within_seconds_and_keep_markers_out_of_the_ledger(
 const PREFETCH: usize = VOTES.prefetch as usize;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn batches_in_a_queue_with_a_paused_leader_are_not_ignored() {
     let Some(broker) = RabbitMq::start(3).await else { return };
     // The node that declares a queue is its first leader.
@@ -101,6 +102,7 @@ async fn batches_in_a_queue_with_a_paused_leader_are_not_ignored() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_postponed_batch_keeps_its_contest_from_settling() {
     let Some((setup, url)) = start_setup("aside").await else { return };
     let (one, two) = join(setup.start_process(&url), setup.start_process(&url)).await;
@@ -133,6 +135,7 @@ async fn a_postponed_batch_keeps_its_contest_from_settling() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn contests_settle_after_a_process_stopped_with_a_batch_of_an_unreadable_contest() {
     let Some((setup, url)) = start_setup("unreadable").await else { return };
     let newer = store_unreadable_contest(&setup.harness).await;
@@ -155,6 +158,7 @@ async fn contests_settle_after_a_process_stopped_with_a_batch_of_an_unreadable_c
 
 /// The broker keeps delivering to a vanished consumer until heartbeats are missing.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_batch_delivered_to_a_lost_connection_is_not_ignored() {
     let Some((setup, url)) = start_setup("lost").await else { return };
     let relay = Relay::start(&url).await;
@@ -169,6 +173,7 @@ async fn a_batch_delivered_to_a_lost_connection_is_not_ignored() {
 
 /// Simulates a machine that vanishes: the broker takes back the machine's batches only after it notices the loss.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn batches_of_a_crashed_process_are_not_ignored() {
     let Some((setup, url)) = start_setup("dead").await else { return };
     let relay = Relay::start(&url).await;
@@ -190,6 +195,7 @@ async fn batches_of_a_crashed_process_are_not_ignored() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_contest_settles_although_ingest_was_killed() {
     let Some((setup, url)) = start_setup("killed").await else { return };
     let process = setup.start_process(&url).await;
@@ -201,6 +207,7 @@ async fn a_contest_settles_although_ingest_was_killed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn an_open_contest_never_settles_too_early_and_does_not_delay_others() {
     let Some((setup, url)) = start_setup("load").await else { return };
     let (one, two) = join(setup.start_process(&url), setup.start_process(&url)).await;
@@ -257,6 +264,7 @@ impl Handler for OlderRelease {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_process_of_an_older_release_can_count_next_to_a_new_one() {
     let Some((setup, url)) = start_setup("older").await else { return };
     let new = setup.start_process(&url).await;

@@ -99,7 +99,7 @@ fn a_large_board_is_computed_fast_in_little_memory() {
     assert!(snapshot.board.services.iter().all(|row| row.cells.len() == ENVIRONMENTS));
     // Unoptimized code takes many times as long.
     let limit = Duration::from_millis(if cfg!(debug_assertions) { 5_000 } else { 50 });
-    assert!(took < limit, "{took:?}");
+    testkit::compare_speed("computing a large board", took, limit);
     assert!(memory < 100 << 20, "{} MiB", memory >> 20);
 }
 

@@ -11,7 +11,7 @@ use crate::{cluster_mock, world::SOON};
 
 const SERVICES: usize = 500;
 const ENVIRONMENTS: [&str; 5] = ["dev", "test", "pre", "pro", "edge"];
-/// Number of measured pages. The median is compared, because other tests use the machine at the same time.
+/// Number of measured pages. The median is compared.
 const PAGES: usize = 15;
 /// Server time of a page. Without optimization, the same work takes many times as long.
 const MAX_PAGE_TIME: Duration = Duration::from_millis(if cfg!(debug_assertions) { 2_000 } else { 50 });
@@ -84,7 +84,8 @@ async fn a_board_of_500_services_in_five_environments_needs_50_ms_and_100_mb() {
     measured.sort();
     let (time, bytes) = measured[PAGES / 2];
     let memory = read_peak_memory(&service);
-    println!("{SERVICES} services: page of {bytes} bytes in {time:?}, peak of {} MiB", memory / 1024);
-    assert!(time < MAX_PAGE_TIME && bytes < MAX_PAGE_BYTES, "{time:?} and {bytes} bytes");
+    println!("{SERVICES} services: page of {bytes} bytes, peak of {} MiB", memory / 1024);
+    testkit::compare_speed("a page of the board", time, MAX_PAGE_TIME);
+    assert!(bytes < MAX_PAGE_BYTES, "{bytes} bytes");
     assert!(memory < MAX_MEMORY_KIB, "{memory} KiB");
 }

@@ -9,6 +9,7 @@ fn is_ready(version: &str) -> impl Fn(&Value) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_rollout_appears_within_two_seconds() {
     let Some(world) = World::with_cluster().await else { return };
     world.deploy(0, "1").await;
@@ -23,6 +24,7 @@ async fn a_rollout_appears_within_two_seconds() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_broken_image_appears_within_two_seconds() {
     let Some(world) = World::with_cluster().await else { return };
     world.deploy(1, "1").await;
@@ -38,6 +40,7 @@ async fn a_broken_image_appears_within_two_seconds() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_change_by_hand_appears_within_two_seconds() {
     let Some(world) = World::with_cluster().await else { return };
     let replica = world.start().await;
@@ -55,6 +58,7 @@ async fn a_change_by_hand_appears_within_two_seconds() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn deployments_without_reports_enter_the_history() {
     let Some(world) = World::with_cluster().await else { return };
     world.deploy(0, "1").await;

@@ -6,6 +6,7 @@ use serde_json::json;
 use crate::world::{SOON, World, read_json};
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn workloads_and_reports_of_other_tenants_are_hidden() {
     let Some(world) = World::with_cluster().await else { return };
     world.deploy(0, "1").await;
@@ -20,6 +21,7 @@ async fn workloads_and_reports_of_other_tenants_are_hidden() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn environment_variables_never_appear() {
     let Some(world) = World::with_cluster().await else { return };
     world.deploy(0, "1").await;

@@ -49,6 +49,7 @@ impl WebPage {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_rollout_a_broken_image_and_a_change_by_hand_are_on_the_web_page_within_two_seconds() {
     let Some(world) = World::with_cluster().await else { return };
     let replica = world.start().await;

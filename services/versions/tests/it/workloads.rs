@@ -17,6 +17,7 @@ fn manifest(name: &str, image: &str, outcome: Option<&str>) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn every_kind_of_workload_is_on_the_board_with_its_tag_or_digest_and_its_pods() {
     let Some(world) = World::with_cluster().await else { return };
     let agent = format!("shop/agent@sha256:{}", "0b31".repeat(16));
@@ -57,6 +58,7 @@ async fn await_gauge(replica: &Replica, gauge: &str, service: &str, value: u32) 
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn drift_and_unfinished_deployments_are_metrics_until_they_end() {
     let Some(world) = World::with_cluster().await else { return };
     bootstrap::telemetry::install_metrics();
@@ -73,6 +75,7 @@ async fn drift_and_unfinished_deployments_are_metrics_until_they_end() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn services_of_a_deleted_tenant_are_not_reported_as_drifted() {
     let Some(world) = World::with_cluster().await else { return };
     bootstrap::telemetry::install_metrics();
@@ -88,6 +91,7 @@ async fn services_of_a_deleted_tenant_are_not_reported_as_drifted() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_stateful_set_that_waits_for_the_deletion_of_its_pods_shows_their_version() {
     let Some(world) = World::with_cluster().await else { return };
     let mut manual = manifest("checkout", "shop/checkout:1", None);

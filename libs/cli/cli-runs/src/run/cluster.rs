@@ -14,10 +14,10 @@ use cli_base::{
 use client::{Client, SentRun};
 use computation::{CommandRun, FileUpload, MAX_CLUSTER_PIECES, MAX_UPLOAD_FILES, SecretValues, UploadedFiles};
 use domain::{RunName, State};
+use piece_engine::planner::{Decision, Planner};
 use pieces::{
     IoContext as _, JournalIndex, PieceCommands, PieceKind, PieceList, RunDescription, Source, Work,
-    earlier_starts::read_earlier_starts,
-    plan::{Decision, History, Planner},
+    earlier_starts::read_earlier_starts, plan::History,
 };
 
 use super::{
@@ -54,8 +54,8 @@ pub async fn run(
         ("--join-image", options.join_image.is_some()),
     ];
     warn_about_options(unused, "without --work");
-    let run = create_run(image, description, options)?;
-    let saves_here = options.pieces.saving.save.is_some() && run.save.is_none();
+    let mut run = create_run(image, description, options)?;
+    let saves_here = options.pieces.saving.save.is_some() && run.options.save.is_none();
     warn_about_options([("--save", options.pieces.detach && saves_here)], "with --detach");
     let source = OpenSource::open(&description.source, options, MAX_UPLOAD_FILES)?;
     let mut list = source.list(options.pieces.encoding, MAX_CLUSTER_PIECES)?;
@@ -96,9 +96,9 @@ pub async fn run(
     let client = create_client(global)?;
     let found = find::find_task_by_name(&client, run.name.as_str()).await.map_err(suggest_local_run)?;
     let client = client.retry_for(RETRY_TIME);
-    let upload = Some(upload_files(&client, &files).await?);
+    run.options.upload = Some(upload_files(&client, &files).await?);
     let id = found.filter(|task| task.state != State::RolledBack).map(|task| task.id.to_string());
-    let (run, revision_options) = (CommandRun { upload, ..run }, options.revision_options.clone().into());
+    let revision_options = options.revision_options.clone().into();
     let sent = SentRun { run: &run, files: &[], secrets };
     let accepted =
         client.start_command_run(id.as_deref(), sent, &revision_options, None).await.map_err(name_options)?;
@@ -187,8 +187,8 @@ impl DryRun<'_> {
         let upload = if history == History::default() { FileUpload::default() } else { read_parts(&self.files)? };
         let files = UploadedFiles::new(&upload);
         let basis = files.sign(self.description, &self.commands, &list.kind, self.run);
-        let mut planner = Planner::new(history, &journal.list_editions(), &basis, self.description.reuse, 0)
-            .with_ok_exits(self.description.attempts.ok_exits);
+        let mut planner = Planner::new(history, &journal.list_editions(), &basis, self.description.options.reuse(), 0)
+            .with_ok_exits(self.description.options.attempts().ok_exits);
         let preview = |visit: PieceVisitor<'_>| {
             let pieces = list.read_pieces(self.commands.uses_index())?.map(|listed| journal.add_records(listed?));
             planner.decide_all(pieces, &files, |listed, decision| visit(listed, decision != Decision::Run))?;
@@ -213,33 +213,20 @@ async fn read_earlier(name: &str, global: &GlobalOptions) -> Result<(History, Jo
 }
 
 fn create_run(image: &str, description: &RunDescription, options: &ComputationOptions) -> Result<CommandRun, Failure> {
-    let run = CommandRun::from_description(description, options.name.to_task_name(), image.to_owned())
+    let mut run = CommandRun::from_description(description, options.name.to_task_name(), image.to_owned())
         .map_err(|text| Failure::usage(format!("`{text}` is not UTF-8, as a command for a cluster must be")))?;
-    let (pieces, save) = (&options.pieces, find_save_address(options)?);
-    let mut run = CommandRun {
-        workers: options.workers,
-        cpu: options.cpu.clone(),
-        memory: options.memory.clone(),
-        gpu: options.gpu,
-        user: pieces.user,
-        pull_secret: pieces.pull_secret.clone(),
-        mount: pieces.mount.clone(),
-        disk: pieces.disk.clone(),
-        node: pieces.node.iter().cloned().collect(),
-        spot: (pieces.spot || pieces.no_spot).then_some(pieces.spot),
-        priority: pieces.priority,
-        overwrite: pieces.saving.overwrite && save.is_some(),
-        save: save.map(|address| address.to_string()),
-        ..run
-    };
-    if run.each.is_some() || run.save.is_some() {
+    run.options.save = find_save_address(options)?.map(|address| address.to_string());
+    run.options.overwrite = options.pieces.saving.overwrite && run.options.save.is_some();
+    if run.options.each.is_some() || run.options.save.is_some() {
         warn_about_unsent_keys(options);
         // The value of a secret stays out of the computation.
-        let read = |name: &str| read_variable(name, &options.set).filter(|_| !run.secret.contains(name));
+        let read = |name: &str| {
+            read_variable(name, &options.run.set).filter(|_| !options.run.secret.iter().any(|secret| secret == name))
+        };
         let (endpoint, region) = (read_first(&ENDPOINT_VARIABLES, read), read_first(&REGION_VARIABLES, read));
         let checked = endpoint.as_deref().map(check_endpoint).transpose();
         checked.map_err(|message| Failure::usage(format!("AWS_ENDPOINT_URL: {message}")))?;
-        (run.s3_endpoint, run.s3_region) = (endpoint, region);
+        (run.options.s3_endpoint, run.options.s3_region) = (endpoint, region);
     }
     Ok(run)
 }

@@ -6,8 +6,9 @@ use cli_base::{
     CommandResult, report,
     ui::{Ui, escape_controls},
 };
+use piece_engine::Batcher;
 use pieces::{
-    Batcher, IoContext as _, ListedPiece, PieceCommands, RunDescription, Work,
+    IoContext as _, ListedPiece, PieceCommands, RunDescription, Work,
     format::{format_count, format_number},
 };
 

@@ -14,11 +14,14 @@ use cli_base::{
     report,
     ui::{Ui, escape_controls},
 };
-use pieces::{
-    IoContext as _, MAX_PIECES, PieceKind, PieceList, RunDescription, RunStatus, Source,
+use piece_engine::{
     follow::is_executable,
-    local::{LocalPackages, LocalPieces, LocalRun, RunFolder, Stop},
-    sources::{check_earlier_run, list_earlier},
+    local::{LocalPackages, LocalPieces, LocalRun, Stop},
+    sources::list_earlier,
+};
+use pieces::{
+    IoContext as _, MAX_PIECES, PieceKind, PieceList, RunDescription, RunStatus, Source, local::RunFolder,
+    sources::check_earlier_run,
 };
 
 use super::{
@@ -47,10 +50,10 @@ pub async fn run(
     warn_about_cluster_options(options, global, !gpus.is_empty());
     let inputs = find_inputs(options, MAX_PIECES)?;
     // A wrong address is refused before the work, not after it.
-    let saved = find_save_address(options)?.map(|address| open_bucket(&address, &options.set)).transpose()?;
+    let saved = find_save_address(options)?.map(|address| open_bucket(&address, &options.run.set)).transpose()?;
     if saved.is_some() || matches!(description.source, Source::Objects(_)) {
         let keys = KEY_VARIABLES[1..].iter().filter(|name| std::env::var_os(name).is_some());
-        description.secrets.extend(keys.map(|name| (*name).to_owned()));
+        description.options.secret.extend(keys.map(|name| (*name).to_owned()));
     }
     let listed = list_pieces(&description, options).await?;
     let here = std::env::current_dir().during("read the working folder")?;
@@ -203,15 +206,9 @@ fn find_signal(stop: Stop) -> Option<i32> {
 fn warn_about_cluster_options(options: &ComputationOptions, global: &GlobalOptions, has_gpus: bool) {
     let revision = &options.revision_options;
     let unused = [
-        ("--gpu", options.gpu > 0 && !has_gpus),
-        ("--user", options.pieces.user.is_some()),
-        ("--pull-secret", options.pieces.pull_secret.is_some()),
-        ("--mount", !options.pieces.mount.is_empty()),
-        ("--disk", options.pieces.disk.is_some()),
-        ("--node", !options.pieces.node.is_empty()),
+        ("--gpu", options.run.gpu > 0 && !has_gpus),
         ("--spot", options.pieces.spot),
         ("--no-spot", options.pieces.no_spot),
-        ("--priority", options.pieces.priority.is_some()),
         ("--needs", !options.needs.is_empty()),
         ("--split-image", options.split_image.is_some()),
         ("--join-image", options.join_image.is_some()),
@@ -224,12 +221,14 @@ fn warn_about_cluster_options(options: &ComputationOptions, global: &GlobalOptio
         ("--confirm-prune", revision.confirm_prune),
         ("--server", !is_default_server(&global.server)),
     ];
+    let given = options.run.list_cluster_options();
+    let unused = given.iter().map(|name| (name.as_str(), true)).chain(unused);
     warn_about_options(unused, "on this computer; to use a cluster, add --image");
 }
 
 /// Stops the run at its time limit.
 fn limit_time(run: &Arc<LocalRun>, description: &RunDescription) {
-    let Some(limit) = description.time_limit else { return };
+    let Some(limit) = description.options.parse_time_limit() else { return };
     let run = Arc::downgrade(run);
     tokio::spawn(async move {
         tokio::time::sleep(limit).await;

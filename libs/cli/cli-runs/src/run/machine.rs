@@ -4,7 +4,8 @@ use std::{env, fs, num::NonZero, process::Command};
 
 use cli_base::{failure::Failure, report};
 use computation::list_memories;
-use pieces::{GPU_VARIABLE, format::format_count, local::MAX_WORKERS};
+use piece_engine::local::MAX_WORKERS;
+use pieces::{GPU_VARIABLE, format::format_count};
 use schema::quantity::Quantity;
 
 use super::warn;
@@ -26,13 +27,13 @@ pub fn share_machine(options: &ComputationOptions) -> Result<MachineShares, Fail
     // A piece on a GPU may need little of a core.
     let mut fitting = if gpus.is_empty() { cores } else { gpus.len() as u32 };
     // Most pieces need only the lower end of a range.
-    let memory = match options.memory.as_deref() {
+    let memory = match options.run.memory.as_deref() {
         Some(range) if range.contains("..") => {
             Some(list_memories(range).map_err(|message| Failure::usage(format!("--memory: {message}")))?.remove(0))
         }
-        _ => options.memory.clone(),
+        _ => options.run.memory.clone(),
     };
-    let needs = [("--cpu", &options.cpu, Some(f64::from(cores))), ("--memory", &memory, measure_memory())];
+    let needs = [("--cpu", &options.run.cpu, Some(f64::from(cores))), ("--memory", &memory, measure_memory())];
     for (option, text, available) in
         needs.into_iter().filter_map(|(option, text, all)| Some((option, text.as_ref()?, all)))
     {
@@ -48,7 +49,7 @@ pub fn share_machine(options: &ComputationOptions) -> Result<MachineShares, Fail
         fitting = available.map_or(fitting, |available| fitting.min((available / needed) as u32).max(1));
     }
     let mut workers =
-        options.workers.map_or(fitting.min(MAX_WORKERS), |workers| fitting.clamp(workers.min(), workers.max()));
+        options.run.workers.map_or(fitting.min(MAX_WORKERS), |workers| fitting.clamp(workers.min(), workers.max()));
     if workers > MAX_WORKERS {
         return Err(Failure::usage(format!("--workers: expected at most {MAX_WORKERS} on this computer")));
     }
@@ -60,7 +61,7 @@ pub fn share_machine(options: &ComputationOptions) -> Result<MachineShares, Fail
 }
 
 fn assign_gpus(options: &ComputationOptions) -> Result<Vec<String>, Failure> {
-    let wanted = usize::from(options.gpu);
+    let wanted = usize::from(options.run.gpu);
     let all = if wanted == 0 { vec![] } else { list_gpus(options) };
     if !all.is_empty() && all.len() < wanted {
         let found = format_count(all.len() as u64, "GPU");
@@ -71,7 +72,7 @@ fn assign_gpus(options: &ComputationOptions) -> Result<Vec<String>, Failure> {
 
 /// Returns the GPUs that the variable names, or else those of the computer.
 fn list_gpus(options: &ComputationOptions) -> Vec<String> {
-    let set = options.set.iter().rfind(|(name, _)| name == GPU_VARIABLE).map(|(_, value)| value.clone());
+    let set = options.run.set.iter().rfind(|(name, _)| name == GPU_VARIABLE).map(|(_, value)| value.clone());
     if let Some(list) = set.or_else(|| env::var(GPU_VARIABLE).ok()) {
         // CUDA ignores everything from an invalid entry such as -1 on.
         let is_gpu = |name: &&str| name.parse::<u32>().is_ok() || name.starts_with("GPU-") || name.starts_with("MIG-");

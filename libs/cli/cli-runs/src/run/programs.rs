@@ -128,22 +128,22 @@ fn read_computation(options: &ComputationOptions) -> Result<Computation, Failure
     let computation = Computation {
         name: options.name.to_task_name(),
         image: options.image.clone().unwrap_or_default(),
-        split: part("split", &options.split_image, &options.split)?,
+        split: part("split", &options.split_image, &options.run.split)?,
         work: part("work", &options.work_image, &options.work)?,
-        join: part("join", &options.join_image, &options.join)?,
-        workers: options.workers.ok_or_else(|| missing("--workers"))?,
-        set: options.set.iter().cloned().collect(),
-        cpu: options.cpu.clone(),
-        memory: options.memory.clone(),
-        gpu: options.gpu,
-        time_limit: options.time_limit.clone(),
-        retries: options.retries.unwrap_or(DEFAULT_RETRIES),
+        join: part("join", &options.join_image, &options.run.join)?,
+        workers: options.run.workers.ok_or_else(|| missing("--workers"))?,
+        set: options.run.set.iter().cloned().collect(),
+        cpu: options.run.cpu.clone(),
+        memory: options.run.memory.clone(),
+        gpu: options.run.gpu,
+        time_limit: options.run.time_limit.clone(),
+        retries: options.run.retries.unwrap_or(DEFAULT_RETRIES),
         // The server knows which ones are set up.
         needs: (!options.needs.is_empty()).then(|| options.needs.iter().copied().collect()),
-        executable_inputs: options.input.iter().any(|path| pieces::follow::is_executable(path)),
+        executable_inputs: options.input.iter().any(|path| piece_engine::follow::is_executable(path)),
         inputs: options.input.iter().map(|path| read_input(path)).collect::<Result<_, _>>()?,
     };
-    for (option, text) in [("--split", &options.split), ("--work", &options.work), ("--join", &options.join)] {
+    for (option, text) in [("--split", &options.run.split), ("--work", &options.work), ("--join", &options.run.join)] {
         text.iter()
             .flat_map(|text| find_argument_warnings(text))
             .for_each(|warning| warn(format!("{option}: {warning}")));
@@ -161,8 +161,8 @@ fn check_parts(options: &ComputationOptions) -> CommandResult {
     let has_all_images = options.split_image.is_some() && options.work_image.is_some() && options.join_image.is_some();
     let required = [
         ("--image", options.image.is_some() || has_all_images),
-        ("--split", options.split.is_some() || options.split_image.is_some()),
-        ("--join", options.join.is_some() || options.join_image.is_some()),
+        ("--split", options.run.split.is_some() || options.split_image.is_some()),
+        ("--join", options.run.join.is_some() || options.join_image.is_some()),
     ];
     required.into_iter().find(|(_, is_given)| !is_given).map_or(Ok(()), |(option, _)| Err(missing(option)))
 }

@@ -11,9 +11,9 @@ use std::{
 
 use cli_base::{failure::Failure, ui::escape_controls};
 use domain::encoding::decode_text;
+use piece_engine::follow::NamedFiles;
 use pieces::{
     PieceCommands, RawText, RunDescription,
-    follow::NamedFiles,
     packages::{MAX_REQUIREMENTS_BYTES, PYTHON_VERSION_PREFIX},
 };
 

@@ -20,7 +20,7 @@ pub fn read_secrets(options: &ComputationOptions) -> Result<SecretValues, Failur
             let hint = "set the variable in your shell, and name it: export API_KEY=…; {marea} run … --secret API_KEY";
             return Err(Failure::usage("--secret: expected only the name of a variable, without a value").hint(hint));
         }
-        if options.set.iter().any(|(other, _)| other == name) {
+        if options.run.set.iter().any(|(other, _)| other == name) {
             return Err(Failure::usage(format!("--secret: {name} is also after --set")));
         }
         let value = match env::var(name) {
@@ -47,12 +47,12 @@ pub fn read_secrets(options: &ComputationOptions) -> Result<SecretValues, Failur
         }
         Ok((name.clone(), value))
     };
-    options.pieces.secret.iter().map(read).collect::<Result<_, _>>().map(SecretValues)
+    options.run.secret.iter().map(read).collect::<Result<_, _>>().map(SecretValues)
 }
 
 pub fn warn_about_open_secrets(options: &ComputationOptions) {
     let has_work = options.work.is_some() || options.work_image.is_some();
-    for (name, _) in options.set.iter().filter(|(name, _)| looks_secret(name)) {
+    for (name, _) in options.run.set.iter().filter(|(name, _)| looks_secret(name)) {
         let advice =
             if has_work { "use a Kubernetes Secret".to_owned() } else { format!("export it and use --secret {name}") };
         warn(format!("--set stores {name} in plain text, and logs do not mask it; if it is a secret, {advice}"));
@@ -62,7 +62,7 @@ pub fn warn_about_open_secrets(options: &ComputationOptions) {
 /// Warns if the user has a key for buckets that the pods will lack.
 pub fn warn_about_unsent_keys(options: &ComputationOptions) {
     let is_sent =
-        |name: &str| options.pieces.secret.iter().chain(options.set.iter().map(|(own, _)| own)).any(|own| own == name);
+        |name: &str| options.run.secret.iter().chain(options.run.set.iter().map(|(own, _)| own)).any(|own| own == name);
     let unsent = KEY_VARIABLES.into_iter().filter(|name| env::var_os(name).is_some() && !is_sent(name));
     let flags: String = unsent.map(|name| format!(" --secret {name}")).collect();
     if !flags.is_empty() {

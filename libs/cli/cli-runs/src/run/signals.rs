@@ -3,7 +3,7 @@
 
 use std::{fs, io, sync::Arc, thread};
 
-use pieces::local::{LocalRun, Stop};
+use piece_engine::local::{LocalRun, Stop};
 use signal_hook::{
     consts::{SIGALRM, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGTSTP, SIGUSR1, SIGUSR2},
     iterator::Signals,

@@ -9,12 +9,10 @@ use std::{
 
 use cli_base::{failure::Failure, report, text_file::TextFile};
 use encoding_rs::{Encoding, UTF_8};
+use piece_engine::sources::{FileSearch, FoundFiles, OwnOutputs, list_chunks, list_lines, list_rows, visit_lines};
 use pieces::{
     IoContext as _, Piece, PieceList, RawText, Source,
-    sources::{
-        ChunkRules, FileSearch, FoundFiles, NumberRange, OwnOutputs, Separator, list_chunks, list_lines, list_rows,
-        visit_lines,
-    },
+    sources::{ChunkRules, NumberRange, Separator},
 };
 use tempfile::NamedTempFile;
 

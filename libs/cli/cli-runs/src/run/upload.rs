@@ -13,11 +13,14 @@ use client::Client;
 use computation::{FileRole, FileUpload, MAX_CLUSTER_PIECES, MAX_UPLOAD_FILES, PART_BYTES, UploadFile, digest_bytes};
 use domain::limits::MAX_BODY_BYTES;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use piece_engine::{
+    follow::{NamedFile, NamedFiles, is_executable},
+    sources::FoundFiles,
+};
 use pieces::{
     IoContext as _, Piece, PieceCommands, PieceKind, PieceList, RawText, RunDescription,
-    follow::{NamedFile, NamedFiles, is_executable},
     format::{format_bytes, format_count},
-    sources::{FoundFiles, Separator},
+    sources::Separator,
 };
 use tempfile::NamedTempFile;
 

@@ -39,7 +39,7 @@ const RUNNER_USER: u32 = 65_532;
 
 /// Returns the coordinator's file, and then that of the workers.
 pub(super) fn write_manifests(spec: &RunSpec, installation: &Installation) -> Vec<SourceFile> {
-    let workers = spec.run.workers.or(Workers::new(1, DEFAULT_MAX_WORKERS).ok()).expect("the default is valid");
+    let workers = spec.run.options.workers.or(Workers::new(1, DEFAULT_MAX_WORKERS).ok()).expect("the default is valid");
     let coordinator = format!(
         "# Coordinator: puts one message per piece into the queue `work`, and collects the results. The task ends with it.
 # It reserves as little as possible, so that it also starts on a cluster that the workers have filled.
@@ -91,7 +91,7 @@ fn encode_coordinator(spec: &RunSpec, installation: &Installation) -> Value {
         "kind": "Job",
         "metadata": {
             "name": format!("{}-run", run.name),
-            "annotations": {NEEDS: "rabbitmq, storage", REPLACE: "true", UPLOAD: run.upload},
+            "annotations": {NEEDS: "rabbitmq, storage", REPLACE: "true", UPLOAD: run.options.upload},
         },
         "spec": {
             "backoffLimit": COORDINATOR_RETRIES,
@@ -107,7 +107,7 @@ fn encode_coordinator(spec: &RunSpec, installation: &Installation) -> Value {
     if let Some(task) = spec.earlier_task {
         job["metadata"]["annotations"][FROM] = task.to_string().into();
     }
-    if let Some(limit) = run.time_limit.as_deref().and_then(document::duration::parse) {
+    if let Some(limit) = run.options.time_limit.as_deref().and_then(document::duration::parse) {
         job["spec"]["activeDeadlineSeconds"] = limit.as_secs().into();
     }
     job
@@ -135,7 +135,7 @@ fn encode_workers(spec: &RunSpec, installation: &Installation, workers: Workers,
             },
         },
     });
-    if let Some(priority) = spec.run.priority {
+    if let Some(priority) = spec.run.options.priority {
         deployment["metadata"]["annotations"][PRIORITY] = priority.as_str().into();
     }
     deployment
@@ -187,12 +187,12 @@ fn encode_worker_pod(spec: &RunSpec, installation: &Installation, size: u8) -> V
     });
     let mut pod = json!({
         "enableServiceLinks": false,
-        "securityContext": encode_pod_security(run.user.unwrap_or(DEFAULT_USER)),
+        "securityContext": encode_pod_security(run.options.user.unwrap_or(DEFAULT_USER)),
         "initContainers": [installer],
         "containers": [worker],
         "volumes": volumes,
     });
-    if let Some(name) = &run.pull_secret {
+    if let Some(name) = &run.options.pull_secret {
         pod["imagePullSecrets"] = json!([{"name": name}]);
     }
     run.place_worker(&mut pod, installation.prefers_spot);
@@ -201,7 +201,11 @@ fn encode_worker_pod(spec: &RunSpec, installation: &Installation, size: u8) -> V
 
 fn encode_worker_resources(spec: &RunSpec, installation: &Installation, size: u8) -> Value {
     let (run, memory) = (&spec.run, spec.find_memory(size));
-    let mut resources = Value::from(encode_resources(run.cpu.as_deref(), run.memory.as_ref().and(memory), run.gpu));
+    let mut resources = Value::from(encode_resources(
+        run.options.cpu.as_deref(),
+        run.options.memory.as_ref().and(memory),
+        run.options.gpu,
+    ));
     if let Some(memory) = memory {
         resources["requests"]["memory"] = memory.into();
     }
@@ -212,7 +216,7 @@ fn encode_worker_resources(spec: &RunSpec, installation: &Installation, size: u8
             resources["requests"][resource] = min.as_str().into();
         }
     }
-    if let Some(disk) = &run.disk {
+    if let Some(disk) = &run.options.disk {
         resources["requests"]["ephemeral-storage"] = disk.as_str().into();
         resources["limits"]["ephemeral-storage"] = disk.as_str().into();
     }

@@ -74,24 +74,24 @@ pub(super) fn list_lost_node_tolerations() -> Vec<Value> {
 
 impl CommandRun {
     pub(super) fn list_mounts(&self) -> impl Iterator<Item = Mount> {
-        self.mount.iter().filter_map(|text| text.parse().ok())
+        self.options.mount.iter().filter_map(|text| text.parse().ok())
     }
 
     pub(super) fn find_placement_problems(&self) -> Vec<Problem> {
         let mut faults: Vec<(&str, String)> = vec![];
-        faults.extend(self.mount.iter().filter_map(|text| Some(("mount", text.parse::<Mount>().err()?))));
+        faults.extend(self.options.mount.iter().filter_map(|text| Some(("mount", text.parse::<Mount>().err()?))));
         let mut paths = HashSet::new();
         let twice = self.list_mounts().find(|mount| !paths.insert(Path::new(&mount.path).to_owned()));
         faults.extend(twice.map(|mount| ("mount", format!("two volumes have the path {}", mount.path))));
-        let wrong = self.node.iter().filter(|(key, value)| !is_label(key, value));
+        let wrong = self.options.node.iter().filter(|(key, value)| !is_label(key, value));
         faults.extend(wrong.map(|(key, value)| ("node", format!("`{key}={value}` is not a label of a node"))));
-        let counts = [("mount", self.mount.len()), ("node", self.node.len())].into_iter();
+        let counts = [("mount", self.options.mount.len()), ("node", self.options.node.len())].into_iter();
         faults.extend(
             counts
                 .filter(|(_, count)| *count > MAX_ITEMS)
                 .map(|(field, _)| (field, format!("expected at most {MAX_ITEMS}"))),
         );
-        if self.pull_secret.as_deref().is_some_and(|name| !is_object_name(name)) {
+        if self.options.pull_secret.as_deref().is_some_and(|name| !is_object_name(name)) {
             faults.push((
                 "pull_secret",
                 "expected the name of a Secret in the tenant's namespace, not a login".to_owned(),
@@ -104,11 +104,11 @@ impl CommandRun {
     pub(super) fn place_worker(&self, pod: &mut Value, prefers_spot: bool) {
         let mut tolerations = list_lost_node_tolerations();
         let tolerate = |key: &str| json!({"key": key, "operator": "Exists", "effect": "NoSchedule"});
-        tolerations.extend((self.gpu > 0).then(|| tolerate("nvidia.com/gpu")));
+        tolerations.extend((self.options.gpu > 0).then(|| tolerate("nvidia.com/gpu")));
         let select = |operator: &str| {
             SPOT_LABELS.map(|(key, value)| json!({"key": key, "operator": operator, "values": [value]}))
         };
-        match self.spot.or(prefers_spot.then_some(true)) {
+        match self.options.spot.or(prefers_spot.then_some(true)) {
             Some(true) => {
                 tolerations.extend(SPOT_LABELS.map(|(key, _)| tolerate(key)));
                 let terms = select("In").map(|term| json!({"weight": 100, "preference": {"matchExpressions": [term]}}));
@@ -122,8 +122,8 @@ impl CommandRun {
             None => {}
         }
         pod["tolerations"] = tolerations.into();
-        if !self.node.is_empty() {
-            pod["nodeSelector"] = json!(self.node);
+        if !self.options.node.is_empty() {
+            pod["nodeSelector"] = self.options.node.iter().cloned().collect();
         }
     }
 }

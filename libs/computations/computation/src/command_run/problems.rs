@@ -1,10 +1,7 @@
 //! Checks the fields of a computation that consists of one command.
 
-use domain::{Problem, RunName};
-use pieces::{
-    CommandLine, PieceKind, PythonFunction, Rate, RawText, Source, Template,
-    sources::{BucketAddress, GridAxis, NumberRange},
-};
+use domain::Problem;
+use pieces::{CommandLine, Parsed, PieceKind, RawText, Source, Template, sources::BucketAddress};
 
 use super::{CommandRun, MAX_CLUSTER_PIECES, MAX_RETRIES};
 use crate::{FileRole, check, upload::is_digest};
@@ -12,27 +9,25 @@ use crate::{FileRole, check, upload::is_digest};
 impl CommandRun {
     /// Returns every problem, each with its field. `source` is the role of the uploaded files that give the pieces.
     pub fn find_problems(&self, source: Option<FileRole>) -> Vec<Problem> {
-        let mut problems = check::find_setting_problems(&self.set, self.cpu.as_deref(), None);
+        let options = &self.options;
+        let mut problems = check::find_setting_problems(&options.collect_variables(), options.cpu.as_deref(), None);
         problems.extend(
             [self.find_amount_problems(), self.find_placement_problems(), self.find_secret_problems()].concat(),
         );
         problems.extend(check::find_image_problem(&self.image).map(|problem| problem.at("image")));
-        problems.extend(check::find_duration_problem("time_limit", self.time_limit.as_deref()));
-        problems.extend(check::find_duration_problem("piece_time_limit", self.piece_time_limit.as_deref()));
+        problems.extend(check::find_duration_problem("time_limit", options.time_limit.as_deref()));
+        problems.extend(check::find_duration_problem("piece_time_limit", options.piece_time_limit.as_deref()));
         let mut add = |field: &str, code, message: String| problems.push(Problem::error(code, message).at(field));
-        if self.retries > MAX_RETRIES {
+        if options.attempts().retries > MAX_RETRIES {
             add("retries", "out_of_range", format!("expected at most {MAX_RETRIES} retries"));
         }
-        if self.user.is_some_and(|user| i32::try_from(user).is_err()) {
+        if options.user.is_some_and(|user| i32::try_from(user).is_err()) {
             add("user", "out_of_range", format!("expected at most {}", i32::MAX));
         }
-        if self.upload.as_deref().is_some_and(|id| !is_digest(id)) {
+        if options.upload.as_deref().is_some_and(|id| !is_digest(id)) {
             add("upload", "upload", "expected the id of an upload".to_owned());
         }
-        let sources =
-            [self.range.is_some(), self.split.is_some(), self.from.is_some(), self.each.is_some(), source.is_some()];
-        let sources = sources.into_iter().filter(|is| *is).count();
-        if sources > 1 || (sources == 0 && self.grid.is_empty()) {
+        if !options.has_one_source(source.iter().len()) {
             let expected = "expected exactly one source of pieces: `range`, `split`, `from`, `each`, `grid`, or files as `each`, \
                             `lines`, `rows` or `chunks`";
             add("range", "pieces", expected.to_owned());
@@ -40,17 +35,19 @@ impl CommandRun {
         for (field, message) in self.find_value_problems(source) {
             add(field, "pieces", message);
         }
-        let check_range = |text: &str| text.parse::<NumberRange>()?.check(MAX_CLUSTER_PIECES).map_err(|e| e.describe());
-        if let Some(Err(message)) = self.range.as_deref().map(check_range) {
-            add("range", "pieces", message);
+        if let Some(Err(error)) =
+            options.range.as_ref().and_then(Parsed::value).map(|range| range.check(MAX_CLUSTER_PIECES))
+        {
+            add("range", "pieces", error.describe());
         }
-        let has_list = self.split.is_some() || source == Some(FileRole::Lines);
-        for (field, _) in
-            [("commands", self.commands), ("null", self.null)].into_iter().filter(|(_, is_set)| *is_set && !has_list)
+        let has_list = options.split.is_some() || source == Some(FileRole::Lines);
+        for (field, _) in [("commands", options.commands), ("null", options.null)]
+            .into_iter()
+            .filter(|(_, is_set)| *is_set && !has_list)
         {
             add(field, "pieces", "expected `split`, or a file as `lines`".to_owned());
         }
-        if self.again && self.keep_results {
+        if options.again && options.keep_results {
             add("keep_results", "command", "expected either `again` or `keep_results`".to_owned());
         }
         for (field, message) in self.find_command_problems(source) {
@@ -61,20 +58,14 @@ impl CommandRun {
 
     /// Checks the texts and numbers that shape the pieces.
     fn find_value_problems(&self, source: Option<FileRole>) -> Vec<(&'static str, String)> {
-        let mut problems = vec![];
-        problems.extend(self.grid.iter().filter_map(|axis| Some(("grid", axis.parse::<GridAxis>().err()?))));
-        problems.extend(self.rate.iter().filter_map(|rate| Some(("rate", rate.parse::<Rate>().err()?))));
-        problems.extend(self.call.iter().filter_map(|call| Some(("call", call.parse::<PythonFunction>().err()?))));
-        for (field, address) in [("each", &self.each), ("save", &self.save)] {
+        let options = &self.options;
+        let mut problems = options.list_invalid();
+        for (field, address) in [("each", &options.each), ("save", &options.save)] {
             problems
                 .extend(address.iter().filter_map(|address| Some((field, address.parse::<BucketAddress>().err()?))));
         }
-        match self.from.as_deref().map(str::parse::<RunName>) {
-            Some(Err(message)) => problems.push(("from", message)),
-            Some(Ok(name)) if name.to_task_name() == self.name => {
-                problems.push(("from", "a run cannot continue itself; give this step another name".to_owned()));
-            }
-            _ => {}
+        if options.from.as_ref().and_then(Parsed::value).is_some_and(|name| name.to_task_name() == self.name) {
+            problems.push(("from", "a run cannot continue itself; give this step another name".to_owned()));
         }
         let run = self.describe(source);
         let grid = run.grid.check_size(1, MAX_CLUSTER_PIECES).and_then(|()| run.grid.extend_kind(None));
@@ -82,7 +73,7 @@ impl CommandRun {
             .extend(grid.err().map(|error| ("grid", error.describe().replace("--grid: ", "").replace("--grid", "it"))));
         match run.source {
             Source::Chunks(rules) => problems.extend(rules.check().err()),
-            _ if self.chunk_size.is_some() || self.chunk_group.is_some() || self.heading => {
+            _ if options.chunk_size.is_some() || options.chunk_group.is_some() || options.heading => {
                 problems.push((
                     "chunk_size",
                     "`chunk_size`, `chunk_group` and `heading` need a file as `chunks`".to_owned(),
@@ -94,15 +85,24 @@ impl CommandRun {
     }
 
     fn find_command_problems(&self, source: Option<FileRole>) -> Vec<(&'static str, String)> {
-        let field = if self.shell.is_some() { "shell" } else { "command" };
+        let options = &self.options;
+        let field = if options.shell.is_some() { "shell" } else { "command" };
         let count = |flags: [bool; 4]| flags.into_iter().filter(|is| *is).count();
-        if count([self.shell.is_some(), !self.command.is_empty(), self.commands, self.call.is_some()]) != 1 {
+        if count([options.shell.is_some(), !options.command.is_empty(), options.commands, options.call.is_some()]) != 1
+        {
             return vec![(field, "expected either `command`, `shell`, `commands` or `call`".to_owned())];
         }
-        if count([self.persistent, self.batch.is_some(), self.commands, self.call.is_some()]) > 1 {
+        if count([options.persistent, options.batch.is_some(), options.commands, options.call.is_some()]) > 1 {
             return vec![(field, "expected at most one of `persistent`, `batch`, `commands` and `call`".to_owned())];
         }
-        if self.command.iter().chain(&self.shell).chain(&self.split).chain(&self.join).any(|text| text.contains('\0')) {
+        if options
+            .command
+            .iter()
+            .chain(&options.shell)
+            .chain(&options.split)
+            .chain(&options.join)
+            .any(|text| text.contains('\0'))
+        {
             return vec![(field, "a command cannot contain a zero byte".to_owned())];
         }
         let shell = |text: &String| CommandLine::Shell(RawText::from(text.as_str()));
@@ -115,8 +115,8 @@ impl CommandRun {
             _ => run.grid.extend_kind(Some(&PieceKind::Lines)).ok(),
         };
         let piece = Some(kind.map_or_else(|| run.check_combination(), |kind| run.check_commands(&kind).map(drop)));
-        let split = self.split.as_ref().map(|text| Template::for_split(&shell(text)).map(drop));
-        let join = self.join.as_ref().map(|text| Template::for_join(&shell(text)).map(drop));
+        let split = options.split.as_ref().map(|text| Template::for_split(&shell(text)).map(drop));
+        let join = options.join.as_ref().map(|text| Template::for_join(&shell(text)).map(drop));
         let checked = [(field, piece), ("split", split), ("join", join)].into_iter();
         checked.filter_map(|(field, template)| Some((field, template?.err()?.describe()))).collect()
     }

@@ -45,7 +45,7 @@ pub fn list_memories(text: &str) -> Result<Vec<String>, String> {
 impl CommandRun {
     /// Returns the memory of the sizes of workers after the first.
     pub fn list_larger_memories(&self, limits: &PodLimits) -> Vec<String> {
-        let Some(text) = &self.memory else {
+        let Some(text) = &self.options.memory else {
             let bounds = [limits.max.get("memory"), limits.quota.get("memory"), limits.default_limit.get("memory")];
             let fits = |memory: &&str| {
                 bounds.iter().flatten().all(|bound| read_amount(memory) <= read_amount(bound))
@@ -57,12 +57,12 @@ impl CommandRun {
     }
 
     pub(super) fn find_amount_problems(&self) -> Vec<Problem> {
-        let memory = self.memory.as_deref().and_then(|text| match list_memories(text) {
+        let memory = self.options.memory.as_deref().and_then(|text| match list_memories(text) {
             Err(message) => Some(Problem::error("quantity", message)),
             Ok(sizes) => (read_amount(&sizes[0]) < MIN_MEMORY_BYTES)
                 .then(|| Problem::error("out_of_range", "a worker needs at least 64Mi")),
         });
-        let disk = self.disk.as_deref().filter(|text| read_amount(text) < MIN_MEMORY_BYTES).map(|text| {
+        let disk = self.options.disk.as_deref().filter(|text| read_amount(text) < MIN_MEMORY_BYTES).map(|text| {
             Problem::error(
                 "quantity",
                 format!("`{text}` is not an amount of disk space; expected 64Mi or more, such as 20Gi"),
@@ -73,12 +73,16 @@ impl CommandRun {
 
     /// Returns a problem for each amount that no worker can ever get.
     pub fn find_limit_problems(&self, limits: &PodLimits) -> Vec<Problem> {
-        let gpus = (self.gpu > 0).then(|| self.gpu.to_string());
-        let memories = self.memory.iter().flat_map(|text| text.split(".."));
+        let gpus = (self.options.gpu > 0).then(|| self.options.gpu.to_string());
+        let memories = self.options.memory.iter().flat_map(|text| text.split(".."));
         let amounts = memories.map(|amount| ("memory", "memory", amount)).chain(
-            [("cpu", "cpu", &self.cpu), ("disk", "ephemeral-storage", &self.disk), ("gpu", "nvidia.com/gpu", &gpus)]
-                .into_iter()
-                .filter_map(|(field, resource, amount)| Some((field, resource, amount.as_deref()?))),
+            [
+                ("cpu", "cpu", &self.options.cpu),
+                ("disk", "ephemeral-storage", &self.options.disk),
+                ("gpu", "nvidia.com/gpu", &gpus),
+            ]
+            .into_iter()
+            .filter_map(|(field, resource, amount)| Some((field, resource, amount.as_deref()?))),
         );
         let check = |(field, resource, amount): (&str, &str, &str)| {
             let exceeds = |bound: &&String| read_amount(amount) > read_amount(bound);

@@ -47,7 +47,7 @@ impl<'u> UploadedFiles<'u> {
     pub fn sign(&self, run: &RunDescription, commands: &PieceCommands, kind: &PieceKind, fields: &CommandRun) -> Basis {
         let mut signature = run.sign(commands, kind);
         signature.add("the image", &fields.image);
-        if !fields.mount.is_empty() {
+        if !fields.options.mount.is_empty() {
             signature.add("--mount", &fields.list_mounts().map(|mount| (mount.claim, mount.path)).collect::<Vec<_>>());
         }
         self.upload.find_requirements().iter().for_each(|file| signature.add(PACKAGES_PART, &file.parts));
@@ -65,7 +65,7 @@ impl<'u> UploadedFiles<'u> {
     /// Returns a hash of the command of `--join` and its files.
     pub fn sign_join(&self, run: &RunDescription) -> u64 {
         let tools: Vec<_> = self.upload.select(FileRole::Tool).map(|file| (&file.path, &file.parts)).collect();
-        hash_value(&(&run.join, tools))
+        hash_value(&(run.options.join.as_deref().map(RawText::from), tools))
     }
 }
 

@@ -1,6 +1,9 @@
 //! The values of `--secret`. They travel next to a computation, never in it.
 
-use std::{collections::BTreeMap, fmt};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 use document::amounts::format_bytes;
 use domain::Problem;
@@ -33,7 +36,7 @@ impl fmt::Debug for SecretValues {
 impl SecretValues {
     /// Checks the values against a computation. The problem quotes none of them.
     pub fn find_problem(&self, run: &CommandRun) -> Option<Problem> {
-        let message = if !self.0.keys().eq(&run.secret) {
+        let message = if !self.0.keys().eq(BTreeSet::from_iter(&run.options.secret)) {
             "expected a value in the part `secrets` for each of these names, and no other".to_owned()
         } else if self.0.values().map(String::len).sum::<usize>() > MAX_VALUE_BYTES {
             format!("the values have more than {} in total", format_bytes(MAX_VALUE_BYTES))
@@ -65,10 +68,11 @@ impl CommandRun {
             // The text may be a value by mistake.
             Some(_) => Some("expected only the name of a variable, such as API_KEY".to_owned()),
             None if name.len() > MAX_NAME_BYTES => Some(format!("expected names of at most {MAX_NAME_BYTES} letters")),
-            None => self.set.contains_key(name).then(|| format!("{name} is also in `set`")),
+            None => self.options.set.iter().any(|(set, _)| set == name).then(|| format!("{name} is also in `set`")),
         };
-        let too_many = (self.secret.len() > MAX_SECRETS).then(|| format!("expected at most {MAX_SECRETS} secrets"));
-        let messages = self.secret.iter().filter_map(check).chain(too_many);
+        let too_many =
+            (self.options.secret.len() > MAX_SECRETS).then(|| format!("expected at most {MAX_SECRETS} secrets"));
+        let messages = self.options.secret.iter().filter_map(check).chain(too_many);
         messages.map(|message| Problem::error("variable", message).at("secret")).collect()
     }
 }

@@ -190,3 +190,32 @@ fn a_run_says_when_it_has_reserved_far_more_than_it_used() {
     assert!(advise(9_000.0, 5 << 30, 1.0).is_empty());
     assert!(advise(1.0, 300 << 20, 0.001).is_empty(), "the start of pods explains this");
 }
+
+/// A repeated request is recognized by the stored hash of this text.
+#[test]
+fn a_computation_is_written_as_released_versions_wrote_it() {
+    let least = r#"{"name":"a","image":"b","gpu":0,"retries":0,"fail_fast":false,"again":false}"#;
+    let all = r#"{"name":"a","image":"b","command":["c"],"shell":"d","commands":true,"call":"e.py:f","persistent":true,
+        "batch":2,"null":true,"range":"01..9","split":"g","grid":["h=1,2"],"from":"i","each":"s3://j/","save":"s3://k/",
+        "overwrite":true,"s3_endpoint":"l","s3_region":"m","chunk_size":3,"chunk_group":4,"heading":true,
+        "output_heading":true,"join":"n","upload":"o","workers":"1..5","set":{"P":"1","Q":"2"},"secret":["R","S"],
+        "pull_secret":"t","mount":["u:/v"],"node":{"w":"x"},"spot":false,"priority":"low","disk":"1Gi","cpu":"2",
+        "memory":"3Gi","gpu":1,"user":0,"time_limit":"2h","piece_time_limit":"10m","retries":6,"rate":"5/s",
+        "ok_exit":[0,1],"fail_fast":true,"again":true,"keep_results":true}"#;
+    for text in [least, all] {
+        let run: CommandRun = serde_json::from_str(text).unwrap();
+        assert_eq!(serde_json::to_string(&run).unwrap(), text.replace(char::is_whitespace, ""));
+    }
+}
+
+#[test]
+fn unknown_missing_and_repeated_fields_are_named() {
+    for (text, expected) in [
+        (r#"{"name":"a","image":"b","rat":"5/s"}"#, "unknown field `rat`, expected one of `name`, `image`, `command`"),
+        (r#"{"rate":"5/s","name":"a"}"#, "missing field `image`"),
+        (r#"{"name":"a","image":"b","name":"c"}"#, "duplicate field `name`"),
+    ] {
+        let error = serde_json::from_str::<CommandRun>(text).unwrap_err().to_string();
+        assert!(error.starts_with(expected), "{error}");
+    }
+}

@@ -34,7 +34,10 @@ impl RunSpec {
     fn name_obstacle(&self, status: &ObjectStatus, size: u8) -> Option<String> {
         let says = |text: &str| status.message.contains(text);
         let needs = [
-            ("Insufficient cpu", self.run.cpu.as_ref().map_or("free CPU".to_owned(), |cpu| format!("{cpu} free CPUs"))),
+            (
+                "Insufficient cpu",
+                self.run.options.cpu.as_ref().map_or("free CPU".to_owned(), |cpu| format!("{cpu} free CPUs")),
+            ),
             (
                 "Insufficient memory",
                 self.find_memory(size).map_or("free memory".to_owned(), |bytes| format!("{bytes} of free memory")),
@@ -53,7 +56,8 @@ impl RunSpec {
             "Unschedulable" if says("scheduling gate") => "admission by the cluster's queue".to_owned(),
             "Unschedulable" if says("PersistentVolumeClaim") || says("volume") => "a volume of --mount".to_owned(),
             "Unschedulable" if says("affinity/selector") => {
-                let labels: Vec<String> = self.run.node.iter().map(|(key, value)| format!("{key}={value}")).collect();
+                let labels: Vec<String> =
+                    self.run.options.node.iter().map(|(key, value)| format!("{key}={value}")).collect();
                 if labels.is_empty() {
                     "a node that is no spot node".to_owned()
                 } else {

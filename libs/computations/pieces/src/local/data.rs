@@ -2,7 +2,7 @@
 
 use std::{
     collections::HashMap,
-    fs::File,
+    fs::{self, File},
     io::{self, Read},
     sync::Arc,
 };
@@ -17,7 +17,7 @@ use crate::{
     frames::{FileCursor, FrameReader},
     plan::EditionId,
     results::{PieceState, RunData},
-    stored::{Stored, take_positional},
+    stored::{Stored, decode_object, take_positional},
 };
 
 /// Maximum number of open bundles.
@@ -25,10 +25,14 @@ const MAX_OPEN_BUNDLES: usize = 64;
 
 /// First value of the file `plan`.
 #[derive(Serialize, Deserialize)]
-pub(super) struct PlanHead {
+pub struct PlanHead {
+    /// The start that wrote it.
     pub start: Start,
+    /// Number of pieces.
     pub total: u32,
+    /// Edition of the results.
     pub edition: EditionId,
+    /// What the values are; `None` for a start of an earlier version.
     #[serde(default)]
     pub kind: Option<PieceKind>,
     /// True if pieces are appended while the run is in progress, so that `total` does not count them.
@@ -45,7 +49,8 @@ impl Stored for PlanHead {
 
 /// Value of the file `plan` for one piece.
 #[derive(Serialize, Deserialize)]
-pub(super) struct PlannedPiece {
+pub struct PlannedPiece {
+    /// The piece.
     pub listed: ListedPiece,
     /// True if the record of an earlier start counts.
     pub is_reused: bool,
@@ -59,13 +64,14 @@ impl Stored for PlannedPiece {
 }
 
 /// The file `plan`.
-pub(super) struct Plan {
+pub struct Plan {
     file: File,
     head: PlanHead,
     first_piece: u64,
 }
 
 impl Plan {
+    /// Opens the plan of the latest start. Fails if there is none.
     pub fn open(folder: &RunFolder) -> Result<Self> {
         let path = folder.join("plan");
         let missing = || Error::invalid("the run has no pieces yet", "");
@@ -79,6 +85,7 @@ impl Plan {
         Ok(Self { file, head, first_piece })
     }
 
+    /// Returns the pieces in their order.
     pub fn read_pieces(&self) -> impl Iterator<Item = Result<PlannedPiece>> + Send + '_ {
         let mut reader = FrameReader::at(&self.file, self.first_piece, 1 << 16);
         let damaged = || Error::invalid("the stored list of pieces is damaged", "run the same command again");
@@ -99,18 +106,29 @@ pub struct LocalData {
 }
 
 /// The bundles in the folder of a run.
-pub(super) struct LocalBundles {
+pub struct LocalBundles {
     folder: RunFolder,
     open: Mutex<HashMap<u64, Arc<File>>>,
 }
 
 impl LocalBundles {
+    /// Opens each bundle when it is first read.
     pub fn new(folder: &RunFolder) -> Self {
         Self { folder: folder.clone(), open: Mutex::default() }
     }
 }
 
 impl RunFolder {
+    /// Returns what the pieces that run or were interrupted have printed.
+    pub fn read_tails(&self) -> Vec<PieceTail> {
+        let paths = fs::read_dir(self.join("live")).into_iter().flatten().flatten().map(|entry| entry.path());
+        // A file disappears when its piece ends.
+        paths
+            .filter(|path| path.extension().is_none())
+            .filter_map(|path| decode_object(&fs::read(path).ok()?).ok())
+            .collect()
+    }
+
     /// Opens the pieces and outputs. The run may be in progress.
     pub fn open_data(&self) -> Result<LocalData> {
         self.read_description()?;
@@ -129,12 +147,13 @@ impl RunFolder {
 }
 
 impl LocalData {
-    pub(super) fn journal(&self) -> &JournalIndex {
+    /// Returns the records of all starts.
+    pub fn journal(&self) -> &JournalIndex {
         &self.journal
     }
 
     /// Returns the records of `--join` from all starts.
-    pub(super) fn list_joins(&self) -> Result<Vec<Record>> {
+    pub fn list_joins(&self) -> Result<Vec<Record>> {
         self.journal.find_all(PieceId::JOIN).during("read the journal")
     }
 }

@@ -25,14 +25,17 @@ const REMOVE_TIMEOUT: Duration = Duration::from_secs(3);
 const LOCK_PAUSE: Duration = Duration::from_millis(10);
 
 /// File whose existence ends the start in progress.
-pub(super) const STOP_FILE: &str = "stop";
+pub const STOP_FILE: &str = "stop";
 
 /// Content of `run.json`.
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Description {
+pub struct Description {
+    /// Version of the format.
     pub format: u32,
+    /// Name of the run.
     pub name: String,
+    /// Folder in which the run was started.
     pub working_folder: RawText,
     /// The working folder before it was last moved.
     #[serde(skip_serializing_if = "is_default")]
@@ -64,11 +67,13 @@ impl RunFolder {
         &self.path
     }
 
-    pub(super) fn join(&self, name: &str) -> PathBuf {
+    /// Returns the path of an entry.
+    pub fn join(&self, name: &str) -> PathBuf {
         self.path.join(name)
     }
 
-    pub(super) fn bundle_path(&self, number: u64) -> PathBuf {
+    /// Returns the path of a bundle.
+    pub fn bundle_path(&self, number: u64) -> PathBuf {
         self.path.join(format!("bundles/{number}"))
     }
 
@@ -87,7 +92,8 @@ impl RunFolder {
         Ok(self.read_description()?.unwrap_or_default().working_folder)
     }
 
-    pub(super) fn read_description(&self) -> Result<Option<Description>> {
+    /// Reads `run.json`, if it exists. Fails if it is damaged or too new.
+    pub fn read_description(&self) -> Result<Option<Description>> {
         let path = self.join("run.json");
         let bytes = match fs::read(&path) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
@@ -105,13 +111,14 @@ impl RunFolder {
         }
     }
 
-    pub(super) fn write_description(&self, description: &Description) -> Result<()> {
+    /// Replaces `run.json` durably.
+    pub fn write_description(&self, description: &Description) -> Result<()> {
         self.replace_file("run.json", &encode_json(description), true)?;
         self.sync_entries()
     }
 
     /// Makes new, renamed and removed files durable.
-    pub(super) fn sync_entries(&self) -> Result<()> {
+    pub fn sync_entries(&self) -> Result<()> {
         sync_folder(&self.path)
     }
 
@@ -130,11 +137,13 @@ impl RunFolder {
         Ok(status)
     }
 
-    pub(super) fn write_status(&self, status: &RunStatus) -> Result<()> {
+    /// Publishes the progress to other processes.
+    pub fn write_status(&self, status: &RunStatus) -> Result<()> {
         self.replace_file("status.json", &encode_json(status), false)
     }
 
-    pub(super) fn replace_file(&self, name: &str, content: &[u8], is_durable: bool) -> Result<()> {
+    /// Replaces a file atomically. With `is_durable`, its content is synced first.
+    pub fn replace_file(&self, name: &str, content: &[u8], is_durable: bool) -> Result<()> {
         let path = self.join(name);
         let new = self.join(&format!("{name}.new"));
         let written = File::create(&new).and_then(|mut file| {
@@ -146,7 +155,7 @@ impl RunFolder {
 
     /// Creates the folder, and takes its lock until the file is dropped.
     #[expect(clippy::disallowed_methods, reason = "this crate blocks")]
-    pub(super) fn lock(&self, name: &str) -> Result<File> {
+    pub fn lock(&self, name: &str) -> Result<File> {
         let path = self.join("lock");
         let began = Instant::now();
         loop {
@@ -179,8 +188,9 @@ impl RunFolder {
         self.remove_locked(self.lock(name)?)
     }
 
+    /// Deletes the run whose lock this process holds.
     #[expect(clippy::disallowed_methods, reason = "this crate blocks")]
-    pub(super) fn remove_locked(&self, lock: File) -> Result<()> {
+    pub fn remove_locked(&self, lock: File) -> Result<()> {
         // First, so that an interrupted deletion leaves no record without its outputs.
         self.remove_file("journal")?;
         let entries = fs::read_dir(&self.path).on_path("read", &self.path)?.flatten();
@@ -201,7 +211,8 @@ impl RunFolder {
         }
     }
 
-    pub(super) fn remove_file(&self, name: &str) -> Result<()> {
+    /// Removes a file, if it exists.
+    pub fn remove_file(&self, name: &str) -> Result<()> {
         match fs::remove_file(self.join(name)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(()),
             removed => removed.on_path("remove", &self.join(name)),
@@ -213,6 +224,7 @@ fn encode_json(value: &impl Serialize) -> Vec<u8> {
     serde_json::to_vec(value).expect("all keys are texts")
 }
 
-pub(super) fn sync_folder(path: &Path) -> Result<()> {
+/// Makes the entries of a folder durable.
+pub fn sync_folder(path: &Path) -> Result<()> {
     File::open(path).and_then(|folder| folder.sync_all()).on_path("write", path)
 }

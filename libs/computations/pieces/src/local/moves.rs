@@ -15,7 +15,7 @@ const MAX_ENTRIES: usize = 200;
 const MAX_LANDMARKS: usize = 8;
 
 /// Returns hashes that a move of a folder keeps: one of its inode, and those of its oldest entries.
-pub(super) fn list_landmarks(folder: &Path) -> Vec<u64> {
+pub fn list_landmarks(folder: &Path) -> Vec<u64> {
     // The system gives the inode of a deleted folder to the next one, but not its time of birth.
     let identify = |about: Metadata| Some(hash_value(&(about.ino(), about.created().ok()?)));
     let entries = fs::read_dir(folder).into_iter().flatten().flatten().take(MAX_ENTRIES);

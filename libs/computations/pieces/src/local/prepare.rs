@@ -25,14 +25,14 @@ fn open_index(path: &Path) -> Result<JournalIndex> {
 
 impl RunFolder {
     /// Opens the journal for a start, and empties the folder for its pieces.
-    pub(super) fn open_journal(&self) -> Result<JournalIndex> {
+    pub fn open_journal(&self) -> Result<JournalIndex> {
         ["tmp", "live"].into_iter().for_each(|name| remove_folder(&self.join(name)));
         ["tmp", "live", "bundles"].into_iter().try_for_each(|name| create_private_folder(&self.join(name)))?;
         open_index(&self.join("journal"))
     }
 
     /// Drops the records that no longer count, and the bundles that only they needed.
-    pub(super) fn compact_journal(&self, index: &JournalIndex, history: &History) -> Result<()> {
+    pub fn compact_journal(&self, index: &JournalIndex, history: &History) -> Result<()> {
         let new = self.join("journal.new");
         self.remove_file("journal.new")?;
         let mut journal = Journal::resume(&open_index(&new)?).on_path("write", &new)?;
@@ -54,20 +54,21 @@ impl RunFolder {
     }
 
     /// Returns the size of all stored outputs.
-    pub(super) fn measure_bundles(&self) -> u64 {
+    pub fn measure_bundles(&self) -> u64 {
         let entries = fs::read_dir(self.join("bundles")).into_iter().flatten().flatten();
         entries.filter_map(|entry| entry.metadata().ok()).map(|about| about.len()).sum()
     }
 }
 
 /// Writes a new plan.
-pub(super) struct PlanWriter {
+pub struct PlanWriter {
     folder: RunFolder,
     file: File,
     buffer: Vec<u8>,
 }
 
 impl PlanWriter {
+    /// Begins a plan next to the last one.
     pub fn create(folder: &RunFolder, head: &PlanHead) -> Result<Self> {
         let path = folder.join("plan.new");
         let mut buffer = vec![];
@@ -75,17 +76,20 @@ impl PlanWriter {
         Ok(Self { folder: folder.clone(), file: File::create(&path).on_path("write", &path)?, buffer })
     }
 
+    /// Adds the next piece.
     pub fn append(&mut self, planned: &PlannedPiece) -> Result<()> {
         append_frame(&mut self.buffer, planned);
         if self.buffer.len() > BUFFER_BYTES { self.flush() } else { Ok(()) }
     }
 
+    /// Writes the buffered pieces.
     pub fn flush(&mut self) -> Result<()> {
         self.file.write_all(&self.buffer).on_path("write", &self.folder.join("plan"))?;
         self.buffer.clear();
         Ok(())
     }
 
+    /// Makes the added pieces durable.
     pub fn sync(&mut self) -> Result<()> {
         self.flush()?;
         self.file.sync_data().on_path("write", &self.folder.join("plan"))

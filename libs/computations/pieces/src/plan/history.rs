@@ -16,7 +16,8 @@ const MAX_EDITIONS: usize = 10;
 /// The results of one command with one state of its scripts.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct Edition {
+pub struct Edition {
+    /// Number by which records refer to it.
     pub id: EditionId,
     signature: Signature,
     /// True if the signature is of format 1.
@@ -72,17 +73,18 @@ impl History {
         self.discredited.insert(start);
     }
 
-    pub(super) fn is_discredited(&self, start: Start) -> bool {
+    /// Returns true if the results of a start no longer count.
+    pub fn is_discredited(&self, start: Start) -> bool {
         self.discredited.contains(&start)
     }
 
     /// Returns true if a word of the command names outputs.
-    pub(crate) fn is_written(&self, word: u32) -> bool {
+    pub fn is_written(&self, word: u32) -> bool {
         self.written_words.contains(&word)
     }
 
     /// Returns the edition that was used last among the wanted ones. Those with results come first.
-    pub(super) fn find_latest(
+    pub fn find_latest(
         &self,
         with_results: &HashSet<EditionId>,
         is_wanted: impl Fn(&Edition) -> bool,
@@ -92,19 +94,19 @@ impl History {
     }
 
     /// Returns the latest edition with results that differs from the basis. Those with its command come first.
-    pub(super) fn find_nearest(&self, with_results: &HashSet<EditionId>, basis: &Basis) -> Option<&Edition> {
+    pub fn find_nearest(&self, with_results: &HashSet<EditionId>, basis: &Basis) -> Option<&Edition> {
         let others = self.editions.iter().filter(|other| with_results.contains(&other.id));
         let others = others.filter(|other| other.explain_change(basis).is_some());
         others.max_by_key(|other| (other.signature.has_same_part(&basis.signature, Signature::COMMAND), other.used))
     }
 
     /// Forgets the logs of an edition, which may have been wrong guesses.
-    pub(super) fn forget_logs(&mut self, id: EditionId) {
+    pub fn forget_logs(&mut self, id: EditionId) {
         self.editions.iter_mut().filter(|edition| edition.id == id).for_each(|edition| edition.logs.clear());
     }
 
     /// Gives the chosen edition, or a new one, the signature of a start, and returns its number.
-    pub(super) fn begin_start(
+    pub fn begin_start(
         &mut self,
         chosen: Option<EditionId>,
         with_results: &HashSet<EditionId>,
@@ -146,7 +148,8 @@ impl History {
         self.editions.push(own);
     }
 
-    pub(super) fn open_writers(&self, id: EditionId) -> Writers {
+    /// Returns what an edition has learned about the files that pieces write.
+    pub fn open_writers(&self, id: EditionId) -> Writers {
         let logs = self.editions.iter().find(|edition| edition.id == id).map(|edition| edition.logs.clone());
         Writers::new(self.written_words.clone(), logs.unwrap_or_default())
     }

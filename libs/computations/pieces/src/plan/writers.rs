@@ -60,7 +60,8 @@ struct PathActivity {
 #[derive(Default)]
 pub struct Writers {
     pub(super) written_words: BTreeSet<u32>,
-    pub(super) logs: BTreeSet<RawText>,
+    /// Paths that count as logs.
+    pub logs: BTreeSet<RawText>,
     words: HashMap<u32, WordActivity>,
     paths: HashMap<u64, PathActivity>,
     /// For each word, the latest path whose change is not explained.
@@ -80,12 +81,12 @@ impl Writers {
     }
 
     /// Returns true if the word that names a path is known to name outputs.
-    pub(super) fn is_written(&self, seen: &SeenPath) -> bool {
+    pub fn is_written(&self, seen: &SeenPath) -> bool {
         seen.usage == Usage::Read && self.written_words.contains(&seen.word)
     }
 
     /// Notes the writes that an earlier start has seen.
-    pub(super) fn remember(&mut self, record: &Record) {
+    pub fn remember(&mut self, record: &Record) {
         for seen in record.seen.iter().filter(|seen| seen.change != Change::None) {
             self.add_writer(&seen.path, record).earlier = seen.change;
         }

@@ -11,7 +11,6 @@ use std::{
 use document::csv::{csv_line, escape_formula};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use utoipa::ToSchema;
 
 use self::fields::{Cell, parse_object};
 use super::{BUFFER_BYTES, COPY, PieceState, RunData};
@@ -31,7 +30,8 @@ const MAX_SORTED_CHARACTERS: usize = 120;
 const MAX_SORTED_ROWS: usize = 200;
 
 /// Format of a whole table.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum TableFormat {
     /// With a heading. A text that a spreadsheet would run as a formula gets an apostrophe in front.
@@ -61,7 +61,8 @@ pub struct TableOrder {
 }
 
 /// The first 200 rows of a table in some order. Long cells are shortened.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct SortedTable {
     /// Names of the columns. The first is the index of the piece.
     pub columns: Vec<String>,

@@ -1,6 +1,6 @@
 //! `--grid`: every combination of some lists of values.
 
-use std::{collections::HashSet, fmt, str::FromStr};
+use std::{collections::HashSet, str::FromStr};
 
 use document::csv::normalize_name;
 
@@ -14,8 +14,6 @@ const MAX_DIGITS: usize = 9;
 /// One `--grid NAME=VALUES`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GridAxis {
-    /// The argument as the user wrote it.
-    text: String,
     name: String,
     items: Vec<GridItem>,
 }
@@ -130,17 +128,11 @@ impl FromStr for GridAxis {
                         GridItem::parse(value)?
                     });
                     if end.is_none() {
-                        return Ok(Self { text: text.to_owned(), name: name.to_owned(), items });
+                        return Ok(Self { name: name.to_owned(), items });
                     }
                 }
             }
         }
-    }
-}
-
-impl fmt::Display for GridAxis {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.text)
     }
 }
 
@@ -212,7 +204,7 @@ impl Grid {
     }
 
     /// Returns a piece once with each combination.
-    pub(crate) fn combine(&self, base: Piece) -> impl Iterator<Item = Piece> {
+    pub fn combine(&self, base: Piece) -> impl Iterator<Item = Piece> {
         (0..self.count()).map(move |mut number| {
             let mut piece = base.clone();
             for axis in self.0.iter().rev() {

@@ -68,7 +68,7 @@ impl Template {
     }
 
     /// Returns the number of bytes that a piece adds to the command of a batch.
-    pub(crate) fn measure_arguments(&self, listed: &ListedPiece) -> usize {
+    pub fn measure_arguments(&self, listed: &ListedPiece) -> usize {
         let measure_token = |token: &Token| match token {
             Token::Text(text) if !self.is_shell => text.len(),
             Token::Text(_) => 0,
@@ -156,7 +156,7 @@ impl Template {
 
 impl Folders<'_> {
     /// Returns the folder with the files of the earlier piece that a piece continues.
-    pub(crate) fn locate_inputs(&self, listed: &ListedPiece) -> std::path::PathBuf {
+    pub fn locate_inputs(&self, listed: &ListedPiece) -> std::path::PathBuf {
         self.results.join(listed.index.to_string())
     }
 }

@@ -7,8 +7,8 @@ use std::{
     path::{Component, Path, PathBuf},
 };
 
-pub(crate) use self::arguments::Language;
-pub(crate) use self::arguments::NameKind;
+pub use self::arguments::Language;
+pub use self::arguments::NameKind;
 use self::arguments::{Role, assign_roles, insert_document, may_be_text, split_at_blanks, split_fragments};
 use super::{
     shell::{SCRIPT_FOLDER, ShellText},
@@ -36,7 +36,8 @@ pub(crate) type Environment<'e> = &'e dyn Fn(&str) -> Option<Vec<u8>>;
 
 /// A word, or a part of one, that may name something.
 #[derive(Debug, Clone)]
-pub(crate) struct Name {
+pub struct Name {
+    /// How the command uses it.
     pub kind: NameKind,
     /// Hash of the word as the user wrote it.
     pub word: u32,
@@ -88,7 +89,7 @@ impl Name {
 }
 
 /// Removes `./` and double slashes, so that a file has one spelling.
-pub(crate) fn remove_dots(path: &Path) -> PathBuf {
+pub fn remove_dots(path: &Path) -> PathBuf {
     path.components().filter(|part| *part != Component::CurDir).collect()
 }
 
@@ -114,15 +115,19 @@ fn fill_atoms(atoms: &[Atom], values: &[Vec<u8>], is_pattern: bool) -> Vec<u8> {
 
 /// A word whose text only the running shell knows.
 #[derive(Debug, Clone)]
-pub(crate) struct UnknownName {
+pub struct UnknownName {
+    /// The word as the user wrote it.
     pub source: RawText,
+    /// How the command uses it.
     pub kind: NameKind,
 }
 
 /// Everything that a command names.
 #[derive(Debug, Clone, Default)]
-pub(crate) struct Names {
+pub struct Names {
+    /// Words whose text is known before the command runs.
     pub known: Vec<Name>,
+    /// All other words.
     pub unknown: Vec<UnknownName>,
     /// Environment variables that it reads, with their values.
     pub variables: BTreeMap<String, Vec<u8>>,

@@ -99,6 +99,6 @@ fn count_parent_steps(path: &[u8]) -> usize {
 /// Returns a value without the steps `..`: `../photos/a.png` becomes `photos/a.png`.
 pub(super) fn remove_parent_steps(value: &[u8]) -> Vec<u8> {
     let parts: Vec<&[u8]> =
-        crate::object_copy::restore_key(value).split(|byte| *byte == b'/').filter(|part| *part != b"..").collect();
+        crate::object::restore_key(value).split(|byte| *byte == b'/').filter(|part| *part != b"..").collect();
     if parts.is_empty() { b".".to_vec() } else { parts.join(&b'/') }
 }

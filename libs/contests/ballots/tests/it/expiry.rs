@@ -105,6 +105,7 @@ async fn expired_batches_with_only_duplicates_are_deleted() {
 
 /// Uses a server of its own, because the test lets it delete expired rows, and other tests rely on such rows.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn the_server_deletes_expired_ballots_and_places() {
     let Some(server) = Mongo::start().await else { return };
     let url = server.url("expired");

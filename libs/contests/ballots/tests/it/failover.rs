@@ -43,6 +43,7 @@ async fn log_batches(
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn ballots_count_once_while_primaries_are_killed_and_paused() {
     let Some(servers) = MongoReplicaSet::start(3).await else { return };
     let log = MongoBallots::connect(&servers.url("failover")).await.expect("the servers answer");

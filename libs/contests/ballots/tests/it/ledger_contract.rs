@@ -163,6 +163,7 @@ pub async fn ledger_sums_include_later_entries(log: Store) {
 
 /// Only MongoDB keeps reports, because the embedded store has a single process.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn process_reports_are_kept_until_they_are_withdrawn() {
     let Some(store) = crate::store::Store::open(crate::store::Kind::Mongo, "process-reports").await else { return };
     let log = &store.log;

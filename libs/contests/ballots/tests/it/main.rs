@@ -16,13 +16,14 @@ mod stored_names;
 /// Runs each function on every kind of store, with the function's name as the name of the store.
 macro_rules! contract {
     ($($module:ident: $($name:ident),+ $(,)?;)+) => {
-        contract!(@on embedded Embedded $($module: $($name),+;)+);
-        contract!(@on mongo Mongo $($module: $($name),+;)+);
+        contract!(@on embedded Embedded false $($module: $($name),+;)+);
+        contract!(@on mongo Mongo true $($module: $($name),+;)+);
     };
-    (@on $kind:ident $variant:ident $($module:ident: $($name:ident),+;)+) => {
+    (@on $kind:ident $variant:ident $has_server:tt $($module:ident: $($name:ident),+;)+) => {
         mod $kind {
             $($(
                 #[tokio::test(flavor = "multi_thread")]
+                #[cfg_attr($has_server, ignore = "servers")]
                 async fn $name() {
                     if let Some(store) = crate::store::Store::open(crate::store::Kind::$variant, stringify!($name)).await {
                         crate::$module::$name(store.log.clone()).await;

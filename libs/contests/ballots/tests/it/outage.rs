@@ -34,6 +34,7 @@ async fn an_embedded_log_survives_a_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn only_one_process_sweeps_at_a_time() {
     let Some(server) = Mongo::shared().await else { return };
     let open = async || MongoBallots::connect(&server.url("turns")).await.expect("the server answers");
@@ -48,6 +49,7 @@ async fn only_one_process_sweeps_at_a_time() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn confirmed_ballots_survive_a_pause_and_a_kill_of_the_server() {
     let Some(server) = Mongo::start().await else { return };
     let log = MongoBallots::connect(&server.url("outage")).await.expect("the server answers");
@@ -69,6 +71,7 @@ async fn confirmed_ballots_survive_a_pause_and_a_kill_of_the_server() {
 
 /// A claimed place outlives the ballot's row by up to a month, and the id can be used again in that time.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_reused_id_claims_a_new_place_for_its_voter() {
     let Some(server) = Mongo::shared().await else { return };
     let url = server.url("retention");
@@ -85,6 +88,7 @@ async fn a_reused_id_claims_a_new_place_for_its_voter() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_wrong_password_is_reported_with_the_servers_own_error() {
     let Some(server) = Mongo::shared().await else { return };
     let name = Uuid::now_v7().simple().to_string();

@@ -49,6 +49,7 @@ async fn forward(client: TcpStream, server: u16) -> std::io::Result<()> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn ballots_are_counted_during_many_slow_searches() {
     let Some(server) = Mongo::shared().await else { return };
     let port = slow_down_searches(server.port()).await;

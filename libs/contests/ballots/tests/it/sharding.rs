@@ -32,8 +32,9 @@ async fn count_by_shard(cluster: &ShardedMongo, database: &str) -> Vec<i32> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn ballots_sharded_by_hashed_id_count_once() {
-    let Some(cluster) = ShardedMongo::shared().await else { return };
+    let Some(cluster) = &ShardedMongo::start().await else { return };
     for collection in ["hashed.ballots", "hashed.ledger"] {
         run_command(cluster, doc! { "shardCollection": collection, "key": { "_id": "hashed" } }).await;
     }
@@ -54,8 +55,9 @@ async fn ballots_sharded_by_hashed_id_count_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn other_shard_keys_are_refused_with_the_command_that_changes_them() {
-    let Some(cluster) = ShardedMongo::shared().await else { return };
+    let Some(cluster) = &ShardedMongo::start().await else { return };
     run_command(cluster, doc! { "shardCollection": "other.ballots", "key": { "contest": 1 } }).await;
     run_command(cluster, doc! { "shardCollection": "other.claims", "key": { "_id": "hashed" } }).await;
     let connect = async || MongoBallots::connect(&cluster.url("other")).await;

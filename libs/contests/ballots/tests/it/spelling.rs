@@ -116,6 +116,7 @@ async fn claims(server: &Mongo, database: &str) -> Collection<Document> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn ballots_cast_before_an_upgrade_count_towards_the_limit_in_mongodb() {
     let Some(server) = Mongo::shared().await else { return };
     for (before, left) in BEFORE {
@@ -135,6 +136,7 @@ async fn ballots_cast_before_an_upgrade_count_towards_the_limit_in_mongodb() {
 
 /// Version `d982ea0` looks for places under the ballot's own spelling.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn an_older_replica_finds_places_under_the_ballots_spelling() {
     let Some(server) = Mongo::shared().await else { return };
     let name = Uuid::now_v7().simple().to_string();

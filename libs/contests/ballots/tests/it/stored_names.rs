@@ -17,6 +17,7 @@ use crate::batches::{TestBatch, contest};
 const DATABASE: &str = "stored-names";
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn names_in_mongodb_keep_working() {
     let Some(server) = Mongo::shared().await else { return };
     let url = server.url(DATABASE);

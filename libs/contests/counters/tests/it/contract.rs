@@ -250,6 +250,7 @@ macro_rules! contract {
         }
         mod on_redis {
             $(#[tokio::test(flavor = "multi_thread")]
+            #[ignore = "servers"]
             async fn $name() {
                 let Some(cluster) = super::RedisCluster::shared().await else { return };
                 let store = super::RedisCounterStore::connect(&cluster.url()).await.expect("the cluster answers");

@@ -8,6 +8,7 @@ use crate::contract::{LONG, apply, entry, expected, slot, soon};
 /// A fail-over loses acknowledged writes that had not reached the replica: the counters together with the batch ids, so
 /// that applying the entries again restores the same counts.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn entries_lost_in_a_failover_can_be_applied_again_once() {
     let Some(cluster) = RedisCluster::start().await else { return };
     let store = RedisCounterStore::connect(&cluster.url()).await.expect("the cluster answers");
@@ -42,6 +43,7 @@ async fn entries_lost_in_a_failover_can_be_applied_again_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn an_invalid_counter_is_an_error_and_nothing_is_written() {
     let Some(cluster) = RedisCluster::start().await else { return };
     let store = RedisCounterStore::connect(&cluster.url()).await.expect("the cluster answers");

@@ -11,8 +11,9 @@ use crate::contract::{LONG, entry, expected, slot, soon};
 
 /// Concurrent callers apply entries, some of them twice, while the slot moves between all masters.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn counters_are_exact_after_their_slot_moved_under_load() {
-    let Some(cluster) = RedisCluster::shared().await else { return };
+    let Some(cluster) = &RedisCluster::start().await else { return };
     const MOVES: usize = 12;
     const APPLIERS: usize = 8;
     let store = RedisCounterStore::connect(&cluster.url()).await.expect("the cluster answers");

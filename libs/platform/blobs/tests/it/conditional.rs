@@ -40,6 +40,7 @@ async fn forward(State(store): State<Arc<UnconditionalProxy>>, request: Request)
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_store_without_conditional_writes_is_refused_with_a_fix() {
     let Some(server) = S3::shared().await else { return };
     let url = server.create_bucket("forgetful");
@@ -63,6 +64,7 @@ async fn a_store_without_conditional_writes_is_refused_with_a_fix() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn concurrent_checks_accept_a_store_with_conditional_writes() {
     let Some(server) = S3::shared().await else { return };
     let url = server.create_bucket("honest");
@@ -75,6 +77,7 @@ async fn concurrent_checks_accept_a_store_with_conditional_writes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_store_that_does_not_answer_can_be_checked_again_later() {
     let Some(server) = S3::start().await else { return };
     let options = Options { deadline: Duration::from_secs(2), ..testkit_blobs::options(&server) };

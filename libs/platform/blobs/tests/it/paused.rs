@@ -10,6 +10,7 @@ use bytes::Bytes;
 use testkit::S3;
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_paused_store_fails_within_the_deadline_and_recovers() {
     let Some(server) = S3::start().await else { return };
     let deadline = Duration::from_secs(2);
@@ -34,6 +35,7 @@ async fn a_paused_store_fails_within_the_deadline_and_recovers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_killed_store_fails_immediately_and_recovers() {
     let Some(server) = S3::start().await else { return };
     let blobs = ObjectBlobs::open(&server.create_bucket("killed"), &testkit_blobs::options(&server))
@@ -47,6 +49,7 @@ async fn a_killed_store_fails_immediately_and_recovers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_wrong_key_fails_the_check_and_counts_as_an_outage_later() {
     let Some(server) = S3::shared().await else { return };
     let mut options = testkit_blobs::options(server);
@@ -61,6 +64,7 @@ async fn a_wrong_key_fails_the_check_and_counts_as_an_outage_later() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_missing_bucket_is_reported() {
     let Some(server) = S3::shared().await else { return };
     let blobs =

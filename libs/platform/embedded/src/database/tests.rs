@@ -114,9 +114,13 @@ async fn a_write_is_kept_although_its_caller_stopped_waiting() {
     let folder = tempfile::tempdir().unwrap();
     let database = Database::open(folder.path()).unwrap();
     database.create_tables(SCHEMA).await.unwrap();
+    // Occupies the writer, whose thread could otherwise answer within the first poll.
+    let (release, held) = std::sync::mpsc::channel::<()>();
+    assert!(futures::poll!(Box::pin(database.write(move |_| Ok(held.recv().is_ok())))).is_pending());
     let mut write = Box::pin(insert(&database, 1));
     assert!(futures::poll!(&mut write).is_pending());
     drop(write);
+    release.send(()).unwrap();
     drop(database);
     assert_eq!(count(&Database::open(folder.path()).unwrap()), 1);
 }

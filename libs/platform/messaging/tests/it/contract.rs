@@ -16,8 +16,9 @@ type SharedBus = Arc<dyn Bus>;
 /// Makes a test of each named function of a module, over the bus that `$open` returns. `None` skips the test.
 #[macro_export]
 macro_rules! contract {
-    ($open:path => $($module:ident of $name:ident),+ $(,)?) => {$(
+    ($open:path, has_server: $has_server:tt => $($module:ident of $name:ident),+ $(,)?) => {$(
         #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+        #[cfg_attr($has_server, ignore = "servers")]
         async fn $name() {
             let Some((bus, _keep)) = $open(stringify!($name)).await else { return };
             $crate::$module::$name(bus).await;
@@ -28,8 +29,8 @@ macro_rules! contract {
 /// Makes a test of every case of the contract.
 #[macro_export]
 macro_rules! whole_contract {
-    ($open:path) => {
-        $crate::contract! { $open =>
+    ($open:path, has_server: $has_server:tt) => {
+        $crate::contract! { $open, has_server: $has_server =>
             contract of a_fact_reaches_every_bound_queue_and_no_other,
             contract of a_command_reaches_one_queue_with_body_and_headers,
             contract of a_delayed_message_is_delivered_when_it_is_due,

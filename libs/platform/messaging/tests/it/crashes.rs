@@ -101,18 +101,21 @@ async fn rabbitmq(test: &str) -> Option<(SharedBus, impl AsyncFn(SharedBus) -> S
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn rabbitmq_a_harmless_backlog_survives_twelve_crashes() {
     let Some((bus, open)) = rabbitmq("innocent").await else { return };
     check_that_a_harmless_backlog_is_handled(bus, open).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn rabbitmq_a_message_that_keeps_crashing_its_consumer_becomes_a_dead_letter() {
     let Some((bus, open)) = rabbitmq("poison").await else { return };
     check_that_poison_becomes_a_dead_letter(bus, open).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn rabbitmq_a_consumer_dropped_at_any_moment_leaves_no_subscription() {
     let Some((bus, _)) = rabbitmq("dropped").await else { return };
     publish(&bus, (0..BACKLOG).map(|n| n.to_string())).await;

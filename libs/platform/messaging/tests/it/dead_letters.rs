@@ -84,6 +84,7 @@ async fn vhost(test: &str) -> Option<String> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn two_processes_that_list_dead_letters_concurrently_both_see_all() {
     let Some(url) = vhost("processes").await else { return };
     let buses = [connect_bus(Config::new(&url)).await, connect_bus(Config::new(&url)).await];
@@ -107,6 +108,7 @@ async fn copy_head(url: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn a_listing_removes_the_duplicates_of_an_interrupted_one() {
     let Some(url) = vhost("interrupted").await else { return };
     let bus = connect_bus(Config::new(&url)).await;
@@ -119,6 +121,7 @@ async fn a_listing_removes_the_duplicates_of_an_interrupted_one() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn thousands_of_dead_letters_are_deleted_within_seconds() {
     let Some(url) = vhost("thousands").await else { return };
     let bus = connect_bus(Config::new(&url)).await;
@@ -133,7 +136,6 @@ async fn thousands_of_dead_letters_are_deleted_within_seconds() {
     let dropped =
         join_all((0..500).map(async |n: usize| bus.delete_dead_letter(&(n * 7 % 3_000).to_string()).await)).await;
     assert!(dropped.into_iter().all(Result::unwrap));
-    println!("dropped 500 of 3,000 letters in {:?}", began.elapsed());
-    assert!(began.elapsed().as_secs() < 60, "{:?}", began.elapsed());
+    testkit::compare_speed("dropping 500 of 3,000 letters", began.elapsed(), std::time::Duration::from_secs(60));
     assert_eq!(list_ids(&bus).await.len(), 2_500);
 }

@@ -17,7 +17,7 @@ async fn open(_test: &str) -> Option<(Arc<dyn Bus>, ())> {
     Some((Arc::new(bus), ()))
 }
 
-crate::whole_contract!(open);
+crate::whole_contract!(open, has_server: false);
 
 pub(crate) async fn open_in(folder: &Path) -> Arc<dyn Bus> {
     Arc::new(EmbeddedBus::open(Database::open(folder).unwrap()).await.unwrap())

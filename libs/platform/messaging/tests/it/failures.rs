@@ -46,7 +46,7 @@ async fn check_that_confirmed_messages_arrive(bus: Arc<dyn Bus>, disturb: impl F
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "long: make test-long runs it"]
+#[ignore = "long"]
 async fn confirmed_messages_arrive_although_the_broker_is_killed() {
     let Some(broker) = testkit::RabbitMq::start(1).await else { return };
     let bus = connect(&broker).await;
@@ -59,6 +59,7 @@ async fn confirmed_messages_arrive_although_the_broker_is_killed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn confirmed_messages_arrive_although_one_of_three_nodes_is_killed() {
     let Some(broker) = testkit::RabbitMq::start(3).await else { return };
     let bus = connect(&broker).await;
@@ -67,7 +68,7 @@ async fn confirmed_messages_arrive_although_one_of_three_nodes_is_killed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "long: make test-long runs it"]
+#[ignore = "long"]
 async fn publishing_continues_within_half_a_minute_when_one_of_three_nodes_hangs() {
     let Some(broker) = testkit::RabbitMq::start(3).await else { return };
     let bus = connect(&broker).await;
@@ -79,6 +80,7 @@ async fn publishing_continues_within_half_a_minute_when_one_of_three_nodes_hangs
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn publishing_to_a_paused_broker_fails_and_recovers() {
     let Some(broker) = testkit::RabbitMq::start(1).await else { return };
     let bus = connect(&broker).await;

@@ -58,6 +58,7 @@ fn secret(id: &str) -> Message {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn logs_never_quote_a_ballot() {
     let Some(broker) = testkit::RabbitMq::shared().await else { return };
     keep_logs();

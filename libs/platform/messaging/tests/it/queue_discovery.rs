@@ -25,6 +25,7 @@ async fn wait_for_consumers(bus: &Arc<dyn Bus>, queue: &str, consumers: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn idle_consumers_of_ballots_leave_no_errors_in_the_brokers_log() {
     let Some(broker) = testkit::RabbitMq::start(1).await else { return };
     let bus = connect_bus(Config::new(broker.url(0))).await;
@@ -54,6 +55,7 @@ async fn channel(url: &str) -> (Connection, Channel) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn consumers_find_queues_of_an_older_version_and_notice_deleted_ones() {
     let Some(broker) = testkit::RabbitMq::shared().await else { return };
     let url = broker.create_vhost("messaging-older").await;

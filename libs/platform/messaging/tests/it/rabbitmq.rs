@@ -23,7 +23,7 @@ async fn open(test: &str) -> Option<(Arc<dyn Bus>, ())> {
     Some((connect_bus(Config::new(vhost(test).await?)).await, ()))
 }
 
-crate::whole_contract!(open);
+crate::whole_contract!(open, has_server: true);
 
 async fn channel(url: &str) -> (Connection, Channel) {
     let connection = Connection::connect(url, ConnectionProperties::default()).await.unwrap();
@@ -32,6 +32,7 @@ async fn channel(url: &str) -> (Connection, Channel) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn a_queue_with_other_properties_is_reported_at_start() {
     let Some(url) = vhost("differs").await else { return };
     let (_connection, channel) = channel(&url).await;
@@ -42,6 +43,7 @@ async fn a_queue_with_other_properties_is_reported_at_start() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn a_ballot_queue_with_other_properties_is_reported_until_it_is_deleted() {
     let Some(url) = vhost("ballots-differ").await else { return };
     let (_connection, channel) = channel(&url).await;
@@ -55,6 +57,7 @@ async fn a_ballot_queue_with_other_properties_is_reported_until_it_is_deleted() 
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn a_wrong_password_or_url_is_reported_at_start() {
     let Some(url) = vhost("password").await else { return };
     let wrong = Config::new(url.replacen("://", "://nobody:wrong@", 1).replacen("guest:guest@", "", 1));
@@ -70,6 +73,7 @@ async fn prefixed(url: &str, prefix: &str) -> Arc<dyn Bus> {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn prefixes_separate_installations_on_one_virtual_host() {
     let Some(url) = vhost("prefixes").await else { return };
     let (one, two) = (prefixed(&url, "one.").await, prefixed(&url, "two.").await);
@@ -79,6 +83,7 @@ async fn prefixes_separate_installations_on_one_virtual_host() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn a_foreign_message_becomes_a_dead_letter() {
     let Some(url) = vhost("foreign").await else { return };
     let bus = connect_bus(Config::new(url.clone())).await;
@@ -99,6 +104,7 @@ async fn a_foreign_message_becomes_a_dead_letter() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn messages_of_the_embedded_database_can_be_moved_to_a_broker() {
     let Some(url) = vhost("moved").await else { return };
     let database = Database::open_temporary().unwrap();

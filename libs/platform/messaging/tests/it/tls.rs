@@ -48,6 +48,7 @@ async fn check_own_certificates(listener: &TlsListener) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn an_encrypted_connection_requires_a_trusted_certificate_for_the_host() {
     if let Ok(url) = env::var(TRUSTED_URL) {
         return check_trusted_broker(&url).await;
@@ -61,7 +62,7 @@ async fn an_encrypted_connection_requires_a_trusted_certificate_for_the_host() {
     // In a process of its own, because the trusted certificates come from its environment.
     let (folder, test) = (Folder::new("tls"), "an_encrypted_connection_requires_a_trusted_certificate_for_the_host");
     let mut command = Command::new(env::current_exe().unwrap());
-    command.args(["--exact", &format!("tls::{test}"), "--nocapture"]);
+    command.args(["--exact", &format!("tls::{test}"), "--nocapture", "--include-ignored"]);
     command.env(TRUSTED_URL, &url).env("SSL_CERT_FILE", &listener.files.authority).env_remove("SSL_CERT_DIR");
     let process = Process::start("the trusting process", command, &folder.path().join("log"));
     let end = process.await_end(3 * STEP_TIMEOUT).await;

@@ -15,6 +15,7 @@ fn assert_has_certificates(task: &Task, prefix: &str, files: &TlsFiles) {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn marea_and_pods_get_the_certificates_for_redis() {
     let Some((_server, url, files)) = RedisServer::start_with_tls().await else { return };
     let admin = format!("{url}?{}", files.query());
@@ -31,6 +32,7 @@ async fn marea_and_pods_get_the_certificates_for_redis() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn marea_and_pods_get_the_certificates_for_rabbitmq() {
     let Some((_broker, listener)) = RabbitMq::start_with_tls().await else { return };
     let connect_with = |query: String| {

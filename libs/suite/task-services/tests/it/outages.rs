@@ -22,6 +22,7 @@ async fn create_task(services: &TaskServers) -> Task {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_task_is_removed_once_all_servers_answer_again() {
     let (Some(broker), Some(cluster)) = (RabbitMq::shared().await, RedisCluster::start().await) else { return };
     let Some(s3) = S3::start_with_iam().await else { return };

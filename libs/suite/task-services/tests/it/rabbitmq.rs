@@ -35,6 +35,7 @@ async fn publish(channel: &Channel, queue: &str, body: &[u8]) -> Confirmation {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_task_uses_its_own_queues_and_no_others() {
     let Some((_, services)) = start().await else { return };
     let own = Task::create(&services, TaskServer::Rabbitmq).await;
@@ -53,6 +54,7 @@ async fn a_task_uses_its_own_queues_and_no_others() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_task_reads_only_its_own_queues_through_the_management_api() {
     let Some((_, services)) = start().await else { return };
     let own = Task::create(&services, TaskServer::Rabbitmq).await;
@@ -70,6 +72,7 @@ async fn a_task_reads_only_its_own_queues_through_the_management_api() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_task_has_limited_queues_and_a_full_one_rejects_messages() {
     let Some((_, services)) = start().await else { return };
     let task = Task::create(&services, TaskServer::Rabbitmq).await;
@@ -87,6 +90,7 @@ async fn a_task_has_limited_queues_and_a_full_one_rejects_messages() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_worker_may_hold_a_message_for_a_week_unless_the_broker_is_too_old() {
     let Some((broker, services)) = start().await else { return };
     let task = Task::create(&services, TaskServer::Rabbitmq).await;
@@ -103,6 +107,7 @@ async fn a_worker_may_hold_a_message_for_a_week_unless_the_broker_is_too_old() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_new_generation_closes_connections_with_the_old_password() {
     let Some((_, services)) = start().await else { return };
     let task = Task::create(&services, TaskServer::Rabbitmq).await;
@@ -119,6 +124,7 @@ async fn a_new_generation_closes_connections_with_the_old_password() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn connections_with_the_old_password_are_closed_by_the_next_attempt_if_the_first_one_fails() {
     let Some(broker) = RabbitMq::shared().await else { return };
     let management = broker.management(0).replace("guest:guest@", "");
@@ -143,6 +149,7 @@ async fn connections_with_the_old_password_are_closed_by_the_next_attempt_if_the
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn nothing_of_a_removed_task_is_left_on_the_broker() {
     let Some((broker, services)) = start().await else { return };
     let task = Task::create(&services, TaskServer::Rabbitmq).await;

@@ -44,6 +44,7 @@ async fn assert_denied(connection: &mut MultiplexedConnection, line: &str) {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_task_uses_its_own_keys_and_no_others() {
     let Some((cluster, services)) = start().await else { return };
     let own = Task::create(&services, TaskServer::Redis).await;
@@ -69,6 +70,7 @@ async fn a_task_uses_its_own_keys_and_no_others() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_task_cannot_use_commands_for_all_keys() {
     let Some((cluster, services)) = start().await else { return };
     let task = Task::create(&services, TaskServer::Redis).await;
@@ -95,6 +97,7 @@ async fn a_task_cannot_use_commands_for_all_keys() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn client_libraries_can_connect_as_a_task() {
     let Some((cluster, services)) = start().await else { return };
     let task = Task::create(&services, TaskServer::Redis).await;
@@ -117,6 +120,7 @@ async fn client_libraries_can_connect_as_a_task() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_new_generation_closes_connections_with_the_old_password() {
     let Some((cluster, services)) = start().await else { return };
     let task = Task::create(&services, TaskServer::Redis).await;
@@ -132,6 +136,7 @@ async fn a_new_generation_closes_connections_with_the_old_password() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn nothing_of_a_removed_task_is_left_on_any_node() {
     let Some((cluster, services)) = start().await else { return };
     let task = Task::create(&services, TaskServer::Redis).await;
@@ -153,6 +158,7 @@ async fn nothing_of_a_removed_task_is_left_on_any_node() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn the_redis_of_mareas_own_state_is_refused() {
     let Some((cluster, services)) = start().await else { return };
     let info = cluster.ask(1, &["INFO", "server"]).await.unwrap();

@@ -21,6 +21,7 @@ async fn has_user(cluster: &RedisCluster, node: usize, task: &Task) -> Result<bo
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn replicas_and_later_nodes_have_the_user() {
     let Some(cluster) = RedisCluster::start().await else { return };
     let services = redis_services(&cluster);
@@ -41,6 +42,7 @@ async fn replicas_and_later_nodes_have_the_user() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_node_that_returns_with_the_user_of_a_removed_task_loses_it() {
     let Some(cluster) = RedisCluster::shared().await else { return };
     let services = redis_services(cluster);
@@ -53,6 +55,7 @@ async fn a_node_that_returns_with_the_user_of_a_removed_task_loses_it() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_node_that_returns_after_the_deletion_was_forgotten_loses_the_user_too() {
     let Some(cluster) = RedisCluster::shared().await else { return };
     let services = redis_services(cluster);
@@ -70,6 +73,7 @@ async fn a_node_that_returns_after_the_deletion_was_forgotten_loses_the_user_too
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn users_survive_the_loss_of_the_register() {
     let Some(cluster) = RedisCluster::start().await else { return };
     let services = redis_services(&cluster);

@@ -33,6 +33,7 @@ async fn count_keys(server: &RedisServer, database: u8) -> usize {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn no_database_contains_keys_of_a_removed_task() {
     let Some((server, services)) = start().await else { return };
     let (removed, other) =
@@ -52,6 +53,7 @@ async fn no_database_contains_keys_of_a_removed_task() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn removing_a_task_frees_a_full_redis() {
     let Some((server, services)) = start().await else { return };
     let task = Task::create(&services, TaskServer::Redis).await;
@@ -72,6 +74,7 @@ async fn removing_a_task_frees_a_full_redis() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_user_with_other_rules_gets_the_current_ones_and_keeps_its_connections() {
     let Some((server, services)) = start().await else { return };
     let task = Task::create(&services, TaskServer::Redis).await;

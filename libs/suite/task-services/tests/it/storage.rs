@@ -45,6 +45,7 @@ pub fn find_files(folder: &FilePath) -> Vec<PathBuf> {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_task_uses_its_own_files_and_no_others() {
     let Some((_s3, services)) = start().await else { return };
     let own = Task::create(&services, TaskServer::Storage).await;
@@ -64,6 +65,7 @@ async fn a_task_uses_its_own_files_and_no_others() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_known_key_stays_valid_and_a_new_one_replaces_it() {
     let Some((_s3, services)) = start().await else { return };
     let task = Task::create(&services, TaskServer::Storage).await;
@@ -77,6 +79,7 @@ async fn a_known_key_stays_valid_and_a_new_one_replaces_it() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn nothing_of_a_removed_task_is_left_in_the_storage() {
     let Some((s3, services)) = start().await else { return };
     let task = Task::create(&services, TaskServer::Storage).await;
@@ -97,6 +100,7 @@ async fn nothing_of_a_removed_task_is_left_in_the_storage() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn the_result_is_the_file_whose_name_begins_with_result() {
     let Some((_s3, services)) = start().await else { return };
     let task = Task::create(&services, TaskServer::Storage).await;
@@ -117,6 +121,7 @@ async fn the_result_is_the_file_whose_name_begins_with_result() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn the_result_is_the_newest_one_although_its_name_changed() {
     let Some((s3, services)) = start().await else { return };
     let task = Task::create(&services, TaskServer::Storage).await;
@@ -131,6 +136,7 @@ async fn the_result_is_the_newest_one_although_its_name_changed() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn the_result_is_found_although_a_subfolder_has_more_files_than_a_list() {
     let Some((_s3, services)) = start().await else { return };
     let task = Task::create(&services, TaskServer::Storage).await;
@@ -146,6 +152,7 @@ async fn the_result_is_found_although_a_subfolder_has_more_files_than_a_list() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_warning_says_that_tasks_share_credentials_without_an_iam_service() {
     let Some(s3) = S3::start().await else { return };
     let storage = Some(storage_settings(&s3, None));

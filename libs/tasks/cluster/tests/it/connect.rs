@@ -59,6 +59,7 @@ async fn tunnel(client: TcpStream, tunnels: Arc<AtomicUsize>) {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn requests_go_through_the_proxy_that_the_kubeconfig_names() {
     let Some(cluster) = Kubernetes::shared().await else { return };
     let folder = Folder::new("connect");
@@ -94,6 +95,7 @@ fn certificate(cluster: &Kubernetes) -> Value {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_plugins_certificate_is_renewed_before_it_expires() {
     let Some(cluster) = Kubernetes::shared().await else { return };
     let folder = Folder::new("connect");
@@ -111,6 +113,7 @@ async fn a_plugins_certificate_is_renewed_before_it_expires() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn credentials_that_the_api_server_refuses_are_replaced() {
     let Some(cluster) = Kubernetes::shared().await else { return };
     let folder = Folder::new("connect");

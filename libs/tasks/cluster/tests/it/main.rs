@@ -28,6 +28,7 @@ mod real_only {
         ($($module:ident: $($case:ident)+;)+) => {
             $(mod $module { $(
                 #[tokio::test]
+                #[ignore = "servers"]
                 async fn $case() {
                     let Some(harness) = crate::harness::Harness::real().await else { return };
                     crate::$module::$case(harness).await;
@@ -61,6 +62,7 @@ macro_rules! suite {
         mod real {
             $(mod $module { $(
                 #[tokio::test]
+                #[ignore = "servers"]
                 async fn $case() {
                     let Some(harness) = crate::harness::Harness::real().await else { return };
                     crate::$module::$case(harness).await;

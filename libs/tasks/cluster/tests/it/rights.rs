@@ -34,6 +34,7 @@ async fn create_accounts(harness: &Harness, cluster: &testkit::Kubernetes) -> ku
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn only_the_tenants_account_may_write() {
     let Some(harness) = Harness::real().await else { return };
     let Some(cluster) = testkit::Kubernetes::shared().await else { return };
@@ -58,6 +59,7 @@ async fn only_the_tenants_account_may_write() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_terminating_namespace_is_reported() {
     let Some(harness) = Harness::real().await else { return };
     harness
@@ -74,6 +76,7 @@ async fn a_terminating_namespace_is_reported() {
 
 /// The API server gives up on a concurrent quota update after three attempts and answers with a conflict.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn all_tasks_applied_concurrently_under_a_quota_succeed() {
     const TASKS: usize = 60;
     let Some(harness) = Harness::real().await else { return };

@@ -4,37 +4,38 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::UsageReport;
 use crate::{TenantName, access::Scope};
 
 /// Request for a new token.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 // `Wanted` is the former name of this type, and `Made` that of `CreatedToken`. The OpenAPI document keeps both, because
 // users rely on them.
-#[schema(as = Wanted)]
+#[cfg_attr(feature = "openapi", schema(as = Wanted))]
 #[serde(deny_unknown_fields)]
 pub struct TokenRequest {
     /// Tenant that the token acts for.
-    #[schema(value_type = String, pattern = "^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$")]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, pattern = "^[a-z]([a-z0-9-]{0,38}[a-z0-9])?$"))]
     pub tenant: TenantName,
     /// Permissions; at least one.
-    #[schema(min_items = 1)]
+    #[cfg_attr(feature = "openapi", schema(min_items = 1))]
     pub scopes: BTreeSet<Scope>,
     /// Expiry time; without one, the token does not expire.
     #[serde(default)]
-    #[schema(value_type = Option<String>, format = DateTime)]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, format = DateTime))]
     pub expires: Option<Timestamp>,
     /// Free-text note.
     #[serde(default)]
-    #[schema(max_length = 250)]
+    #[cfg_attr(feature = "openapi", schema(max_length = 250))]
     pub note: String,
 }
 
 /// A new token. Only this response contains the complete token.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = Made)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[cfg_attr(feature = "openapi", schema(as = Made))]
 pub struct CreatedToken<S = BTreeSet<Scope>> {
     /// Complete token, for `Authorization: Bearer`.
     pub token: String,
@@ -43,24 +44,25 @@ pub struct CreatedToken<S = BTreeSet<Scope>> {
     /// Tenant that the token acts for.
     pub tenant: TenantName,
     /// Permissions of the token.
-    #[schema(value_type = BTreeSet<Scope>)]
+    #[cfg_attr(feature = "openapi", schema(value_type = BTreeSet<Scope>))]
     pub scopes: S,
     /// Expiry time; none if the token does not expire.
-    #[schema(value_type = Option<String>, format = DateTime)]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, format = DateTime))]
     pub expires: Option<Timestamp>,
     /// Creation time.
-    #[schema(value_type = String, format = DateTime)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, format = DateTime))]
     pub created: Timestamp,
     /// Free-text note.
     #[serde(default)]
-    #[schema(required = true)]
+    #[cfg_attr(feature = "openapi", schema(required = true))]
     pub note: String,
 }
 
 /// A message that could not be handled. Messages about tasks contain no manifests; batches of ballots contain the
 /// ballots.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
-#[schema(as = DeadLetterView)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[cfg_attr(feature = "openapi", schema(as = DeadLetterView))]
 pub struct DeadLetter {
     /// Id of the message.
     pub id: String,
@@ -71,19 +73,20 @@ pub struct DeadLetter {
     /// Reason for giving up.
     pub reason: String,
     /// Time at which handling was given up.
-    #[schema(value_type = String, format = DateTime)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, format = DateTime))]
     pub time: Timestamp,
     /// Body as text. A batch of ballots is shown as JSON with its first hundred ballots; other binary data is base64.
     #[serde(default)]
-    #[schema(required = true)]
+    #[cfg_attr(feature = "openapi", schema(required = true))]
     pub body: String,
 }
 
 /// A change of a tenant, a token or a contest.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct AuditEntry {
     /// Time of the change.
-    #[schema(value_type = String, format = DateTime)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, format = DateTime))]
     pub time: Timestamp,
     /// Who made it: a person, the id of a token, or `local`.
     pub actor: String,
@@ -98,7 +101,8 @@ pub struct AuditEntry {
 }
 
 /// One page of the audit log, newest first.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct AuditPage {
     /// The changes.
     pub entries: Vec<AuditEntry>,
@@ -107,7 +111,8 @@ pub struct AuditPage {
 }
 
 /// A namespace of a tenant, as the cluster has it.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct NamespaceState {
     /// Its name.
     pub name: String,
@@ -118,7 +123,8 @@ pub struct NamespaceState {
 }
 
 /// A limit of a namespace, in Kubernetes quantities.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct QuotaUse {
     /// What is limited, such as `requests.cpu`.
     pub resource: String,
@@ -129,7 +135,8 @@ pub struct QuotaUse {
 }
 
 /// What a tenant uses.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct TenantUse {
     /// Number of its tasks that are not deleted.
     pub tasks: u64,

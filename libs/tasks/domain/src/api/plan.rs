@@ -2,21 +2,21 @@
 
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
-use utoipa::ToSchema;
 
 use crate::{ObjectRef, Problem};
 
 /// Effects of applying a revision.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
-#[schema(as = Plan)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[cfg_attr(feature = "openapi", schema(as = Plan))]
 pub struct DryRunResult<K = ChangeKind> {
     /// One change per object, in the order of the revision. Deletions come last.
     #[serde(default, rename = "objects")]
-    #[schema(value_type = Vec<Change>, required = true)]
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<Change>, required = true))]
     pub changes: Vec<Change<K>>,
     /// Errors that would make the apply fail, and warnings.
     #[serde(default)]
-    #[schema(required = true)]
+    #[cfg_attr(feature = "openapi", schema(required = true))]
     pub problems: Vec<Problem>,
 }
 
@@ -27,13 +27,14 @@ impl<K> Default for DryRunResult<K> {
 }
 
 /// Planned change of one object.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Change<K = ChangeKind> {
     /// The object.
     #[serde(flatten)]
     pub object: ObjectRef,
     /// Kind of the change.
-    #[schema(value_type = ChangeKind)]
+    #[cfg_attr(feature = "openapi", schema(value_type = ChangeKind))]
     pub change: K,
     /// Fields that would change.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -41,7 +42,8 @@ pub struct Change<K = ChangeKind> {
 }
 
 /// Kind of a planned change.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "snake_case")]
 pub enum ChangeKind {
     /// The object is created.
@@ -60,7 +62,8 @@ pub enum ChangeKind {
 }
 
 /// Field that would change.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct FieldChange {
     /// Path, for example `spec.template.spec.containers[0].image`.
     pub field: String,

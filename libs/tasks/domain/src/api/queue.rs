@@ -3,13 +3,13 @@
 use document::amounts::format_phrase;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use super::Reserved;
 use crate::{TaskId, TaskName, TenantName};
 
 /// Order of the tasks of one tenant, where Kueue shares the cluster.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum Priority {
     /// Gives way to the tenant's other tasks.
@@ -38,7 +38,8 @@ impl Priority {
 }
 
 /// A task with pods that run or wait.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct QueuedTask {
     /// Its tenant.
     pub tenant: TenantName,
@@ -57,7 +58,7 @@ pub struct QueuedTask {
     /// Number of pods that wait.
     pub waiting: u32,
     /// Creation of the oldest of them.
-    #[schema(value_type = Option<String>, format = DateTime)]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, format = DateTime))]
     pub waiting_since: Option<Timestamp>,
     /// What they wait for.
     pub waiting_for: Option<String>,

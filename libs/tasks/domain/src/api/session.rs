@@ -4,19 +4,20 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::{TenantName, access::Scope};
 
 /// The provider at which people log in.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct LoginProvider {
     /// Its address.
     pub issuer: String,
 }
 
 /// Request to begin a login in a browser.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct RedirectRequest {
     /// Address to which the provider sends the browser afterwards. The provider must know it.
@@ -24,7 +25,8 @@ pub struct RedirectRequest {
 }
 
 /// A login in a browser that has begun.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct BrowserLogin {
     /// Address of the provider's login page.
     pub url: String,
@@ -33,7 +35,8 @@ pub struct BrowserLogin {
 }
 
 /// A login that a person confirms in any browser.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct DeviceLogin {
     /// Address to open, which may contain the code.
     pub url: String,
@@ -48,7 +51,8 @@ pub struct DeviceLogin {
 }
 
 /// What shows that a person has logged in at the provider.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase", deny_unknown_fields)]
 pub enum LoginProof {
     /// The provider's response to a login in a browser.
@@ -67,7 +71,8 @@ pub enum LoginProof {
 }
 
 /// Request to complete a login.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(deny_unknown_fields)]
 pub struct SessionRequest {
     /// The proof.
@@ -78,7 +83,8 @@ pub struct SessionRequest {
 }
 
 /// A completed login.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Session {
     /// Token for all requests. It is valid while the provider confirms the person.
     pub token: String,
@@ -91,6 +97,6 @@ pub struct Session {
     /// Further tenants that the person may choose.
     pub other_tenants: Vec<TenantName>,
     /// Time at which the person has to log in again, at the latest.
-    #[schema(value_type = String, format = DateTime)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, format = DateTime))]
     pub ends: Timestamp,
 }

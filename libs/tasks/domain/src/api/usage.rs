@@ -2,12 +2,12 @@
 
 use jiff::civil::Date;
 use serde::{Deserialize, Serialize};
-use utoipa::ToSchema;
 
 use crate::{TaskId, TaskName, TenantName};
 
 /// What pods reserve.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct Reserved {
     /// Cores.
     pub cpu: f64,
@@ -27,7 +27,8 @@ impl Reserved {
 }
 
 /// What the rows of a report are divided by.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 #[serde(rename_all = "lowercase")]
 pub enum UsageColumn {
     /// Day in UTC.
@@ -61,11 +62,12 @@ impl UsageColumn {
 }
 
 /// Reserved resources and their cost. Has only the fields that the report is divided by.
-#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct UsageRow {
     /// Day in UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schema(value_type = Option<String>, format = Date, nullable = false)]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, format = Date, nullable = false))]
     pub day: Option<Date>,
     /// Tenant.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -101,13 +103,14 @@ impl UsageRow {
 }
 
 /// What the pods of tasks have reserved.
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub struct UsageReport {
     /// First day, in UTC.
-    #[schema(value_type = String, format = Date)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, format = Date))]
     pub from: Date,
     /// Last day.
-    #[schema(value_type = String, format = Date)]
+    #[cfg_attr(feature = "openapi", schema(value_type = String, format = Date))]
     pub to: Date,
     /// What the rows are divided by.
     pub by: Vec<UsageColumn>,

@@ -260,6 +260,7 @@ fn a_manifest_that_the_api_server_refuses_causes_one_error_at_its_field() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn the_api_server_accepts_and_refuses_the_same_manifests() {
     let Some(mut kubectl) = dry_run::kubectl_apply().await else { return };
     for (accepted, refused, _) in samples() {

@@ -39,7 +39,7 @@ fn rendered_manifests_survive_a_round_trip_through_yaml() {
     }
 }
 
-/// Prints the time per rendering. The limit allows for an unoptimized build on a busy machine.
+/// Prints the time per rendering. The limit allows for an unoptimized build.
 #[test]
 fn the_sample_renders_within_50_ms() {
     let (files, tenant) = (sample(), Tenant::local());
@@ -50,6 +50,5 @@ fn the_sample_renders_within_50_ms() {
         assert!(render(&files, &tenant, TaskId::from(Uuid::nil()), Defaults::Add).rendered.is_some());
     }
     let each = began.elapsed() / rounds;
-    eprintln!("rendering the sample: {each:?}");
-    assert!(each.as_millis() < 50, "{each:?}");
+    testkit::compare_speed("rendering the sample", each, std::time::Duration::from_millis(50));
 }

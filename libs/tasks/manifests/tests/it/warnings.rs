@@ -97,6 +97,7 @@ fn deprecated_ignored_and_ambiguous_fields_get_a_warning_with_its_position() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn the_api_server_gives_the_same_number_of_warnings() {
     let Some(mut kubectl) = dry_run::kubectl_apply().await else { return };
     for (text, expected) in samples() {

@@ -40,6 +40,7 @@ async fn add_until_stored(states: &RedisStateStore, tasks: &[Task]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn lost_facts_can_be_added_again_after_a_master_crashed() {
     let Some(cluster) = RedisCluster::start().await else { return };
     let states = RedisStateStore::connect(&cluster.url()).await.expect("the cluster answers");
@@ -75,6 +76,7 @@ async fn lost_facts_can_be_added_again_after_a_master_crashed() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn operations_on_a_paused_cluster_fail_in_time_and_work_after_it() {
     let Some(cluster) = RedisCluster::start().await else { return };
     let states = RedisStateStore::connect(&cluster.url()).await.expect("the cluster answers");
@@ -99,6 +101,7 @@ async fn operations_on_a_paused_cluster_fail_in_time_and_work_after_it() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn scripts_are_sent_again_to_nodes_that_lost_them() {
     let Some(cluster) = RedisCluster::start().await else { return };
     let states = RedisStateStore::connect(&cluster.url()).await.expect("the cluster answers");
@@ -112,6 +115,7 @@ async fn scripts_are_sent_again_to_nodes_that_lost_them() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_cluster_that_evicts_is_refused() {
     let Some(cluster) = RedisCluster::start().await else { return };
     let master = cluster.master_of("x").await.expect("a master");

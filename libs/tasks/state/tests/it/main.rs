@@ -14,13 +14,14 @@ mod store;
 /// Makes a test of each function for each kind of store.
 macro_rules! contract {
     ($($module:ident: $($name:ident),+ $(,)?;)+) => {
-        contract!(@on embedded Embedded $($module: $($name),+;)+);
-        contract!(@on redis Redis $($module: $($name),+;)+);
+        contract!(@on embedded Embedded false $($module: $($name),+;)+);
+        contract!(@on redis Redis true $($module: $($name),+;)+);
     };
-    (@on $kind:ident $variant:ident $($module:ident: $($name:ident),+;)+) => {
+    (@on $kind:ident $variant:ident $has_server:tt $($module:ident: $($name:ident),+;)+) => {
         mod $kind {
             $($(
                 #[tokio::test(flavor = "multi_thread")]
+                #[cfg_attr($has_server, ignore = "servers")]
                 async fn $name() {
                     if let Some(store) = crate::store::Store::open(crate::store::Kind::$variant).await {
                         crate::$module::$name(store.states.clone()).await;

@@ -22,8 +22,9 @@ async fn state_of(states: &RedisStateStore, task: &Task) -> State {
 
 /// The slot's master answers `ASK` for keys that have moved and `TRYAGAIN` for commands with two keys.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_task_whose_slot_is_moving_is_read_and_written() {
-    let Some(cluster) = RedisCluster::shared().await else { return };
+    let Some(cluster) = &RedisCluster::start().await else { return };
     let states = RedisStateStore::connect(&cluster.url()).await.expect("the cluster answers");
     let task = Task::new();
     states.add_facts(&[task.submitted()]).await.expect("an answer");
@@ -49,8 +50,9 @@ async fn a_task_whose_slot_is_moving_is_read_and_written() {
 
 /// The slot's previous master answers `MOVED`.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_task_whose_slot_has_moved_is_found() {
-    let Some(cluster) = RedisCluster::shared().await else { return };
+    let Some(cluster) = &RedisCluster::start().await else { return };
     let states = RedisStateStore::connect(&cluster.url()).await.expect("the cluster answers");
     let task = Task::new();
     states.add_facts(&[task.submitted()]).await.expect("an answer");
@@ -74,8 +76,9 @@ async fn a_task_whose_slot_has_moved_is_found() {
 
 /// The server may have run the command. If the client repeated it, the caller would find its own lease taken.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_command_whose_answer_was_lost_is_not_sent_again() {
-    let Some(cluster) = RedisCluster::shared().await else { return };
+    let Some(cluster) = &RedisCluster::start().await else { return };
     let mut tasks = vec![];
     while tasks.len() < 2 {
         let task = Task::new();

@@ -57,14 +57,18 @@ async fn a_restored_backup_is_another_incarnation_unless_it_contains_the_records
 #[tokio::test(flavor = "multi_thread")]
 async fn a_write_is_visible_although_its_caller_stopped_waiting() {
     let database = Database::open_temporary().expect("the database opens");
-    let states = EmbeddedStateStore::open(database).await.expect("the tables are made");
+    let states = EmbeddedStateStore::open(database.clone()).await.expect("the tables are made");
     let task = Task::new();
     states.add_facts(&[task.submitted()]).await.expect("an answer");
+    // Occupies the writer, whose thread could otherwise answer within the first poll.
+    let (release, held) = std::sync::mpsc::channel::<()>();
+    assert!(futures::poll!(Box::pin(database.write(move |_| Ok(held.recv().is_ok())))).is_pending());
     let facts = [task.started()];
     let mut adding = states.add_facts(&facts);
     assert!(futures::poll!(&mut adding).is_pending());
-    states.read_status(&task.key).await.expect("an answer").expect("the task");
+    assert_eq!(states.read_status(&task.key).await.expect("an answer").expect("the task").version, 1);
     drop(adding);
+    release.send(()).expect("the writer waits");
     let long = std::time::Duration::from_secs(20);
     let seen = states.wait_for_change(&task.key, 1, long).await.expect("an answer").expect("the task");
     assert_eq!(seen.version, 2);

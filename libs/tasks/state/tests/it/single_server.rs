@@ -15,6 +15,7 @@ async fn find_error(url: &str) -> ConnectError {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_write_reaches_the_new_master_after_a_failover_behind_one_address() {
     let (Some(old), Some(new)) = (RedisServer::start().await, RedisServer::start().await) else { return };
     let proxy = Proxy::start(old.port()).await;
@@ -31,6 +32,7 @@ async fn a_write_reaches_the_new_master_after_a_failover_behind_one_address() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn an_encrypted_connection_uses_the_authority_and_the_client_certificate_of_the_url() {
     let Some((server, url, files)) = RedisServer::start_with_tls().await else { return };
     let states = RedisStateStore::connect(&format!("{url}?{}", files.query())).await.expect("the server answers");
@@ -56,6 +58,7 @@ async fn an_encrypted_connection_uses_the_authority_and_the_client_certificate_o
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_wrong_certificate_is_explained_at_the_start() {
     let Some((_server, url, files)) = RedisServer::start_with_tls().await else { return };
     let (authority, certificate, key) = (files.authority.display(), files.certificate.display(), files.key.display());

@@ -1,5 +1,7 @@
 //! A replica set whose primary tests kill and pause.
 
+use mongodb::bson::doc;
+
 use super::node::{Node, SET_NAME, START_TIMEOUT, form_set};
 use crate::{Folder, Process, free_port, programs, until};
 
@@ -46,8 +48,9 @@ impl MongoReplicaSet {
     /// Pauses the primary by SIGSTOP, waits until another member replaces it, and returns its number.
     ///
     /// # Panics
-    /// If no other member becomes primary.
+    /// If a member is down, or no other member becomes primary.
     pub async fn pause_primary(&self) -> usize {
+        self.await_replication().await;
         self.replace_primary(Process::pause).await
     }
 
@@ -60,6 +63,19 @@ impl MongoReplicaSet {
     /// Resumes a member by SIGCONT. It may act as primary for a moment until it hears of the election.
     pub fn resume(&self, member: usize) {
         self.members[member].process.resume();
+    }
+
+    /// Waits until a write reaches all members. A member calls itself a secondary before it copies anything. If its
+    /// first query goes to a paused primary, it waits for at least a minute, in which no write gets a majority.
+    async fn await_replication(&self) {
+        let members = i32::try_from(self.members.len()).expect("a few members");
+        let concern = doc! { "w": members, "wtimeout": 5_000 };
+        let note = doc! { "appendOplogNote": 1, "data": { "msg": "test" }, "writeConcern": concern };
+        let copied = until("a write on all members", START_TIMEOUT, || async {
+            let answer = self.members[self.find_primary(None).await].run_command(note.clone()).await?;
+            answer.get("writeConcernError").map_or(Ok(()), |error| Err(error.to_string()))
+        });
+        copied.await.unwrap_or_else(|e| panic!("{e}"));
     }
 
     async fn replace_primary(&self, stop: impl Fn(&Process)) -> usize {

@@ -1,7 +1,6 @@
 //! A sharded cluster: one config server, two shards and a router.
 
 use mongodb::bson::doc;
-use tokio::sync::OnceCell;
 
 use super::node::{CONFIG_SET, Node};
 use crate::{Folder, free_port, programs};
@@ -29,17 +28,11 @@ pub struct ShardedMongo {
 }
 
 impl ShardedMongo {
-    /// Returns the cluster that all tests of a binary share. Use your own database. Returns `None`, and reports a
-    /// skipped test, if MongoDB is not installed.
+    /// Starts a cluster for one test. Returns `None`, and reports a skipped test, if MongoDB is not installed.
     ///
     /// # Panics
     /// If the cluster does not start.
-    pub async fn shared() -> Option<&'static Self> {
-        static SHARED: OnceCell<Option<ShardedMongo>> = OnceCell::const_new();
-        SHARED.get_or_init(Self::start).await.as_ref()
-    }
-
-    async fn start() -> Option<Self> {
+    pub async fn start() -> Option<Self> {
         let [mongod, mongos] = programs::find_programs(["mongod", "mongos"])?;
         let folder = Folder::new("mongo-shards");
         let start = |set, arguments: &[&str]| Node::start_mongod(&mongod, free_port(), folder.path(), set, arguments);

@@ -26,6 +26,7 @@ const INTERFACE: &str = "testkit0";
 /// # Panics
 /// If the test does.
 pub fn in_own_network<T: Send>(test: impl AsyncFnOnce() -> Option<T> + Send) -> Option<T> {
+    programs::assert_level_has_servers();
     let Some(namespace) = create_namespace() else {
         report_unsuitable("real containers need Linux, root and namespaces");
         return None;

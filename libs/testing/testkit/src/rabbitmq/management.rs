@@ -1,8 +1,12 @@
 //! The broker's management API. It responds in milliseconds; the command line tools start a virtual machine first.
 
-use serde_json::Value;
+use rustix::process::{Pid, test_kill_process};
+use serde_json::{Value, json};
 
 use crate::http;
+
+/// Description of a vhost, before the id of the process that created it.
+const OWNER_PREFIX: &str = "test process ";
 
 /// Number of messages in a queue.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,7 +21,8 @@ pub struct QueueDepth {
 
 pub(super) async fn create_vhost(management: &str, name: &str) -> Result<(), String> {
     delete_vhost(management, name).await?;
-    let created = http().put(format!("{management}/api/vhosts/{name}")).send().await;
+    let owner = json!({"description": format!("{OWNER_PREFIX}{}", std::process::id())});
+    let created = http().put(format!("{management}/api/vhosts/{name}")).json(&owner).send().await;
     let created = created.and_then(reqwest::Response::error_for_status);
     created.map(drop).map_err(|e| format!("cannot create the vhost {name}: {e}"))
 }
@@ -29,6 +34,16 @@ pub(super) async fn delete_vhost(management: &str, name: &str) -> Result<(), Str
         204 | 404 => Ok(()),
         status => Err(format!("cannot delete the vhost {name}: status {status}")),
     }
+}
+
+pub(super) async fn delete_abandoned_vhosts(management: &str) -> Result<(), String> {
+    for vhost in get_json(&format!("{management}/api/vhosts")).await?.as_array().into_iter().flatten() {
+        let owner = vhost["description"].as_str().and_then(|text| text.strip_prefix(OWNER_PREFIX)?.parse().ok());
+        if owner.and_then(Pid::from_raw).is_some_and(|owner| test_kill_process(owner).is_err()) {
+            delete_vhost(management, vhost["name"].as_str().unwrap_or_default()).await?;
+        }
+    }
+    Ok(())
 }
 
 pub(super) async fn queue_depths(management: &str, vhost: &str) -> Result<Vec<QueueDepth>, String> {

@@ -80,6 +80,8 @@ impl Cluster {
             .env("RABBITMQ_LOG_BASE", folder.join("logs"))
             .env("RABBITMQ_PID_FILE", folder.join("pid"))
             .env("RABBITMQ_LOGS", "-")
+            // Otherwise all brokers bind their first scheduler to the first core, and compete for it.
+            .env("RABBITMQ_SCHEDULER_BIND_TYPE", "u")
             .env("RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS", ERLANG_ARGUMENTS);
         command
     }

@@ -48,6 +48,7 @@ impl RedisCluster {
     /// # Errors
     /// If a node does not respond, or the slot has no master.
     pub async fn start_slot_move(&self, key: &str) -> Result<SlotMove<'_>, String> {
+        assert!(!self.processes.is_empty(), "the lock does not reach other tests; move slots in a cluster of your own");
         let lock = self.slot_moves.lock().await;
         let slot = self.ask_any_node(&["CLUSTER", "KEYSLOT", key]).await?;
         let masters = self.list_masters(&slot).await?;

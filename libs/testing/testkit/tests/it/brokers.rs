@@ -3,6 +3,7 @@ use std::time::Duration;
 use testkit::RabbitMq;
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_new_vhost_is_empty_and_has_a_url() {
     let Some(broker) = RabbitMq::shared().await else { return };
     let url = broker.create_vhost("empty").await;
@@ -11,7 +12,7 @@ async fn a_new_vhost_is_empty_and_has_a_url() {
 }
 
 #[tokio::test]
-#[ignore = "long: make test-long runs it"]
+#[ignore = "long"]
 async fn a_cluster_recovers_after_two_of_three_nodes_were_killed() {
     let Some(broker) = RabbitMq::start(3).await else { return };
     broker.kill(1);

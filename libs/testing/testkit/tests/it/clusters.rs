@@ -10,6 +10,7 @@ use testkit::{Kubernetes, KubernetesOptions, until};
 const SOON: Duration = Duration::from_secs(90);
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn workloads_run_complete_and_fail_as_annotated() {
     let Some(cluster) = Kubernetes::shared().await else { return };
     cluster.create_namespace("workloads").await;
@@ -74,6 +75,7 @@ async fn workloads_run_complete_and_fail_as_annotated() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_volume_claim_is_bound() {
     let Some(cluster) = Kubernetes::shared().await else { return };
     cluster.create_namespace("volumes").await;
@@ -91,6 +93,7 @@ async fn a_volume_claim_is_bound() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn the_api_server_alone_checks_permissions_and_survives_a_kill() {
     let Some(cluster) = Kubernetes::start(KubernetesOptions::api_server_only()).await else { return };
     cluster.create_namespace("alone").await;

@@ -26,7 +26,10 @@ async fn read_grandchild_id(process: &Process) -> String {
 
 /// Returns true if a process is alive and not a zombie.
 fn is_alive(pid: &str) -> bool {
-    let state = Command::new("ps").args(["-o", "stat=", "-p", pid]).output().expect("every Unix has ps").stdout;
+    if cfg!(target_os = "linux") {
+        return std::fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| !stat.contains(") Z "));
+    }
+    let state = Command::new("ps").args(["-o", "stat=", "-p", pid]).output().expect("other systems have ps").stdout;
     let state = String::from_utf8_lossy(&state).trim().to_owned();
     !state.is_empty() && !state.starts_with('Z')
 }

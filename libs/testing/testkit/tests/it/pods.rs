@@ -33,6 +33,7 @@ async fn start_cluster() -> Option<(Kubernetes, PodRunner)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn programs_of_pods_run_restart_and_stop_like_containers() {
     let Some((cluster, runner)) = start_cluster().await else { return };
     let client = cluster.client().await;

@@ -1,6 +1,7 @@
 use testkit::{Mongo, RedisCluster, S3, http};
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn redis_cluster_replaces_a_killed_master() {
     let Some(cluster) = RedisCluster::start().await else { return };
     let master = cluster.master_of("a-key").await.unwrap();
@@ -21,6 +22,7 @@ async fn redis_cluster_replaces_a_killed_master() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn s3_serves_buckets_and_is_silent_while_paused() {
     let Some(s3) = S3::start().await else { return };
     assert_eq!(s3.create_bucket("records"), "s3://records");
@@ -35,6 +37,7 @@ async fn s3_serves_buckets_and_is_silent_while_paused() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn mongo_answers_again_after_a_pause_and_a_kill() {
     let Some(mongo) = Mongo::start().await else { return };
     let first = mongo.pid();

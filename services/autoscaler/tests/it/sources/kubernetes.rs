@@ -96,6 +96,7 @@ async fn create_deployment(client: &Client) {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn the_use_of_a_workload_is_relative_to_its_requests() {
     let Some(cluster) = Kubernetes::start(KubernetesOptions::api_server_only()).await else { return };
     let client = cluster.client().await;
@@ -125,6 +126,7 @@ async fn the_use_of_a_workload_is_relative_to_its_requests() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_token_comes_from_the_secret_that_the_source_names() {
     let Some(cluster) = Kubernetes::shared().await else { return };
     let client = cluster.client().await;

@@ -12,7 +12,7 @@ use super::{find_error, measure, open, query};
 const EMPTY: Measurement = Measurement::Missing(MissingReason::Empty);
 
 #[tokio::test]
-#[ignore = "long: make test-long runs it"]
+#[ignore = "long"]
 async fn logs_in_a_real_opensearch_are_measured() {
     let Some(server) = OpenSearch::start().await else { return };
     write_logs(&server).await;

@@ -41,6 +41,7 @@ async fn start_prometheus(folder: &Folder) -> Option<(Process, String)> {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_real_server_answers_with_one_number_or_a_reason() {
     let folder = Folder::new("prometheus");
     let Some((_server, url)) = start_prometheus(&folder).await else { return };

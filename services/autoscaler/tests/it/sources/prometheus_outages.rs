@@ -48,6 +48,7 @@ async fn await_value(sources: &Sources, text: &str, expected: f64) {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn series_of_a_target_that_is_down_are_missing_and_not_empty() {
     let Some([program]) = testkit::find_programs(["prometheus"]) else { return };
     let (folder, is_down) = (Folder::new("prometheus-outage"), Arc::<AtomicBool>::default());

@@ -24,6 +24,7 @@ async fn declare_queue(management: &str, name: &str, messages: usize) {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn messages_of_one_or_several_queues_are_added_up() {
     let Some(broker) = RabbitMq::shared().await else { return };
     broker.create_vhost(VHOST).await;

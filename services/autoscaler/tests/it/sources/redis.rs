@@ -20,6 +20,7 @@ fn rule_file(url: &str) -> String {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn lists_streams_and_numbers_are_measured_through_any_node() {
     let Some(redis) = RedisCluster::shared().await else { return };
     run(redis, &["DEL", "sources:list"]).await;
@@ -48,6 +49,7 @@ async fn lists_streams_and_numbers_are_measured_through_any_node() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_consumer_group_has_unread_and_pending_entries_and_work_per_consumer() {
     let Some(redis) = RedisCluster::shared().await else { return };
     run(redis, &["DEL", "sources:stream"]).await;
@@ -69,6 +71,7 @@ async fn a_consumer_group_has_unread_and_pending_entries_and_work_per_consumer()
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_stream_that_does_not_exist_is_an_empty_answer() {
     let Some(redis) = RedisCluster::shared().await else { return };
     let sources = open(&rule_file(&redis.url()));
@@ -78,6 +81,7 @@ async fn a_stream_that_does_not_exist_is_an_empty_answer() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_hash_holds_work_per_pod() {
     let Some(redis) = RedisCluster::shared().await else { return };
     run(redis, &["DEL", "sources:pods"]).await;
@@ -88,6 +92,7 @@ async fn a_hash_holds_work_per_pod() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_source_survives_the_loss_of_a_master() {
     let Some(redis) = RedisCluster::start().await else { return };
     let master = redis.master_of("list").await.unwrap();

@@ -9,7 +9,7 @@ use rustls::{
 };
 use scaling::{Measurement, Query};
 use serde_json::json;
-use testkit::{Folder, RedisCluster, RedisServer, report_skipped};
+use testkit::{Folder, RedisCluster, RedisServer, find_programs};
 use tokio::{
     io::copy_bidirectional,
     net::{TcpListener, TcpStream},
@@ -27,15 +27,13 @@ use super::{
 fn create_certificate(folder: &Folder) -> Option<()> {
     // With the system's configuration it would be an authority, which servers cannot use.
     let config = folder.write("openssl.cnf", "[req]\ndistinguished_name = none\n[none]\n");
-    let mut command = Command::new("openssl");
+    let [openssl] = find_programs(["openssl"])?;
+    let mut command = Command::new(openssl);
     command.args(["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-days", "2"]);
     command.args(["-subj", "/CN=localhost", "-addext", "subjectAltName=IP:127.0.0.1,DNS:localhost"]);
     command.args(["-addext", "basicConstraints=critical,CA:FALSE"]).arg("-config").arg(config);
     command.arg("-keyout").arg(folder.path().join("key.pem")).arg("-out").arg(folder.path().join("certificate.pem"));
-    let Ok(output) = command.output() else {
-        report_skipped("not installed: openssl");
-        return None;
-    };
+    let output = command.output().unwrap();
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     Some(())
 }
@@ -77,6 +75,7 @@ async fn check_trust(folder: &Folder, source: &str, query: Query, expected: f64)
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn an_http_source_accepts_its_own_authority() {
     let folder = Folder::new("tls");
     let Some(()) = create_certificate(&folder) else { return };
@@ -87,6 +86,7 @@ async fn an_http_source_accepts_its_own_authority() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn a_redis_source_accepts_its_own_authority() {
     let folder = Folder::new("tls");
     let Some(()) = create_certificate(&folder) else { return };
@@ -99,6 +99,7 @@ async fn a_redis_source_accepts_its_own_authority() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn redis_and_rabbitmq_sources_present_a_client_certificate() {
     let Some((redis, url, files)) = RedisServer::start_with_tls().await else { return };
     let (certificate, key) = (files.certificate.display(), files.key.display());
@@ -126,6 +127,7 @@ async fn redis_and_rabbitmq_sources_present_a_client_certificate() {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn an_external_scaler_accepts_its_own_authority() {
     let folder = Folder::new("tls");
     let Some(()) = create_certificate(&folder) else { return };

@@ -8,6 +8,7 @@ use axum::{
 use client::{AttachedFile, Client, Error, RevisionOptions, SentRun};
 use computation::{CommandRun, DEFAULT_MAX_WORKERS, FileRole, SecretValues, Workers, read_run_spec};
 use domain::{Problem, TaskId, TaskName, limits::MAX_BODY_BYTES};
+use pieces::{Parsed, RunOptions};
 use uuid::Uuid;
 
 use super::{FormQuery, accept_value, explain_taken_name, read_number, read_parts, read_settings};
@@ -48,14 +49,14 @@ async fn read_last_run(client: &Client, task: &str) -> Result<Option<CommandRun>
 
 fn list_texts(task: &str, run: &CommandRun) -> Vec<(&'static str, String)> {
     let optional = [
-        ("upload", &run.upload),
-        ("range", &run.range),
-        ("split", &run.split),
-        ("join", &run.join),
-        ("cpu", &run.cpu),
-        ("memory", &run.memory),
-        ("time_limit", &run.time_limit),
-        ("piece_time_limit", &run.piece_time_limit),
+        ("upload", &run.options.upload),
+        ("range", &run.options.range.as_ref().map(|range| range.text().to_owned())),
+        ("split", &run.options.split),
+        ("join", &run.options.join),
+        ("cpu", &run.options.cpu),
+        ("memory", &run.options.memory),
+        ("time_limit", &run.options.time_limit),
+        ("piece_time_limit", &run.options.piece_time_limit),
     ];
     let number = |number: u16| if number == 0 { String::new() } else { number.to_string() };
     let mut texts = vec![
@@ -63,12 +64,12 @@ fn list_texts(task: &str, run: &CommandRun) -> Vec<(&'static str, String)> {
         ("name", run.name.to_string()),
         ("image", run.image.clone()),
         ("shell", run.describe(None).show_command()),
-        ("min_workers", run.workers.map_or(1, Workers::min).to_string()),
-        ("max_workers", run.workers.map_or(DEFAULT_MAX_WORKERS, Workers::max).to_string()),
-        ("set", run.set.iter().map(|(name, value)| format!("{name}={value}\n")).collect()),
-        ("gpu", number(run.gpu)),
-        ("retries", number(run.retries)),
-        ("fail_fast", run.fail_fast.to_string()),
+        ("min_workers", run.options.workers.map_or(1, Workers::min).to_string()),
+        ("max_workers", run.options.workers.map_or(DEFAULT_MAX_WORKERS, Workers::max).to_string()),
+        ("set", run.options.set.iter().map(|(name, value)| format!("{name}={value}\n")).collect()),
+        ("gpu", number(run.options.gpu)),
+        ("retries", number(run.options.attempts().retries)),
+        ("fail_fast", run.options.fail_fast.to_string()),
     ];
     texts.extend(optional.map(|(name, text)| (name, text.clone().unwrap_or_default())));
     texts
@@ -114,7 +115,7 @@ async fn send_run(
         AttachedFile { path: file.name, role, content: file.content.into() }
     };
     let files: Vec<AttachedFile> = files.into_iter().map(attach).collect();
-    run.upload = run.upload.filter(|_| files.is_empty());
+    run.options.upload = run.options.upload.filter(|_| files.is_empty());
     let task = Some(form.text("task")).filter(|task| !task.is_empty());
     if let Some(last) = match task {
         Some(task) => read_last_run(client, task).await?,
@@ -129,8 +130,10 @@ async fn send_run(
 
 /// Returns the last computation of a task with the fields of the form, which has only the common ones.
 fn keep_other_fields(form: CommandRun, last: CommandRun, has_files: bool) -> CommandRun {
-    let mut run = CommandRun {
-        image: form.image,
+    let last_command = last.describe(None).show_command();
+    let CommandRun { image, options: form, .. } = form;
+    let CommandRun { name, options: last, .. } = last;
+    let mut run = RunOptions {
         join: form.join,
         upload: form.upload,
         workers: form.workers,
@@ -157,13 +160,13 @@ fn keep_other_fields(form: CommandRun, last: CommandRun, has_files: bool) -> Com
         run.heading = false;
     }
     // An unchanged command stays what it was, or all pieces would run again.
-    if form.shell != Some(last.describe(None).show_command()) {
+    if form.shell != Some(last_command) {
         run.shell = form.shell;
         run.command = vec![];
         run.commands = false;
         run.call = None;
     }
-    run
+    CommandRun { name, image, options: run }
 }
 
 /// Returns the computation, or the problems of its numbers and names. Marea checks the rest.
@@ -173,23 +176,23 @@ fn read_run(form: &RunForm) -> Result<CommandRun, Vec<Problem>> {
     let optional = |name| Some(text(name)).filter(|text| !text.is_empty());
     let name = accept_value(text("name").parse::<TaskName>(), "name", &mut problems);
     let workers = format!("{}..{}", text("min_workers"), text("max_workers"));
-    let run = CommandRun {
+    let options = RunOptions {
         shell: Some(text("shell")),
-        range: optional("range"),
+        range: optional("range").map(Parsed::new),
         split: optional("split"),
         join: optional("join"),
         upload: optional("upload"),
         workers: accept_value(workers.parse::<Workers>(), "workers", &mut problems),
-        set: read_settings(form.text("set"), &mut problems),
+        set: read_settings(form.text("set"), &mut problems).into_iter().collect(),
         cpu: optional("cpu"),
         memory: optional("memory"),
         gpu: read_number(form, "gpu", 0, &mut problems),
         time_limit: optional("time_limit"),
         piece_time_limit: optional("piece_time_limit"),
-        retries: read_number(form, "retries", 0, &mut problems),
+        retries: Some(read_number(form, "retries", 0, &mut problems)),
         fail_fast: text("fail_fast") == "true",
         again: text("again") == "true",
-        ..CommandRun::new(name.unwrap_or_else(|| TaskName::generated(TaskId::new())), text("image"))
+        ..RunOptions::default()
     };
-    if problems.is_empty() { Ok(run) } else { Err(problems) }
+    name.filter(|_| problems.is_empty()).map(|name| CommandRun { name, image: text("image"), options }).ok_or(problems)
 }

@@ -10,6 +10,7 @@ use crate::driver::{Browser, WINDOW_HEIGHT};
 const COUNTED: &str = "document.querySelector('#counted').textContent";
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn the_chart_updates_in_place_when_somebody_else_votes() {
     let Some(mut browser) = Browser::start().await else { return };
     let world = World::new().await;
@@ -36,6 +37,7 @@ async fn the_chart_updates_in_place_when_somebody_else_votes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn without_event_streams_the_page_polls() {
     let Some(mut browser) = Browser::start().await else { return };
     let world = World::new().await;
@@ -64,6 +66,7 @@ async fn vote(browser: &mut Browser) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn voting_works_by_keyboard_with_and_without_script() {
     let Some(mut browser) = Browser::start().await else { return };
     let world = World::new().await;
@@ -92,6 +95,7 @@ async fn voting_works_by_keyboard_with_and_without_script() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn going_back_in_the_browser_and_voting_again_counts_once() {
     let Some(mut browser) = Browser::start().await else { return };
     let world = World::new().await;
@@ -114,6 +118,7 @@ async fn going_back_in_the_browser_and_voting_again_counts_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_search_shows_the_matching_ballots() {
     let Some(mut browser) = Browser::start().await else { return };
     let world = World::new().await;
@@ -138,6 +143,7 @@ fn medal(faculty: &str) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn the_big_screen_is_readable_from_afar_and_follows_the_contest() {
     let Some(mut browser) = Browser::start().await else { return };
     let world = World::new().await;
@@ -164,6 +170,7 @@ async fn the_big_screen_is_readable_from_afar_and_follows_the_contest() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn the_log_the_audit_and_the_medals_fit_on_a_phone() {
     let Some(mut browser) = Browser::start().await else { return };
     let world = World::new().await;
@@ -188,6 +195,7 @@ async fn the_log_the_audit_and_the_medals_fit_on_a_phone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_ranking_by_two_texts_fits_on_a_phone() {
     let Some(mut browser) = Browser::start().await else { return };
     let world = World::new().await;
@@ -211,7 +219,7 @@ async fn a_ranking_by_two_texts_fits_on_a_phone() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "takes screenshots: set MAREA_SCREENSHOTS to a folder, and add --ignored"]
+#[ignore = "takes screenshots: set MAREA_SCREENSHOTS to a folder, and add --ignored screenshots_"]
 async fn screenshots_of_contests_are_taken_on_request() {
     let folder = PathBuf::from(std::env::var_os("MAREA_SCREENSHOTS").expect("MAREA_SCREENSHOTS names a folder"));
     let Some(mut browser) = Browser::start().await else { return };

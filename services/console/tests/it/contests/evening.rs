@@ -117,6 +117,7 @@ impl Evening {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn an_evening_goes_from_the_rehearsal_to_the_export() {
     let Some(mut browser) = Browser::start().await else { return };
     let organizer = Organizer::new().await;

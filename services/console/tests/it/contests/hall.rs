@@ -69,6 +69,7 @@ async fn vote(browser: &mut Browser, address: &str, choice: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn an_organizer_holds_a_vote_in_which_each_phone_counts_once() {
     let Some(mut browser) = Browser::start().await else { return };
     let organizer = Organizer::new().await;
@@ -110,6 +111,7 @@ async fn an_organizer_holds_a_vote_in_which_each_phone_counts_once() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_phone_votes_with_the_qr_code_of_a_slip() {
     let Some(mut browser) = Browser::start().await else { return };
     let organizer = Organizer::new().await;

@@ -40,6 +40,7 @@ async fn check_page(browser: &mut Browser, address: &str, name: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn long_names_stay_whole_and_on_the_screen_also_in_a_tie() {
     let Some(mut browser) = Browser::start().await else { return };
     let world = World::new().await;
@@ -77,6 +78,7 @@ async fn long_names_stay_whole_and_on_the_screen_also_in_a_tie() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn the_text_follows_the_ranking_when_a_choice_overtakes_another() {
     let Some(mut browser) = Browser::start().await else { return };
     let world = World::new().await;

@@ -30,7 +30,7 @@ const QUEUE_NUMBERS: [QueueNumbers; 3] = [
 ];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "long: make test-long runs it"]
+#[ignore = "long"]
 async fn every_ballot_counts_once_while_the_numbers_of_queues_and_slots_change() {
     let mut random = create_random();
     let Some(platform) = Platform::start(1, Timing { settle: 15, gone: 20 }).await else { return };

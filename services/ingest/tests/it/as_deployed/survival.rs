@@ -29,6 +29,7 @@ const MAX_OVERTIME: Duration = Duration::from_secs(20);
 const MIN_FAULTS: usize = 8;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
 async fn every_acknowledged_ballot_counts_once_while_processes_and_servers_are_killed_and_paused() {
     let mut random = create_random();
     let minutes = read_setting("TESTKIT_MINUTES").map(|minutes| Duration::from_secs(60 * minutes));

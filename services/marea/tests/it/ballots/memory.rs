@@ -19,7 +19,7 @@ const WARM_UP: usize = 4;
 const MAX_GROWTH: u64 = 16 << 10;
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: make test-long runs it"]
+#[ignore = "long"]
 async fn comparisons_and_rebuilds_give_their_memory_back() {
     let dir = tempfile::tempdir().expect("a folder");
     let contests = dir.path().join("contests");

@@ -21,7 +21,7 @@ use super::{
 const TIMEOUT: Duration = Duration::from_secs(90);
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: make test-long runs it"]
+#[ignore = "servers"]
 async fn a_task_is_applied_changed_reverted_and_deleted_on_real_servers() {
     let otlp = Otlp::start().await;
     let Some(line) = Platform::start(3, Some(otlp.url())).await else { return };

@@ -1,14 +1,12 @@
 //! Starts the servers and the services.
 
-use std::{
-    collections::BTreeMap,
-    path::{Path, PathBuf},
-    process::Command,
-    time::Duration,
-};
+use std::{collections::BTreeMap, path::Path, process::Command, time::Duration};
 
 use client::{Client, TokenRequest, Upload};
-use domain::{Revision, SourceFile, State, TaskStatus, Tenant, access::Policy, access::Scope};
+use domain::{
+    Revision, SourceFile, State, TaskStatus, Tenant,
+    access::{Policy, Scope},
+};
 use tempfile::TempDir;
 use testkit::{Gateway, Kubernetes, KubernetesOptions, Process, RabbitMq, RedisCluster, S3, free_port, http, until};
 
@@ -180,7 +178,7 @@ fn start_services(
     for service in SERVICES {
         for number in 0..2 {
             let port = if (service, number) == ("cluster-applier", 0) { applier_port } else { free_port() };
-            let mut command = Command::new(program_path(service));
+            let mut command = Command::new(testkit::binary(service));
             for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("MAREA_")) {
                 command.env_remove(name);
             }
@@ -204,13 +202,6 @@ fn start_services(
 /// Returns `amqp://host:port` for `amqp://user:password@host:port`.
 fn without_login(url: &str) -> String {
     format!("amqp://{}", url.rsplit('@').next().expect("a host"))
-}
-
-/// Returns the path of a service's program, next to `marea`.
-fn program_path(service: &str) -> PathBuf {
-    let path = Path::new(env!("CARGO_BIN_EXE_marea")).with_file_name(service);
-    assert!(path.exists(), "{} is not built: cargo build --workspace", path.display());
-    path
 }
 
 async fn check_ready(url: &str) -> Result<(), String> {

@@ -25,6 +25,7 @@ async fn post_task(line: &Platform, name: &str) -> Answer {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_silent_broker_gives_a_503_and_the_same_key_resumes_the_task() {
     let Some(line) = Platform::start(1, None).await else { return };
     let Answer(status, _, body) = post_task(&line, "before").await;

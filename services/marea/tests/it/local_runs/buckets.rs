@@ -3,14 +3,15 @@
 use std::{fs, thread, time::Duration};
 
 use testkit::{Folder, S3, until};
+use testkit_base::user::{User, assert_reports};
 use tokio::{runtime::Handle, task::block_in_place};
 
-use super::{User, assert_reports};
+use super::PROGRAM;
 
 /// Creates the bucket `lab`, and a user with its key.
 fn create_user_with_bucket(s3: &S3) -> User {
     s3.create_bucket("lab");
-    let mut user = User::new();
+    let mut user = User::new(PROGRAM);
     user.variables = vec![
         ("AWS_ACCESS_KEY_ID", s3.key().to_owned()),
         ("AWS_SECRET_ACCESS_KEY", s3.secret().to_owned()),
@@ -20,6 +21,7 @@ fn create_user_with_bucket(s3: &S3) -> User {
 }
 
 #[tokio::test]
+#[ignore = "servers"]
 async fn objects_are_pieces_by_their_version_and_only_own_objects_are_replaced() {
     let Some(s3) = S3::start().await else { return };
     let mut user = create_user_with_bucket(&s3);
@@ -73,7 +75,7 @@ async fn objects_are_pieces_by_their_version_and_only_own_objects_are_replaced()
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: make test-long runs it"]
+#[ignore = "long"]
 async fn a_run_ends_when_its_bucket_stays_out_of_reach_and_continues_later() {
     let Some(s3) = S3::start().await else { return };
     let mut user = create_user_with_bucket(&s3);

@@ -1,12 +1,14 @@
 //! The simulated cluster never pretends that it has computed something.
 
-use super::{User, assert_reports};
-use crate::program::{CONFIG, ok};
+use testkit_base::user::{User, assert_reports, ok};
+
+use super::{PROGRAM, start_server};
+use crate::program::CONFIG;
 
 #[test]
 fn a_command_with_an_image_is_refused_with_both_ways_out() {
-    let mut user = User::new();
-    let _up = user.start_server();
+    let mut user = User::new(PROGRAM);
+    let _up = start_server(&mut user);
     let ran = user.run("run sim --range 1..2 --image busybox -- touch");
     assert_reports(&ran, 1, &["the cluster is simulated", "leave out the image (--image)", "--kube-context"]);
     assert_eq!(ok(user.run("list -o name")), "");
@@ -15,8 +17,8 @@ fn a_command_with_an_image_is_refused_with_both_ways_out() {
 
 #[tokio::test]
 async fn the_last_line_and_the_page_say_that_no_container_ran() {
-    let mut user = User::new();
-    let up = user.start_server();
+    let mut user = User::new(PROGRAM);
+    let up = start_server(&mut user);
     user.write("app.yaml", CONFIG);
     for line in ["apply -f app.yaml --name shop --wait", "status shop --watch"] {
         let printed = ok(user.run(line));

@@ -33,6 +33,7 @@ const BATCH: &str = "\
 const HANDLED_WITHIN: Duration = Duration::from_secs(60);
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn messages_of_the_first_release_are_still_handled() {
     let Some(installation) = Installation::start("old-tenant", ("songs", SONGS), &[]).await else { return };
     let old = restore_records(&installation);

@@ -81,6 +81,7 @@ async fn run_tasks(name: &str, broker: &RabbitMq, redis: &RedisCluster, blobs: V
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn tasks_survive_kills_over_a_real_broker_redis_and_s3() {
     let Some((broker, redis)) = RabbitMq::shared().await.zip(RedisCluster::shared().await) else { return };
     let Some(s3) = S3::shared().await else { return };
@@ -97,7 +98,7 @@ async fn tasks_survive_kills_over_a_real_broker_redis_and_s3() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long: make test-long runs it"]
+#[ignore = "long"]
 async fn tasks_survive_kills_over_a_real_broker_redis_and_a_folder() {
     let Some((broker, redis)) = RabbitMq::shared().await.zip(RedisCluster::shared().await) else { return };
     let folder = tempfile::tempdir().expect("a folder");

@@ -42,6 +42,7 @@ async fn check_result(name: &str, command: impl Fn(&str) -> Command) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn the_programs_in_rust_count_the_primes() {
     check_result("rust", |program| {
         let mut command = Command::new(env!("CARGO_BIN_EXE_primes"));
@@ -52,6 +53,7 @@ async fn the_programs_in_rust_count_the_primes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn the_programs_in_python_count_the_primes() {
     let python = testkit::cache_folder().join("sample-primes/bin/python");
     if !python.exists() {

@@ -44,6 +44,7 @@ impl Run<'_> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn splits_works_and_joins_although_a_worker_is_killed_and_the_splitter_runs_twice() {
     let Some(broker) = RabbitMq::shared().await else { return };
     let folder = tempfile::tempdir().expect("a temporary folder");
@@ -70,6 +71,7 @@ async fn splits_works_and_joins_although_a_worker_is_killed_and_the_splitter_run
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
 async fn a_task_with_its_own_virtual_host_and_folder_needs_no_name() {
     let Some(broker) = RabbitMq::shared().await else { return };
     let folder = tempfile::tempdir().expect("a temporary folder");

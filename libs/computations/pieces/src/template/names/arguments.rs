@@ -9,7 +9,7 @@ use crate::{
 
 /// What a word is, if it names something.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum NameKind {
+pub enum NameKind {
     /// A file, a folder or a pattern.
     Data(Usage),
     /// A program, which is searched in `PATH` unless it has a slash.
@@ -48,10 +48,14 @@ const MAX_FRAGMENTS: usize = 32;
 
 /// Language of a script.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Language {
+pub enum Language {
+    /// Python.
     Python,
+    /// sh or bash.
     Shell,
+    /// R.
     R,
+    /// A language whose imports Marea does not read.
     Other,
 }
 

@@ -1,0 +1,52 @@
+//! Groups the pieces that have to run into batches.
+//!
+//! A batch has consecutive pieces, and a finished batch is reused whole or not at all. So a new piece breaks only the
+//! batch in which it lands, and all later ones keep their boundaries.
+
+use pieces::{ListedPiece, PieceCommands, RunDescription};
+
+/// Size of the arguments that the pieces of a batch may add to a command. It is the same on every system, so that a
+/// cluster forms the same batches, and leaves room for the command and the environment within the 128 KiB that Linux
+/// always allows, also for a single text for a shell.
+const MAX_ARGUMENT_BYTES: usize = 120 << 10;
+
+/// Collects pieces, in the order of their list.
+#[derive(Clone)]
+pub struct Batcher {
+    size: usize,
+    commands: PieceCommands,
+    pieces: Vec<ListedPiece>,
+    bytes: usize,
+}
+
+impl Batcher {
+    /// Prepares the batches of a run. Without `--batch`, each has one piece.
+    pub fn new(run: &RunDescription, commands: &PieceCommands) -> Self {
+        Self { size: run.work.batch_size() as usize, commands: commands.clone(), pieces: vec![], bytes: 0 }
+    }
+
+    /// Sets the maximum number of pieces in a group.
+    #[must_use]
+    pub fn with_size(self, size: u32) -> Self {
+        Self { size: size as usize, ..self }
+    }
+
+    /// Adds a piece, and returns a batch if one is complete.
+    pub fn push(&mut self, listed: ListedPiece) -> Option<Vec<ListedPiece>> {
+        if self.size == 1 {
+            return Some(vec![listed]);
+        }
+        let bytes = self.commands.shared().map_or(0, |template| template.measure_arguments(&listed));
+        let follows = self.pieces.last().is_some_and(|last| last.index + 1 == listed.index);
+        let earlier = if follows && self.bytes + bytes <= MAX_ARGUMENT_BYTES { None } else { self.finish() };
+        self.pieces.push(listed);
+        self.bytes += bytes;
+        earlier.or_else(|| if self.pieces.len() == self.size { self.finish() } else { None })
+    }
+
+    /// Returns the pieces that are in no batch yet.
+    pub fn finish(&mut self) -> Option<Vec<ListedPiece>> {
+        self.bytes = 0;
+        Some(std::mem::take(&mut self.pieces)).filter(|pieces| !pieces.is_empty())
+    }
+}

@@ -1,0 +1,108 @@
+//! Finds the program of a command, and explains why it cannot start.
+
+use std::{
+    ffi::{OsStr, OsString},
+    io,
+    path::PathBuf,
+    process::Stdio,
+};
+
+use pieces::{Error, Invocation, IoContext as _, RawText, Result, Template, template::BASH};
+use rustix::io::Errno;
+
+use super::Executor;
+use crate::follow::{is_executable, search_program};
+
+impl Executor {
+    /// Checks that the program of a command exists, so that its absence is reported once and not for each piece.
+    pub fn check_program(&self, template: &Template) -> Result<()> {
+        self.check_shell(template)?;
+        let Some(name) = template.program() else { return Ok(()) };
+        let found = if name.0.contains(&b'/') { Some(name.as_path().to_owned()) } else { self.search_path(&name) };
+        match found.filter(|path| is_executable(path)) {
+            Some(path) => self.programs.lock().push((name.as_path().into(), path)),
+            None if template.is_shell() && self.is_known_to_shell(template, &name) => {}
+            None => return Err(refuse_program(&name)),
+        }
+        Ok(())
+    }
+
+    /// Checks that bash exists, if the command has its syntax.
+    pub(crate) fn check_shell(&self, template: &Template) -> Result<()> {
+        match template.bash_syntax().filter(|_| self.search_path(&BASH.into()).is_none()) {
+            Some(syntax) => Err(Error::invalid(
+                format!("the command needs bash because of `{}`, and bash is not installed", RawText::from(syntax)),
+                "install bash, or write the command for /bin/sh",
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Finds a program in the `PATH` of the commands.
+    pub fn search_path(&self, name: &RawText) -> Option<PathBuf> {
+        search_program(name.as_path(), self.read_variable("PATH").unwrap_or_default().as_encoded_bytes())
+    }
+
+    /// Returns true for a keyword or built-in command of the shell.
+    fn is_known_to_shell(&self, template: &Template, name: &RawText) -> bool {
+        let words = template.list_shell_words().iter().chain(&["command -v -- \"$0\""]).map(OsString::from);
+        let words = words.chain([name.as_path().into()]).collect();
+        let mut command = self.create_command(&Invocation { words, ..Invocation::default() });
+        command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::null());
+        // Without a shell, starting the first piece reports that.
+        !name.0.contains(&b'/') && self.relatives.run_to_end(&mut command).unwrap_or(true)
+    }
+
+    /// Returns why one piece could not start. Fails if no other piece could start either.
+    pub(super) fn explain_start(
+        &self,
+        template: &Template,
+        invocation: &Invocation,
+        error: io::Error,
+    ) -> Result<String> {
+        let program = RawText::from(invocation.words.first().map_or(OsStr::new(""), |word| word).to_owned());
+        let is_own_program = !template.is_shell() && template.program().is_none();
+        let (fault, hint) = match Errno::from_io_error(&error) {
+            Some(Errno::TOOBIG) => return Ok("the command is too long for the system".to_owned()),
+            Some(Errno::NOENT) if is_own_program => {
+                return Ok(format!(
+                    "the program `{program}` does not exist; give text for a shell to --shell, and if each line is a \
+                     whole command, use --commands"
+                ));
+            }
+            Some(Errno::NOEXEC | Errno::ACCESS) if is_own_program => {
+                return Ok(format!("`{program}` cannot start: {}", error.kind()));
+            }
+            Some(Errno::NOENT) if template.is_shell() => {
+                ("this system has no shell", "give the command as words after --")
+            }
+            Some(Errno::NOENT) => (
+                "the program that its first line names does not exist",
+                "correct the line that begins with #!; it must not end with a carriage return, as on Windows",
+            ),
+            Some(Errno::NOEXEC) => {
+                ("it is no program for this system", "a script needs a first line such as #!/bin/sh")
+            }
+            _ => return Err(error).during(&format!("start `{program}`")),
+        };
+        Err(Error::invalid(format!("`{program}` cannot start: {fault}"), hint))
+    }
+}
+
+fn refuse_program(name: &RawText) -> Error {
+    let quoted = name.quote();
+    let (fault, hint) = match (name.as_path().is_file(), name.0.contains(&b'/')) {
+        (true, true) => {
+            ("is not executable", format!("run `chmod +x {quoted}`, or name its interpreter in front of it"))
+        }
+        (true, false) => {
+            ("is not in PATH", format!("for the file in this folder, write ./{quoted}, or name its interpreter"))
+        }
+        _ if name.0.contains(&b' ') => {
+            ("does not exist", "leave out the quotes around the command, or use --shell".to_owned())
+        }
+        (false, true) => ("does not exist", String::new()),
+        (false, false) => ("does not exist", "check its spelling, and that it is installed".to_owned()),
+    };
+    Error::invalid(format!("the program `{name}` {fault}"), hint)
+}

@@ -1,0 +1,290 @@
+//! Follows the files on this computer that a command names, so that a change repeats the pieces that it concerns.
+
+mod code;
+mod fingerprint;
+mod folders;
+mod format1;
+mod imports;
+mod named_files;
+mod reader;
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    path::{Path, PathBuf},
+};
+
+use pieces::{
+    Fingerprint, ListedPiece, Piece, PieceCommands, PieceId, PieceKind, RawText, Record, Result, RunDescription,
+    SeenPath, Signature, Start, Template, Usage, find_seen,
+    plan::{Basis, Cause, History, Observer},
+    results::RunData,
+    template::names::{Name, NameKind, Names},
+};
+use serde::{Deserialize, Serialize};
+
+use self::{
+    code::{CodeFile, CodeFinder},
+    reader::{PathReader, Sight},
+};
+use crate::sources::{FoundFiles, OwnOutputs};
+
+pub use self::{
+    code::is_executable,
+    named_files::{NamedFile, NamedFiles},
+};
+pub(crate) use self::{code::search_program, folders::FolderListing};
+
+/// An argument of `--input`, with its files.
+pub type InputFiles = (PathBuf, FoundFiles);
+
+/// What a run remembers about the files that all pieces share.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct SharedFiles {
+    /// States of code and inputs by their names in the signature, so that unchanged files are not read again.
+    states: BTreeMap<String, Fingerprint>,
+    folders: BTreeMap<RawText, FolderListing>,
+}
+
+/// Follows the files of one start. Threads may share it.
+pub(crate) struct Follower<'f> {
+    description: &'f RunDescription,
+    commands: &'f PieceCommands,
+    kind: PieceKind,
+    /// What the command of all pieces names.
+    names: Names,
+    reader: PathReader<'f>,
+    finder: CodeFinder,
+    /// The code in the signature, with its state at the start.
+    code: Vec<(CodeFile, Option<Fingerprint>)>,
+    /// Versions of the shared folders at the start.
+    versions: HashMap<RawText, u64>,
+    lost_outputs: HashMap<(PieceId, Start), Cause>,
+}
+
+impl<'f> Follower<'f> {
+    pub fn new(
+        description: &'f RunDescription,
+        commands: &'f PieceCommands,
+        kind: PieceKind,
+        own: &'f OwnOutputs,
+    ) -> Self {
+        let finder = CodeFinder::new(description.list_followed_variables(), true);
+        let mut follower = Self {
+            description,
+            commands,
+            kind,
+            names: Names::default(),
+            reader: PathReader::new(own),
+            finder,
+            code: vec![],
+            versions: HashMap::new(),
+            lost_outputs: HashMap::new(),
+        };
+        follower.names = commands.shared().map(|template| follower.list_names(template)).unwrap_or_default();
+        follower
+    }
+
+    fn list_names(&self, template: &Template) -> Names {
+        let names = self.finder.list_names(template);
+        names
+            .unknown
+            .iter()
+            .for_each(|name| self.reader.note_unfollowed(&name.source, "only the shell knows its value"));
+        names
+    }
+
+    /// Reads what all pieces depend on, and brings `shared` up to date.
+    pub fn read_basis(&mut self, inputs: &[InputFiles], history: &History, shared: &mut SharedFiles) -> Result<Basis> {
+        let mut signature = self.description.sign(self.commands, &self.kind);
+        let format1 =
+            history.find_format1().map(|stored| format1::sign(signature.clone(), inputs, stored)).transpose()?;
+        let given = self.description.list_followed_variables();
+        let variables = self.names.variables.iter().filter(|(name, _)| !given.contains_key(*name));
+        variables.for_each(|(name, value)| signature.add(&format!("the variable {name}"), value));
+        let known = std::mem::take(&mut shared.states);
+        let mut add = |name: String, read: &dyn Fn(Option<Fingerprint>) -> Option<Fingerprint>| {
+            let state = read(known.get(&name).copied());
+            state.iter().for_each(|state| signature.add(&name, &state.identify()));
+            shared.states.extend(state.map(|state| (name, state)));
+            state
+        };
+        for (argument, files) in inputs {
+            let name = format!("--input {}", RawText::from(&**argument));
+            add(name, &|known| Some(fingerprint::read_files(files.paths(), Path::new(""), known)));
+        }
+        for file in self.list_shared_code(history) {
+            let state = add(file.name.to_string(), &|known| fingerprint::read_path(&file.path, known));
+            self.code.push((file, state));
+        }
+        self.read_folders(shared);
+        Ok(Basis { signature, format1 })
+    }
+
+    fn list_shared_code(&self, history: &History) -> Vec<CodeFile> {
+        // A command may build its own program.
+        let is_built = |file: &CodeFile| {
+            let is_output = |name: &&Name| name.kind != NameKind::Data(Usage::Read) || history.is_written(name.word);
+            self.list_shared_data().filter(is_output).any(|name| name.fill_path(&[]) == file.path)
+        };
+        let shared = self.names.known.iter().filter(|name| name.is_shared());
+        let mut files: Vec<CodeFile> = shared.flat_map(|name| self.finder.find(name, &[]).to_vec()).collect();
+        files.retain(|file| !is_built(file));
+        files.sort_by(|a, b| a.name.cmp(&b.name));
+        files.dedup_by(|a, b| a.name == b.name);
+        files
+    }
+
+    fn list_shared_data(&self) -> impl Iterator<Item = &Name> {
+        self.names.known.iter().filter(|name| name.is_shared() && matches!(name.kind, NameKind::Data(_)))
+    }
+
+    fn list_shared_paths(&self) -> impl Iterator<Item = (&Name, RawText)> {
+        let read = self.list_shared_data().filter(|name| name.kind == NameKind::Data(Usage::Read));
+        read.map(|name| (name, name.fill_path(&[]).as_path().into()))
+    }
+
+    fn read_folders(&mut self, shared: &mut SharedFiles) {
+        let paths: Vec<(bool, RawText)> =
+            self.list_shared_paths().map(|(name, path)| (name.may_be_text, path)).collect();
+        for (may_be_text, path) in paths {
+            if !path.as_path().is_dir() && !shared.folders.contains_key(&path) {
+                continue;
+            }
+            let listing = shared.folders.entry(path.clone()).or_default();
+            if let Some(files) = self.reader.list_folder(path.as_path(), may_be_text) {
+                self.lost_outputs.extend(listing.compare(path.as_path(), &files));
+            }
+            self.versions.insert(path, listing.version);
+        }
+    }
+
+    /// Finds the files that the pieces of a start have written into shared folders. Returns remarks about the others.
+    pub fn settle_folders(&self, shared: &mut SharedFiles, data: &dyn RunData, start: Start) -> Result<Vec<String>> {
+        let mut notes = vec![];
+        for (name, path) in self.list_shared_paths().filter(|(_, path)| path.as_path().is_dir()) {
+            let Some(files) = self.reader.list_folder(path.as_path(), name.may_be_text) else { continue };
+            let changed =
+                shared.folders.entry(path.clone()).or_default().settle(path.as_path(), &files, data, start)?;
+            notes.extend(
+                changed.map(|file| format!("{file} changed while the pieces ran, so the same command runs them again")),
+            );
+        }
+        Ok(notes)
+    }
+
+    /// Notes the files that `--join` has written into shared folders since it began.
+    pub fn settle_join(&self, shared: &mut SharedFiles, began: u64) {
+        for (name, path) in self.list_shared_paths().filter(|(_, path)| path.as_path().is_dir()) {
+            let Some(files) = self.reader.list_folder(path.as_path(), name.may_be_text) else { continue };
+            shared.folders.entry(path.clone()).or_default().settle_join(path.as_path(), &files, began);
+        }
+    }
+
+    /// Returns the code in the signature that has changed since the start.
+    pub fn find_changed_code(&self) -> Option<&RawText> {
+        let has_changed = |(file, state): &&(CodeFile, Option<Fingerprint>)| {
+            fingerprint::read_path(&file.path, *state).map(Fingerprint::identify) != state.map(Fingerprint::identify)
+        };
+        self.code.iter().find(has_changed).map(|(file, _)| &file.name)
+    }
+
+    /// Returns remarks about what cannot be followed.
+    pub fn list_notes(&self) -> Vec<String> {
+        self.finder.take_unfollowed().iter().for_each(|(name, reason)| self.reader.note_unfollowed(name, reason));
+        self.reader.list_notes()
+    }
+
+    /// Returns the paths that a piece names, sorted. Those for which `is_log` returns true are not read.
+    pub fn read_paths(
+        &self,
+        listed: &ListedPiece,
+        earlier: &[SeenPath],
+        is_log: &dyn Fn(&SeenPath) -> bool,
+    ) -> Vec<SeenPath> {
+        let Ok(template) = self.commands.select(&listed.piece) else { return vec![] };
+        let values = template.list_values(listed.index, &listed.piece);
+        let own_names;
+        let (names, has_values) = match self.commands {
+            PieceCommands::Same(_) => (&self.names, true),
+            PieceCommands::Listed => {
+                own_names = self.list_names(&template);
+                (&own_names, false)
+            }
+        };
+        let mut sights = self.list_sights(names, &values, self.commands.shared().is_some());
+        for (column, value) in
+            listed.piece.0.iter().enumerate().filter(|(at, _)| has_values && self.kind.may_be_path(*at))
+        {
+            let usage = if self.kind.is_file(column) { Usage::Input } else { Usage::Read };
+            sights.extend(Sight::of_value(value, usage, column, &sights));
+        }
+        self.read_sights(sights, listed.id, earlier, is_log)
+    }
+
+    /// Returns the paths and the code that the command of `--join` names.
+    pub fn read_join_paths(&self, template: &Template, earlier: &[SeenPath]) -> Vec<SeenPath> {
+        let sights = self.list_sights(&self.list_names(template), &template.list_values(0, Piece::NONE), false);
+        self.read_sights(sights, PieceId::JOIN, earlier, &|_| false)
+    }
+
+    /// Returns a hash of the command of `--join` and its variables.
+    pub fn sign_join(&self, template: &Template) -> u64 {
+        let mut signature = Signature::default();
+        signature
+            .add(Signature::COMMAND, &(&self.description.options.join, self.finder.list_names(template).variables));
+        pieces::hash_value(&signature)
+    }
+
+    /// Lists what to look at. With `has_signature`, the signature covers the code that all pieces share.
+    fn list_sights(&self, names: &Names, values: &[Vec<u8>], has_signature: bool) -> Vec<Sight> {
+        let mut sights = vec![];
+        for name in &names.known {
+            let is_shared = has_signature && name.is_shared();
+            match name.kind {
+                NameKind::Data(usage) => sights.push(Sight::of_name(name, values, usage, is_shared)),
+                _ if is_shared => {}
+                _ => sights.extend(self.finder.find(name, values).iter().map(|file| Sight::of_code(file, name.word))),
+            }
+        }
+        sights
+    }
+
+    fn read_sights(
+        &self,
+        mut sights: Vec<Sight>,
+        piece: PieceId,
+        earlier: &[SeenPath],
+        is_log: &dyn Fn(&SeenPath) -> bool,
+    ) -> Vec<SeenPath> {
+        sights.sort_by(|a, b| a.rank().cmp(&b.rank()));
+        sights.dedup_by(|later, first| later.seen.path == first.seen.path);
+        let read = |sight: Sight| match self.versions.get(&sight.seen.path) {
+            // `--join` reads the outputs in such a folder, too.
+            Some(version) if piece != PieceId::JOIN && !sight.seen.path.as_path().is_file() => {
+                let state = (*version != 0).then(|| Fingerprint { content: *version, ..Fingerprint::default() });
+                SeenPath { usage: Usage::SharedFolder, is_shared: true, state, ..sight.seen }
+            }
+            _ if is_log(&sight.seen) => sight.seen,
+            _ => {
+                let known = find_seen(earlier, &sight.seen.path).and_then(|seen| seen.state);
+                self.reader.read(sight, piece, known)
+            }
+        };
+        sights.into_iter().map(read).collect()
+    }
+}
+
+impl Observer for Follower<'_> {
+    fn observe(&self, listed: &ListedPiece, earlier: &[SeenPath]) -> Vec<SeenPath> {
+        self.read_paths(listed, earlier, &|_| false)
+    }
+
+    fn stamp_format1(&self, listed: &ListedPiece) -> u64 {
+        format1::stamp_piece(&self.kind, &listed.piece)
+    }
+
+    fn find_lost_output(&self, record: &Record) -> Option<Cause> {
+        self.lost_outputs.get(&(record.id, record.start)).cloned()
+    }
+}

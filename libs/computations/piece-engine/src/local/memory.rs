@@ -1,0 +1,55 @@
+//! The file `memory`: what a run remembers of its starts, apart from the records.
+
+use std::{fs, io, path::Path};
+
+use pieces::{
+    Error, IoContext as _, RawText, Result, Start,
+    local::{Description, RunFolder},
+    plan::History,
+    stored::{Stored, decode_object, encode_object},
+};
+use serde::{Deserialize, Serialize};
+
+use crate::follow::SharedFiles;
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct Memory {
+    pub history: History,
+    pub shared: SharedFiles,
+    /// A start whose writes into shared folders are not noted yet.
+    pub unsettled: Option<Start>,
+}
+
+impl Stored for Memory {}
+
+impl Memory {
+    fn from_format1(description: &Description) -> Self {
+        let mut signature = description.signature.clone();
+        // A missing file was probably a log.
+        let others = description.other_files.iter().filter(|(path, _)| Path::new(path).is_file());
+        others.for_each(|(path, fingerprint)| signature.add(path, fingerprint));
+        Self { history: History::from_format1(signature, description.start), ..Self::default() }
+    }
+
+    pub fn read(folder: &RunFolder, description: &Description) -> Result<Self> {
+        let path = folder.join("memory");
+        match fs::read(&path) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                Ok(match description.signature == Default::default() {
+                    true => Self::default(),
+                    false => Self::from_format1(description),
+                })
+            }
+            bytes => decode_object(&bytes.on_path("read", &path)?).map_err(|_| {
+                let message = format!("{} is damaged", RawText::from(&*path));
+                Error::invalid(message, "save the result, and delete the run with `marea delete --local NAME`")
+            }),
+        }
+    }
+
+    pub fn write(&self, folder: &RunFolder) -> Result<()> {
+        folder.replace_file("memory", &encode_object(self), true)?;
+        folder.sync_entries()
+    }
+}

@@ -1,0 +1,407 @@
+//! One start of a run on this computer, from its checks to its last status.
+
+use std::{
+    collections::VecDeque,
+    io::{BufReader, Write},
+    num::NonZero,
+    path::Path,
+    sync::{atomic::Ordering, mpsc},
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+use pieces::{
+    BundleWriter, Bundles, Error, FileCursor, Folders, IoContext as _, JournalIndex, MAX_PIECES, Parsed, Phase, Piece,
+    PieceCommands, PieceCounter, PieceId, PieceKind, PieceList, RawText, Record, Result, RunDescription, RunStatus,
+    Source, Template,
+    local::{LocalData, Plan, PlanWriter, RunFolder, STOP_FILE},
+    plan::Writers,
+    remove_folder,
+    results::RunData as _,
+};
+
+use super::{
+    LocalPackages,
+    feed::{GrowingFeed, PlanFeed},
+    pool::{BUNDLES_PER_START, Pool},
+    stream::{OutputStream, print_outputs},
+    work::run_pieces,
+};
+use crate::{
+    Batcher, Executor, Job, ObjectSource, Pacer, WorkContext,
+    follow::{Follower, InputFiles},
+    pacer::LocalPacer,
+    planner::{Planner, find_joined},
+    run_join, share_threads,
+    sources::{OwnOutputs, list_lines},
+};
+
+/// Maximum number of pieces that run at the same time.
+pub const MAX_WORKERS: u32 = 1_000;
+
+/// Reason for ending a run early.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Stop {
+    /// The signal with this number, such as that of Ctrl-C.
+    Signal(i32),
+    /// The time limit of the run.
+    TimeLimit(Duration),
+    /// A piece has failed, with `--fail-fast`.
+    FailedPiece,
+    /// Many pieces have failed, and none has succeeded.
+    OnlyFailures,
+    /// Nobody reads the output of `--stream` any more.
+    ClosedOutput,
+    /// `marea stop`.
+    Requested,
+}
+
+/// The pieces of a start.
+pub struct LocalPieces {
+    /// Those that are known before it begins.
+    pub list: PieceList,
+    /// Gets lines while the run is in progress, if the list is empty. The grid is still to be added to them.
+    pub more: Option<mpsc::Receiver<Result<Piece>>>,
+    /// The file of `--chunks`, or the outputs of the run of `--from`.
+    pub inputs: Option<Box<dyn Bundles + Send>>,
+    /// The bucket of `--each`.
+    pub objects: Option<Box<dyn ObjectSource + Send>>,
+}
+
+/// Gets the status several times per second.
+type StatusReporter<'r> = &'r (dyn Fn(&RunStatus) + Sync);
+
+/// A run on this computer. Its pieces are children of this process, and run in its working folder.
+pub struct LocalRun {
+    pub(super) description: RunDescription,
+    /// Each argument of `--input`, with its files.
+    pub(super) inputs: Vec<InputFiles>,
+    pub(super) own_outputs: OwnOutputs,
+    /// Number of pieces that run at the same time.
+    pub(super) workers: u32,
+    /// The GPUs of each worker; empty without `--gpu`.
+    pub(super) gpus: Vec<String>,
+    pub(super) packages: Option<LocalPackages>,
+    pub(super) executor: Executor,
+    stopped: Mutex<Option<Stop>>,
+}
+
+/// Checked commands of a run.
+struct Commands {
+    pieces: PieceCommands,
+    join: Option<Template>,
+}
+
+impl LocalRun {
+    /// Prepares a run with 1 to [`MAX_WORKERS`] workers. Nothing starts yet.
+    pub fn new(
+        description: RunDescription,
+        inputs: Vec<InputFiles>,
+        own_outputs: OwnOutputs,
+        workers: u32,
+        packages: Option<LocalPackages>,
+    ) -> Self {
+        let cores = std::thread::available_parallelism().map_or(1, NonZero::get);
+        let threads = cores / workers.max(1) as usize;
+        let given = description.options.collect_variables();
+        let mut variables = share_threads(threads, |name| given.contains_key(name));
+        variables.extend(given.iter().map(|(name, value)| (name.into(), Some(value.into()))));
+        let path = given.get("PATH").map(Into::into).or_else(|| std::env::var_os("PATH"));
+        variables
+            .extend(packages.as_ref().map(|packages| packages.environment.list_variables(path)).into_iter().flatten());
+        let executor = Executor::new(variables).for_workers(workers).hiding(&description.options.secret);
+        Self { description, inputs, own_outputs, workers, gpus: vec![], packages, executor, stopped: Mutex::default() }
+    }
+
+    /// Gives each worker its value of `CUDA_VISIBLE_DEVICES`.
+    #[must_use]
+    pub fn with_gpus(self, gpus: Vec<String>) -> Self {
+        Self { gpus, ..self }
+    }
+
+    /// Ends the run soon. Any thread may call this.
+    pub fn stop(&self, reason: Stop) {
+        self.stopped.lock().get_or_insert(reason);
+        self.executor.stop();
+    }
+
+    /// Returns why the run was stopped.
+    pub fn stopped(&self) -> Option<Stop> {
+        *self.stopped.lock()
+    }
+
+    /// Pauses the pieces until a function returns.
+    pub fn pause_during(&self, wait: impl FnOnce()) {
+        self.executor.pause_during(wait);
+    }
+
+    /// Installs the packages of the run, if it has any. Returns false if it was stopped. `announce` is called unless
+    /// they are installed already.
+    pub fn install_packages(&self, announce: impl FnOnce()) -> Result<bool> {
+        self.packages
+            .as_ref()
+            .map_or(Ok(true), |packages| packages.install(&self.description, &self.executor, announce))
+    }
+
+    /// Runs the command of `--split`, and lists what it prints. Returns `None` if the run was stopped.
+    pub fn split(&self) -> Result<Option<PieceList>> {
+        let (Source::Split(_, separator), Some(template)) = (&self.description.source, self.description.check_split()?)
+        else {
+            return Err(Error::invalid("the run has no command for --split", ""));
+        };
+        self.executor.check_program(&template)?;
+        let file = tempfile::NamedTempFile::new().during("create a temporary file")?;
+        let mut bundle = BundleWriter::create(file.path(), 0)?;
+        let job = Job::once(&template, Folders { out: Path::new(""), results: Path::new("") });
+        let Some(record) = self.executor.run(job, &mut bundle)? else {
+            self.executor.kill_orphans();
+            return Ok(None);
+        };
+        if !record.is_success() {
+            let lines: String = record.last_lines.iter().map(|line| format!("\n    {line}")).collect();
+            return Err(Error::invalid(format!("the command of --split has failed: {}{lines}", record.ending), ""));
+        }
+        let printed = std::io::Read::take(FileCursor { file: bundle.file(), offset: 0 }, record.stdout.bytes);
+        let mut list = list_lines(BufReader::new(printed), *separator, "the output of --split", MAX_PIECES)?;
+        list.notes.extend(record.describe_split_errors());
+        Ok(Some(list))
+    }
+
+    fn check_commands(&self, list: &PieceList) -> Result<Commands> {
+        let commands =
+            Commands { pieces: self.description.check_commands(&list.kind)?, join: self.description.check_join()? };
+        commands
+            .pieces
+            .shared()
+            .into_iter()
+            .chain(&commands.join)
+            .try_for_each(|template| self.executor.check_program(template))?;
+        Ok(commands)
+    }
+
+    /// Runs the pieces that have no result yet, then `--join`. `stream` gets the outputs as they end.
+    ///
+    /// # Errors
+    /// If the run cannot start or continue. A new run in which no piece has ended then leaves no folder.
+    pub fn run(
+        &self,
+        folder: &RunFolder,
+        pieces: LocalPieces,
+        report: StatusReporter<'_>,
+        stream: Option<&mut (dyn Write + Send)>,
+    ) -> Result<RunStatus> {
+        let commands = self.check_commands(&pieces.list)?;
+        let lock = folder.lock(&self.description.name)?;
+        folder.remove_file(STOP_FILE)?;
+        let is_new = !folder.exists();
+        let result = std::thread::scope(|scope| {
+            let (sender, ended) = mpsc::channel();
+            let printer = stream.map(|output| {
+                scope
+                    .spawn(move || print_outputs(folder, &ended, output).inspect_err(|_| self.stop(Stop::ClosedOutput)))
+            });
+            let stream = OutputStream(printer.as_ref().map(|_| sender));
+            let result = self.run_locked(folder, pieces, &commands, stream, report);
+            match printer.map(|printer| printer.join().expect("printing does not panic")) {
+                Some(Err(error)) if !error.is_broken_pipe() => Err(error),
+                _ => result,
+            }
+        });
+        if self.executor.is_stopped() {
+            self.executor.kill_orphans();
+        }
+        remove_folder(&folder.join("tmp"));
+        if result.is_err() && is_new && folder.join("journal").metadata().map_or(true, |journal| journal.len() == 0) {
+            // The first error is the one to report.
+            let _ = folder.remove_locked(lock);
+        }
+        result
+    }
+
+    fn run_locked(
+        &self,
+        folder: &RunFolder,
+        mut pieces: LocalPieces,
+        commands: &Commands,
+        stream: OutputStream,
+        report: StatusReporter<'_>,
+    ) -> Result<RunStatus> {
+        let kind = pieces.list.kind.clone();
+        let mut follower = Follower::new(&self.description, &commands.pieces, kind.clone(), &self.own_outputs);
+        let index = folder.open_journal()?;
+        let (mut planned, growing) = self.plan(folder, &mut pieces, &commands.pieces, &index, &mut follower, stream)?;
+        let LocalPieces { list, more, inputs, objects } = pieces;
+        drop(list);
+        planned.tracker.status.phase = Phase::Running;
+        folder.write_status(planned.tracker.update(0))?;
+        report(&planned.tracker.status);
+        let pacer = self.description.options.rate.as_ref().and_then(Parsed::value).map(LocalPacer::new);
+        let context = WorkContext {
+            executor: &self.executor,
+            run: &self.description,
+            commands: &commands.pieces,
+            inputs: inputs.as_deref().map(|inputs| inputs as &dyn Bundles),
+            pacer: pacer.as_ref().map(|pacer| pacer as &dyn Pacer),
+            objects: objects.as_deref().map(|objects| objects as &dyn ObjectSource),
+            memory_limit: None,
+        };
+        let pool = Pool::new(self, context, folder, &follower, planned);
+        let ran = pool.supervise(report, || match more.zip(growing) {
+            Some((lines, growing)) => self.run_growing(&pool, lines, growing, &kind, &index),
+            None => {
+                let workers = self.workers.min(pool.tracker.lock().status.count_unfinished());
+                let plan = Plan::open(folder)?;
+                let batcher = Batcher::new(&self.description, &commands.pieces);
+                run_pieces(&pool, &mut PlanFeed::new(&plan, batcher), workers, &kind, &index)
+            }
+        });
+        drop(index);
+        pool.stream.lock().0 = None;
+        let ran = ran.and_then(|()| self.finish(&pool, commands.join.as_ref(), report));
+        if let Err(error) = &ran {
+            let status = &mut pool.tracker.lock().status;
+            status.phase = Phase::Failed;
+            status.error = Some(error.to_string());
+        }
+        let status = pool.read_status();
+        // For the last notes.
+        report(&status);
+        ran.and(folder.write_status(&status)).map(|()| status)
+    }
+
+    /// Runs the pieces of a list that is still being read.
+    fn run_growing(
+        &self,
+        pool: &Pool<'_>,
+        lines: mpsc::Receiver<Result<Piece>>,
+        (planner, plan): (Planner, PlanWriter),
+        kind: &PieceKind,
+        earlier: &JournalIndex,
+    ) -> Result<()> {
+        let batcher = Batcher::new(&self.description, pool.context.commands);
+        let counter = PieceCounter::default();
+        let mut feed = GrowingFeed {
+            lines: Some(lines),
+            planner,
+            plan,
+            earlier,
+            batcher,
+            counter,
+            ready: VecDeque::new(),
+            last_line: None,
+        };
+        run_pieces(pool, &mut feed, self.workers, kind, earlier)?;
+        if feed.lines.is_some() && self.stopped().is_some() {
+            self.end_early(pool);
+        }
+        pool.add_notes(feed.planner.finish(pool.context.commands.uses_index()).1);
+        Ok(())
+    }
+
+    /// Decides the outcome of the pieces, joins their outputs, and drops the results that are replaced.
+    fn finish(&self, pool: &Pool<'_>, join: Option<&Template>, report: StatusReporter<'_>) -> Result<()> {
+        if pool.tracker.lock().status.count_unfinished() > 0 {
+            self.end_early(pool);
+        }
+        let mut data = pool.folder.open_data()?;
+        self.note_changes(pool, &data)?;
+        pool.tracker.lock().end_pieces(&data, join.is_some())?;
+        let is_joining = pool.tracker.lock().status.phase == Phase::Joining;
+        if let Some(template) = join.filter(|_| is_joining) {
+            pool.supervise(report, || self.join(pool, &data, template))?;
+            data = pool.folder.open_data()?;
+        }
+        pool.add_notes(pool.follower.list_notes());
+        let mut memory = pool.memory.lock();
+        memory.unsettled = None;
+        if pool.tracker.lock().status.phase == Phase::Done {
+            memory.history.complete(pool.edition, pool.start);
+        }
+        memory.write(pool.folder)?;
+        if data.journal().needs_compaction(&memory.history) {
+            pool.folder.compact_journal(data.journal(), &memory.history)?;
+        }
+        pool.tracker.lock().status.stored_bytes = pool.folder.measure_bundles();
+        Ok(())
+    }
+
+    /// Notes what has happened to the files while the pieces ran.
+    fn note_changes(&self, pool: &Pool<'_>, data: &LocalData) -> Result<()> {
+        let notes = pool.follower.settle_folders(&mut pool.memory.lock().shared, data, pool.start)?;
+        pool.add_notes(notes);
+        let notes = pool.writers.lock().list_notes();
+        pool.add_notes(notes);
+        pool.add_notes(find_replaced_input(pool, data)?.map(|path| {
+            format!("a piece has changed {path}, which a reused piece names, so the same command runs that one again")
+        }));
+        let code = pool.changed_code.lock().clone();
+        pool.add_notes(
+            code.map(|code| format!("{code} changed while the pieces ran, so the same command runs them again")),
+        );
+        let orphan = self.executor.find_orphan().filter(|_| !self.executor.is_stopped());
+        pool.add_notes(orphan.map(|name| {
+            format!("pieces have left processes such as `{name}` running in the background; their work is not part of the result")
+        }));
+        Ok(())
+    }
+
+    fn end_early(&self, pool: &Pool<'_>) {
+        let mut tracker = pool.tracker.lock();
+        match self.stopped() {
+            Some(Stop::FailedPiece) => tracker.fail_fast(),
+            Some(Stop::OnlyFailures) => tracker.give_up(),
+            Some(Stop::ClosedOutput) => tracker.status.end(Phase::Interrupted, "the output of --stream was closed"),
+            Some(Stop::Requested) => tracker.stop(),
+            Some(Stop::TimeLimit(limit)) => tracker.time_out(limit),
+            Some(Stop::Signal(_)) | None => tracker.status.end(Phase::Interrupted, "the run was interrupted"),
+        }
+    }
+
+    /// Runs `--join`, unless an earlier start ran it with the same results and files.
+    fn join(&self, pool: &Pool<'_>, data: &LocalData, template: &Template) -> Result<()> {
+        let stamp = pool.tracker.lock().stamp_join(pool.follower.sign_join(template));
+        let observe = |earlier: &[_]| pool.follower.read_join_paths(template, earlier);
+        let record = match find_joined(data.list_joins()?, stamp, observe) {
+            Some(record) => Some(Record { cpu_micros: 0, ..record }),
+            None => {
+                let mut bundle = pool.create_bundles(BUNDLES_PER_START - 1..BUNDLES_PER_START)?.remove(0);
+                let before = observe(&[]);
+                pool.active.store(1, Ordering::Relaxed);
+                let record = run_join(&self.executor, template, data, &pool.folder.join("tmp"), &mut bundle);
+                pool.active.store(0, Ordering::Relaxed);
+                if let Ok(Some(record)) = &record {
+                    pool.follower.settle_join(&mut pool.memory.lock().shared, record.began);
+                }
+                let earlier = data.list_joins()?.into_iter().next().unwrap_or_default().seen;
+                let explain =
+                    |record: &Record| Writers::default().explain_changes(record, &before, observe(&before), &earlier);
+                record?.map(|record| Record { seen: explain(&record), ..record })
+            }
+        };
+        match record.map(|record| Record {
+            id: PieceId::JOIN,
+            stamp,
+            start: pool.start,
+            edition: pool.edition,
+            ..record
+        }) {
+            Some(record) => {
+                pool.tracker.lock().add_join(&record);
+                pool.add_records([record]);
+            }
+            None => self.end_early(pool),
+        }
+        Ok(())
+    }
+}
+
+fn find_replaced_input(pool: &Pool<'_>, data: &LocalData) -> Result<Option<RawText>> {
+    let writers = pool.writers.lock();
+    for state in data.read_pieces().take(if writers.has_writes() { usize::MAX } else { 0 }) {
+        let reused = state?.record.filter(|record| record.start != pool.start);
+        if let Some(path) = reused.as_ref().and_then(|record| writers.find_replaced_input(record)) {
+            return Ok(Some(path.clone()));
+        }
+    }
+    Ok(None)
+}

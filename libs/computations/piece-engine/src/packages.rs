@@ -1,0 +1,138 @@
+//! Installs the Python packages of a run with uv, into an environment of its own.
+
+use std::{
+    ffi::OsString,
+    fs,
+    io::Read as _,
+    path::{Path, PathBuf},
+};
+
+use pieces::{
+    BundleWriter, CommandLine, Error, Folders, IoContext as _, RawText, Result, Template, find_last_lines, hash_value,
+    open_whole,
+    packages::{MAX_REQUIREMENTS_BYTES, PYTHON_VERSION_PREFIX},
+    remove_folder,
+};
+
+use crate::{Executor, Job};
+
+/// Lines of uv's output in an error.
+const ERROR_LINES: usize = 15;
+/// Variables by which a user names an index.
+const INDEX_VARIABLES: [&str; 2] = ["UV_DEFAULT_INDEX", "UV_INDEX_URL"];
+
+/// The place of the packages, and how they get there.
+pub struct PythonEnvironment {
+    /// Folder for the environment and its lists.
+    pub folder: PathBuf,
+    /// The program uv.
+    pub uv: PathBuf,
+    /// True in a pod: the image's packages stay visible, and uv keeps no cache.
+    pub is_in_image: bool,
+    /// Index for requirements that name none.
+    pub default_index: Option<String>,
+}
+
+impl PythonEnvironment {
+    fn locate(&self) -> PathBuf {
+        self.folder.join("env")
+    }
+
+    /// Returns the variables with which commands find the environment first. `path` is their `PATH` without it.
+    pub fn list_variables(&self, path: Option<OsString>) -> [(OsString, Option<OsString>); 2] {
+        let mut folders = self.locate().join("bin").into_os_string();
+        folders.extend(path.into_iter().flat_map(|path| [":".into(), path]));
+        [("PATH".into(), Some(folders)), ("VIRTUAL_ENV".into(), Some(self.locate().into()))]
+    }
+
+    /// Returns true if exactly these packages are installed.
+    pub fn has(&self, requirements: &str, pins: &str) -> bool {
+        let installed = fs::read_to_string(self.folder.join("installed"));
+        installed.is_ok_and(|stamp| stamp == stamp_packages(requirements, pins))
+            && self.locate().join("bin/python3").exists()
+    }
+
+    /// Installs the packages in the versions of `pins`, or else in the newest ones that fit. Returns the versions;
+    /// `None` if the executor was stopped.
+    pub fn install(&self, executor: &Executor, requirements: &str, pins: Option<&str>) -> Result<Option<String>> {
+        if let Some(pins) = pins.filter(|pins| self.has(requirements, pins)) {
+            return Ok(Some(pins.to_owned()));
+        }
+        let write = |name: &str, text: &str| {
+            let path = self.folder.join(name);
+            fs::create_dir_all(&self.folder)
+                .and_then(|()| fs::write(&path, text))
+                .on_path("write", &path)
+                .map(|()| path)
+        };
+        write("installed", "")?;
+        remove_folder(&self.locate());
+        let wanted = write("requirements.txt", requirements)?;
+        let call = UvCall { environment: self, executor, requirements };
+        let python =
+            requirements.lines().find_map(|line| line.strip_prefix(PYTHON_VERSION_PREFIX)).unwrap_or("python3");
+        let visible = if self.is_in_image { " --system-site-packages" } else { "" };
+        let create = format!("venv --no-project --relocatable --no-python-downloads{visible} --python");
+        if call.run(&create, &[python.as_ref(), &self.locate()])?.is_none() {
+            return Ok(None);
+        }
+        let pins = match pins {
+            Some(pins) => Some(pins.to_owned()),
+            None => call.run("pip compile --no-header --no-annotate --python", &[&self.locate(), &wanted])?,
+        };
+        let Some(pins) = pins else { return Ok(None) };
+        // The requirements again, because they may have options and hashes.
+        let files: [&Path; 5] = [&self.locate(), "-r".as_ref(), &wanted, "-c".as_ref(), &write("pins.txt", &pins)?];
+        if call.run("pip install --python", &files)?.is_none() {
+            return Ok(None);
+        }
+        write("installed", &stamp_packages(requirements, &pins)).map(|_| Some(pins))
+    }
+}
+
+fn stamp_packages(requirements: &str, pins: &str) -> String {
+    hash_value(&(requirements, pins)).to_string()
+}
+
+struct UvCall<'c> {
+    environment: &'c PythonEnvironment,
+    executor: &'c Executor,
+    requirements: &'c str,
+}
+
+impl UvCall<'_> {
+    /// Runs uv with words that spaces separate, and further arguments. Returns its output.
+    fn run(&self, words: &str, arguments: &[&Path]) -> Result<Option<String>> {
+        let PythonEnvironment { folder, uv, is_in_image, .. } = self.environment;
+        let options = ["--quiet", "--color=never"].into_iter().chain(is_in_image.then_some("--no-cache"));
+        let mut command = vec![RawText::from(&**uv)];
+        command.extend(options.chain(words.split(' ')).map(RawText::from));
+        command.extend(arguments.iter().map(|argument| RawText::from(*argument)));
+        let template = Template::for_split(&CommandLine::Words(command))?;
+        let variables = self.list_variables();
+        let job = Job { variables: &variables, ..Job::once(&template, Folders { out: folder, results: folder }) };
+        let mut bundle = BundleWriter::create(&folder.join("log"), 0)?;
+        let Some(record) = self.executor.run(job, &mut bundle)? else { return Ok(None) };
+        let mut text = vec![];
+        let output = open_whole(bundle.file(), if record.is_success() { record.stdout } else { record.stderr() });
+        let limit = MAX_REQUIREMENTS_BYTES as u64 + 1;
+        output.and_then(|output| output.take(limit).read_to_end(&mut text)).during("read the output of uv")?;
+        if !record.is_success() {
+            let lines: String =
+                find_last_lines(&text, ERROR_LINES).iter().map(|line| format!("\n    {line}")).collect();
+            return Err(Error::invalid(format!("the packages cannot be installed (uv: {}){lines}", record.ending), ""));
+        }
+        if text.len() > MAX_REQUIREMENTS_BYTES {
+            return Err(Error::invalid("the list of packages with their versions exceeds 1 MiB", ""));
+        }
+        Ok(Some(String::from_utf8_lossy(&text).into_owned()))
+    }
+
+    fn list_variables(&self) -> Vec<(String, OsString)> {
+        let names_index = |line: &str| ["-i", "--index-url"].iter().any(|option| line.trim_start().starts_with(option));
+        let is_chosen = self.requirements.lines().any(names_index)
+            || INDEX_VARIABLES.iter().any(|name| self.executor.read_variable(name).is_some());
+        let index = self.environment.default_index.iter().filter(|_| !is_chosen);
+        index.map(|index| (INDEX_VARIABLES[0].to_owned(), index.into())).collect()
+    }
+}

@@ -1,0 +1,419 @@
+//! Runs pieces one after the other, with their retries: on a thread of `marea run`, or in a pod.
+
+use std::{
+    borrow::Cow,
+    ffi::OsString,
+    fs::{self, File},
+    io::{self, BufRead as _, BufReader, Read as _, Write},
+    path::{Path, PathBuf},
+    sync::Arc,
+    time::Duration,
+};
+
+use back_off::Backoff;
+use pieces::{
+    Attempts, BatchPlace, BundleWriter, Bundles, Ending, Error, Extent, FileCursor, Folders, IoContext as _,
+    ListedPiece, OutputJoiner, PieceCommands, PieceInput, PieceKind, Record, Result, RunDescription, Source, Template,
+    WORKER_VARIABLE, Work, hash_value, locate_copy, remove_folder,
+};
+
+use crate::{
+    Executor, Job, LiveLog, ObjectSource, Pacer,
+    execute::{Finished, InputWriter, RequestWriter, Resident, ResidentJob},
+    object_copy::ObjectCopy,
+    sources::MAX_HEADING_BYTES,
+};
+
+/// Pauses before the retries of a piece.
+const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(60));
+/// Number of pieces in a row for which a worker does not reach the bucket, at which the run ends.
+const MAX_UNREACHED_PIECES: u32 = 3;
+
+/// What all workers of a start share.
+#[derive(Clone, Copy)]
+pub struct WorkContext<'c> {
+    /// Starts the processes.
+    pub executor: &'c Executor,
+    /// The run.
+    pub run: &'c RunDescription,
+    /// Its checked command.
+    pub commands: &'c PieceCommands,
+    /// The file of `--chunks`, or the outputs of the run of `--from`.
+    pub inputs: Option<&'c dyn Bundles>,
+    /// Keeps `--rate`.
+    pub pacer: Option<&'c dyn Pacer>,
+    /// The bucket of `--each`.
+    pub objects: Option<&'c dyn ObjectSource>,
+    /// The limit of a worker in a pod.
+    pub memory_limit: Option<&'c dyn MemoryLimit>,
+}
+
+/// Knows whether processes were killed for lack of memory.
+pub trait MemoryLimit: Sync {
+    /// Returns the reason for the failure of a piece if that has happened since the last call.
+    fn take_excess(&self) -> Option<String>;
+}
+
+/// What has become of a piece or a batch.
+#[derive(Debug)]
+pub enum Outcome {
+    /// The record of each piece, without its start and edition. The outputs are in the bundle.
+    Ended(Vec<Record>),
+    /// The batch has failed. Run its halves, the first of which has this many pieces.
+    Halved(usize),
+    /// The executor was stopped.
+    Stopped,
+}
+
+/// One of the workers of a run.
+pub struct PieceWorker {
+    out: PathBuf,
+    /// Has the folders of earlier pieces, for `--from`.
+    inputs: PathBuf,
+    variables: Vec<(String, OsString)>,
+    live: Arc<LiveLog>,
+    requests: RequestWriter,
+    resident: Option<Resident>,
+    remark: Option<String>,
+    /// Number of pieces since the bucket last answered.
+    unreached_pieces: u32,
+}
+
+impl PieceWorker {
+    /// Creates the worker with this number. `scratch` is a folder that only workers use.
+    pub fn new(number: u32, scratch: &Path, run: &RunDescription, kind: &PieceKind, live: Arc<LiveLog>) -> Self {
+        Self {
+            out: scratch.join(format!("out-{number}")),
+            inputs: scratch.join(format!("in-{number}")),
+            variables: vec![(WORKER_VARIABLE.to_owned(), number.to_string().into())],
+            live,
+            requests: RequestWriter::new(&run.work, kind),
+            resident: None,
+            remark: None,
+            unreached_pieces: 0,
+        }
+    }
+
+    /// Sets an environment variable of its commands.
+    pub fn set_variable(&mut self, name: &str, value: &str) {
+        self.variables.push((name.to_owned(), value.into()));
+    }
+
+    /// Checks that a persistent command has printed nothing after its last answer. Call it before each piece, and
+    /// without one before the last record is stored. Returns why that record must be [revoked](Record::revoke).
+    pub fn check_last_answer(
+        &mut self,
+        context: WorkContext<'_>,
+        next: Option<&ListedPiece>,
+    ) -> Result<Option<String>> {
+        let Some(resident) = self.resident.as_mut().filter(|_| matches!(context.run.work, Work::Persistent(_))) else {
+            return Ok(None);
+        };
+        // With a rate or a download, the rest of the line could follow much later.
+        let next = next.filter(|_| context.pacer.is_none() && context.objects.is_none());
+        let first_byte = next.and_then(|next| self.requests.find_first_byte(next));
+        let fault = resident.check_silence(describe_job(context, &self.live), first_byte);
+        let remark = resident.remark.take();
+        self.mask_findings(context, fault, remark)
+    }
+
+    /// Keeps the remark about a resident process, and returns its fault. Both may quote what it has printed.
+    fn mask_findings(
+        &mut self,
+        context: WorkContext<'_>,
+        fault: Result<Option<String>>,
+        remark: Option<String>,
+    ) -> Result<Option<String>> {
+        let masker = &context.executor.masker;
+        self.remark = self.remark.take().or(remark.map(|remark| masker.mask_text(remark)));
+        fault.map(|fault| fault.map(|fault| masker.mask_text(fault))).map_err(|error| masker.mask_error(error))
+    }
+
+    /// Ends the process of `--persistent` or `--call`. Returns the same as [`PieceWorker::check_last_answer`].
+    pub fn close(&mut self, context: WorkContext<'_>) -> Result<Option<String>> {
+        let Some(mut resident) = self.resident.take() else { return Ok(None) };
+        let fault = resident.close(describe_job(context, &self.live));
+        self.mask_findings(context, fault, resident.remark)
+    }
+
+    /// Returns a remark if such a process has failed after an answer, when no piece was running.
+    pub fn take_remark(&mut self) -> Option<String> {
+        self.remark.take()
+    }
+
+    /// Runs a piece or a batch.
+    ///
+    /// # Errors
+    /// If the outputs cannot be stored, or no piece can run.
+    pub fn run(
+        &mut self,
+        context: WorkContext<'_>,
+        pieces: &[ListedPiece],
+        bundle: &mut BundleWriter,
+    ) -> Result<Outcome> {
+        let begin = bundle.end();
+        // The halves of a batch are its retries.
+        let retries = if pieces.len() == 1 { context.run.options.attempts().retries.into() } else { 0 };
+        let mut cpu_micros = 0;
+        let mut attempts = 0;
+        let record = loop {
+            context.pacer.into_iter().for_each(|pacer| pacer.await_turn(context.executor));
+            attempts += 1;
+            let ran = self.run_attempt(context, pieces, attempts, bundle);
+            let Some(mut record) = ran.map_err(|error| context.executor.masker.mask_error(error))? else {
+                return Ok(Outcome::Stopped);
+            };
+            cpu_micros += record.cpu_micros;
+            // A shell may report success although a program in its pipe was killed. A resident process has answered.
+            let limit = context.memory_limit.filter(|_| !(record.is_success() && context.run.work.is_resident()));
+            if let Some(reason) = limit.and_then(MemoryLimit::take_excess) {
+                record.revoke(String::new());
+                break Record { ending: Ending::OutOfMemory(reason), attempts, cpu_micros, ..record };
+            }
+            if record.is_success() || attempts > retries {
+                break Record { attempts, cpu_micros, ..record };
+            }
+            bundle.truncate(begin.offset)?;
+            context.executor.sleep(RETRY_BACKOFF.pause_after(attempts - 1));
+        };
+        self.live.end();
+        if !record.is_success() && pieces.len() > 1 {
+            return bundle.truncate(begin.offset).map(|()| Outcome::Halved(pieces.len().div_ceil(2)));
+        }
+        let heading_bytes =
+            if record.is_success() { measure_heading(context, pieces, record.stdout, bundle)? } else { 0 };
+        Ok(Outcome::Ended(share_record(Record { heading_bytes, ..record }, pieces)))
+    }
+
+    fn run_attempt(
+        &mut self,
+        context: WorkContext<'_>,
+        pieces: &[ListedPiece],
+        attempt: u32,
+        bundle: &mut BundleWriter,
+    ) -> Result<Option<Record>> {
+        if context.executor.is_stopped() {
+            return Ok(None);
+        }
+        let executor = context.executor;
+        self.live.begin(pieces, attempt, &executor.masker);
+        let (_copies, pieces) = match fetch_objects(context, pieces) {
+            Ok(fetched) => fetched,
+            Err(_) if executor.is_stopped() => return Ok(None),
+            Err(error) => {
+                // The halves of a batch and the retries of a piece fetch the same object again.
+                self.note_failed_fetch(&error, pieces.len() == 1 && attempt == 1)?;
+                let failure = Finished::without_process(format!("its object cannot be fetched: {error}"));
+                return executor.store_outputs(failure, bundle.end(), None, bundle).map(Some);
+            }
+        };
+        self.unreached_pieces = 0;
+        let pieces = &*pieces;
+        let template = context.commands.select(&pieces[0].piece).and_then(|template| match context.commands {
+            PieceCommands::Listed => context.executor.check_shell(&template).map(|()| template),
+            PieceCommands::Same(_) => Ok(template),
+        });
+        let ran = match template {
+            Ok(template) if context.run.work.is_resident() => self.ask_resident(context, &template, &pieces[0], bundle),
+            Ok(template) => self.run_command(context, &template, pieces, bundle),
+            Err(error) => executor
+                .store_outputs(Finished::without_process(error.describe()), bundle.end(), None, bundle)
+                .map(Some),
+        };
+        if matches!(pieces[0].input, Some(PieceInput::Earlier(_))) {
+            remove_folder(&self.inputs);
+        }
+        ran
+    }
+
+    /// Ends the run if the bucket stays out of reach, because each of the remaining pieces would wait for it and fail.
+    fn note_failed_fetch(&mut self, error: &io::Error, is_new_piece: bool) -> Result<()> {
+        let is_unreached = error.kind() == io::ErrorKind::NotConnected;
+        self.unreached_pieces = if is_unreached { self.unreached_pieces + u32::from(is_new_piece) } else { 0 };
+        if self.unreached_pieces >= MAX_UNREACHED_PIECES {
+            let message = format!("cannot fetch the objects of --each: {error}");
+            return Err(Error::invalid(message, "the same command runs only what is missing"));
+        }
+        Ok(())
+    }
+
+    fn folders(&self) -> Folders<'_> {
+        Folders { out: &self.out, results: &self.inputs }
+    }
+
+    fn run_command(
+        &self,
+        context: WorkContext<'_>,
+        template: &Template,
+        pieces: &[ListedPiece],
+        bundle: &mut BundleWriter,
+    ) -> Result<Option<Record>> {
+        let inputs = || pieces.iter().filter_map(|listed| Some((listed, listed.input.as_ref()?, context.inputs?)));
+        for (listed, input, data) in inputs().filter(|_| template.uses_inputs()) {
+            input.save_files(data, &self.folders().locate_inputs(listed))?;
+        }
+        let write_input = |pipe: &mut dyn Write| {
+            let mut joiner = OutputJoiner::default();
+            inputs().try_for_each(|(_, input, data)| input.write(data, &mut joiner, pipe))
+        };
+        let time_limit =
+            context.run.options.attempts().time_limit.map(|limit| limit.saturating_mul(pieces.len() as u32));
+        let job = Job {
+            template,
+            pieces,
+            folders: self.folders(),
+            attempts: Attempts { time_limit, ..context.run.options.attempts() },
+            input: context.inputs.map(|_| &write_input as InputWriter<'_>),
+            variables: &self.variables,
+            live: Some(&self.live),
+        };
+        context.executor.run(job, bundle)
+    }
+
+    fn ask_resident(
+        &mut self,
+        context: WorkContext<'_>,
+        template: &Template,
+        listed: &ListedPiece,
+        bundle: &mut BundleWriter,
+    ) -> Result<Option<Record>> {
+        let begin = bundle.end();
+        let line = match self.write_request(context, listed)? {
+            Ok(line) => self.start_resident(context, template, listed, &line)?.map(|()| line),
+            Err(reason) => Err(reason),
+        };
+        let (resident, line) = match (&mut self.resident, line) {
+            (Some(resident), Ok(line)) => (resident, line),
+            (_, line) => {
+                let failure = Finished::without_process(line.err().unwrap_or_default());
+                return context.executor.store_outputs(failure, begin, None, bundle).map(Some);
+            }
+        };
+        let job = describe_job(context, &self.live);
+        let asked = resident.ask(job, &line).or_else(|error| resident.kill(job).and(Err(error)));
+        let Some((finished, output)) = asked? else { return Ok(None) };
+        bundle.append(&output)?;
+        let out = Some(&*self.out).filter(|_| template.uses_out() || resident.takes_out);
+        let record = context.executor.store_outputs(finished, begin, out, bundle)?;
+        // The folder itself stays, because the process may have opened it.
+        let entries = out.into_iter().flat_map(fs::read_dir).flatten().flatten();
+        entries.for_each(|entry| remove_folder(&entry.path()));
+        out.map_or(Ok(()), |out| fs::create_dir_all(out).on_path("create", out))?;
+        Ok(Some(record))
+    }
+
+    /// Returns the line for a piece, after saving its input. The inner error is the failure of the piece.
+    fn write_request(&self, context: WorkContext<'_>, listed: &ListedPiece) -> Result<Result<Vec<u8>, String>> {
+        let Some((input, data)) = listed.input.as_ref().zip(context.inputs) else {
+            return Ok(self.requests.write(listed, None));
+        };
+        let folder = self.folders().locate_inputs(listed);
+        let path = self.inputs.join("input");
+        input.save_files(data, &folder)?;
+        input.write(data, &mut OutputJoiner::default(), &mut File::create(&path).on_path("write", &path)?)?;
+        Ok(self.requests.write(listed, Some((&folder, &path))))
+    }
+
+    /// Starts the process unless it runs and can take this line. The inner error is the failure of the piece.
+    fn start_resident(
+        &mut self,
+        context: WorkContext<'_>,
+        template: &Template,
+        listed: &ListedPiece,
+        line: &[u8],
+    ) -> Result<Result<(), String>> {
+        if let Some(mut unfit) = self.resident.take_if(|resident| !resident.accepts(line.first())) {
+            unfit.kill(describe_job(context, &self.live))?;
+        }
+        if self.resident.is_some() {
+            return Ok(Ok(()));
+        }
+        remove_folder(&self.out);
+        fs::create_dir(&self.out).on_path("create", &self.out)?;
+        let mut invocation = match template.fill(std::slice::from_ref(listed), self.folders()) {
+            Ok(invocation) => invocation,
+            Err(reason) => return Ok(Err(reason)),
+        };
+        invocation.variables.extend_from_slice(&self.variables);
+        if let Work::Call(function) = &context.run.work {
+            self.requests.insert_caller(&mut invocation, function, context.run, &self.out);
+        }
+        let started = Resident::start(context.executor, template, invocation, self.requests.protocol)?;
+        Ok(started.map(|resident| self.resident = Some(resident)))
+    }
+}
+
+/// Fetches the objects of pieces, and returns the pieces with the paths of the copies as values.
+fn fetch_objects<'p>(
+    context: WorkContext<'_>,
+    pieces: &'p [ListedPiece],
+) -> io::Result<(Vec<ObjectCopy>, Cow<'p, [ListedPiece]>)> {
+    let (Some(source), Source::Objects(address)) = (context.objects, &context.run.source) else {
+        return Ok((vec![], pieces.into()));
+    };
+    let mut pieces = pieces.to_vec();
+    let mut copies = vec![];
+    for listed in &mut pieces {
+        let Some(PieceInput::Object(version)) = &listed.input else { continue };
+        let key = listed.piece.value();
+        let download = |file: &File| source.download(&String::from_utf8_lossy(&key.0), version, file, context.executor);
+        let copy = ObjectCopy::open(locate_copy(&address.bucket, key), version, download)?;
+        listed.piece.0[0] = copy.path.as_path().into();
+        copies.push(copy);
+    }
+    Ok((copies, pieces.into()))
+}
+
+fn describe_job<'j>(context: WorkContext<'j>, live: &'j LiveLog) -> ResidentJob<'j> {
+    ResidentJob { executor: context.executor, live, time_limit: context.run.options.attempts().time_limit }
+}
+
+/// Returns the length of the first line of an output if that is a heading, or 0.
+fn measure_heading(
+    context: WorkContext<'_>,
+    pieces: &[ListedPiece],
+    stdout: Extent,
+    bundle: &BundleWriter,
+) -> Result<u64> {
+    let mut expected = vec![];
+    let inputs = pieces.iter().filter_map(|listed| listed.input.as_ref().zip(context.inputs));
+    for (input, data) in inputs.filter(|_| !context.run.options.output_heading && stdout.bytes > 0) {
+        expected = input.read_heading(data)?;
+        if !expected.is_empty() {
+            break;
+        }
+    }
+    if expected.is_empty() && !context.run.options.output_heading {
+        return Ok(0);
+    }
+    let output = FileCursor { file: bundle.file(), offset: stdout.offset };
+    let mut output = BufReader::new(output.take(stdout.bytes.min(2 * MAX_HEADING_BYTES as u64)));
+    let mut heading = vec![];
+    // A quoted cell of a heading may have line breaks.
+    for _ in 0..expected.split_inclusive(|byte| *byte == b'\n').count().max(1) {
+        output.read_until(b'\n', &mut heading).during("read the output of a piece")?;
+    }
+    // Programs drop or add a byte-order mark, and change the ends of lines.
+    let normalize = |text: &[u8]| -> Vec<u8> {
+        let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
+        text.iter().copied().filter(|byte| *byte != b'\r').collect()
+    };
+    let is_heading = heading.ends_with(b"\n") && (expected.is_empty() || normalize(&heading) == normalize(&expected));
+    Ok(if is_heading { heading.len() as u64 } else { 0 })
+}
+
+/// Returns the record of each piece of a command. The first has the outputs.
+fn share_record(record: Record, pieces: &[ListedPiece]) -> Vec<Record> {
+    let size = pieces.len() as u32;
+    let key = (size > 1).then(|| hash_value(&pieces.iter().map(|listed| listed.id).collect::<Vec<_>>()));
+    let stdout = Extent { bytes: 0, ..record.stdout };
+    let follower = Record { attempts: record.attempts, exit_code: record.exit_code, stdout, ..Record::default() };
+    let records = [record].into_iter().chain(std::iter::repeat(follower));
+    let complete = |(position, (listed, record)): (u32, (&ListedPiece, Record))| Record {
+        id: listed.id,
+        input_version: listed.input.as_ref().map_or(0, PieceInput::version),
+        batch: key.map(|key| BatchPlace { key, size, position }),
+        ..record
+    };
+    (0..).zip(pieces.iter().zip(records)).map(complete).collect()
+}

@@ -1,0 +1,30 @@
+//! Tests of `marea run` on this computer. Those that need a server are in the package `marea`.
+
+mod bad_input;
+mod batches;
+mod calls;
+mod cases;
+mod chunks;
+mod commands;
+mod earlier_versions;
+mod failures;
+mod following;
+mod grids;
+mod live;
+mod machine;
+mod odd_names;
+mod outputs;
+mod packages;
+mod persistent;
+mod random_changes;
+mod results;
+mod reuse;
+mod secrets;
+mod shell;
+mod signals;
+mod sources;
+mod steps;
+mod stop;
+mod tables;
+
+const PROGRAM: &str = env!("CARGO_BIN_EXE_marea-light");

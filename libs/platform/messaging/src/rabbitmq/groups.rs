@@ -8,6 +8,7 @@ use std::collections::HashMap;
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use back_off::Backoff;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use lapin::Connection;
@@ -22,6 +23,9 @@ use crate::{BrokerError, Message, PublishError, QueueDepth};
 
 /// Time limit for declaring queues. Each quorum queue elects its leader first.
 const DECLARE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Repeats of a batch that the broker returns. Their pauses add up to less than the 0.5 s that `ingest` gives a queue.
+const MAX_RESENDS: u32 = 5;
+const RESEND_BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(160));
 
 /// Publisher of ballots, and the declared queues.
 #[derive(Default)]
@@ -35,6 +39,9 @@ pub(super) struct BallotGroups {
 
 impl BallotGroups {
     /// Publishes to a queue of a group and awaits the confirm.
+    ///
+    /// A returned batch is in no queue, so it is sent again. Its queue was deleted, or is not routed to yet: if two
+    /// clients create the same binding at once, RabbitMQ 4.0 may answer the second before the binding takes effect.
     pub(super) async fn publish(
         &self,
         bus: &RabbitMqBus,
@@ -46,13 +53,19 @@ impl BallotGroups {
     ) -> Result<(), PublishError> {
         crate::message::check_queue_index(group, index)?;
         let publisher = self.publisher(bus);
-        self.declare_up_to(bus, group, index).await.map_err(|e| PublishError::Unreachable(e.0))?;
-        let published = publisher.publish(target, message, headers).await;
-        if matches!(published, Err(PublishError::Refused(_))) {
-            // The queue may have been removed. The next publish declares it again.
+        let mut resends = 0;
+        loop {
+            self.declare_up_to(bus, group, index).await.map_err(|e| PublishError::Unreachable(e.0))?;
+            let published = publisher.publish(target.clone(), message, headers.clone()).await;
+            let Err(PublishError::Refused(why)) = &published else { return published };
+            // The queue may have been removed. The next attempt declares it again.
             self.declared.lock().remove(group.name);
+            if resends == MAX_RESENDS || *why != target.explain_return() {
+                return published;
+            }
+            tokio::time::sleep(RESEND_BACKOFF.pause_after(resends)).await;
+            resends += 1;
         }
-        published
     }
 
     fn publisher(&self, bus: &RabbitMqBus) -> &Publisher {

@@ -33,6 +33,18 @@ pub(crate) struct Target {
     pub(crate) key: String,
 }
 
+impl Target {
+    /// Explains why the broker has returned a message for this target. Omits the routing key of ballots, because it
+    /// contains choices and errors are logged.
+    pub(crate) fn explain_return(&self) -> String {
+        let Self { exchange, key } = self;
+        if exchange.is_empty() {
+            return format!("there is no queue `{key}`");
+        }
+        format!("no queue is bound for it in the exchange `{exchange}`")
+    }
+}
+
 struct PublishRequest {
     target: Target,
     properties: BasicProperties,

@@ -78,10 +78,11 @@ async fn logs_never_quote_a_ballot() {
     assert!(bus.list_dead_letters(9).await.unwrap().iter().all(|letter| letter.reason.contains(SECRET)));
     consumer.stop().await;
 
-    // If a queue was removed, the error must not contain the routing key.
+    // If the broker returns a message, neither the log nor the error may contain the routing key.
     bus.publish(&route(&SCORES), secret("routed")).await.unwrap();
     remove(&url, &SCORES.member_name(0)).await;
-    let refused = bus.publish(&route(&SCORES), secret("returned")).await;
+    bus.publish(&route(&SCORES), secret("returned")).await.unwrap();
+    let refused = bus.publish(&Route::Fact(SECRET), secret("unbound")).await;
     assert!(matches!(&refused, Err(PublishError::Refused(why)) if !why.contains(SECRET)), "{refused:?}");
 
     let lines = LINES.lock();

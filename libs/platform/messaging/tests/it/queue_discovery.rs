@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::join_all;
 use lapin::options::{ExchangeDeleteOptions, QueueBindOptions, QueueDeclareOptions, QueueDeleteOptions};
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{Channel, Connection, ConnectionProperties};
@@ -89,4 +90,34 @@ async fn consumers_find_queues_of_an_older_version_and_notice_deleted_ones() {
     channel.queue_bind(name.into(), BALLOTS_EXCHANGE.into(), key, options, FieldTable::default()).await.unwrap();
     wait_for_consumers(&bus, VOTES.name, 5).await;
     consumer.stop().await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
+async fn processes_that_declare_a_queue_together_can_publish_to_it_at_once() {
+    let Some(broker) = testkit::RabbitMq::shared().await else { return };
+    let url = broker.create_vhost("messaging-together").await;
+    let buses = join_all((0..3).map(|_| connect_bus(Config::new(&url)))).await;
+    for index in 0..4 {
+        let routes: Vec<_> = ballot_groups().map(|group| ballot_route(group, index)).collect();
+        let publishes = buses.iter().flat_map(|bus| routes.iter().map(|route| bus.publish(route, batch("first"))));
+        join_all(publishes).await.into_iter().for_each(Result::unwrap);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
+async fn a_batch_that_the_broker_returns_reaches_its_queue_once() {
+    let Some(broker) = testkit::RabbitMq::shared().await else { return };
+    let url = broker.create_vhost("messaging-returned").await;
+    let bus = connect_bus(Config::new(&url)).await;
+    bus.declare_queues(&VOTES, 1).await.unwrap();
+    let (_connection, channel) = channel(&url).await;
+    let queue = VOTES.member_name(0).into();
+    channel.queue_unbind(queue, BALLOTS_EXCHANGE.into(), "#.votes.0".into(), FieldTable::default()).await.unwrap();
+
+    bus.publish(&ballot_route(&VOTES, 0), batch("returned")).await.unwrap();
+    let count_ready = async || bus.queue_depth(VOTES.name).await.unwrap().ready;
+    wait_until("a batch in the queue", async || count_ready().await > 0).await;
+    assert_eq!(count_ready().await, 1);
 }

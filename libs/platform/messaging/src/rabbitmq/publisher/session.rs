@@ -146,15 +146,6 @@ fn unsent(error: &lapin::Error) -> PublishError {
     }
 }
 
-/// Explains why a message was returned. Omits the routing key of ballots, because it contains choices and errors are
-/// logged.
-fn explain_return(Target { exchange, key }: &Target) -> String {
-    if exchange.is_empty() {
-        return format!("there is no queue `{key}`");
-    }
-    format!("no queue is bound for it in the exchange `{exchange}`")
-}
-
 fn message_id(properties: &BasicProperties) -> String {
     properties.message_id().as_ref().map(ToString::to_string).unwrap_or_default()
 }
@@ -170,7 +161,7 @@ impl ReturnedMessages {
             *self.0.entry(returned).or_default() += 1;
         }
         for ConfirmedRequest { request, result, .. } in confirmed {
-            let refused = self.take(&request).then(|| explain_return(&request.target));
+            let refused = self.take(&request).then(|| request.target.explain_return());
             // The caller may have stopped waiting.
             let _gone = request.caller.send(refused.map_or(result, |why| Err(PublishError::Refused(why))));
         }

@@ -107,13 +107,14 @@ async fn declare_quorum_queue(
 pub(crate) async fn find_depth(connection: &Connection, queue: &str) -> lapin::Result<Option<QueueDepth>> {
     match read_depth(connection, queue).await {
         Ok(depth) => Ok(Some(depth)),
-        Err(error) => match error.kind() {
-            ErrorKind::ProtocolError(protocol) if *protocol.kind() == AMQPErrorKind::Soft(AMQPSoftError::NOTFOUND) => {
-                Ok(None)
-            }
-            _ => Err(error),
-        },
+        Err(error) if is_not_found(&error) => Ok(None),
+        Err(error) => Err(error),
     }
+}
+
+pub(super) fn is_not_found(error: &lapin::Error) -> bool {
+    let not_found = AMQPErrorKind::Soft(AMQPSoftError::NOTFOUND);
+    matches!(error.kind(), ErrorKind::ProtocolError(protocol) if *protocol.kind() == not_found)
 }
 
 /// Returns the depth of a queue, by full name. Uses a separate channel, because the broker closes the channel if the

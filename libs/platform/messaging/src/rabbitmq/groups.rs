@@ -23,9 +23,9 @@ use crate::{BrokerError, Message, PublishError, QueueDepth};
 
 /// Time limit for declaring queues. Each quorum queue elects its leader first.
 const DECLARE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Repeats of a batch that the broker returns. Their pauses add up to less than the 0.5 s that `ingest` gives a queue.
-const MAX_RESENDS: u32 = 5;
-const RESEND_BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(160));
+/// Repeats of a declaration or a batch while another client may be creating the same queue, which takes milliseconds.
+const MAX_REPEATS: u32 = 5;
+const REPEAT_BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(160));
 
 /// Publisher of ballots, and the declared queues.
 #[derive(Default)]
@@ -53,18 +53,18 @@ impl BallotGroups {
     ) -> Result<(), PublishError> {
         crate::message::check_queue_index(group, index)?;
         let publisher = self.publisher(bus);
-        let mut resends = 0;
+        let mut repeats = 0;
         loop {
             self.declare_up_to(bus, group, index).await.map_err(|e| PublishError::Unreachable(e.0))?;
             let published = publisher.publish(target.clone(), message, headers.clone()).await;
             let Err(PublishError::Refused(why)) = &published else { return published };
             // The queue may have been removed. The next attempt declares it again.
             self.declared.lock().remove(group.name);
-            if resends == MAX_RESENDS || *why != target.explain_return() {
+            if repeats == MAX_REPEATS || *why != target.explain_return() {
                 return published;
             }
-            tokio::time::sleep(RESEND_BACKOFF.pause_after(resends)).await;
-            resends += 1;
+            tokio::time::sleep(REPEAT_BACKOFF.pause_after(repeats)).await;
+            repeats += 1;
         }
     }
 
@@ -165,8 +165,20 @@ async fn declare_members(
     group: &QueueSet,
     index: usize,
 ) -> Result<(), BrokerError> {
+    let declaring = async {
+        for repeats in 0..MAX_REPEATS {
+            match declare_and_register(connection, names, group, index).await {
+                // While another client creates the same queue, RabbitMQ may report that its node is down.
+                Err(error) if declare::is_not_found(&error) => {
+                    tokio::time::sleep(REPEAT_BACKOFF.pause_after(repeats)).await
+                }
+                declared => return declared,
+            }
+        }
+        declare_and_register(connection, names, group, index).await
+    };
     // `Ok` keeps the error of the declaration apart from that of the time limit.
-    let declared = await_answer(DECLARE_TIMEOUT, declare_and_register(connection, names, group, index).map(Ok)).await?;
+    let declared = await_answer(DECLARE_TIMEOUT, declaring.map(Ok)).await?;
     declared.map_err(|e| BrokerError(connection::explain_declare_error(e)))
 }
 

@@ -18,7 +18,7 @@ use tonic::{Code, transport::Channel};
 use tower::ServiceExt;
 
 use crate::{
-    grpc::{ballot, request, start_client},
+    grpc::{ballot, cast_in_time, request, start_client},
     harness::{Environment, vote},
     on_both,
 };
@@ -80,7 +80,7 @@ async fn text_that_is_not_utf_8_is_an_invalid_argument(environment: Environment)
             "{method}"
         );
     }
-    assert_eq!(client.cast(request(vec![ballot("good", 5)])).await.unwrap().into_inner().accepted, 1);
+    assert_eq!(cast_in_time(&mut client, request(vec![ballot("good", 5)])).await.accepted, 1);
     harness.received.wait_for_name("good", 1).await;
     assert_eq!(harness.received.count_name("good"), 1, "no ballot of an invalid message counts");
 }
@@ -101,7 +101,7 @@ async fn stalled_messages_are_ended_and_block_no_votes(environment: Environment)
         }));
     }
     while ended.load(Ordering::SeqCst) < all {
-        assert_eq!(client.cast(request(vec![ballot("quick", 5)])).await.unwrap().into_inner().accepted, 1);
+        assert_eq!(cast_in_time(&mut client, request(vec![ballot("quick", 5)])).await.accepted, 1);
         assert_eq!(harness.cast("/votes", &vote("quick")).await.0, 202);
         tokio::time::sleep(Duration::from_millis(20)).await;
     }

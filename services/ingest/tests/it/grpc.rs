@@ -38,13 +38,21 @@ pub fn request(ballots: Vec<proto::Ballot>) -> CastRequest {
     CastRequest { contest: "bands".to_owned(), fields, voter: "Zoë".to_owned(), ballots }
 }
 
+/// Casts ballots. Ends the test with a time-out if the broker confirmed too late, as it can on a busy machine.
+pub async fn cast_in_time(client: &mut IngestClient<Channel>, request: CastRequest) -> proto::CastReply {
+    match client.cast(request).await {
+        Err(status) if status.code() == Code::DeadlineExceeded => panic!("{}{status}", testkit::TIMED_OUT),
+        reply => reply.unwrap().into_inner(),
+    }
+}
+
 async fn valid_ballots_are_accepted_and_invalid_ones_reported(environment: Environment) {
     let (harness, mut client) = start_client(environment).await;
-    let reply = client.cast(request(vec![ballot(" a ", 5)])).await.unwrap().into_inner();
+    let reply = cast_in_time(&mut client, request(vec![ballot(" a ", 5)])).await;
     assert_eq!((reply.accepted, &reply.first_id), (1, &reply.last_id));
     let received = harness.received.expect_ballot(&reply.first_id).await;
     assert_eq!((received.values[0].as_str(), received.voter.as_deref()), ("a", Some("Zoë")));
-    let mixed = client.cast(request(vec![ballot("a", 5), ballot("b", 6), ballot("", 1)])).await.unwrap().into_inner();
+    let mixed = cast_in_time(&mut client, request(vec![ballot("a", 5), ballot("b", 6), ballot("", 1)])).await;
     assert_eq!((mixed.accepted, mixed.rejections), (1, 2));
     let rejected: Vec<_> = mixed.rejected.iter().map(|r| (r.position, r.field.as_str())).collect();
     assert_eq!(rejected, [(1, "rank"), (2, "name")]);
@@ -110,7 +118,7 @@ async fn each_refusal_has_its_status_code(environment: Environment) {
         let status = client.cast(message).await.unwrap_err();
         assert_eq!(status.code(), expected, "{status:?}");
     }
-    assert_eq!(client.cast(request(vec![ballot("good", 5)])).await.unwrap().into_inner().accepted, 1);
+    assert_eq!(cast_in_time(&mut client, request(vec![ballot("good", 5)])).await.accepted, 1);
 }
 
 async fn reflection_and_health_are_served(environment: Environment) {
@@ -167,7 +175,7 @@ async fn calls_and_stream_messages_are_counted_as_requests(environment: Environm
     let read_counters =
         async |status: u16| (read_counter("Cast", status).await, read_counter("CastStream", status).await);
     let before = [read_counters(202).await, read_counters(400).await];
-    client.cast(request(vec![ballot("a", 5)])).await.unwrap();
+    cast_in_time(&mut client, request(vec![ballot("a", 5)])).await;
     client.cast(request(vec![ballot("a", 6)])).await.unwrap_err();
     // Requests that tonic itself refuses are counted too.
     client.cast(request(vec![ballot(&"x".repeat(5 << 20), 5)])).await.unwrap_err();

@@ -7,7 +7,10 @@ use tempfile::TempDir;
 use testkit::{Mongo, Otlp, RabbitMq, RedisCluster, Service, until};
 use tonic::transport::Channel;
 
-use crate::harness::TIMEOUT;
+use crate::{
+    grpc::cast_in_time,
+    harness::{TIMEOUT, code},
+};
 
 const CONTEST: &str = "name: private
 title: Private
@@ -71,9 +74,18 @@ fn assert_private(source: &str, text: &str) {
 }
 
 impl Deployment {
-    async fn cast(&self, ballot: serde_json::Value) -> u16 {
+    async fn send(&self, ballot: serde_json::Value) -> reqwest::Response {
         let votes = format!("{}/votes/private", self.ingest.url());
-        testkit::http().post(votes).json(&ballot).send().await.unwrap().status().as_u16()
+        testkit::http().post(votes).json(&ballot).send().await.unwrap()
+    }
+
+    /// Returns the status. Ends the test with a time-out if the broker confirmed too late.
+    async fn cast(&self, ballot: serde_json::Value) -> u16 {
+        let response = self.send(ballot).await;
+        let status = response.status().as_u16();
+        let body: serde_json::Value = response.json().await.unwrap();
+        assert!(code(&body) != "outcome-unknown", "{}{body}", testkit::TIMED_OUT);
+        status
     }
 
     async fn cast_by_grpc(&self, id: String) {
@@ -87,7 +99,7 @@ impl Deployment {
             ballots: vec![ballot],
             ..CastRequest::default()
         };
-        IngestClient::new(channel).cast(request).await.unwrap();
+        cast_in_time(&mut IngestClient::new(channel), request).await;
     }
 
     /// Searches the log by voter and choice until it has this many rows.
@@ -137,7 +149,8 @@ async fn logs_and_traces_contain_no_ballots_or_voters() {
 
     delete_queues_of_ballots(VHOST).await;
     until("a ballot is accepted again", TIMEOUT, async || {
-        match deployment.cast(json!({ "name": name, "voter": voter, "id": format!("{id}-late") })).await {
+        let response = deployment.send(json!({ "name": name, "voter": voter, "id": format!("{id}-late") })).await;
+        match response.status().as_u16() {
             202 => Ok(()),
             status => Err(format!("status {status}")),
         }

@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use messaging::topology::{MAX_GROUP_QUEUES, QueueSet, SCORES, STATUS_WORKER, VOTES, find_group};
 use messaging::{Bus, HandlerError, Message, PublishError, Route};
 
-use crate::support::{Consumer, ScriptedHandler, message, wait_until, wait_until_empty};
+use crate::support::{Consumer, ScriptedHandler, expect_confirms, message, wait_until, wait_until_empty};
 
 type SharedBus = Arc<dyn Bus>;
 
@@ -66,7 +66,7 @@ pub(crate) async fn a_group_is_consumed_including_queues_added_later(bus: Shared
         let bus = bus.clone();
         async move { bus.publish(&ballot_route(&SCORES, n % 6), batch(n.to_string())).await }
     });
-    join_all(publish).await.into_iter().for_each(Result::unwrap);
+    expect_confirms(join_all(publish).await);
     handler.wait_for_messages(400).await;
     for consumer in consumers {
         consumer.stop().await;
@@ -128,8 +128,7 @@ pub(crate) async fn tasks_and_ballots_reach_only_their_own_consumers(bus: Shared
         async move { bus.publish(&ballot_route(&VOTES, n % 4), batch(n.to_string())).await }
     });
     let (ballots, task) = tokio::join!(join_all(ballots), bus.publish(&Route::Fact("task.progress"), message("task")));
-    task.unwrap();
-    ballots.into_iter().for_each(Result::unwrap);
+    expect_confirms(ballots.into_iter().chain([task]));
     status.wait_for_deliveries("task", 1).await;
     votes.wait_for_messages(100).await;
     join_all(consumers.map(Consumer::stop)).await;

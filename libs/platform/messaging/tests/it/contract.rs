@@ -97,7 +97,9 @@ pub(crate) async fn a_delayed_message_is_delivered_when_it_is_due(bus: SharedBus
     }
     handler.wait_for_deliveries("first", 1).await;
     assert!(began.elapsed() >= Duration::from_millis(250));
-    assert_eq!(handler.count_deliveries("second"), 0);
+    let has_second = handler.count_deliveries("second") > 0;
+    assert!(!has_second || began.elapsed() >= Duration::from_secs(1), "the second message came too early");
+    assert!(!has_second, "{}the first message came only when the second was due", testkit::TIMED_OUT);
     handler.wait_for_deliveries("second", 1).await;
     assert!(began.elapsed() >= Duration::from_secs(1));
     consumer.stop().await;

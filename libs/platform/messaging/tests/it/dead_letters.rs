@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use futures::future::{join_all, try_join_all};
+use futures::future::join_all;
 use lapin::options::{BasicGetOptions, BasicPublishOptions, ConfirmSelectOptions};
 use lapin::{Connection, ConnectionProperties};
 use messaging::rabbitmq::Config;
 use messaging::topology::{DEAD_LETTER_QUEUE, QueueSet, YAML_MANAGER};
 use messaging::{Bus, DeadLetterError, Route};
 
-use crate::support::{Consumer, ScriptedHandler, connect_bus, message, wait_until, wait_until_empty};
+use crate::support::{Consumer, ScriptedHandler, connect_bus, expect_confirms, message, wait_until, wait_until_empty};
 
 type SharedBus = Arc<dyn Bus>;
 
@@ -19,7 +19,7 @@ const SCANS: usize = 25;
 
 async fn publish_dead_letters(bus: &SharedBus, ids: impl Iterator<Item = usize>) {
     let route = Route::Dead(&YAML_MANAGER, "on purpose".to_owned());
-    try_join_all(ids.map(|n| bus.publish(&route, message(n.to_string())))).await.unwrap();
+    expect_confirms(join_all(ids.map(|n| bus.publish(&route, message(n.to_string())))).await);
 }
 
 /// Returns the ids of all dead letters, and fails if one is listed twice.

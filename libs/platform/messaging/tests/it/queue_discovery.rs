@@ -12,7 +12,7 @@ use messaging::topology::{BALLOTS_EXCHANGE, DISCOVERY_PAUSE, REGISTER_EXCHANGE, 
 use messaging::{Bus, Handler};
 
 use crate::ballots::{ballot_route, batch};
-use crate::support::{Consumer, ScriptedHandler, connect_bus, wait_until};
+use crate::support::{Consumer, ScriptedHandler, connect_bus, expect_confirms, wait_until};
 
 fn read_errors(broker: &testkit::RabbitMq) -> Vec<String> {
     broker.log(0).lines().filter(|line| line.contains("[error]")).map(str::to_owned).collect()
@@ -96,12 +96,13 @@ async fn consumers_find_queues_of_an_older_version_and_notice_deleted_ones() {
 #[ignore = "servers"]
 async fn processes_that_declare_a_queue_together_can_publish_to_it_at_once() {
     let Some(broker) = testkit::RabbitMq::shared().await else { return };
-    let url = broker.create_vhost("messaging-together").await;
+    // The race is rare, so this test is run in loops. The cleanup after one run must not delete the next one's vhost.
+    let url = broker.create_vhost(&format!("messaging-together-{}", std::process::id())).await;
     let buses = join_all((0..3).map(|_| connect_bus(Config::new(&url)))).await;
     for index in 0..4 {
         let routes: Vec<_> = ballot_groups().map(|group| ballot_route(group, index)).collect();
         let publishes = buses.iter().flat_map(|bus| routes.iter().map(|route| bus.publish(route, batch("first"))));
-        join_all(publishes).await.into_iter().for_each(Result::unwrap);
+        expect_confirms(join_all(publishes).await);
     }
 }
 

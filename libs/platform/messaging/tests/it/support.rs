@@ -9,7 +9,7 @@ use messaging::rabbitmq::{Config, RabbitMqBus};
 use messaging::topology::{
     DEAD_LETTER_QUEUE, Delay, QueueSet, TASK_QUEUES, ballot_groups, delay_queue_name, suspects_queue_name,
 };
-use messaging::{Bus, Delivery, Handler, HandlerError, Message};
+use messaging::{Bus, Delivery, Handler, HandlerError, Message, PublishError};
 use parking_lot::Mutex;
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
@@ -140,12 +140,16 @@ pub(crate) async fn connect_bus(config: Config) -> Arc<dyn Bus> {
 }
 
 pub(crate) async fn wait_until(what: &str, holds: impl AsyncFn() -> bool) {
-    let waited = tokio::time::timeout(STEP_TIMEOUT, async {
-        while !holds().await {
-            tokio::time::sleep(Duration::from_millis(20)).await;
-        }
-    });
-    assert!(waited.await.is_ok(), "timed out waiting for {what}");
+    testkit::until(what, STEP_TIMEOUT, || async { holds().await.then_some(()).ok_or("not yet") }).await.unwrap();
+}
+
+/// Fails unless all messages were confirmed. If confirms were only late, as on a busy machine, that is a time-out.
+#[track_caller]
+pub(crate) fn expect_confirms(published: impl IntoIterator<Item = Result<(), PublishError>>) {
+    let errors: Vec<_> = published.into_iter().filter_map(Result::err).collect();
+    let failure = errors.iter().find(|error| !matches!(error, PublishError::Unknown));
+    assert!(failure.is_none(), "{failure:?}");
+    assert!(errors.is_empty(), "{}{} confirms are late", testkit::TIMED_OUT, errors.len());
 }
 
 /// Waits until all queues are empty, including delays and dead letters.

@@ -48,11 +48,7 @@ async fn two_processes_settle_within_seconds_and_keep_markers_out_of_the_ledger(
     setup.wait_until_settled(&two).await;
     let began = Instant::now();
     for _ in 0..5 {
-        let asked = Instant::now();
-        let is_settled = setup.audit(&one).await.settled;
-        // After one second, an audit begins no further attempt at its proof.
-        let mark = if asked.elapsed() >= Duration::from_secs(1) { testkit::TIMED_OUT } else { "" };
-        assert!(is_settled, "{mark}not settled, although there are no new ballots");
+        assert!(setup.audit(&one).await.settled, "there are no new ballots");
     }
     let took = began.elapsed() / 5;
     testkit::compare_speed("a settled audit of two processes", took, Duration::from_secs(2));

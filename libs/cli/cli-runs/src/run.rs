@@ -63,7 +63,7 @@ fn find_inputs(options: &ComputationOptions, limit: u32) -> Result<Vec<InputFile
     options.input.iter().map(find).collect()
 }
 
-/// Checks the command against the pieces, and warns about what is probably not meant.
+/// Checks the command against the pieces, and warns about likely mistakes.
 fn check_commands(
     run: &RunDescription,
     kind: &PieceKind,

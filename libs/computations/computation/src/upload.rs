@@ -156,7 +156,7 @@ impl FileUpload {
         parts
     }
 
-    /// Returns what is wrong with the list.
+    /// Checks the list, and describes its first fault.
     pub fn find_fault(&self) -> Option<String> {
         if self.files.len() > MAX_UPLOAD_FILES as usize {
             return Some(format!(

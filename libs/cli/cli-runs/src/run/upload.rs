@@ -42,7 +42,7 @@ struct LocalFile {
 /// Files of a computation on this computer.
 pub struct LocalFiles {
     files: Vec<LocalFile>,
-    /// What was added, for people: `200 files of --each (3.1 MiB)`.
+    /// Descriptions of the added files, such as `200 files of --each (3.1 MiB)`.
     groups: Vec<String>,
     /// The working folder, without links.
     here: PathBuf,

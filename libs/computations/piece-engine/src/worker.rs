@@ -153,7 +153,7 @@ impl PieceWorker {
     ) -> Result<Outcome> {
         let begin = bundle.end();
         // The halves of a batch are its retries.
-        let retries = if pieces.len() == 1 { context.run.options.attempts().retries.into() } else { 0 };
+        let retries = if pieces.len() == 1 { context.run.attempts.retries.into() } else { 0 };
         let mut cpu_micros = 0;
         let mut attempts = 0;
         let record = loop {
@@ -256,13 +256,12 @@ impl PieceWorker {
             let mut joiner = OutputJoiner::default();
             inputs().try_for_each(|(_, input, data)| input.write(data, &mut joiner, pipe))
         };
-        let time_limit =
-            context.run.options.attempts().time_limit.map(|limit| limit.saturating_mul(pieces.len() as u32));
+        let time_limit = context.run.attempts.time_limit.map(|limit| limit.saturating_mul(pieces.len() as u32));
         let job = Job {
             template,
             pieces,
             folders: self.folders(),
-            attempts: Attempts { time_limit, ..context.run.options.attempts() },
+            attempts: Attempts { time_limit, ..context.run.attempts },
             input: context.inputs.map(|_| &write_input as InputWriter<'_>),
             variables: &self.variables,
             live: Some(&self.live),
@@ -365,7 +364,7 @@ fn fetch_objects<'p>(
 }
 
 fn describe_job<'j>(context: WorkContext<'j>, live: &'j LiveLog) -> ResidentJob<'j> {
-    ResidentJob { executor: context.executor, live, time_limit: context.run.options.attempts().time_limit }
+    ResidentJob { executor: context.executor, live, time_limit: context.run.attempts.time_limit }
 }
 
 /// Returns the length of the first line of an output if that is a heading, or 0.

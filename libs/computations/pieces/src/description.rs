@@ -5,7 +5,7 @@ use std::{borrow::Cow, collections::BTreeMap};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    CommandLine, Error, Parsed, Piece, PieceKind, RawText, Result, RunOptions, Signature, Template,
+    Attempts, CommandLine, Error, Parsed, Piece, PieceKind, RawText, Result, RunOptions, Signature, Template,
     sources::{BucketAddress, ChunkRules, Grid, NumberRange, Separator},
 };
 
@@ -25,6 +25,8 @@ pub struct RunDescription {
     pub grid: Grid,
     /// What runs for each piece.
     pub work: Work,
+    /// How often and how long a piece may run.
+    pub attempts: Attempts,
     /// The options as they were given.
     pub options: RunOptions,
 }
@@ -219,7 +221,7 @@ impl RunDescription {
             (None, None) => Work::Command(command),
         };
         let grid = Grid(options.grid.iter().filter_map(Parsed::value).cloned().collect());
-        Self { name, source, grid, work, options }
+        Self { name, source, grid, work, attempts: options.attempts(), options }
     }
 
     /// Checks the command against the kind of the pieces.

@@ -140,16 +140,17 @@ impl RabbitMqBus {
 impl Bus for RabbitMqBus {
     async fn publish(&self, route: &Route, message: Message) -> Result<(), PublishError> {
         crate::message::check_size(&message)?;
-        let mut headers = properties::build_headers(&message, DeliveryCounters::default());
+        let build_headers = || properties::build_headers(&message, DeliveryCounters::default());
         match route {
             Route::Ballots { group, index, .. } => {
-                self.ballots.publish(self, group, *index, self.target(route), &message, headers).await
+                self.ballots.publish(self, group, *index, self.target(route), &message, build_headers).await
             }
             Route::Dead(queue, reason) => {
+                let mut headers = build_headers();
                 properties::add_reason_headers(&mut headers, queue.name, reason);
                 self.publisher.publish(self.target(route), &message, headers).await
             }
-            _ => self.publisher.publish(self.target(route), &message, headers).await,
+            _ => self.publisher.publish(self.target(route), &message, build_headers()).await,
         }
     }
 

@@ -66,7 +66,7 @@ impl<B: Broker> Coordinator<'_, B> {
         let journal = JournalIndex::read(store.copy_records(earlier.as_ref()).await?)?;
         let history = earlier.map(|earlier| earlier.history).unwrap_or_default();
         let mut planner = Planner::new(history, &journal.list_editions(), &basis, run.options.reuse(), spec.start)
-            .with_ok_exits(run.options.attempts().ok_exits);
+            .with_ok_exits(run.attempts.ok_exits);
         let mut state =
             RunState::new(spec.start, planner.history().clone(), planner.edition(), list.kind.clone(), list.count());
         let mut reused = Tracker::new(&run.name, String::new(), spec.start);

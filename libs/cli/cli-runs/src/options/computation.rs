@@ -1,6 +1,6 @@
 //! Options of the commands for computations.
 
-use std::{ffi::OsString, path::PathBuf, time::Duration};
+use std::{ffi::OsString, path::PathBuf, sync::LazyLock, time::Duration};
 
 use clap::{
     Args,
@@ -48,13 +48,13 @@ pub struct ComputationOptions {
     pub timeout: Option<Duration>,
     /// Arguments of the workers, which take the pieces from the queue `work`. They are split like in a shell, but no
     /// shell runs; write a variable as $(NAME).
-    #[arg(long, value_name = "ARGS", allow_hyphen_values = true, conflicts_with_all = list_plain_options(), help_heading = PROGRAMS)]
+    #[arg(long, value_name = "ARGS", allow_hyphen_values = true, conflicts_with_all = PLAIN_ONLY.iter(), help_heading = PROGRAMS)]
     pub work: Option<String>,
     /// Another image for the splitter.
     #[arg(long, value_name = "IMAGE", help_heading = PROGRAMS)]
     pub split_image: Option<String>,
     /// Another image for the workers.
-    #[arg(long, value_name = "IMAGE", conflicts_with_all = list_plain_options(), help_heading = PROGRAMS)]
+    #[arg(long, value_name = "IMAGE", conflicts_with_all = PLAIN_ONLY.iter(), help_heading = PROGRAMS)]
     pub work_image: Option<String>,
     /// Another image for the joiner.
     #[arg(long, value_name = "IMAGE", help_heading = PROGRAMS)]
@@ -102,15 +102,15 @@ pub const COMMON_RUN_OPTIONS: [&str; 21] = [
 /// Options of a plain command that also go with `--work`.
 const WORK_OPTIONS: [&str; 9] = ["split", "join", "workers", "set", "cpu", "memory", "gpu", "retries", "time_limit"];
 
-/// Returns the options that only a plain command has.
-fn list_plain_options() -> Vec<clap::Id> {
+/// Options that only a plain command has.
+static PLAIN_ONLY: LazyLock<Vec<clap::Id>> = LazyLock::new(|| {
     let parser = RunOptions::augment_args(PieceOptions::augment_args(clap::Command::new("run")));
     parser
         .get_arguments()
         .map(|option| option.get_id().clone())
         .filter(|id| !WORK_OPTIONS.contains(&id.as_str()))
         .collect()
-}
+});
 
 /// Options of `run` for a plain command that concern this computer: its files, their encodings and the terminal.
 #[derive(Debug, Args)]

@@ -107,7 +107,7 @@ fn encode_coordinator(spec: &RunSpec, installation: &Installation) -> Value {
     if let Some(task) = spec.earlier_task {
         job["metadata"]["annotations"][FROM] = task.to_string().into();
     }
-    if let Some(limit) = run.options.time_limit.as_deref().and_then(document::duration::parse) {
+    if let Some(limit) = run.options.parse_time_limit() {
         job["spec"]["activeDeadlineSeconds"] = limit.as_secs().into();
     }
     job

@@ -53,7 +53,7 @@ impl LocalRun {
             self.description.options.reuse(),
             start,
         )
-        .with_ok_exits(self.description.options.attempts().ok_exits);
+        .with_ok_exits(self.description.attempts.ok_exits);
         Ok(Opening { description, memory, planner, start })
     }
 

@@ -49,14 +49,14 @@ impl BallotGroups {
         index: usize,
         target: Target,
         message: &Message,
-        headers: FieldTable,
+        build_headers: impl Fn() -> FieldTable,
     ) -> Result<(), PublishError> {
         crate::message::check_queue_index(group, index)?;
         let publisher = self.publisher(bus);
         let mut repeats = 0;
         loop {
             self.declare_up_to(bus, group, index).await.map_err(|e| PublishError::Unreachable(e.0))?;
-            let published = publisher.publish(target.clone(), message, headers.clone()).await;
+            let published = publisher.publish(target.clone(), message, build_headers()).await;
             let Err(PublishError::Refused(why)) = &published else { return published };
             // The queue may have been removed. The next attempt declares it again.
             self.declared.lock().remove(group.name);

@@ -14,8 +14,9 @@ use futures::future::BoxFuture;
 use lapin::Connection;
 use lapin::types::FieldTable;
 use parking_lot::Mutex;
+use tokio::time::Instant;
 
-use super::publisher::{Publisher, Target};
+use super::publisher::{NACK_REASON, Publisher, Target};
 use super::register::{self, QueueRegister};
 use super::{ANSWER_TIMEOUT, RabbitMqBus, await_answer, connection, declare};
 use crate::topology::{BALLOTS_CONFIRM_TIMEOUT, BrokerNames, MAX_GROUP_QUEUES, QueueSet};
@@ -23,8 +24,8 @@ use crate::{BrokerError, Message, PublishError, QueueDepth};
 
 /// Time limit for declaring queues. Each quorum queue elects its leader first.
 const DECLARE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Repeats of a declaration or a batch while another client may be creating the same queue, which takes milliseconds.
-const MAX_REPEATS: u32 = 5;
+/// Time in which a queue that another client is creating starts. It takes milliseconds, unless the broker is busy.
+const QUEUE_START_TIME: Duration = Duration::from_secs(5);
 const REPEAT_BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(160));
 
 /// Publisher of ballots, and the declared queues.
@@ -33,6 +34,8 @@ pub(super) struct BallotGroups {
     publisher: OnceLock<Publisher>,
     /// Number of declared queues per group. The queues are contiguous from 0.
     declared: Mutex<HashMap<&'static str, usize>>,
+    /// Time at which this process first declared a queue, by group and index.
+    first_declared: Mutex<HashMap<(&'static str, usize), Instant>>,
     declaring: tokio::sync::Mutex<()>,
     register: QueueRegister,
 }
@@ -40,8 +43,9 @@ pub(super) struct BallotGroups {
 impl BallotGroups {
     /// Publishes to a queue of a group and awaits the confirm.
     ///
-    /// A returned batch is in no queue, so it is sent again. Its queue was deleted, or is not routed to yet: if two
-    /// clients create the same binding at once, RabbitMQ 4.0 may answer the second before the binding takes effect.
+    /// If two clients create the same queue at once, RabbitMQ answers the second before the queue runs and its binding
+    /// takes effect. It nacks or returns batches until then, so those for a new queue are sent again. A returned batch
+    /// for an older queue is sent again once, because the queue may have been deleted.
     pub(super) async fn publish(
         &self,
         bus: &RabbitMqBus,
@@ -60,12 +64,22 @@ impl BallotGroups {
             let Err(PublishError::Refused(why)) = &published else { return published };
             // The queue may have been removed. The next attempt declares it again.
             self.declared.lock().remove(group.name);
-            if repeats == MAX_REPEATS || *why != target.explain_return() {
+            let is_returned = *why == target.explain_return();
+            let may_repeat = if self.may_be_starting(group, index) {
+                is_returned || why == NACK_REASON
+            } else {
+                is_returned && repeats == 0
+            };
+            if !may_repeat {
                 return published;
             }
             tokio::time::sleep(REPEAT_BACKOFF.pause_after(repeats)).await;
             repeats += 1;
         }
+    }
+
+    fn may_be_starting(&self, group: &QueueSet, index: usize) -> bool {
+        self.first_declared.lock().get(&(group.name, index)).is_some_and(|at| at.elapsed() < QUEUE_START_TIME)
     }
 
     fn publisher(&self, bus: &RabbitMqBus) -> &Publisher {
@@ -118,6 +132,9 @@ impl BallotGroups {
             // Registering queue 0 marks the register as complete, so look for unregistered queues first.
             count_or_register_queues(bus, &connection, group).await?;
             declare_members(&connection, &bus.names, group, index).await?;
+            for index in 0..=index {
+                self.first_declared.lock().entry((group.name, index)).or_insert_with(Instant::now);
+            }
             let mut declared = self.declared.lock();
             let count = declared.entry(group.name).or_default();
             *count = (*count).max(index + 1);
@@ -153,6 +170,7 @@ pub(super) async fn count_or_declare_queues(
 ) -> Result<usize, BrokerError> {
     let count = count_or_register_queues(bus, connection, group).await?;
     if count == 0 {
+        let _one = bus.ballots.declaring.lock().await;
         declare_members(connection, &bus.names, group, 0).await?;
     }
     Ok(count.max(1))
@@ -166,16 +184,17 @@ async fn declare_members(
     index: usize,
 ) -> Result<(), BrokerError> {
     let declaring = async {
-        for repeats in 0..MAX_REPEATS {
+        let began = Instant::now();
+        let mut backoff = REPEAT_BACKOFF;
+        loop {
             match declare_and_register(connection, names, group, index).await {
                 // While another client creates the same queue, RabbitMQ may report that its node is down.
-                Err(error) if declare::is_not_found(&error) => {
-                    tokio::time::sleep(REPEAT_BACKOFF.pause_after(repeats)).await
+                Err(error) if declare::is_not_found(&error) && began.elapsed() < QUEUE_START_TIME => {
+                    tokio::time::sleep(backoff.next_pause()).await;
                 }
                 declared => return declared,
             }
         }
-        declare_and_register(connection, names, group, index).await
     };
     // `Ok` keeps the error of the declaration apart from that of the time limit.
     let declared = await_answer(DECLARE_TIMEOUT, declaring.map(Ok)).await?;

@@ -162,6 +162,7 @@ impl Publisher {
     }
 }
 
+pub(crate) const NACK_REASON: &str = "a queue is full or unavailable";
 pub(crate) const BLOCKED_REASON: &str = "it blocks publishers because it is short of memory or disk space";
 
 fn unsent_error(why: &str) -> PublishError {

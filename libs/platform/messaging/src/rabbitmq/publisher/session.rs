@@ -18,7 +18,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::super::{ANSWER_TIMEOUT, await_answer};
-use super::{PublishRequest, Target};
+use super::{NACK_REASON, PublishRequest, Target};
 use crate::PublishError;
 
 /// Time without an awaited confirm after which the connection is abandoned. Another node may answer.
@@ -125,9 +125,7 @@ async fn send(channel: &Channel, request: PublishRequest) -> ConfirmedRequest {
     };
     let (result, returned) = match confirm {
         Ok(Confirmation::Ack(returned)) => (Ok(()), returned),
-        Ok(Confirmation::Nack(returned)) => {
-            (Err(PublishError::Refused("a queue is full or unavailable".into())), returned)
-        }
+        Ok(Confirmation::Nack(returned)) => (Err(PublishError::Refused(NACK_REASON.into())), returned),
         Ok(Confirmation::NotRequested) | Err(_) => (Err(PublishError::Unknown), None),
     };
     let returned = returned.map(|message| {

@@ -154,6 +154,7 @@ pub fn routes_in_process(
         .route("/tasks/{id}/logs/events", get(handlers::logs::stream_lines))
         .route("/tasks/{id}/replace", get(handlers::upload::show_replace_form).post(handlers::upload::replace_task))
         .route("/tasks/{id}/revert", get(handlers::confirm::show_revert_form).post(handlers::confirm::revert_task))
+        .route("/tasks/{id}/approve", axum::routing::post(handlers::confirm::approve_canary))
         .route("/tasks/{id}/stop", axum::routing::post(handlers::confirm::stop_run))
         .route("/tasks/{id}/delete", get(handlers::confirm::show_delete_form).post(handlers::confirm::delete_task))
         .route("/costs", get(handlers::costs::show_page))

@@ -1,4 +1,4 @@
-//! Deletes and reverts tasks after a confirmation page.
+//! Deletes and reverts tasks after a confirmation page. Also stops runs and approves canaries, which need none.
 
 use axum::{
     Form,
@@ -29,6 +29,22 @@ pub async fn stop_run(reader: PageReader, Path(id): Path<String>) -> Result<Redi
     Ok(Redirect::to(&format!("/tasks/{}", task.id)))
 }
 
+/// Fields of the form that approves a canary.
+#[derive(Debug, Deserialize)]
+pub struct ApprovalForm {
+    /// Revision on the page, so that an outdated page cannot approve a newer one.
+    revision: Revision,
+}
+
+pub async fn approve_canary(
+    reader: PageReader,
+    Path(id): Path<String>,
+    Form(asked): Form<ApprovalForm>,
+) -> Result<Redirect, PageError> {
+    let accepted = reader.client.approve_canary(&id, asked.revision).await?;
+    Ok(Redirect::to(&format!("/tasks/{}", accepted.id)))
+}
+
 #[derive(Debug, Deserialize)]
 pub struct RevertQuery {
     to: Revision,
@@ -43,6 +59,8 @@ pub struct RevertForm {
     confirm_prune: bool,
     #[serde(default)]
     prune_volumes: bool,
+    #[serde(default)]
+    take_over: bool,
 }
 
 pub async fn show_revert_form(
@@ -59,8 +77,8 @@ pub async fn revert_task(
     Path(id): Path<String>,
     Form(asked): Form<RevertForm>,
 ) -> Result<Redirect, PageError> {
-    let RevertForm { to, on_failure, confirm_prune, prune_volumes } = asked;
-    let options = RevisionOptions { on_failure, confirm_prune, prune_volumes, ..RevisionOptions::default() };
+    let RevertForm { to, on_failure, confirm_prune, prune_volumes, take_over } = asked;
+    let options = RevisionOptions { on_failure, confirm_prune, prune_volumes, take_over, ..RevisionOptions::default() };
     let accepted = reader.client.revert_task(&id, to, &options).await?;
     Ok(Redirect::to(&format!("/tasks/{}", accepted.id)))
 }

@@ -161,6 +161,7 @@ fn fill_in(form: &mut UploadForm, field: &str, text: String) {
         "on_failure" => form.options.on_failure = (text == "revert").then_some(OnFailure::Revert),
         "confirm_prune" => form.options.confirm_prune = text == "true",
         "prune_volumes" => form.options.prune_volumes = text == "true",
+        "take_over" => form.options.take_over = text == "true",
         _ => {}
     }
 }

@@ -15,10 +15,12 @@ use super::{
 
 /// Renders the confirmation page for deleting a task.
 pub fn confirm_delete(task: &TaskStatus, signed_in: bool) -> Markup {
+    let has_claims = task.objects.iter().any(|status| status.object.kind == "PersistentVolumeClaim");
     let content = html! {
         h1 { "Delete " (task.name) "?" }
         p { "This deletes the task and its objects in the cluster: " (format_count(task.objects.len(), "object")) "." }
         (render_objects(task))
+        @if has_claims { p.reason.bad { "The task has volume claims. Deleting a claim can delete its data." } }
         p.hint {
             "Exceptions: PersistentVolumeClaims of StatefulSets, and objects with the annotation "
             code { "marea.dev/on-delete: keep" } ", stay in the cluster. The task's page lists them after the deletion."

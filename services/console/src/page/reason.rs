@@ -1,9 +1,9 @@
-//! Explains in one sentence why a task is not healthy.
+//! Explains in one sentence why a task is not healthy, and adds notices that must not be overlooked.
 
 use client::ObjectPods;
 use computation::{RUN_FAILED, RUN_STOPPED};
 use document::amounts::format_phrase;
-use domain::{Health, ObjectStatus, State, TaskStatus, status::RevisionStatus};
+use domain::{Health, ObjectStatus, State, TaskStatus, status::RevisionStatus, trial::TrialStep};
 use maud::{Markup, html};
 use releases::PodProblem;
 
@@ -11,6 +11,10 @@ use super::message::render_message;
 
 /// Maximum length of a summary in characters.
 const MAX_SUMMARY_LENGTH: usize = 200;
+/// Reasons of objects that get a notice, because the task is `DONE` despite them.
+const NOTICED_REASONS: [&str; 2] = ["NoReadyPods", "Edited"];
+/// Maximum number of notices about objects. The table of objects has the rest.
+const MAX_OBJECT_NOTICES: usize = 5;
 
 /// Reason why a task is not healthy.
 #[derive(Debug, PartialEq, Eq)]
@@ -31,10 +35,12 @@ struct PodCause {
     message: String,
 }
 
-/// Renders the explanation and the last lines of crashed containers; nothing if the task is healthy.
+/// Renders the explanation, the notices and the last lines of crashed containers.
 pub(super) fn render_reason(task: &TaskStatus, pods: &[ObjectPods]) -> Markup {
+    let explanation = explain_task(task, pods);
+    let notices = render_notices(task, explanation.as_ref().map_or("", |explanation| explanation.text.as_str()));
     html! {
-        @if let Some(Explanation { text, detail, is_problem }) = explain_task(task, pods) {
+        @if let Some(Explanation { text, detail, is_problem }) = explanation {
             p.reason.bad[is_problem].busy[!is_problem] #reason {
                 (render_message(&text))
                 @if let Some(detail) = detail.filter(|detail| !detail.is_empty()) {
@@ -42,10 +48,31 @@ pub(super) fn render_reason(task: &TaskStatus, pods: &[ObjectPods]) -> Markup {
                 }
             }
         }
+        (notices)
         @for (index, excerpt) in task.logs.iter().enumerate() {
             figure.excerpt data-key={ "excerpt-" (index) } {
                 figcaption { "Last lines of " (excerpt.object) ", container " code { (excerpt.container) } }
                 pre tabindex="0" { (excerpt.lines.join("\n")) }
+            }
+        }
+    }
+}
+
+/// Renders deleted volume claims, Services without ready pods and edited objects. Skips the subject of `explanation`.
+fn render_notices(task: &TaskStatus, explanation: &str) -> Markup {
+    let noticed = task.objects.iter().filter(|status| NOTICED_REASONS.contains(&status.reason.as_str()));
+    let unexplained = noticed.filter(|status| !explanation.starts_with(&format!("{} ", status.object)));
+    let problems = task.revisions.iter().take(1).flat_map(|revision| &revision.problems);
+    let deleted: Vec<_> =
+        problems.filter(|problem| problem.code == "claim_deleted").map(|problem| problem.object.as_str()).collect();
+    html! {
+        @for status in unexplained.take(MAX_OBJECT_NOTICES) {
+            @let is_problem = status.health == Health::Degraded;
+            p.reason.bad[is_problem].busy[!is_problem] { (status.object) ": " (render_message(&status.message)) }
+        }
+        @if !deleted.is_empty() {
+            p.reason.busy #deleted-claims {
+                (format_phrase(deleted.len(), "volume claim was", "volume claims were")) " deleted: " (deleted.join(", "))
             }
         }
     }
@@ -82,6 +109,11 @@ fn explain_task(task: &TaskStatus, pods: &[ObjectPods]) -> Option<Explanation> {
     let unhealthy = || task.objects.iter().filter(|object| object.health != Health::Healthy);
     let severity = |object: &ObjectStatus| find_severity(object, pods);
     let worst = unhealthy().reduce(|worst, next| if severity(next) > severity(worst) { next } else { worst })?;
+    if let Some(step) = TrialStep::parse(&worst.reason).filter(|_| severity(worst) == Severity::Progressing) {
+        let text = format!("Trial with {}: {}", worst.object, step.describe());
+        let detail = Some(worst.message.clone()).filter(|message| message != step.describe());
+        return Some(Explanation { text, detail, is_problem: false });
+    }
     let state = match severity(worst) {
         Severity::Degraded => "is not healthy",
         Severity::Stuck => "is not ready",

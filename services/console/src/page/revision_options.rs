@@ -17,6 +17,8 @@ pub fn render_options(ticked: &RevisionOptions, prunes: bool) -> Markup {
                 (render_checkbox("prune_volumes", "true", ticked.prune_volumes,
                     "Allow this revision to delete PersistentVolumeClaims and their data"))
             }
+            (render_checkbox("take_over", "true", ticked.take_over,
+                "Take over fields that were edited in the cluster, and objects that belong to no task"))
         }
     }
 }

@@ -1,7 +1,7 @@
 //! The page of one task: details, objects, problems, history.
 
 use client::ObjectPods;
-use domain::{State, TaskStatus, status::RevisionStatus};
+use domain::{Revision, State, TaskStatus, status::RevisionStatus, trial::TrialStep};
 use jiff::Timestamp;
 use maud::{Markup, html};
 
@@ -78,6 +78,12 @@ fn render_actions(task: &TaskStatus, run: Option<&RunView>) -> Markup {
                     button title="End the pods, and keep the finished pieces" { "Stop" }
                 }
             }
+            @if let Some(revision) = find_canary_revision(task) {
+                form method="post" action=(path("approve")) data-key={ "approve-" (revision) } {
+                    input type="hidden" name="revision" value=(revision);
+                    button.primary title="End the canary's waiting time" { "Approve revision " (revision) }
+                }
+            }
             @if !task.state.is_deletion() {
                 a.button href=(path("replace")) data-key="replace" { "Send a new revision" }
             }
@@ -86,6 +92,12 @@ fn render_actions(task: &TaskStatus, run: Option<&RunView>) -> Markup {
             }
         }
     }
+}
+
+/// Returns the revision whose canary can be approved. It is not the newest one if that was rejected.
+fn find_canary_revision(task: &TaskStatus) -> Option<Revision> {
+    let applying = task.revisions.iter().find(|revision| revision.state == State::ApplyingInCluster)?;
+    (task.find_trial_step() == Some(TrialStep::Canary)).then_some(applying.revision)
 }
 
 /// Renders the live part of the page.
@@ -132,6 +144,7 @@ fn render_details(task: &TaskStatus, now: Timestamp) -> Markup {
     html! {
         dl.facts {
             div { dt { "State" } dd { (render_task_state(task.state)) } }
+            @if let Some(step) = task.find_trial_step() { div { dt { "Trial" } dd { (step.describe()) } } }
             div { dt { "Health" } dd { @if task.objects.is_empty() { "–" } @else { (health_badge(task.health)) } } }
             div {
                 dt { "Revision" }

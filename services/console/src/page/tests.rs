@@ -2,6 +2,7 @@ mod contests;
 mod overview;
 mod releases;
 mod tasks;
+mod trials;
 
 use domain::{
     Fact, FactBody, Health, ObjectRef, ObjectStatus, Rendered, SourceFile, TaskStatus, fact::CommandKind,

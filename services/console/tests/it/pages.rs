@@ -139,7 +139,7 @@ async fn a_new_revision_begins_with_the_last_one_unless_files_are_chosen() {
 #[tokio::test]
 async fn the_form_sends_the_ticked_options_to_the_api() {
     let (page, asked) = start().await;
-    for (path, boxes) in [("/upload".to_owned(), 1), (format!("/tasks/{ID}/replace"), 3)] {
+    for (path, boxes) in [("/upload".to_owned(), 2), (format!("/tasks/{ID}/replace"), 4)] {
         let (_, text) = get(&page, &path).await;
         assert_eq!(text.matches("type=\"checkbox\"").count(), boxes, "{path}: {text}");
     }
@@ -150,7 +150,7 @@ async fn the_form_sends_the_ticked_options_to_the_api() {
     assert_eq!(replaced.await.expect("answered").status(), 303);
     assert_eq!(last(), Some(format!("PUT /yaml/{ID}?on_failure=revert&confirm_prune=true")));
     let (_, question) = get(&page, &format!("/tasks/{ID}/revert?to=1")).await;
-    assert_eq!(question.matches("type=\"checkbox\"").count(), 3, "{question}");
+    assert_eq!(question.matches("type=\"checkbox\"").count(), 4, "{question}");
     let request = browserless().post(format!("{page}/tasks/{ID}/revert"));
     let request = request.header("content-type", "application/x-www-form-urlencoded");
     let reverted = request.body("to=1&confirm_prune=true&prune_volumes=true").send().await.expect("answered");

@@ -5,10 +5,11 @@
 
 use std::collections::BTreeMap;
 
+use domain::trial::{COPY_LABEL, STEP_ANNOTATION, TrialStep};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ManagedFieldsEntry, ObjectMeta};
 use kube::core::{NotUsed, Object};
-use releases::{ControllerKind, Name, PodCounts, PodProblem, RunningWorkload, SERVICE_LABELS, Stall};
+use releases::{ControllerKind, Name, PodCounts, PodProblem, RunningTrial, RunningWorkload, SERVICE_LABELS, Stall};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -162,9 +163,31 @@ pub struct ObservedPod {
     pub created: Option<Timestamp>,
 }
 
-/// Returns false for the workers of a computation, which come and go with their work.
+/// Temporary copy of a Deployment. The board shows it only in the cell of its original.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ObservedCopy {
+    /// Workload that was copied.
+    pub original: WorkloadKey,
+    /// Step and images.
+    pub trial: RunningTrial,
+}
+
+/// Describes the temporary copy of a trial. `None` for any other workload.
+pub fn describe_copy(kind: ControllerKind, object: &WorkloadObject) -> Option<ObservedCopy> {
+    let metadata = &object.metadata;
+    let name = metadata.labels.as_ref()?.get(COPY_LABEL)?.as_str().into();
+    let step = metadata.annotations.as_ref().and_then(|all| TrialStep::parse(all.get(STEP_ANNOTATION)?));
+    // Another cluster may run a newer Marea with further steps.
+    let step = if let Some(step) = step { step.describe() } else { "under way" };
+    let trial = RunningTrial { step, images: describe_workload(kind, object).images };
+    Some(ObservedCopy { original: WorkloadKey { name, ..WorkloadKey::new(kind, metadata) }, trial })
+}
+
+/// Returns false for temporary copies, and for the workers of a computation, which come and go with their work.
 pub fn is_service(object: &WorkloadObject) -> bool {
-    object.metadata.annotations.as_ref().is_none_or(|annotations| !annotations.contains_key(COMPUTATION_ANNOTATION))
+    let ObjectMeta { labels, annotations, .. } = &object.metadata;
+    labels.as_ref().is_none_or(|labels| !labels.contains_key(COPY_LABEL))
+        && annotations.as_ref().is_none_or(|annotations| !annotations.contains_key(COMPUTATION_ANNOTATION))
 }
 
 /// Describes a workload. Its earlier state and its pods are unknown here, so every change of the template counts as a
@@ -199,6 +222,7 @@ pub fn describe_workload(kind: ControllerKind, object: &WorkloadObject) -> Runni
         template_changed: changed,
         images_changed: changed.filter(|_| !has_images_of_pods),
         incomplete_since: None,
+        trial: None,
     }
 }
 

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use jiff::{SignedDuration, Timestamp};
-use releases::{BoardClock, ControllerKind, PodProblem, RunningWorkload};
+use releases::{BoardClock, ControllerKind, PodProblem, RunningTrial, RunningWorkload};
 
-use crate::objects::{ObservedPod, WorkloadKey};
+use crate::objects::{ObservedCopy, ObservedPod, WorkloadKey};
 
 #[cfg(test)]
 mod tests;
@@ -47,6 +47,8 @@ struct WatchFailure {
 #[derive(Debug, Default)]
 pub struct ObservedEnvironment {
     workloads: BTreeMap<WorkloadKey, RunningWorkload>,
+    /// Temporary copies by their own keys.
+    copies: BTreeMap<WorkloadKey, ObservedCopy>,
     /// Pods. The healthy ones of Deployments are not kept.
     pods: HashMap<PodKey, ObservedPod>,
     /// Watches of workloads that have not listed their objects yet.
@@ -103,6 +105,7 @@ impl ObservedEnvironment {
             return false;
         }
         copy_images_of_pods(&self.pods, &key, &mut workload);
+        workload.trial = find_trial(&self.copies, &key);
         let previous = self.workloads.get(&key);
         if let Some(previous) = previous.filter(|previous| previous.images == workload.images) {
             workload.images_changed = previous.images_changed.or(workload.images_changed);
@@ -124,6 +127,32 @@ impl ObservedEnvironment {
     /// Removes a workload.
     pub fn remove_workload(&mut self, key: &WorkloadKey) -> bool {
         self.workloads.remove(key).is_some()
+    }
+
+    /// Replaces all temporary copies of a scope.
+    pub fn replace_copies(&mut self, scope: &WatchScope, listed: Vec<(WorkloadKey, ObservedCopy)>) {
+        self.copies.retain(|key, _| Some(key.kind) != scope.kind || !scope.covers(&key.namespace));
+        self.copies.extend(listed);
+        self.assign_trials();
+    }
+
+    /// Sets or removes a temporary copy. Returns true if the board may change.
+    pub fn set_copy(&mut self, key: &WorkloadKey, copy: Option<ObservedCopy>) -> bool {
+        if self.copies.get(key) == copy.as_ref() {
+            return false;
+        }
+        match copy {
+            Some(copy) => self.copies.insert(key.clone(), copy),
+            None => self.copies.remove(key),
+        };
+        self.assign_trials();
+        true
+    }
+
+    fn assign_trials(&mut self) {
+        for (key, workload) in &mut self.workloads {
+            workload.trial = find_trial(&self.copies, key);
+        }
     }
 
     /// Replaces all pods of a scope.
@@ -162,6 +191,10 @@ impl ObservedEnvironment {
         let failure = self.failure.as_ref().filter(|failure| !clock.has_passed(failure.until))?;
         Some(failure.reason)
     }
+}
+
+fn find_trial(copies: &BTreeMap<WorkloadKey, ObservedCopy>, original: &WorkloadKey) -> Option<RunningTrial> {
+    copies.values().find(|copy| copy.original == *original).map(|copy| copy.trial.clone())
 }
 
 /// Gives a workload the images of its newest pod, if its template does not say what runs.

@@ -21,7 +21,10 @@ use serde_json::Value;
 use crate::{
     Versions,
     environments::{EnvironmentPart, RESPONSE_TIMEOUT},
-    objects::{PodObject, WorkloadKey, WorkloadObject, describe_pod, describe_workload, is_service},
+    objects::{
+        ObservedCopy, PodObject, WorkloadKey, WorkloadObject, describe_copy, describe_pod, describe_workload,
+        is_service,
+    },
     observed_environment::{ObservedEnvironment, PodKey, WatchScope},
 };
 
@@ -49,6 +52,13 @@ enum ObjectChange<T> {
     Replace(Vec<T>),
     Set(T),
     Remove(T),
+}
+
+/// Workload that is a service, a temporary copy, or neither.
+struct WatchedWorkload {
+    key: WorkloadKey,
+    service: Option<RunningWorkload>,
+    copy: Option<ObservedCopy>,
 }
 
 /// Reason why objects could not be listed or watched.
@@ -140,18 +150,24 @@ impl Watch<'_> {
                 ApiResource::from_gvk(&GroupVersionKind::gvk("argoproj.io", "v1alpha1", "Rollout"))
             }
         };
-        let describe = |object: WorkloadObject| {
-            (WorkloadKey::new(kind, &object.metadata), is_service(&object).then(|| describe_workload(kind, &object)))
+        let describe = |object: WorkloadObject| WatchedWorkload {
+            key: WorkloadKey::new(kind, &object.metadata),
+            service: is_service(&object).then(|| describe_workload(kind, &object)),
+            copy: describe_copy(kind, &object),
         };
-        let apply = |environment: &mut ObservedEnvironment,
-                     change: ObjectChange<(WorkloadKey, Option<RunningWorkload>)>| match change {
+        let apply = |environment: &mut ObservedEnvironment, change: ObjectChange<WatchedWorkload>| match change {
             ObjectChange::Replace(listed) => {
-                let services = listed.into_iter().filter_map(|(key, workload)| Some((key, workload?)));
+                let copies = listed.iter().filter_map(|one| one.copy.clone().map(|copy| (one.key.clone(), copy)));
+                environment.replace_copies(self.scope, copies.collect());
+                let services = listed.into_iter().filter_map(|one| Some((one.key, one.service?)));
                 environment.replace_workloads(self.scope, services.collect(), Timestamp::now());
                 true
             }
-            ObjectChange::Set((key, Some(workload))) => environment.set_workload(key, workload, Timestamp::now()),
-            ObjectChange::Set((key, None)) | ObjectChange::Remove((key, _)) => environment.remove_workload(&key),
+            ObjectChange::Set(WatchedWorkload { key, service: Some(workload), .. }) => {
+                environment.set_copy(&key, None) | environment.set_workload(key, workload, Timestamp::now())
+            }
+            ObjectChange::Set(one) => environment.set_copy(&one.key, one.copy) | environment.remove_workload(&one.key),
+            ObjectChange::Remove(one) => environment.set_copy(&one.key, None) | environment.remove_workload(&one.key),
         };
         self.follow(&resource, describe, apply).await;
     }

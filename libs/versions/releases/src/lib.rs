@@ -35,6 +35,6 @@ pub use name::{InvalidName, Name};
 pub use pod_problem::PodProblem;
 pub use release::Release;
 pub use report::{DeploymentReport, ReportBody};
-pub use rollout::{ControllerKind, PodCounts, RolloutState, RolloutStatus, RunningWorkload, Stall};
+pub use rollout::{ControllerKind, PodCounts, RolloutState, RolloutStatus, RunningTrial, RunningWorkload, Stall};
 pub use row::{EnvironmentView, RowInput, build_row, list_unreported};
 pub use summary::{KnownRelease, ServiceSummary, WantedRelease};

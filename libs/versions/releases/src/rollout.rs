@@ -97,6 +97,17 @@ pub struct RunningWorkload {
     pub images_changed: Option<Timestamp>,
     /// Time since when pods are missing, not ready or outdated. `None` if there are no such pods.
     pub incomplete_since: Option<Timestamp>,
+    /// Trial of its next revision.
+    pub trial: Option<RunningTrial>,
+}
+
+/// Trial of a revision in a temporary copy of a workload.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct RunningTrial {
+    /// Current step, as a phrase.
+    pub step: &'static str,
+    /// Images of the copy's containers, the main one first.
+    pub images: Box<[Box<str>]>,
 }
 
 /// State of a rollout.

@@ -146,10 +146,26 @@ impl RowInput<'_> {
             }
             None => {}
         }
+        match self.describe_trial(view, main, image) {
+            Some(trial) if cell.state == CellState::Failed => cell.text = format!("{}; {trial}", cell.text),
+            // A canary may wait for a person, so the deadline of a report does not apply.
+            Some(trial) => (cell.state, cell.text) = (CellState::RollingOut, trial),
+            None => {}
+        }
         cell.version = release.label().to_owned();
         cell.commit.clone_from(&release.commit);
         cell.image = Some(image.to_owned());
         (release, cell)
+    }
+
+    /// Returns the version and the step of a trial. Prefers the workload and the image that the cell shows.
+    fn describe_trial(&self, view: &EnvironmentView<'_>, main: &RunningWorkload, image: &str) -> Option<String> {
+        let trial = main.trial.as_ref().or_else(|| view.workloads.iter().find_map(|(one, _)| one.trial.as_ref()))?;
+        let repository = ImageRef::parse(image).repository;
+        let successor = trial.images.iter().find(|tried| ImageRef::parse(tried).repository == repository);
+        let tried = successor.or(trial.images.first())?;
+        let release = self.summary.complete_release(Release::of_image(tried));
+        Some(format!("trial of {}: {}", release.label(), trial.step))
     }
 
     /// Returns the worst state of all workloads.

@@ -59,6 +59,7 @@ fn observe(place: usize) -> ObservedEnvironment {
             template_changed: Some(time(release * 3_600)),
             images_changed: Some(time(release * 3_600)),
             incomplete_since: None,
+            trial: None,
         };
         let key = WorkloadKey { namespace: "shop".into(), name: name.into(), kind: ControllerKind::Deployment };
         observed.set_workload(key, workload, time(0));

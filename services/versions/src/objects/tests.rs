@@ -1,8 +1,9 @@
+use domain::trial::{COPY_LABEL, STEP_ANNOTATION, TrialStep};
 use jiff::{SignedDuration, Timestamp};
 use releases::{BoardClock, ControllerKind, PodCounts, PodProblem, RolloutState, RunningWorkload, Stall};
 use serde_json::{Value, json};
 
-use super::{PodObject, WorkloadKey, WorkloadObject, describe_pod, describe_workload, is_service};
+use super::{PodObject, WorkloadKey, WorkloadObject, describe_copy, describe_pod, describe_workload, is_service};
 
 fn deployment(status: &Value) -> WorkloadObject {
     let fields = json!({"f:spec": {"f:template": {"f:spec": {}}}});
@@ -217,4 +218,20 @@ fn the_workers_of_a_computation_are_no_service() {
     assert!(is_service(&object));
     object.metadata.annotations = Some([("marea.dev/computation".to_owned(), "command".to_owned())].into());
     assert!(!is_service(&object));
+}
+
+#[test]
+fn a_temporary_copy_is_no_service_but_a_trial_of_its_original() {
+    let kind = ControllerKind::Deployment;
+    let mut object = deployment(&json!({}));
+    let original = WorkloadKey::new(kind, &object.metadata);
+    assert_eq!(describe_copy(kind, &object), None);
+    object.metadata.name = Some("checkout-trial".to_owned());
+    object.metadata.labels = Some([(COPY_LABEL.to_owned(), "checkout".to_owned())].into());
+    object.metadata.annotations = Some([(STEP_ANNOTATION.to_owned(), "Canary".to_owned())].into());
+    assert!(!is_service(&object));
+    let copy = describe_copy(kind, &object).unwrap();
+    assert_eq!(copy.original, original);
+    assert_eq!(copy.trial.step, TrialStep::Canary.describe());
+    assert_eq!(&*copy.trial.images[0], "shop/checkout:1.4.2");
 }

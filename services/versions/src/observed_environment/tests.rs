@@ -1,10 +1,10 @@
 use jiff::{SignedDuration, Timestamp};
-use releases::{BoardClock, ControllerKind, PodCounts, PodProblem, RolloutState, RunningWorkload};
+use releases::{BoardClock, ControllerKind, PodCounts, PodProblem, RolloutState, RunningTrial, RunningWorkload};
 
 use super::{ObservedEnvironment, PodKey, WatchScope};
 use crate::{
     containers::PodImages,
-    objects::{ObservedPod, WorkloadKey},
+    objects::{ObservedCopy, ObservedPod, WorkloadKey},
 };
 
 fn time(minute: i64) -> Timestamp {
@@ -30,6 +30,7 @@ fn workload(image: &str, ready: u32, changed: i64) -> RunningWorkload {
         template_changed: Some(time(changed)),
         images_changed: Some(time(changed)),
         incomplete_since: None,
+        trial: None,
     }
 }
 
@@ -136,4 +137,25 @@ fn a_workload_whose_template_no_pod_has_shows_the_images_of_its_pods() {
     assert_eq!(show(&environment), ("a:2".to_owned(), Some(time(5))));
     environment.set_workload(key("shop", "a"), workload("a:3", 3, 9), time(11));
     assert_eq!(show(&environment), ("a:3".to_owned(), Some(time(9))));
+}
+
+#[test]
+fn a_workload_shows_a_trial_as_long_as_its_copy_exists() {
+    let mut environment = ObservedEnvironment::new([]);
+    let list_steps = |environment: &ObservedEnvironment| {
+        environment.workloads().map(|(_, one)| one.trial.as_ref().map(|trial| trial.step)).collect::<Vec<_>>()
+    };
+    let trial = RunningTrial { step: "canary", images: ["a:2".into()].into() };
+    let copy = ObservedCopy { original: key("shop", "a"), trial };
+    assert!(environment.set_copy(&key("shop", "a-trial"), Some(copy.clone())));
+    environment.set_workload(key("other", "a"), workload("a:1", 3, 0), time(0));
+    environment.set_workload(key("shop", "a"), workload("a:1", 3, 0), time(0));
+    assert_eq!(list_steps(&environment), [None, Some("canary")]);
+    assert!(environment.set_copy(&key("shop", "a-trial"), None));
+    assert_eq!(list_steps(&environment), [None, None]);
+    environment.replace_copies(&scope(None), vec![(key("shop", "a-trial"), copy)]);
+    environment.replace_copies(&scope(Some("other")), vec![]);
+    assert_eq!(list_steps(&environment), [None, Some("canary")]);
+    environment.replace_copies(&scope(None), vec![]);
+    assert_eq!(list_steps(&environment), [None, None]);
 }

@@ -30,6 +30,7 @@ fn workload(label: Option<&str>, image: &str) -> RunningWorkload {
         template_changed: None,
         images_changed: None,
         incomplete_since: None,
+        trial: None,
     }
 }
 

@@ -25,6 +25,7 @@ fn workload(total: u32, updated: u32, ready: u32) -> RunningWorkload {
         template_changed: Some(time(0)),
         images_changed: Some(time(0)),
         incomplete_since: Some(time(0)),
+        trial: None,
     }
 }
 

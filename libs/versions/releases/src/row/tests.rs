@@ -4,8 +4,8 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::{EnvironmentView, RowInput, build_row, list_unreported};
 use crate::{
-    CellState, HistoryEntry, Name, PodCounts, PodProblem, Release, ReportSource, RunningWorkload, ServiceHistory,
-    ServiceRow, ServiceSummary, clock::BoardClock,
+    CellState, HistoryEntry, Name, PodCounts, PodProblem, Release, ReportSource, RunningTrial, RunningWorkload,
+    ServiceHistory, ServiceRow, ServiceSummary, clock::BoardClock,
 };
 
 fn time(minute: i64) -> Timestamp {
@@ -42,6 +42,7 @@ fn workload(tag: &str, minute: i64) -> RunningWorkload {
         template_changed: Some(time(minute)),
         images_changed: Some(time(minute)),
         incomplete_since: None,
+        trial: None,
     }
 }
 
@@ -320,4 +321,18 @@ fn a_new_tag_of_the_same_version_must_run() {
     let show = |tag| describe(&row(&reports, &[("pro", Some(&workload(tag, 0)))], 60), "pro").1;
     assert_eq!(show("build-41"), "runs 7.0 (tag build-41) instead of 7.0 (tag build-42)");
     assert_eq!(show("build-42"), "7.0");
+}
+
+#[test]
+fn a_long_trial_is_no_drift_and_hides_no_failure() {
+    let reports = summary(&[("pro", 0, Some("1")), ("pro", 5, Some("2"))]);
+    let trial = RunningTrial { step: "canary", images: ["envoy:9".into(), "shop/checkout:2".into()].into() };
+    let mut original = RunningWorkload { trial: Some(trial), ..workload("1", 0) };
+    let waiting = row(&reports, &[("pro", Some(&original))], 600);
+    assert_eq!(describe(&waiting, "pro"), (CellState::RollingOut, "trial of 2: canary".to_owned(), 'A'));
+    assert_eq!(waiting.cells["pro"].version, "1");
+    original.pods.ready = 0;
+    original.incomplete_since = Some(time(500));
+    let (state, text, _) = describe(&row(&reports, &[("pro", Some(&original))], 600), "pro");
+    assert!(state == CellState::Failed && text.ends_with("; trial of 2: canary"), "{text}");
 }

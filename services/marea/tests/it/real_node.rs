@@ -8,6 +8,7 @@ mod kills;
 mod limits;
 mod nodes;
 mod real_programs;
+mod rollouts;
 
 use std::{
     fs::{self, File},

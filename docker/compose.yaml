@@ -43,6 +43,7 @@ x-platform: &platform
   MAREA_TASK_STORAGE: s3://tasks
   MAREA_ADMIN_TOKEN: ${MAREA_ADMIN_TOKEN:?run docker/init first}
   MAREA_INTERNAL_TOKEN: ${MAREA_INTERNAL_TOKEN:?run docker/init first}
+  OPTIONAL_MAREA_SECRETS_KEY: ${MAREA_SECRETS_KEY:-}
 
 x-stores: &stores
   rabbitmq-policy: {condition: service_completed_successfully}

@@ -1,5 +1,5 @@
-# Opens a pull request that gives pre the version of dev, or pro the version of pre. Reports merged versions to the
-# version board, if the variable MAREA_SERVER and the secret MAREA_TOKEN are set.
+# Opens a pull request that gives pre the version of dev, or pro the version of pre, if the version board shows that it
+# is healthy there. Reports merged versions to the board. Both need the variable MAREA_SERVER and the secret MAREA_TOKEN.
 name: promote
 
 on:
@@ -32,6 +32,10 @@ jobs:
       GH_TOKEN: ${{ secrets.GITHUB_TOKEN }}
     steps:
       - uses: actions/checkout@08c6903cd8c0fde910a37f88322edcfb5dd907a8 # v5.0.0
+      - env:
+          MAREA_SERVER: ${{ vars.MAREA_SERVER }}
+          MAREA_TOKEN: ${{ secrets.MAREA_TOKEN }}
+        run: .github/scripts/check-running "$FROM"
       - run: |
           tag=$(.github/scripts/set-images --show "$FROM")
           .github/scripts/set-images --copy "$FROM" "$TO"

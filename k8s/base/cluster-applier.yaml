@@ -40,6 +40,8 @@ spec:
           envFrom:
             - configMapRef: {name: cluster-applier, optional: true}
           env:
+            - name: OPTIONAL_MAREA_SECRETS_KEY
+              valueFrom: {secretKeyRef: {name: marea-keys, key: secrets-key, optional: true}}
             - name: MAREA_INTERNAL_TOKEN
               valueFrom: {secretKeyRef: {name: marea-platform, key: internal-token}}
             # Servers for tasks. Without this Secret, tasks cannot ask for any.

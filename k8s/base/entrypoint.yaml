@@ -37,6 +37,8 @@ spec:
           envFrom:
             - configMapRef: {name: entrypoint, optional: true}
           env:
+            - name: OPTIONAL_MAREA_SECRETS_KEY
+              valueFrom: {secretKeyRef: {name: marea-keys, key: secrets-key, optional: true}}
             - name: MAREA_INTERNAL_TOKEN
               valueFrom: {secretKeyRef: {name: marea-platform, key: internal-token}}
             - name: MAREA_ADMIN_TOKEN

@@ -37,6 +37,8 @@ spec:
           envFrom:
             - configMapRef: {name: yaml-manager, optional: true}
           env:
+            - name: OPTIONAL_MAREA_SECRETS_KEY
+              valueFrom: {secretKeyRef: {name: marea-keys, key: secrets-key, optional: true}}
             # Addresses of the servers for tasks, without their logins. Revisions that need a missing one are rejected.
             - name: MAREA_TASK_RABBITMQ
               valueFrom: {secretKeyRef: {name: marea-tasks, key: rabbitmq, optional: true}}

@@ -13,3 +13,24 @@ metadata:
   name: marea-high
 value: 100
 description: Overtakes the other tasks of the same tenant.
+---
+apiVersion: kueue.x-k8s.io/v1beta2
+kind: WorkloadPriorityClass
+metadata:
+  name: marea-low-workers
+value: -150
+description: Workers of computations, which give way to the tenant's other pods of low priority.
+---
+apiVersion: kueue.x-k8s.io/v1beta2
+kind: WorkloadPriorityClass
+metadata:
+  name: marea-normal-workers
+value: -50
+description: Workers of computations, which give way to the tenant's other pods of normal priority.
+---
+apiVersion: kueue.x-k8s.io/v1beta2
+kind: WorkloadPriorityClass
+metadata:
+  name: marea-high-workers
+value: 50
+description: Workers of computations, which give way to the tenant's other pods of high priority.

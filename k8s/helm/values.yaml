@@ -32,8 +32,9 @@ tasks:
   python-index: ""
 
 keys:
-  # Secret with `token` (the administrator's), `internal-token`, `draw-key` and `task-secret`. Without it, the chart
-  # generates them once. `helm template`, and therefore Argo CD, needs it, because it would generate them each time.
+  # Secret with `token` (the administrator's), `internal-token`, `draw-key`, `task-secret` and optionally `secrets-key`.
+  # Without it, the chart generates them once. `helm template`, and therefore Argo CD, needs it, because it
+  # would generate them each time.
   existingSecret: ""
 
 network:

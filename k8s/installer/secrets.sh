@@ -58,6 +58,8 @@ copy_overlay_secrets() {
 ensure_store_secrets() {
   local password s3 definitions
   copy_overlay_secrets
+  # Only for a new installation: during an upgrade, the old pods could not read encrypted revisions.
+  has_secret stores || ensure_secret marea-keys "secrets-key=$(random 32)"
   # The other Secrets take their passwords from this one, so an interrupted run can be repeated.
   ensure_secret stores user=marea "password=$(random 24)" "s3-secret=$(random 24)"
   password=$(read_secret stores password)
@@ -89,7 +91,7 @@ ensure_secrets() {
 
 # Prints a number that changes when a Secret of the services does, and says nothing about their content.
 fingerprint_secrets() {
-  in_marea get secrets marea-platform marea-tally marea-ingest marea-tasks marea-admin marea-embed --ignore-not-found \
+  in_marea get secrets marea-platform marea-tally marea-ingest marea-tasks marea-admin marea-embed marea-keys --ignore-not-found \
     -o 'jsonpath={..metadata.uid} {.items[*].metadata.resourceVersion}' | cksum | cut -d' ' -f1
 }
 

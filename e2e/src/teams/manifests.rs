@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use testkit::BUSYBOX_IMAGE;
 
-use super::Person;
+use super::{CAPACITY, Person};
 use crate::user::{assert_says, await_ok};
 
 fn describe_pod(script: &str, restart_policy: &str) -> Value {
@@ -16,13 +16,32 @@ fn describe_job(name: &str, labels: &Value) -> Value {
         "spec": {"template": {"metadata": {"labels": labels}, "spec": describe_pod("sleep 2", "Never")}}})
 }
 
+fn describe_server() -> Value {
+    let labels = json!({"app": "server"});
+    let template = json!({"metadata": {"labels": labels}, "spec": describe_pod("exec sleep 1000", "Always")});
+    json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "server"},
+        "spec": {"selector": {"matchLabels": labels}, "template": template}})
+}
+
+/// The run has the server's priority, and waiting workers that would take any free room.
+pub(super) async fn check_server_first(alpha: &Person<'_>) {
+    alpha.start_run("filler", 1_000, "normal").await;
+    alpha.await_workers("filler", CAPACITY).await;
+    alpha.user.write("web.yaml", &describe_server().to_string());
+    alpha.marea("apply -f web.yaml --wait --timeout 2m").await.expect_success();
+    alpha.await_workers("filler", CAPACITY - 1).await;
+
+    let list_running = "get pods --selector app=server --field-selector status.phase=Running -o name";
+    let before = alpha.kubectl(list_running).await;
+    alpha.marea("restart web --wait --timeout 2m").await.expect_success();
+    let after = alpha.kubectl(list_running).await;
+    assert!(after.lines().any(|pod| !before.contains(pod)), "the server has no new pod: {after}");
+}
+
 /// A Job, a Deployment and a pod of `alpha` wait behind its urgent run. The same objects of `beta` displace its run,
 /// which has a low priority.
 pub(super) async fn check_admission(alpha: &Person<'_>, beta: &Person<'_>) {
-    let labels = json!({"app": "server"});
-    let template = json!({"metadata": {"labels": labels}, "spec": describe_pod("exec sleep 1000", "Always")});
-    let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "server"},
-        "spec": {"selector": {"matchLabels": labels}, "template": template}});
+    let deployment = describe_server();
     let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "single"},
         "spec": describe_pod("sleep 2", "Never")});
     let job = describe_job("batch", &json!({}));

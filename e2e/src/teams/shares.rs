@@ -24,7 +24,7 @@ const SHARES: [usize; 2] = [CAPACITY / 4, CAPACITY * 3 / 4];
 
 impl Person<'_> {
     /// Starts a run that wants more workers than the cluster has. Its pieces take 20 s, and have no retry.
-    async fn start_run(&self, name: &str, pieces: u32, priority: &str) {
+    pub(super) async fn start_run(&self, name: &str, pieces: u32, priority: &str) {
         let workers = CAPACITY + 2;
         let options = format!("--range 1..{pieces} --workers {workers} --priority {priority} --retries 0");
         let mut command = self.command(&format!("run {name} {options} --image busybox:1 --detach --shell"));
@@ -40,7 +40,7 @@ impl Person<'_> {
         listed.lines().filter_map(|line| line.strip_suffix("<none>")).map(|name| name.trim().to_owned()).collect()
     }
 
-    async fn await_workers(&self, name: &str, count: usize) {
+    pub(super) async fn await_workers(&self, name: &str, count: usize) {
         let began = Instant::now();
         await_ok(&format!("{name} has {count} workers"), async || {
             let workers = self.list_workers(name).await;

@@ -29,5 +29,6 @@ kind: LocalQueue
 metadata:
   name: marea
   namespace: demo
+  labels: {app.kubernetes.io/part-of: marea}
 spec:
   clusterQueue: marea-demo

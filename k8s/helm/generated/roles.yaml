@@ -7,7 +7,35 @@ rules:
 - apiGroups:
   - ""
   resources:
+  - serviceaccounts
+  - secrets
+  - configmaps
+  - persistentvolumeclaims
+  - services
   - pods
+  verbs:
+  - list
+  - watch
+- apiGroups:
+  - rbac.authorization.k8s.io
+  resources:
+  - roles
+  - rolebindings
+  verbs:
+  - list
+  - watch
+- apiGroups:
+  - networking.k8s.io
+  resources:
+  - networkpolicies
+  - ingresses
+  verbs:
+  - list
+  - watch
+- apiGroups:
+  - policy
+  resources:
+  - poddisruptionbudgets
   verbs:
   - list
   - watch
@@ -23,6 +51,14 @@ rules:
   - batch
   resources:
   - jobs
+  - cronjobs
+  verbs:
+  - list
+  - watch
+- apiGroups:
+  - autoscaling
+  resources:
+  - horizontalpodautoscalers
   verbs:
   - list
   - watch

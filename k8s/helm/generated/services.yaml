@@ -664,6 +664,12 @@ spec:
               key: blobs-options
               name: marea-platform
               optional: true
+        - name: OPTIONAL_MAREA_SECRETS_KEY
+          valueFrom:
+            secretKeyRef:
+              key: secrets-key
+              name: marea-keys
+              optional: true
         - name: MAREA_INTERNAL_TOKEN
           valueFrom:
             secretKeyRef:
@@ -957,6 +963,12 @@ spec:
             secretKeyRef:
               key: blobs-options
               name: marea-platform
+              optional: true
+        - name: OPTIONAL_MAREA_SECRETS_KEY
+          valueFrom:
+            secretKeyRef:
+              key: secrets-key
+              name: marea-keys
               optional: true
         - name: MAREA_INTERNAL_TOKEN
           valueFrom:
@@ -1747,6 +1759,12 @@ spec:
             secretKeyRef:
               key: blobs-options
               name: marea-platform
+              optional: true
+        - name: OPTIONAL_MAREA_SECRETS_KEY
+          valueFrom:
+            secretKeyRef:
+              key: secrets-key
+              name: marea-keys
               optional: true
         - name: MAREA_TASK_RABBITMQ
           valueFrom:

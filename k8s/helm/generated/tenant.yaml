@@ -3,6 +3,7 @@ apiVersion: v1
 kind: Namespace
 metadata:
   labels:
+    app.kubernetes.io/part-of: marea
     marea.dev/tenant-namespace: "true"
     pod-security.kubernetes.io/enforce: baseline
     pod-security.kubernetes.io/enforce-version: latest
@@ -11,6 +12,8 @@ metadata:
 apiVersion: v1
 kind: ResourceQuota
 metadata:
+  labels:
+    app.kubernetes.io/part-of: marea
   name: tenant
   namespace: "@tenant@"
 spec:
@@ -29,12 +32,16 @@ apiVersion: v1
 automountServiceAccountToken: false
 kind: ServiceAccount
 metadata:
+  labels:
+    app.kubernetes.io/part-of: marea
   name: marea-runner
   namespace: "@tenant@"
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
+  labels:
+    app.kubernetes.io/part-of: marea
   name: marea-applier
   namespace: "@tenant@"
 roleRef:
@@ -49,6 +56,8 @@ subjects:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
+  labels:
+    app.kubernetes.io/part-of: marea
   name: marea-autoscaler
   namespace: "@tenant@"
 roleRef:
@@ -66,6 +75,8 @@ metadata:
   annotations:
     checkov.io/skip1: CKV2_K8S_5=RBAC knows no patterns for the names of tasks' Secrets,
       see ../roles/roles.yaml
+  labels:
+    app.kubernetes.io/part-of: marea
   name: marea-autoscaler-secrets
   namespace: "@tenant@"
 roleRef:
@@ -80,6 +91,8 @@ subjects:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
+  labels:
+    app.kubernetes.io/part-of: marea
   name: marea-runner
   namespace: "@tenant@"
 roleRef:
@@ -94,6 +107,8 @@ subjects:
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding
 metadata:
+  labels:
+    app.kubernetes.io/part-of: marea
   name: marea-versions
   namespace: "@tenant@"
 roleRef:
@@ -108,6 +123,8 @@ subjects:
 apiVersion: v1
 kind: LimitRange
 metadata:
+  labels:
+    app.kubernetes.io/part-of: marea
   name: tenant
   namespace: "@tenant@"
 spec:
@@ -122,6 +139,8 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
+  labels:
+    app.kubernetes.io/part-of: marea
   name: tenant-default
   namespace: "@tenant@"
 spec:
@@ -159,6 +178,8 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
+  labels:
+    app.kubernetes.io/part-of: marea
   name: tenant-rabbitmq
   namespace: "@tenant@"
 spec:
@@ -181,6 +202,8 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
+  labels:
+    app.kubernetes.io/part-of: marea
   name: tenant-redis
   namespace: "@tenant@"
 spec:
@@ -203,6 +226,8 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
+  labels:
+    app.kubernetes.io/part-of: marea
   name: tenant-storage
   namespace: "@tenant@"
 spec:

@@ -4,3 +4,5 @@ apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: tenant
 resources: [namespace.yaml, quota.yaml, network.yaml, account.yaml]
+# No task can take over an object with this label.
+labels: [{pairs: {app.kubernetes.io/part-of: marea}}]

@@ -46,22 +46,34 @@ rules:
     resources: [replicasets]
     verbs: [get, list]
 ---
-# Permissions of cluster-applier itself: it watches the health of workloads, reads the Pod Security level of the
-# namespace, which extra kinds need, and impersonates the tenant's account. It cannot impersonate other accounts, or
-# accounts in other namespaces.
+# Permissions of cluster-applier itself: it watches the objects of tasks for their health, edits and deletions, reads
+# the namespace's labels and annotations, and impersonates the tenant's account. It cannot impersonate other accounts.
+# RBAC cannot limit a list of Secrets to their metadata, so bind this role in the namespaces of tenants only.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
   name: marea-applier
 rules:
   - apiGroups: [""]
-    resources: [pods]
+    resources: [serviceaccounts, secrets, configmaps, persistentvolumeclaims, services, pods]
+    verbs: [list, watch]
+  - apiGroups: [rbac.authorization.k8s.io]
+    resources: [roles, rolebindings]
+    verbs: [list, watch]
+  - apiGroups: [networking.k8s.io]
+    resources: [networkpolicies, ingresses]
+    verbs: [list, watch]
+  - apiGroups: [policy]
+    resources: [poddisruptionbudgets]
     verbs: [list, watch]
   - apiGroups: [apps]
     resources: [deployments, statefulsets]
     verbs: [list, watch]
   - apiGroups: [batch]
-    resources: [jobs]
+    resources: [jobs, cronjobs]
+    verbs: [list, watch]
+  - apiGroups: [autoscaling]
+    resources: [horizontalpodautoscalers]
     verbs: [list, watch]
   # A RoleBinding limits this to its own namespace.
   - apiGroups: [""]

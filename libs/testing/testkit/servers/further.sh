@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Installs the servers of `make test-long` and `test-all`: Java and OpenSearch from conda-forge, Keycloak by Maven, and
-# Alertmanager from Debian's package, which is only unpacked, so that no service starts. Everything is cached by
-# version, next to the servers of install.sh. Arguments choose among keycloak, opensearch and alertmanager; the default
-# is all. Exits with 3 if something is missing that the script does not install, and lists it.
+# Installs the servers of `make test-long` and `test-all`: Java, OpenSearch, rclone and MongoDB's tools from conda-forge,
+# Keycloak by Maven, and Alertmanager from Debian's package, which is only unpacked, so that no service starts.
+# Everything is cached by version, next to the servers of install.sh. Arguments choose among keycloak, opensearch,
+# backup-tools and alertmanager; the default is all.
+# Exits with 3 if something is missing that the script does not install, and lists it.
 set -euo pipefail
 [[ ${1:-} != -h && ${1:-} != --help ]] || { sed -n '2,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"; exit 0; }
 
@@ -10,6 +11,8 @@ cache=${MAREA_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/marea}
 java=21
 keycloak=26.7.3
 opensearch=3.5.0
+rclone=1.73.3
+mongo_tools=100.13.0
 dependency_plugin=org.apache.maven.plugins:maven-dependency-plugin:3.8.1
 java_home=$cache/java-$java/lib/jvm
 missing=()
@@ -86,6 +89,12 @@ OPENSEARCH_JAVA_HOME=$PWD/java/lib/jvm exec setpriv --reuid=nobody --regid="$(id
 SCRIPT
 }
 
+install_backup_tools() {
+  local folder=$cache/backup-tools-$rclone-$mongo_tools
+  install_conda "$folder" "rclone=$rclone" "mongo-tools=$mongo_tools"
+  [[ ! -e $folder/whole ]] || ln -sf "$folder"/bin/{rclone,mongodump,mongorestore} "$cache/bin/"
+}
+
 # Prefers the version of Debian trixie, whose source install.sh adds on older releases.
 install_alertmanager() {
   local package=prometheus-alertmanager templates=/usr/share/prometheus/alertmanager version folder
@@ -110,7 +119,7 @@ install_alertmanager() {
 }
 
 servers=("$@")
-[[ $# -gt 0 ]] || servers=(keycloak opensearch alertmanager)
+[[ $# -gt 0 ]] || servers=(keycloak opensearch backup-tools alertmanager)
 mkdir -p "$cache/bin"
 if has flock; then
   exec 9>"$cache/.further-lock"
@@ -120,8 +129,9 @@ for server in "${servers[@]}"; do
   case $server in
     keycloak) install_keycloak ;;
     opensearch) install_opensearch ;;
+    backup-tools) install_backup_tools ;;
     alertmanager) install_alertmanager ;;
-    *) say "unknown server $server; expected keycloak, opensearch or alertmanager"; exit 2 ;;
+    *) say "unknown server $server; expected keycloak, opensearch, backup-tools or alertmanager"; exit 2 ;;
   esac
 done
 if [[ ${#missing[@]} -gt 0 ]]; then

@@ -4,6 +4,9 @@ mod node;
 mod replica_set;
 mod sharded;
 
+use std::{fs, os::unix::fs::PermissionsExt as _};
+
+use mongodb::bson::doc;
 use tokio::sync::OnceCell;
 
 use self::node::{Node, SET_NAME};
@@ -28,6 +31,23 @@ impl Mongo {
         let folder = Folder::new("mongo");
         let node = Node::start_mongod(&mongod, free_port(), folder.path(), SET_NAME, &[]);
         node.form_own_set(SET_NAME).await;
+        Some(Self { port: node.port(), node: Some(node), _folder: Some(folder) })
+    }
+
+    /// Starts a server like [`Mongo::start`] that requires a login. Its only user is `marea` in the database `admin`,
+    /// with all privileges. [`Mongo::url`] lacks the login.
+    ///
+    /// # Panics
+    /// If the server does not start.
+    pub async fn start_with_password(password: &str) -> Option<Self> {
+        let [mongod] = programs::find_programs(["mongod"])?;
+        let folder = Folder::new("mongo");
+        let key = folder.write("key", "KeyOfTheMembers");
+        fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).expect("the file is our own");
+        let option = format!("--keyFile={}", key.display());
+        let node = Node::start_mongod(&mongod, free_port(), folder.path(), SET_NAME, &[&option]);
+        node.form_own_set(SET_NAME).await;
+        node.run_until_done(doc! { "createUser": "marea", "pwd": password, "roles": ["root", "__system"] }).await;
         Some(Self { port: node.port(), node: Some(node), _folder: Some(folder) })
     }
 

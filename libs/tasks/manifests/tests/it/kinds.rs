@@ -11,7 +11,7 @@ fn read_file(path: &str) -> String {
 }
 
 #[test]
-fn the_roles_allow_to_write_every_kind_and_to_watch_those_with_pods() {
+fn the_roles_allow_to_write_and_to_watch_every_kind() {
     let file = SourceFile { name: "roles.yaml".into(), content: read_file("k8s/tenants/roles/roles.yaml") };
     let roles = manifests::parse_objects(&file).objects;
     let has = |list: &Value, item: &str| list.as_array().is_some_and(|items| items.iter().any(|own| own == item));
@@ -26,8 +26,9 @@ fn the_roles_allow_to_write_every_kind_and_to_watch_those_with_pods() {
         for verb in ["get", "list", "create", "patch", "delete"] {
             assert!(allows("marea-runner", verb), "{verb} {}", kind.plural);
         }
-        let is_watched = kind.id.has_rollouts() || kind.id.can_complete();
-        assert!(!is_watched || allows("marea-applier", "watch"), "watch {}", kind.plural);
+        for verb in ["list", "watch"] {
+            assert!(allows("marea-applier", verb), "{verb} {}", kind.plural);
+        }
     }
 }
 

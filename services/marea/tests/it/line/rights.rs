@@ -28,10 +28,11 @@ pub async fn grant(client: &Client, namespace: &str) {
     let subject = json!({"kind": "ServiceAccount", "name": RUNNER, "namespace": namespace});
     bind_role(client, namespace, RUNNER, rules, subject).await;
 
-    let watched = ALLOWED_KINDS.iter().filter(|kind| kind.template.is_some());
-    let mut rules: Vec<Value> = watched
-        .map(|kind| json!({"apiGroups": [kind.group], "resources": [kind.plural], "verbs": ["get", "list", "watch"]}))
+    let mut rules: Vec<Value> = ALLOWED_KINDS
+        .iter()
+        .map(|kind| json!({"apiGroups": [kind.group], "resources": [kind.plural], "verbs": ["list", "watch"]}))
         .collect();
+    rules.push(json!({"apiGroups": [""], "resources": ["namespaces"], "verbs": ["get"]}));
     let impersonate = json!({"apiGroups": [""], "resources": ["serviceaccounts"], "resourceNames": [RUNNER],
         "verbs": ["impersonate"]});
     rules.push(impersonate);

@@ -35,7 +35,7 @@ pub fn open(options: &UpOptions, folder: &Path) -> Result<Database, Failure> {
         return Err(Failure::usage(format!("{} contains other files", folder.display()))
             .hint("choose an empty or a new folder: --data DIR"));
     }
-    let has_lost_database = !options.reset && is_marked(folder) && !folder.join(DATABASE_FILES[0]).exists();
+    let has_lost_database = !options.reset && is_marked(folder) && !has_database(folder);
     let database = Database::open(folder).map_err(database_failure)?;
     // Only a warning, because deleting the files is a way to start afresh.
     if has_lost_database {
@@ -56,6 +56,11 @@ fn is_foreign(folder: &Path) -> io::Result<bool> {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(false),
         Err(error) => Err(error),
     }
+}
+
+/// Returns true if an earlier `up` has left its database in the folder.
+pub fn has_database(folder: &Path) -> bool {
+    folder.join(DATABASE_FILES[0]).exists()
 }
 
 fn is_marked(folder: &Path) -> bool {

@@ -12,6 +12,7 @@ pub mod options;
 mod parts;
 mod permissions;
 mod sandbox_journal;
+mod secrets_key;
 mod services;
 pub mod settings;
 mod share;
@@ -47,13 +48,15 @@ use ::contests::api::SharedAddress;
 /// Runs until a signal arrives.
 pub fn run(options: UpOptions, ui: &mut Ui) -> CommandResult {
     let began = Instant::now();
-    let settings = Settings::merge(&options)?;
+    let mut settings = Settings::merge(&options)?;
     if options.print_config {
         return Ok(ui.print_text(&settings.to_yaml())?);
     }
     refuse_open_access(&options, &settings)?;
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    let is_new_database = options.reset || !data::has_database(&settings.own.data);
     let data = data::open(&options, &settings.own.data)?;
+    secrets_key::set_default(&options, &mut settings, is_new_database)?;
     let done = runtime.block_on(run_services(&options, settings, &data, began, ui));
     // Services that still run after the time limit are aborted.
     runtime.shutdown_background();

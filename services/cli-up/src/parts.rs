@@ -14,7 +14,7 @@ use messaging::{
     Bus,
     embedded::{EmbeddedBus, MoveError, move_messages},
 };
-use records::Records;
+use records::{Records, WrappingKeys};
 use state::{StateStore, embedded::EmbeddedStateStore};
 use tally::Stores;
 
@@ -86,7 +86,8 @@ fn new_secret() -> Secret {
 async fn open_records(platform: &Platform, data: &Database) -> Result<Records, Failure> {
     if platform.blobs.is_empty() {
         let blobs = EmbeddedBlobs::open(data.clone()).await.map_err(Failure::failed)?;
-        return Ok(Records::new(Arc::new(blobs)));
+        let keys = WrappingKeys::parse(platform.secrets_key.expose()).map_err(Failure::usage)?;
+        return Ok(Records::new(Arc::new(blobs)).with_wrapping_keys(keys));
     }
     bootstrap::open_checked_records(platform).await.map_err(connect_failure)
 }

@@ -6,6 +6,7 @@ use blobs::Error;
 use cluster::ON_DELETE_ANNOTATION;
 use domain::{Rendered, Revision, record::RenderedObject};
 use futures::TryStreamExt as _;
+use manifests::annotations::ROLLOUT;
 use serde_json::{Value, json};
 use tasks::History;
 
@@ -36,7 +37,7 @@ fn reduce_revision(revision: Rendered) -> Rendered {
     Rendered { objects: objects.into_iter().map(reduce).collect(), extra_kinds, needs, ..Rendered::default() }
 }
 
-/// Keeps the fields that identify an object, the annotation that keeps it, and the names of its claim templates.
+/// Keeps the fields that identify an object, its policies for deletion and rollout, and its claim templates.
 fn reduce_manifest(manifest: &Value) -> Value {
     let metadata = &manifest["metadata"];
     let mut reduced = json!({
@@ -44,8 +45,10 @@ fn reduce_manifest(manifest: &Value) -> Value {
         "kind": manifest["kind"],
         "metadata": {"namespace": metadata["namespace"], "name": metadata["name"]},
     });
-    if let Some(on_delete) = metadata["annotations"].get(ON_DELETE_ANNOTATION) {
-        reduced["metadata"]["annotations"] = json!({ON_DELETE_ANNOTATION: on_delete});
+    for key in [ON_DELETE_ANNOTATION, ROLLOUT] {
+        if let Some(value) = metadata["annotations"].get(key) {
+            reduced["metadata"]["annotations"][key] = value.clone();
+        }
     }
     if let Some(templates) = manifest["spec"]["volumeClaimTemplates"].as_array() {
         let names = templates.iter().map(|template| json!({"metadata": {"name": template["metadata"]["name"]}}));

@@ -40,6 +40,7 @@ mod lease;
 mod limiter;
 mod log_excerpts;
 mod notes;
+mod owner_lookup;
 mod publish;
 mod revision_applier;
 mod run_pods;

@@ -70,7 +70,7 @@ impl RevisionApplier<'_> {
 
     /// Returns the number of the newest accepted revision, up to this command, that asked for new credentials, or 1.
     /// Credentials in the Secret are used only if they have this generation.
-    async fn read_credentials_generation(&self) -> Result<Revision, StepError> {
+    pub(crate) async fn read_credentials_generation(&self) -> Result<Revision, StepError> {
         self.history.credentials_generation(self.revision).await.map_err(records_unavailable)
     }
 

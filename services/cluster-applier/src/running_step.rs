@@ -6,10 +6,11 @@ mod delete;
 mod end;
 mod revert;
 mod supervise;
+mod trial;
 
 use bootstrap::Context;
-use cluster::{ApplyResult, Observation, Session, StepError, Verdict};
-use domain::{Action, Command, FactBody, Health, ObjectStatus, Problem, Rendered};
+use cluster::{ApplyResult, Observation, Session, StepError, Trial, Verdict, WriteRules};
+use domain::{Action, Command, FactBody, Health, ObjectStatus, Problem, Rendered, trial::TrialStep};
 use jiff::{SignedDuration, Timestamp};
 use messaging::{HandlerError, PublishError};
 use task_services::TaskServers;
@@ -46,6 +47,8 @@ pub(crate) struct RunningStep<'a> {
     pub history: &'a History<'a>,
     /// Earlier revisions whose objects may still exist. None if the step has not read these revisions.
     pub unpruned: Option<Vec<Rendered>>,
+    /// Trial of the revision, once the step has read it.
+    pub trial: Option<Trial>,
     pub session: Session,
     pub servers: &'a TaskServers,
     /// Trace that the facts of the step continue.
@@ -74,7 +77,7 @@ impl RunningStep<'_> {
         let revision = self.step.revision;
         if let Some(outcome) = self.history.outcome(revision).await? {
             // Its facts may not have been published.
-            return self.end(outcome).await;
+            return self.publish_end(outcome).await;
         }
         if self.history.find_superseding(revision).await?.is_some() {
             return self.end_superseded().await;
@@ -82,11 +85,16 @@ impl RunningStep<'_> {
         if self.command.action == Action::Delete {
             return self.delete().await;
         }
-        match self.step.action.clone() {
-            StepAction::Revert { to, problems, .. } => Box::pin(self.revert(to, problems)).await,
-            StepAction::CheckHealth => Box::pin(self.check_health()).await,
-            // Only Apply arrives here: deletions returned above, and the handler runs last checks itself.
-            StepAction::Apply | StepAction::Delete { .. } | StepAction::LastCheck => Box::pin(self.apply()).await,
+        if let StepAction::Revert { to, problems, .. } = self.step.action.clone() {
+            return Box::pin(self.revert(to, problems)).await;
+        }
+        let is_revert = matches!(self.command.action, Action::Revert { .. });
+        self.session = self.session.with_rules(WriteRules::new(&self.command.options, revision, is_revert));
+        self.read_trial().await?;
+        match self.trial.take_if(|trial| trial.step < TrialStep::RemovingCopy) {
+            Some(trial) => Box::pin(self.continue_trial(trial)).await,
+            None if self.step.action == StepAction::CheckHealth => Box::pin(self.check_health()).await,
+            None => Box::pin(self.apply()).await,
         }
     }
 
@@ -120,8 +128,11 @@ impl RunningStep<'_> {
     async fn report_observation(&mut self, observation: &Observation) -> Result<(), HandlerError> {
         self.report_progress(observation.resource_version, observation.health(), &observation.objects).await?;
         let digest = hash_health(observation.health(), &observation.objects);
-        let postponed =
-            self.step.reported.as_ref().filter(|last| last.digest != digest && !observation.crashes.is_empty());
+        let postponed = self
+            .step
+            .reported
+            .as_ref()
+            .filter(|last| last.digest != digest && (!observation.crashes.is_empty() || self.asks_for_trial()));
         self.step.check_at = postponed.map(LastReport::expiry).into_iter().chain(observation.check_at).min();
         Ok(())
     }

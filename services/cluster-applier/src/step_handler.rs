@@ -18,12 +18,13 @@ use tasks::{History, create_outcome, republish_commands};
 use tracing::Instrument as _;
 use uuid::Uuid;
 
-pub(crate) use self::live_revision::NextCheck;
+pub(crate) use self::live_revision::{NextCheck, live_revision_number};
 use self::memory::Memory;
 use crate::{
     clusters::Clusters,
     lease::{Exclusivity, HeldLease},
     notes::{Notes, note_series, read_revert},
+    owner_lookup::create_owner_lookup,
     publish::end_command,
     running_step::{Deadlines, Next, RunningStep},
     task_step::{StepAction, TaskStep},
@@ -173,6 +174,7 @@ impl StepHandler {
                 rendered,
                 history,
                 unpruned: None,
+                trial: None,
                 session,
                 servers,
                 traceparent,
@@ -213,6 +215,7 @@ impl StepHandler {
         let task = Task { key: command.key(), name: command.name.clone() };
         let session = engine
             .session(task, run_as.as_deref(), send_until, RETRY_TIME)
+            .with_owner_lookup(create_owner_lookup(&self.context.records))
             .with_stable_time_of_at_most(command.options.stable_for());
         let is_first = history.existing_records_below(command.revision).all(|(_, existing)| !existing.rendered);
         Ok(Some(if is_first { session.for_first_revision() } else { session }))

@@ -10,7 +10,10 @@ use messaging::topology::CONFIRM_TIMEOUT;
 use tasks::publish_command;
 use tracing::Span;
 
-use crate::EntrypointService;
+use crate::{
+    EntrypointService,
+    request_files::{process_files, redact_files},
+};
 
 /// Caller and trace context of a request. Both are stored with its command.
 #[derive(Clone)]
@@ -55,6 +58,19 @@ impl Origin {
 }
 
 impl EntrypointService {
+    /// Stores a command, with its Secrets encrypted. Returns `false` if another command has its number.
+    pub async fn store_command(&self, command: &Command) -> Result<bool, HttpError> {
+        let records = &self.context.records;
+        let sources = match &command.action {
+            Action::Apply { sources } if records.encrypts_secrets() => {
+                process_files(sources.clone(), redact_files).await
+            }
+            _ => return Ok(records.create_command(command).await?),
+        };
+        let hidden = Command { action: Action::Apply { sources }, ..command.clone() };
+        Ok(records.create_command_with_secrets(command, &hidden).await?)
+    }
+
     /// Publishes a stored command and waits for the broker to confirm it. Only then may the client receive 202.
     pub async fn publish_and_wait(&self, command: &Command) -> Result<Accepted, HttpError> {
         let started = Instant::now();

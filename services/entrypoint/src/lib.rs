@@ -7,11 +7,13 @@
 
 mod accepted;
 mod admin;
+mod approval;
 mod command;
 mod computations;
 mod delete;
 mod error_responses;
 mod idempotency;
+mod images;
 mod names;
 mod next_command;
 mod parameters;
@@ -144,6 +146,8 @@ pub fn routes(context: &Context, config: &Config) -> OpenApiRouter {
     OpenApiRouter::new()
         .routes(routes!(submit::submit_task))
         .routes(routes!(read::read_revision, replace::replace_task, delete::delete_task))
+        .routes(routes!(approval::approve_canary))
+        .routes(routes!(images::replace_images))
         .routes(routes!(computations::run_computation))
         .routes(routes!(computations::rerun_computation))
         .routes(routes!(uploads::announce_upload))

@@ -104,7 +104,7 @@ impl EntrypointService {
             if let Some(values) = &next.secrets {
                 self.replace_secrets(key, values).await?;
             }
-            if self.context.records.create_command(&command).await? {
+            if self.store_command(&command).await? {
                 return self.publish_and_wait(&command).await;
             }
             (history, last) = self.read_history(key).await?;

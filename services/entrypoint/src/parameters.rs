@@ -39,6 +39,9 @@ pub struct SubmitQuery {
     /// Cluster to apply to; the default cluster if missing.
     #[param(value_type = Option<String>, nullable = false, min_length = 1)]
     pub target: Option<String>,
+    /// Take fields that others have edited, and objects that no live task has.
+    #[param(value_type = Option<bool>, nullable = false)]
+    pub take_over: bool,
 }
 
 /// Query parameters of `PUT /yaml/{id}`.
@@ -46,7 +49,7 @@ pub struct SubmitQuery {
 #[serde(default, deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct ReplaceQuery {
-    /// Revert to this revision. The request must not have a body.
+    /// Use the files of this revision. Without new images, this is a revert, and the request must not have a body.
     #[param(value_type = Option<u32>, nullable = false, minimum = 1, maximum = 999_999)]
     pub revision: Option<Revision>,
     /// Only report what would happen, without writing anything.
@@ -74,6 +77,12 @@ pub struct ReplaceQuery {
     /// Give the task new credentials for the servers that Marea provides, and restart the pods that use them.
     #[param(value_type = Option<bool>, nullable = false)]
     pub rotate_credentials: bool,
+    /// Replace the pods of the task's Deployments and StatefulSets.
+    #[param(value_type = Option<bool>, nullable = false)]
+    pub restart: bool,
+    /// Take fields that others have edited, and objects that no live task has.
+    #[param(value_type = Option<bool>, nullable = false)]
+    pub take_over: bool,
 }
 
 /// Query parameters of `GET /yaml/{id}`.
@@ -93,7 +102,11 @@ impl SubmitQuery {
     /// Returns the options of the revision.
     pub fn revision_options(&self, targets: &[String]) -> Result<Options, HttpError> {
         let base = parse_options(self.on_failure, self.ready_deadline.as_deref(), self.target.as_deref(), targets)?;
-        Ok(Options { stable_for_seconds: self.stable_for.as_deref().map(parse_stable_for).transpose()?, ..base })
+        Ok(Options {
+            stable_for_seconds: self.stable_for.as_deref().map(parse_stable_for).transpose()?,
+            take_over: self.take_over,
+            ..base
+        })
     }
 }
 
@@ -101,9 +114,9 @@ impl ReplaceQuery {
     /// Returns the options of the revision.
     pub fn revision_options(&self, targets: &[String]) -> Result<Options, HttpError> {
         let base = parse_options(self.on_failure, self.ready_deadline.as_deref(), self.target.as_deref(), targets)?;
-        let Self { prune_volumes, confirm_prune, rotate_credentials, .. } = *self;
+        let Self { prune_volumes, confirm_prune, rotate_credentials, restart, take_over, .. } = *self;
         let stable_for_seconds = self.stable_for.as_deref().map(parse_stable_for).transpose()?;
-        Ok(Options { stable_for_seconds, prune_volumes, confirm_prune, rotate_credentials, ..base })
+        Ok(Options { stable_for_seconds, prune_volumes, confirm_prune, rotate_credentials, restart, take_over, ..base })
     }
 }
 

@@ -22,7 +22,7 @@ use serde::Serialize;
 use tasks::{FindError, History};
 use utoipa::ToSchema;
 
-use crate::{EntrypointService, error_responses::AmbiguousId, parameters::ReadQuery};
+use crate::{EntrypointService, error_responses::AmbiguousId, parameters::ReadQuery, request_files::redact_files};
 
 /// A revision in one form. Values of Secrets are redacted.
 #[derive(Debug, Serialize, ToSchema)]
@@ -128,14 +128,13 @@ async fn read_content(history: &History<'_>, command: &Command, form: Form) -> R
     let revision = command.revision;
     match form {
         Form::Source => {
-            let redact = |file: SourceFile| SourceFile { content: manifests::redact_source(&file), ..file };
             let (source, _) = history.follow_reverts(command.clone()).await?;
-            Ok(Content::Source { files: take_files(source)?.into_iter().map(redact).collect() })
+            Ok(Content::Source { files: redact_files(take_files(source)?) })
         }
         Form::Rendered => {
             let rendered = history.rendered(revision).await?.ok_or_else(|| not_available(revision, "rendered"))?;
-            let redact = |o: RenderedObject| RenderedObject { manifest: manifests::redact(&o.manifest), ..o };
-            Ok(Content::Rendered { objects: rendered.objects.into_iter().map(redact).collect(), added: rendered.added })
+            let rendered = manifests::redact_rendered(rendered);
+            Ok(Content::Rendered { objects: rendered.objects, added: rendered.added })
         }
         Form::Report => {
             let report = history.report(revision).await?.ok_or_else(|| not_available(revision, "validated"))?;

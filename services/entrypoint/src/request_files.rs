@@ -62,18 +62,28 @@ async fn check_files(files: Vec<SourceFile>) -> Result<Vec<SourceFile>, HttpErro
         let detail = "the body contains no text; send at least one manifest";
         return Err(HttpError::bad_request("empty", detail).with_problems(vec![Problem::error("empty", detail)]));
     }
-    let bytes: usize = files.iter().map(|f| f.content.len()).sum();
-    let check = move || (manifests::check_syntax(&files), files);
-    let (problems, files) = if bytes <= MAX_INLINE_BYTES {
-        check()
-    } else {
-        tokio::task::spawn_blocking(check).await.unwrap_or_else(|e| std::panic::resume_unwind(e.into_panic()))
-    };
+    let (problems, files) = process_files(files, |files| (manifests::check_syntax(&files), files)).await;
     if problems.iter().any(Problem::is_error) {
         let first = problems.iter().find(|p| p.is_error()).map(ToString::to_string).unwrap_or_default();
         return Err(HttpError::unprocessable("invalid-manifests", first).with_problems(problems));
     }
     Ok(files)
+}
+
+/// Runs work that parses files, on a blocking thread if they are large.
+pub async fn process_files<T: Send + 'static>(
+    files: Vec<SourceFile>,
+    work: impl FnOnce(Vec<SourceFile>) -> T + Send + 'static,
+) -> T {
+    if files.iter().map(|file| file.content.len()).sum::<usize>() <= MAX_INLINE_BYTES {
+        return work(files);
+    }
+    tokio::task::spawn_blocking(|| work(files)).await.unwrap_or_else(|e| std::panic::resume_unwind(e.into_panic()))
+}
+
+/// Hides the values of Secrets.
+pub fn redact_files(files: Vec<SourceFile>) -> Vec<SourceFile> {
+    files.into_iter().map(|file| SourceFile { content: manifests::redact_source(&file), ..file }).collect()
 }
 
 async fn read_parts(request: Request) -> Result<Vec<SourceFile>, HttpError> {

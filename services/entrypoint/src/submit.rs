@@ -117,7 +117,7 @@ impl EntrypointService {
         if let Some(values) = &task.secrets {
             self.replace_secrets(&command.key(), values).await?;
         }
-        if self.context.records.create_command(&command).await? {
+        if self.store_command(&command).await? {
             if tenant.max_tasks > 0 {
                 self.known_tasks.add_stored(&command.key());
             }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use bootstrap::Context;
 use domain::TaskKey;
 use jiff::Timestamp;
+use records::RewrapReport;
 use state::ServiceLease;
 use tasks::{read_facts, republish_lost};
 use tokio_util::sync::CancellationToken;
@@ -15,6 +16,7 @@ const LEASE_DURATION: Duration = Duration::from_hours(1);
 
 /// Sweeps every `interval` until `shutdown`. Disabled if `interval` is zero.
 pub async fn sweep_regularly(context: &Context, interval: Duration, shutdown: CancellationToken) {
+    shutdown.run_until_cancelled(rewrap_task_keys(context)).await;
     if interval.is_zero() {
         return;
     }
@@ -51,7 +53,24 @@ async fn sweep_once(context: &Context, shutdown: &CancellationToken) {
     let _ = context.states.release_lease(&lease).await;
 }
 
+/// Completes a rotation of the setting `secrets_key`.
+async fn rewrap_task_keys(context: &Context) {
+    if !context.records.encrypts_secrets() {
+        return;
+    }
+    match context.records.rewrap_task_keys().await {
+        Ok(RewrapReport { rewrapped, unreadable: 0 }) => {
+            tracing::info!(rewrapped, unreadable = 0, "keys of tasks checked")
+        }
+        Ok(RewrapReport { rewrapped, unreadable }) => {
+            tracing::warn!(rewrapped, unreadable, "keys of tasks checked; `secrets_key` lacks an earlier entry")
+        }
+        Err(error) => tracing::warn!(%error, "could not check the keys of tasks; the next sweep tries again"),
+    }
+}
+
 async fn sweep_records(context: &Context) {
+    rewrap_task_keys(context).await;
     match context.records.sweep(Timestamp::now()).await {
         Ok(report) => {
             for key in &report.tasks {

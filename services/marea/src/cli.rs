@@ -10,8 +10,9 @@ use cli_base::options::GlobalOptions;
 use cli_contests::options::{BallotOptions, CastOptions, ContestCommand};
 #[cfg(feature = "full")]
 use cli_platform::options::{
-    ApplyOptions, AuditLogOptions, CheckOptions, DeadLetterCommand, DiffOptions, GetOptions, RevertOptions,
-    RotateOptions, ScalingCommand, TenantCommand, TokenCommand, VersionsOptions,
+    ApplyOptions, ApproveOptions, AuditLogOptions, CheckOptions, DeadLetterCommand, DiffOptions, GetOptions,
+    PromoteOptions, RestartOptions, RevertOptions, RotateOptions, ScalingCommand, TenantCommand, TokenCommand,
+    VersionsOptions,
 };
 use cli_runs::options::{
     ComputationOptions, DeleteOptions, ListOptions, LoginOptions, LogsOptions, QueueOptions, ResultOptions,
@@ -78,6 +79,15 @@ pub enum Command {
     /// Return a task to an earlier revision.
     #[cfg(feature = "full")]
     Revert(RevertOptions),
+    /// Replace the pods of a task's Deployments and StatefulSets.
+    #[cfg(feature = "full")]
+    Restart(RestartOptions),
+    /// Let the canary of a task replace the old pods.
+    #[cfg(feature = "full")]
+    Approve(ApproveOptions),
+    /// Give a task the images that another task runs, if that one is healthy now.
+    #[cfg(feature = "full")]
+    Promote(PromoteOptions),
     /// Print the logs of a task's pods, or of the pieces of a run.
     Logs(LogsOptions),
     /// Show the tasks whose pods run or wait on the cluster, and what they wait for.

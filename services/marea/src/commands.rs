@@ -5,7 +5,7 @@ use cli_base::{CommandResult, connect::create_client, options::GlobalOptions, ui
 use cli_contests::{cast, contest, vote};
 #[cfg(feature = "full")]
 use cli_platform::{
-    apply, audit_log, check, dead_letter, diff, doctor, get, revert, rotate, scaling, tenant, token, versions,
+    apply, audit_log, check, dead_letter, diff, doctor, get, release, revert, rotate, scaling, tenant, token, versions,
 };
 use cli_runs::{delete, list, login, logs, queue, result, run, runs, status, stop, usage};
 #[cfg(feature = "full")]
@@ -35,6 +35,12 @@ pub async fn run(command: Command, global: &GlobalOptions, ui: &mut Ui) -> Comma
         Command::Delete(options) => delete::run(&create_client(global)?, &options, ui).await,
         #[cfg(feature = "full")]
         Command::Revert(options) => revert::run(&create_client(global)?, options, ui).await,
+        #[cfg(feature = "full")]
+        Command::Restart(options) => release::restart_task(&create_client(global)?, options, ui).await,
+        #[cfg(feature = "full")]
+        Command::Approve(options) => release::approve_canary(&create_client(global)?, &options, ui).await,
+        #[cfg(feature = "full")]
+        Command::Promote(options) => release::promote_images(&create_client(global)?, options, ui).await,
         Command::Logs(options) => logs::run(&options, global, ui).await,
         Command::Queue(options) => queue::run(&create_client(global)?, &options, ui).await,
         Command::Usage(options) => usage::run(&create_client(global)?, &options, ui).await,

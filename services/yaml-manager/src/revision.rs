@@ -129,7 +129,8 @@ impl SubmissionHandler {
             // has now been rejected, and the rejection counts.
             return Ok(result);
         };
-        if records.put_rendered(key, revision, rendered).await? && is_first {
+        let hidden = manifests::redact_rendered(rendered.clone());
+        if records.put_rendered_with_secrets(key, revision, rendered, &hidden).await? && is_first {
             return Ok(result);
         }
         let existing = self.read_validation(key, revision).await?;
@@ -148,6 +149,12 @@ impl SubmissionHandler {
         let missing = rendered.as_ref().map(|rendered| platform.check_needs(rendered)).unwrap_or_default();
         let is_accepted = missing.is_empty();
         problems.extend(missing);
+        let has_secret = rendered.iter().flat_map(|all| &all.objects).any(|object| object.manifest["kind"] == "Secret");
+        if has_secret && !self.context.records.encrypts_secrets() {
+            let message =
+                "the values of Secrets are stored in plain text; ask an administrator to set MAREA_SECRETS_KEY";
+            problems.push(Problem::warning("secrets_not_encrypted", message));
+        }
         Ok(Rendering { problems, rendered: rendered.filter(|_| is_accepted) })
     }
 

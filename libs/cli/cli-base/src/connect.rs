@@ -9,7 +9,7 @@ use crate::{failure::Failure, options::GlobalOptions, report, session_file::Sess
 /// Time for which a request is repeated after a 503 or a lost connection; a rolling update of the server takes less.
 pub const RETRY_TIME: Duration = Duration::from_secs(20);
 /// Variables that commands read, without the prefix `MAREA_`.
-const VARIABLES: [&str; 4] = ["SERVER", "TOKEN", "VOTES_CONTEST", "SCORES_CONTEST"];
+const VARIABLES: [&str; 5] = ["SERVER", "TOKEN", "FROM_TOKEN", "VOTES_CONTEST", "SCORES_CONTEST"];
 
 /// Warns about variables whose names are probably misspelled. Others may be settings of the services.
 fn warn_about_variables() {
@@ -25,12 +25,17 @@ fn warn_about_variables() {
 /// login`. Also warns about variables that are probably misspelled.
 pub fn create_client(global: &GlobalOptions) -> Result<Client, Failure> {
     warn_about_variables();
+    create_client_for(&global.server, "MAREA_TOKEN")
+}
+
+/// Creates the client of a server, with the token in this variable, or else that of `marea login`.
+pub fn create_client_for(server: &str, token_variable: &str) -> Result<Client, Failure> {
     // A token has ASCII characters only: other bytes are replaced, and the client refuses the token.
-    let token = env::var_os("MAREA_TOKEN").map(|token| token.to_string_lossy().into_owned());
+    let token = env::var_os(token_variable).map(|token| token.to_string_lossy().into_owned());
     if let Some(token) = token.filter(|token| !token.is_empty()) {
-        return Ok(Client::new(&global.server, Some(token))?);
+        return Ok(Client::new(server, Some(token))?);
     }
-    let client = Client::new(&global.server, None)?;
+    let client = Client::new(server, None)?;
     let Some(file) = SessionFile::find(&client.server()) else { return Ok(client) };
     let token = file.read_token().unwrap_or_else(|error| {
         report!("warning: the login in {} is not used: {error}", file.path().display());

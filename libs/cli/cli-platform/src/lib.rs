@@ -9,6 +9,7 @@ pub mod doctor;
 pub mod get;
 pub mod options;
 mod prune_guard;
+pub mod release;
 pub mod revert;
 mod revision_diff;
 pub mod rotate;

@@ -8,6 +8,9 @@ mod versions;
 pub use admin::{
     AuditLogOptions, DeadLetterCommand, ScopeName, TenantCommand, TenantOptions, TokenCommand, WITHDRAW_ALL,
 };
-pub use manifests::{ApplyOptions, CheckOptions, DiffOptions, GetOptions, PolicyName, RevertOptions, RotateOptions};
+pub use manifests::{
+    ApplyOptions, ApproveOptions, CheckOptions, DiffOptions, GetOptions, PolicyName, PromoteOptions, RestartOptions,
+    RevertOptions, RotateOptions,
+};
 pub use scaling::{CheckRulesOptions, ExplainOptions, PauseOptions, ReplayOptions, ScalingCommand};
 pub use versions::{RecordOptions, VersionsCommand, VersionsOptions};

@@ -7,7 +7,7 @@ use cli_base::{
 };
 use cli_runs::{find, wait};
 use client::Client;
-use domain::{Revision, State, TaskStatus, fact::CommandKind, record::RenderedObject};
+use domain::{Revision, State, TaskStatus, fact::CommandKind, record::RenderedObject, status::REVERTED};
 use manifests::annotations::NEEDS;
 
 use crate::options::RotateOptions;
@@ -47,6 +47,13 @@ fn find_applied_revision(status: &TaskStatus) -> Result<Revision, Failure> {
         Some(newest) if newest.state == State::Pending => {
             Err(Failure::failed(format!("revision {} of the task {name} is not applied yet", newest.revision))
                 .hint(format_args!("follow it with `{{marea}} status {name} --watch`, and try again")))
+        }
+        // Applying the revision again would skip its trial.
+        Some(_) if status.find_trial_step().is_some() => {
+            Err(Failure::failed(format!("the task {name} is trying a new revision; try again when that has ended")))
+        }
+        Some(newest) if newest.problems.iter().any(|problem| problem.code == REVERTED) => {
+            Ok(status.live_revision.unwrap_or(newest.revision))
         }
         Some(newest) => Ok(newest.revision),
         None => Err(Failure::failed(format!("no revision of the task {name} was accepted"))

@@ -6,6 +6,7 @@ use cli_base::{
     CommandResult,
     failure::Failure,
     options::OutputFormat,
+    report,
     ui::{Tone, Ui},
 };
 use client::{Accepted, Client};
@@ -85,6 +86,10 @@ async fn request_deletion(
     let state = ui.paint(Tone::from(accepted.state), accepted.state.as_str());
     let message = format!("task {name} ({}) revision {} {state}", accepted.id, accepted.revision);
     ui.print_result(&accepted, name, message)?;
+    let mut objects = status.objects.iter().map(|known| &known.object).chain(&status.kept);
+    if objects.any(|object| ["PersistentVolumeClaim", "StatefulSet"].contains(&object.kind.as_str())) {
+        report!("note: `{} status {name}` will name the volume claims that were deleted or kept", ui.program);
+    }
     Ok(None)
 }
 

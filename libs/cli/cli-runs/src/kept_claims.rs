@@ -1,20 +1,21 @@
-//! Explains why a deleted task leaves volume claims in the cluster.
+//! Explains what became of the volume claims of a deleted task.
 
 use cli_base::{
     CommandResult,
     options::OutputFormat,
-    ui::{Tone, Ui},
+    ui::{Tone, Ui, escape_controls},
 };
-use domain::ObjectRef;
+use domain::{ObjectRef, Problem, status::CLAIM_DELETED};
 
-/// Prints why a deleted task leaves volume claims, and how to delete them, if the output is for people.
-pub fn print_explanation(kept: &[ObjectRef], ui: &mut Ui) -> CommandResult {
-    match explain_claims(kept) {
-        Some(text) if matches!(ui.format, OutputFormat::Table | OutputFormat::Wide) => {
-            Ok(ui.print_line(ui.paint(Tone::Dim, text))?)
-        }
-        _ => Ok(()),
+/// Prints which volume claims were deleted with a task, and how to delete the others, if the output is for people.
+pub fn print_explanation(kept: &[ObjectRef], warnings: &[Problem], ui: &mut Ui) -> CommandResult {
+    if !matches!(ui.format, OutputFormat::Table | OutputFormat::Wide) {
+        return Ok(());
     }
+    for deleted in warnings.iter().filter(|warning| warning.code == CLAIM_DELETED) {
+        ui.print_line(escape_controls(&format!("{} {}", deleted.object, deleted.message)))?;
+    }
+    Ok(explain_claims(kept).map_or(Ok(()), |text| ui.print_line(ui.paint(Tone::Dim, text)))?)
 }
 
 fn explain_claims(kept: &[ObjectRef]) -> Option<String> {
@@ -26,7 +27,7 @@ fn explain_claims(kept: &[ObjectRef]) -> Option<String> {
     let commands: Vec<String> = claims.chunk_by(|a, b| a.namespace == b.namespace).filter_map(delete).collect();
     (!commands.is_empty()).then(|| {
         format!(
-            "volume claims are kept, because they may hold data; delete them with: {}\n\
+            "these volume claims are kept, because they may hold data; delete them with: {}\n\
              (on the simulated cluster they are empty, and can stay)",
             commands.join("; ")
         )

@@ -210,7 +210,9 @@ impl Progress {
         let now = (object.health, detail.clone());
         let before = self.objects.insert(object.object.clone(), now.clone());
         // A kind that is healthy at once is reported only if it was not, for example while it waited for others.
-        let passive = object.health == Health::Healthy && !schema::kinds::Kind::named(&object.object.kind).is_active();
+        let passive = object.health == Health::Healthy
+            && object.reason.is_empty()
+            && !schema::kinds::Kind::named(&object.object.kind).is_active();
         // Expected progress is not reported, but a reason is, for example that an image cannot be pulled.
         let on_its_way = object.health == Health::Progressing && matches!(object.reason.as_str(), "" | "Running");
         if before.as_ref() == Some(&now) || on_its_way || (before.is_none() && passive) {

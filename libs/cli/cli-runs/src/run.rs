@@ -31,7 +31,13 @@ const EXAMPLE: &str = "for example: {marea} run sizes --each photos -- wc -c {}"
 
 /// Runs the command `run`.
 pub async fn run(mut options: ComputationOptions, global: &GlobalOptions, ui: &mut Ui) -> CommandResult {
-    warn_about_options([("--stable-for", options.revision_options.stable_for.take().is_some())], "on a computation");
+    warn_about_options(
+        [
+            ("--stable-for", options.revision_options.stable_for.take().is_some()),
+            ("--take-over", std::mem::take(&mut options.revision_options.take_over)),
+        ],
+        "on a computation",
+    );
     secrets::warn_about_open_secrets(&options);
     if options.work.is_some() || options.work_image.is_some() {
         return match &options.export {

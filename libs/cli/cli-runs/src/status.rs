@@ -151,11 +151,12 @@ fn print_task(status: &TaskStatus, run: Option<&RunStatus>, ui: &mut Ui) -> Comm
         let kept = status.kept.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         ui.print_line(format_args!("\nkept: {kept}"))?;
     }
-    if status.state == State::RolledBack {
-        kept_claims::print_explanation(&status.kept, ui)?;
-    }
-    if let Some(revision) = status.revisions.first() {
-        print_problems(revision, &status.name, wide, ui)?;
+    match status.revisions.first() {
+        Some(deletion) if status.state == State::RolledBack => {
+            kept_claims::print_explanation(&status.kept, &deletion.problems, ui)?
+        }
+        Some(revision) => print_problems(revision, &status.name, wide, ui)?,
+        None => {}
     }
     for excerpt in &status.logs {
         ui.print_line(format_args!("\n{}", problems::format_excerpt(excerpt, ui)))?;
@@ -174,6 +175,9 @@ fn print_head(status: &TaskStatus, ui: &mut Ui) -> CommandResult {
     ui.print_line(format_args!("task      {} ({})", status.name, status.id))?;
     let reverted = status.describe_automatic_revert().map(|text| format!("; {text}")).unwrap_or_default();
     ui.print_line(format_args!("state     {state} for {age}{reverted}"))?;
+    if let Some(step) = status.find_trial_step() {
+        ui.print_line(format_args!("trial     {}", step.describe()))?;
+    }
     ui.print_line(format_args!("health    {health}"))?;
     ui.print_line(format_args!("revision  {}{live}", status.desired_revision))?;
     if let Some(actor) =

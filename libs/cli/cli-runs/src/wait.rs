@@ -13,7 +13,8 @@ use cli_base::{
 use client::{Accepted, Client};
 use domain::{
     Problem, Revision, State, TaskStatus,
-    status::{REVERTED, RevisionStatus},
+    status::{CLAIM_DELETED, REVERTED, RevisionStatus},
+    trial::TrialStep,
 };
 use tokio::time::Instant;
 
@@ -179,8 +180,9 @@ fn print_end(status: &TaskStatus, end: &RevisionStatus, expected_warning: &str, 
     if !ui.print_json_or_yaml(status)? && ui.format == OutputFormat::Name {
         ui.print_line(&status.name)?;
     }
-    let is_news =
-        |problem: &&Problem| problem.is_error() || ![expected_warning, REVERTED].contains(&problem.code.as_str());
+    let is_news = |problem: &&Problem| {
+        problem.is_error() || ![expected_warning, REVERTED, CLAIM_DELETED].contains(&problem.code.as_str())
+    };
     let news: Vec<Problem> = end.problems.iter().filter(is_news).cloned().collect();
     let name = &status.name;
     for line in problems::summarize(&news, name, ui) {
@@ -192,7 +194,7 @@ fn print_end(status: &TaskStatus, end: &RevisionStatus, expected_warning: &str, 
     }
     match (end.state, end.superseded_by) {
         (State::Done, _) => Ok(()),
-        (State::RolledBack, _) => kept_claims::print_explanation(&status.kept, ui),
+        (State::RolledBack, _) => kept_claims::print_explanation(&status.kept, &end.problems, ui),
         (_, Some(other)) => Err(Failure::failed(format!("revision {other} replaced this one before it had ended"))
             .hint(format_args!("follow it with `{{marea}} status {name} --watch`"))),
         (state, None) => {
@@ -217,6 +219,9 @@ fn timeout_failure(status: &TaskStatus, timeout: Duration) -> Failure {
     let failure = Failure::new(Exit::TimedOut, message)
         .hint(format_args!("follow it with `{{marea}} status {} --watch`", status.name));
     match status.state {
+        State::ApplyingInCluster if status.find_trial_step() == Some(TrialStep::Canary) => {
+            failure.note("its canary is serving; `marea approve` lets it go on, and `marea revert` removes it")
+        }
         State::ApplyingInCluster => failure.note(
             "a revision that stays unhealthy fails at its --ready-deadline, by default after 10m; \
              --on-failure acts only then",

@@ -13,7 +13,7 @@ use tokio_rustls::client::TlsStream;
 
 pub use self::{
     certificates::{CertificateFiles, Certificates},
-    seal::SealingKey,
+    seal::{SealingKey, generate_secret},
 };
 
 /// Installs ring as the TLS provider of the process. Must be called before an HTTPS client is created; further calls do

@@ -1,4 +1,4 @@
-//! Encrypts stored secrets with keys that are derived from a setting, so that no key is stored.
+//! Encrypts stored secrets with keys that are derived from a random text, such as a setting.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use ring::{
@@ -9,6 +9,11 @@ use ring::{
 
 /// Key for the secrets of one record.
 pub struct SealingKey(LessSafeKey);
+
+/// Returns a text with 256 random bits, from which keys can be derived.
+pub fn generate_secret() -> String {
+    STANDARD.encode::<[u8; 32]>(generate(&SystemRandom::new()).expect("the system has random numbers").expose())
+}
 
 impl SealingKey {
     /// Derives the key for a purpose, such as the name of the record.

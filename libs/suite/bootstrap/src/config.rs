@@ -52,10 +52,10 @@ macro_rules! settings {
 #[error("{0}")]
 pub struct ConfigError(pub String);
 
-/// Variables beginning with `MAREA_` that are ignored, unless a service has a setting of that name: `SERVER`, `TOKEN`
-/// and `DATA` of the command line, `PROGRAM` of the package for Python, `CACHE` of the tests, and `CONFIG`, the path of
-/// the file.
-const OTHER_VARIABLES: [&str; 6] = ["SERVER", "TOKEN", "PROGRAM", "CACHE", "CONFIG", "DATA"];
+/// Variables beginning with `MAREA_` that are ignored, unless a service has a setting of that name: `SERVER`, `TOKEN`,
+/// `FROM_TOKEN` and `DATA` of the command line, `PROGRAM` of the package for Python, `CACHE` of the tests, and
+/// `CONFIG`, the path of the file.
+const OTHER_VARIABLES: [&str; 7] = ["SERVER", "TOKEN", "FROM_TOKEN", "PROGRAM", "CACHE", "CONFIG", "DATA"];
 /// Marks a variable that a version without its setting ignores.
 const OPTIONAL_PREFIX: &str = "OPTIONAL_";
 

@@ -8,7 +8,7 @@ use messaging::{
     Bus,
     rabbitmq::{self, RabbitMqBus},
 };
-use records::Records;
+use records::{Records, WrappingKeys};
 use state::{
     StateStore,
     redis::{self, RedisStateStore},
@@ -55,7 +55,8 @@ pub fn open_records(platform: &Platform) -> Result<Records, ConnectError> {
     let settings = platform.blobs_options.iter().map(|(k, v)| (k.clone(), v.expose().to_owned())).collect();
     let options = Options { settings, ..Options::default() };
     let opened = ObjectBlobs::open(&platform.blobs, &options).map_err(|e| ConnectError::Setting(e.to_string()))?;
-    Ok(Records::new(Arc::new(opened)))
+    let keys = WrappingKeys::parse(platform.secrets_key.expose()).map_err(ConnectError::Setting)?;
+    Ok(Records::new(Arc::new(opened)).with_wrapping_keys(keys))
 }
 
 /// Connects to the records.

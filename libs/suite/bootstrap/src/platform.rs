@@ -38,6 +38,9 @@ crate::settings! {
         /// Options of the blob storage, named as in the Rust crate `object_store`, for example
         /// `aws_endpoint=http://127.0.0.1:7070`.
         blobs_options: BTreeMap<String, Secret> = BTreeMap::new(),
+        /// Random text of at least 32 characters that protects the stored values of Secrets; if empty, they are stored
+        /// in plain text. For a rotation, several separated by commas: the first encrypts, and all decrypt.
+        secrets_key: Secret = Secret::default(),
         /// URL under which pods reach the RabbitMQ for tasks, for example `amqp://rabbitmq.tasks:5672`. If empty, tasks
         /// cannot ask for it.
         task_rabbitmq: String = String::new(),

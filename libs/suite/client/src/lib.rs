@@ -10,6 +10,7 @@ mod computations;
 mod contest;
 mod error;
 mod lines;
+mod rollouts;
 mod runs;
 #[cfg(feature = "platform")]
 mod scaling_rules;

@@ -41,6 +41,8 @@ pub struct RevisionOptions {
     pub prune_volumes: bool,
     /// True if prune may delete more than half of the objects.
     pub confirm_prune: bool,
+    /// True if the revision takes edited fields, and objects that no live task has. Not for computations.
+    pub take_over: bool,
 }
 
 /// Filter of a list of tasks; the default selects all.
@@ -67,7 +69,7 @@ pub struct LogSelection<'a> {
 
 impl RevisionOptions {
     /// Returns the query parameters that new tasks and new revisions share.
-    pub(crate) fn shared_query(&self) -> [(&'static str, Option<&str>); 4] {
+    pub(crate) fn shared_query(&self) -> [(&'static str, Option<&str>); 5] {
         let on_failure = self.on_failure.map(|f| match f {
             OnFailure::Keep => "keep",
             OnFailure::Revert => "revert",
@@ -78,6 +80,7 @@ impl RevisionOptions {
             ("ready_deadline", deadline),
             ("stable_for", self.stable_for.as_deref()),
             ("target", target),
+            ("take_over", self.take_over.then_some("true")),
         ]
     }
 
@@ -168,7 +171,7 @@ impl Client {
         self.request_json(Method::PUT, self.revert_url(task, to, options, &[("dry_run", "true")])?, |r| r).await
     }
 
-    fn revert_url(
+    pub(crate) fn revert_url(
         &self,
         task: &str,
         to: Revision,

@@ -2,6 +2,7 @@
 
 mod extra_objects;
 mod send;
+mod take_over;
 mod write_object;
 mod write_order;
 
@@ -20,14 +21,16 @@ use crate::{
     StepError,
     autoscalers::find_autoscalers,
     desired::{DesiredObject, ObjectPair, desired_objects},
+    endpoints::mark_empty_services,
     fair_share,
-    foreign_objects::refuse_foreign,
+    foreign_objects::OwnerCheck,
     job_ttl::{JobEndFinder, JobIntents, PendingJobs, record_unused_intents},
     jobs,
     observation::{Observation, Pods, observe},
     parent::Parents,
     pod_reader::PodReader,
     records::{AppliedVersion, ApplyRecords, TaskNamespace, job_record_key},
+    settings::number_changes,
     step_error::object_error,
     task_api::TaskApi,
 };
@@ -57,6 +60,7 @@ pub(crate) struct Applier {
     pub pods: PodReader,
     pub extra_objects: ExtraObjectCheck,
     pub tiers: TierWriter,
+    pub owners: OwnerCheck,
     pub makes_namespaces: bool,
     pub queue: Option<Arc<str>>,
 }
@@ -66,6 +70,7 @@ impl Applier {
     pub(crate) async fn apply(&self, rendered: &Rendered) -> Result<ApplyResult, StepError> {
         let mut pairs = self.read_allowed_objects(rendered).await?;
         find_autoscalers(&self.cluster, &mut pairs, &[]).await?;
+        number_changes(&mut pairs, &self.cluster.task.manager());
         let pending_jobs = self.intents.find_pending_jobs(&pairs).await?;
         let mut task_namespaces =
             self.prepare_namespaces(&pairs, self.makes_namespaces || rendered.make_namespaces, pending_jobs).await?;
@@ -83,7 +88,8 @@ impl Applier {
             true => Box::pin(self.pods.read_pods(&pairs, &task_namespaces)).await?,
             false => Pods::default(),
         };
-        let observation = observe(&pairs, &task_namespaces, &pods, &self.cluster.task.manager());
+        let mut observation = observe(&pairs, &task_namespaces, &pods, &self.cluster.task.manager());
+        mark_empty_services(&self.cluster, &pairs, &mut observation).await?;
         Ok(ApplyResult { observation, warnings, wrote_waiting_objects })
     }
 
@@ -95,12 +101,13 @@ impl Applier {
 
     /// Reads the live objects. Fails if the task may not write one of them.
     async fn read_allowed_objects(&self, rendered: &Rendered) -> Result<Vec<ObjectPair>, StepError> {
-        let pairs = self.cluster.read_live_objects(desired_objects(rendered)).await?;
-        let queue_problems = fair_share::find_queue_problems(self.queue.as_deref(), &pairs);
-        if !queue_problems.is_empty() {
-            return Err(StepError::Failed(queue_problems));
+        let mut pairs = self.cluster.read_live_objects(desired_objects(rendered)).await?;
+        let mut problems = fair_share::find_queue_problems(self.queue.as_deref(), &pairs);
+        problems.extend(find_hidden_values(&pairs));
+        if !problems.is_empty() {
+            return Err(StepError::Failed(problems));
         }
-        refuse_foreign(&self.cluster, &pairs).await?;
+        self.owners.check_owners(&mut pairs).await?;
         self.refuse_running_jobs(&pairs).await?;
         self.extra_objects.check_extra_objects(&pairs, rendered.pod_security).await?;
         Ok(pairs)
@@ -186,6 +193,14 @@ impl Applier {
         }
         Ok(())
     }
+}
+
+/// Returns a problem for each object whose secret values could not be decrypted.
+pub(crate) fn find_hidden_values(pairs: &[ObjectPair]) -> impl Iterator<Item = Problem> {
+    let text =
+        "its values cannot be decrypted: apply the files again, or ask an administrator to restore `secrets_key`";
+    let hidden = pairs.iter().filter(|(desired, _)| desired.lacks_secrets());
+    hidden.map(move |(desired, _)| desired.locate_problem(Problem::error("secrets_unavailable", text)))
 }
 
 /// Drops records of objects that the revision does not have. Otherwise names that change with each revision would fill

@@ -11,6 +11,8 @@ use crate::{
     StepError,
     api::Accept,
     desired::{DesiredObject, ObjectPair, desired_objects, kinds_by_namespace},
+    edits::mark_edits,
+    endpoints::mark_empty_services,
     job_ttl::{JobEndFinder, JobEnds},
     observation::{Observation, Pods, observe},
     parent,
@@ -33,6 +35,7 @@ pub(crate) struct Checker {
     pub cluster: TaskApi,
     pub pods: PodReader,
     pub job_end_finder: JobEndFinder,
+    pub finds_edits: bool,
 }
 
 impl Checker {
@@ -56,6 +59,10 @@ impl Checker {
         let mut observation = observe(&pairs, &task_namespaces, &pods, &self.cluster.task.manager());
         observation.resource_version = observation.resource_version.max(version);
         observation.jobs_version = jobs_version;
+        mark_empty_services(&self.cluster, &pairs, &mut observation).await?;
+        if self.finds_edits {
+            mark_edits(&pairs, &mut observation.objects, &self.cluster.task.manager());
+        }
         Ok(observation)
     }
 

@@ -83,7 +83,7 @@ fn first_difference(live: &Value, new: &Value) -> Option<Difference> {
 
 /// Returns the first field of `new` that differs from the live object. Fields that only the live object has were filled
 /// in by the API server.
-fn first_changed_field(path: &str, live: &Value, new: &Value) -> Option<String> {
+pub(crate) fn first_changed_field(path: &str, live: &Value, new: &Value) -> Option<String> {
     match (live, new) {
         (Value::Object(live), Value::Object(new)) => new.iter().find_map(|(key, value)| {
             first_changed_field(&format!("{path}.{key}"), live.get(key).unwrap_or(&Value::Null), value)

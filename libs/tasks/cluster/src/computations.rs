@@ -2,12 +2,12 @@
 
 use domain::{Rendered, object::QUEUED};
 use manifests::annotations::{COMPUTATION, SCALING_RULES};
-use schema::kinds::{self, Kind};
+use schema::kinds::Kind;
 use serde_json::{Value, json};
 
 use crate::{
     StepError,
-    api::{Accept, Call, WriteMode, object_path},
+    api::Accept,
     desired::{DesiredObject, ObjectPair, desired_objects},
     health::{self, Assessment, MISSING, OUT_OF_MEMORY, Phase, TEMPLATE_LABEL, UNSCHEDULABLE},
     task_api::TaskApi,
@@ -102,7 +102,7 @@ async fn delete_workers(
         let Some(live) = listed.iter().find(|live| view::object_ref(live) == desired.object) else { continue };
         if let Some(keeper) = keeper {
             for pod in pods.iter().filter(|pod| health::belongs_to(pod, live)) {
-                patch_live(cluster, pod, &hand_over(keeper)).await?;
+                cluster.patch_live(pod, "stop", &hand_over(keeper)).await?;
             }
         }
         cluster.delete_live(desired.kind, live).await?;
@@ -113,20 +113,9 @@ async fn delete_workers(
 async fn stop_job(cluster: &TaskApi, job: &Value, pods: &[Value]) -> Result<(), StepError> {
     let is_running = |pod: &&Value| view::text(pod, "/status/phase") == "Running" && health::belongs_to(pod, job);
     let stop = json!({"spec": {"activeDeadlineSeconds": 1}});
-    let Some(pod) = pods.iter().find(is_running) else { return patch_live(cluster, job, &stop).await };
-    patch_live(cluster, job, &json!({"spec": {"backoffLimit": view::int(job, "/status/failed")}})).await?;
-    patch_live(cluster, pod, &stop).await
-}
-
-async fn patch_live(cluster: &TaskApi, live: &Value, patch: &Value) -> Result<(), StepError> {
-    let object = view::object_ref(live);
-    let kind = kinds::find_allowed_kind(&object.api_version, &object.kind).expect("it was listed by its kind");
-    let (path, manager) =
-        (object_path(kind, &object.namespace, &object.name), format!("{}-stop", cluster.task.manager()));
-    match cluster.api.send(&Call::merge_patch(&path, &manager, WriteMode::Persist, patch).returning_metadata()).await {
-        Err(error) if !error.is_not_found() => Err(error.into()),
-        _ => Ok(()),
-    }
+    let Some(pod) = pods.iter().find(is_running) else { return cluster.patch_live(job, "stop", &stop).await };
+    cluster.patch_live(job, "stop", &json!({"spec": {"backoffLimit": view::int(job, "/status/failed")}})).await?;
+    cluster.patch_live(pod, "stop", &stop).await
 }
 
 /// Returns the patch that stops a worker's pod, takes it from its ReplicaSet, and makes a Job its owner.

@@ -9,9 +9,9 @@ use serde_json::{Value, json};
 
 use crate::{
     StepError,
-    api::{Accept, Call, Error, WriteMode, collection_path},
+    api::{Accept, Call, Error, WriteMode},
+    claims::list_kept_template_claims,
     desired::{DesiredObject, KindsByNamespace, desired_objects, is_kept, kinds_by_namespace},
-    ownership::{Owner, find_owner},
     parent,
     step_error::object_error,
     task_api::TaskApi,
@@ -59,7 +59,7 @@ pub(crate) async fn delete_task(cluster: &TaskApi, inventory: &[Rendered]) -> Re
         return Ok(report_remaining(cluster, &listed.remaining).await);
     }
     let mut kept: Vec<_> = listed.kept.iter().map(view::object_ref).collect();
-    kept.extend(list_template_claims(cluster, &all).await?);
+    kept.extend(list_kept_template_claims(cluster, &all).await?);
     kept.sort();
     kept.dedup();
     release_kept_objects(cluster, &kinds, &listed.kept).await?;
@@ -143,51 +143,11 @@ async fn report_remaining(cluster: &TaskApi, remaining: &[Value]) -> Deletion {
     Deletion::Pending { problems, objects }
 }
 
-/// Returns the claims that StatefulSets created from templates. Kubernetes keeps these claims, and so does Marea.
-/// They are found by name. If the StatefulSet belongs to somebody else now, so do its claims.
-async fn list_template_claims(cluster: &TaskApi, all: &[DesiredObject]) -> Result<Vec<ObjectRef>, StepError> {
-    let claim = Kind::PersistentVolumeClaim.definition();
-    let mut kept = vec![];
-    for desired in all.iter().filter(|desired| has_claim_templates(&desired.manifest)) {
-        let live = cluster.read_live_object(desired).await.map_err(|error| object_error(desired, error))?;
-        if matches!(find_owner(live.as_ref(), &cluster.task), Owner::OtherTask(_) | Owner::Foreign) {
-            continue;
-        }
-        let set = &desired.manifest;
-        let namespace = view::text(set, "/metadata/namespace");
-        let response =
-            cluster.api.send(&Call::get(&collection_path(claim, namespace), &[], Accept::MetadataList)).await?;
-        let made =
-            view::list(&response.body, "/items").iter().filter(|c| is_claim_of(view::text(c, "/metadata/name"), set));
-        kept.extend(made.map(|c| ObjectRef {
-            namespace: namespace.to_owned(),
-            api_version: claim.api_version(),
-            kind: claim.kind.to_owned(),
-            name: view::text(c, "/metadata/name").to_owned(),
-        }));
-    }
-    Ok(kept)
-}
-
 /// Returns the kind with which an object was listed.
 fn find_listed_kind(kinds: &KindsByNamespace, object: &Value) -> Option<&'static AllowedKind> {
     let (api_version, kind) = (view::text(object, "/apiVersion"), view::text(object, "/kind"));
     let mut listed = kinds.values().flatten().copied();
     listed.find(|listed| listed.kind == kind && listed.api_version() == api_version)
-}
-
-fn has_claim_templates(manifest: &Value) -> bool {
-    manifest["kind"] == "StatefulSet" && !view::list(manifest, "/spec/volumeClaimTemplates").is_empty()
-}
-
-/// Returns true if a claim is named `<template>-<set>-<ordinal>`.
-fn is_claim_of(name: &str, set: &Value) -> bool {
-    let set_name = view::text(set, "/metadata/name");
-    view::list(set, "/spec/volumeClaimTemplates").iter().any(|template| {
-        let prefix = format!("{}-{set_name}-", view::text(template, "/metadata/name"));
-        name.strip_prefix(&prefix)
-            .is_some_and(|ordinal| !ordinal.is_empty() && ordinal.bytes().all(|b| b.is_ascii_digit()))
-    })
 }
 
 /// Sorts the listed objects. Skips objects with a controller, which deletes them itself. Some controllers copy the task

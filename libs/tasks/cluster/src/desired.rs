@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain::{ExtraKind, ObjectRef, Problem, Rendered, record::RenderedObject};
-use manifests::{annotations::parse_dependencies, find_keep_annotation};
+use manifests::{REDACTED, annotations::parse_dependencies, find_keep_annotation, rollouts::is_check};
 use schema::kinds::{self, AllowedKind, Kind};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
@@ -22,6 +22,10 @@ pub(crate) struct DesiredObject {
     pub object: ObjectRef,
     pub manifest: Value,
     pub autoscaler: Autoscaler,
+    /// Number of the last change of this setting, or of this workload's settings; see [`crate::settings`].
+    pub settings_change: u64,
+    /// Uid of a live object that is not the task's, but that it may take over.
+    pub takeable_uid: Option<String>,
     file: String,
     line: u32,
 }
@@ -44,8 +48,15 @@ pub(crate) enum Autoscaler {
 /// Identifies an object within its namespace: `<plural>/<name>`. The plural of an extra kind includes the group.
 pub(crate) type ObjectKey = String;
 
-/// Returns the objects of a revision, which has only allowed kinds after rendering.
+/// Returns the objects of a revision without its checks, which run only as [`crate::trial`] prepares them.
 pub(crate) fn desired_objects(rendered: &Rendered) -> Vec<DesiredObject> {
+    let mut all = desired_objects_and_checks(rendered);
+    all.retain(|desired| !is_check(&desired.manifest));
+    all
+}
+
+/// Returns all objects of a revision, which has only allowed kinds after rendering.
+pub(crate) fn desired_objects_and_checks(rendered: &Rendered) -> Vec<DesiredObject> {
     let scaled = list_scaled_workloads(rendered);
     let of_known_kind = |object| Some(DesiredObject::new(find_kind(object, &rendered.extra_kinds)?, object));
     let mut all: Vec<_> = rendered.objects.iter().filter_map(of_known_kind).collect();
@@ -98,7 +109,16 @@ impl DesiredObject {
             Kind::NetworkPolicy => complete_policy_types(&mut manifest),
             _ => {}
         }
-        Self { kind, object, manifest, autoscaler: Autoscaler::None, file: rendered.file.clone(), line: rendered.line }
+        Self {
+            kind,
+            object,
+            manifest,
+            autoscaler: Autoscaler::None,
+            settings_change: 0,
+            takeable_uid: None,
+            file: rendered.file.clone(),
+            line: rendered.line,
+        }
     }
 
     /// Converts an object from the API server.
@@ -139,10 +159,17 @@ impl DesiredObject {
         self.kind.id.is_scalable()
     }
 
-    /// Returns true if decisions need the full live object, not only metadata: for the end of a Job or the live
-    /// `replicas`.
+    /// Returns true if decisions need the full live object, not only metadata: for the end of a Job, the live
+    /// `replicas`, changed settings, or the size of a claim.
     pub(crate) fn needs_full_object(&self) -> bool {
-        self.is_job() || self.is_scalable()
+        self.is_job()
+            || self.is_scalable()
+            || matches!(self.kind.id, Kind::ConfigMap | Kind::Secret | Kind::PersistentVolumeClaim)
+    }
+
+    /// Returns true if the manifest has placeholders instead of secret values, because its record was not decrypted.
+    pub(crate) fn lacks_secrets(&self) -> bool {
+        (self.is_secret() || self.kind.is_extra) && view::contains_text(&self.manifest, REDACTED)
     }
 
     /// Returns the kinds and names of the objects that must be healthy or complete before this one is applied.
@@ -153,6 +180,11 @@ impl DesiredObject {
     /// Returns a hash of the spec that does not depend on the order of fields. For kinds without a spec, the hash
     /// covers everything except the metadata and the values of a Secret.
     pub(crate) fn spec_hash(&self) -> String {
+        // During a trial, a Job reads copies of its settings, but is still the same Job.
+        let pinned = view::annotation(&self.manifest, SPEC_HASH_ANNOTATION);
+        if !pinned.is_empty() {
+            return pinned.to_owned();
+        }
         let mut text = String::new();
         match &self.manifest["spec"] {
             Value::Null => write_canonical_json(&self.content_without_secrets(), &mut text),

@@ -1,14 +1,12 @@
 //! Compares two versions of an object field by field. Pure.
 
 use domain::{ObjectRef, api::FieldChange};
+use manifests::REDACTED;
 use serde_json::{Map, Value};
 
 /// Metadata that the API server maintains.
 const SERVER_FIELDS: [&str; 7] =
     ["creationTimestamp", "generation", "managedFields", "resourceVersion", "selfLink", "uid", "ownerReferences"];
-
-/// Replaces values of Secrets.
-pub(crate) const REDACTED: &str = "[redacted]";
 
 /// Returns the changes between two versions of an object. Values of Secrets are redacted.
 pub(crate) fn diff(object: &ObjectRef, from: Option<&Value>, to: Option<&Value>) -> Vec<FieldChange> {
@@ -32,7 +30,8 @@ fn without_server_fields(object: &Value) -> Value {
 }
 
 fn redact(change: &mut FieldChange) {
-    if change.field.starts_with("data") || change.field.starts_with("stringData") {
+    // kubectl and other tools copy the values, or a hash of them, into annotations.
+    if ["data", "stringData", "metadata.annotations"].iter().any(|start| change.field.starts_with(start)) {
         let hide = |value: &mut Option<Value>| *value = value.as_ref().map(|_| REDACTED.into());
         hide(&mut change.from);
         hide(&mut change.to);

@@ -6,7 +6,7 @@ use jiff::SignedDuration;
 use kube::Client;
 
 use crate::{
-    StableTime,
+    StableTime, WriteRules,
     api::{Accept, Api, Call, Limits, SendDeadline},
     job_ttl::finished_jobs::FinishedJobs,
     pod_times::PodTimes,
@@ -87,6 +87,9 @@ impl Engine {
             stable_time: self.stable_time,
             engine_stable_time: self.stable_time,
             crashes: vec![],
+            rules: WriteRules::default(),
+            owner_lookup: None,
+            finds_edits: false,
             queue: self.queue.clone(),
         }
     }

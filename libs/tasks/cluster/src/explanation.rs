@@ -133,6 +133,9 @@ fn summarize(objects: &[ObjectStatus], verdict: &Verdict) -> String {
     let waiting = objects.iter().filter(|object| object.reason == WAITING).count();
     let running = objects.iter().filter(|object| object.health != Health::Healthy).count() - waiting;
     match verdict {
+        Verdict::Healthy if running > 0 => {
+            format!("{running} of {total} {} degraded", choose_form(running, "is", "are"))
+        }
         Verdict::Healthy if objects.len() == 1 => "the object is healthy".to_owned(),
         Verdict::Healthy => format!("all {total} are healthy"),
         Verdict::Pending(unready) if unready.is_empty() => {

@@ -15,6 +15,7 @@ use schema::kinds::Kind;
 use serde_json::Value;
 
 use crate::{
+    computations::is_worker,
     desired::{DesiredObject, ObjectPair},
     health::{Assessment, Phase, UNSCHEDULABLE},
     reservation::read_reserved,
@@ -25,8 +26,10 @@ use crate::{
 const KUEUE_PREFIX: &str = "kueue.x-k8s.io/";
 /// Label with the name of a WorkloadPriorityClass.
 const PRIORITY_LABEL: &str = "kueue.x-k8s.io/priority-class";
-/// Beginning of the names of Marea's classes. The normal priority has none.
+/// Beginning of the names of Marea's classes. The normal priority has none, except for workers.
 const CLASS_PREFIX: &str = "marea-";
+/// End of the classes for the workers of computations, which come after the other pods of their priority.
+const WORKERS_SUFFIX: &str = "-workers";
 /// Longest grace period of a pod, which keeps its room for that long after Kueue has preempted it.
 const MAX_GRACE_SECONDS: i64 = 120;
 
@@ -52,14 +55,17 @@ pub(crate) fn add_labels(queue: &str, desired: &DesiredObject, live: Option<&Val
     let labels = &mut queued["metadata"]["labels"];
     labels[QUEUE_LABEL] = queue.into();
     let priority = Priority::parse(view::annotation(&desired.manifest, PRIORITY)).unwrap_or_default();
-    if priority != Priority::Normal {
+    if is_worker(desired) {
+        labels[PRIORITY_LABEL] = format!("{CLASS_PREFIX}{}{WORKERS_SUFFIX}", priority.as_str()).into();
+    } else if priority != Priority::Normal {
         labels[PRIORITY_LABEL] = format!("{CLASS_PREFIX}{}", priority.as_str()).into();
     }
 }
 
 /// Returns the priority of a pod or a Job.
 pub(crate) fn read_priority(live: &Value) -> Priority {
-    view::label(live, PRIORITY_LABEL).strip_prefix(CLASS_PREFIX).and_then(Priority::parse).unwrap_or_default()
+    let class = view::label(live, PRIORITY_LABEL).trim_end_matches(WORKERS_SUFFIX);
+    class.strip_prefix(CLASS_PREFIX).and_then(Priority::parse).unwrap_or_default()
 }
 
 /// Returns true for the Job of a run's coordinator, which must not hold the share that its workers need. It reserves

@@ -45,6 +45,18 @@ pub(crate) fn extract(fields: &Value, live: &Value) -> Value {
     }
 }
 
+/// Returns a manifest that applies these fields of a live object with their current values.
+pub(crate) fn extract_manifest(fields: &Value, live: &Value) -> Value {
+    let mut manifest = extract(fields, live);
+    for field in ["apiVersion", "kind"] {
+        manifest[field] = live[field].clone();
+    }
+    for field in ["name", "namespace", "uid"] {
+        manifest["metadata"][field] = live["metadata"][field].clone();
+    }
+    manifest
+}
+
 fn extract_item(members: &Map<String, Value>, item: &Value) -> Option<Value> {
     members.iter().find_map(|(member, below)| {
         if let Some(value) = member.strip_prefix("v:") {

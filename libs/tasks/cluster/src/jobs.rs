@@ -1,6 +1,6 @@
 //! Decides whether a `kind: Job` is applied, kept, replaced or refused. Pure.
 
-use domain::{Problem, record::FinishedJob};
+use domain::{Problem, record::FinishedJob, trial::STEP_ANNOTATION};
 use serde_json::Value;
 
 use crate::{
@@ -36,6 +36,12 @@ pub(crate) fn decide(desired: &DesiredObject, live: Option<&Value>, record: Opti
     let uid = || view::text(live, "/metadata/uid").to_owned();
     let replace = || JobAction::Replace { uid: uid() };
     match (desired.has_spec_of(live), view::job_result(live)) {
+        // One of both reads the copies of a trial, and a template cannot change.
+        (true, _)
+            if view::annotation(live, STEP_ANNOTATION) != view::annotation(&desired.manifest, STEP_ANNOTATION) =>
+        {
+            JobAction::Keep
+        }
         // The Job does not run again: its spec is the same, so only its metadata changes.
         (true, Some(_)) if desired.is_kept() != is_kept(live) => JobAction::Apply,
         (true, Some(_)) => JobAction::Keep,

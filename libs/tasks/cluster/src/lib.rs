@@ -9,6 +9,7 @@ mod apply;
 mod autoscalers;
 mod check;
 mod claim_templates;
+mod claims;
 mod computations;
 mod connect;
 mod credential_secrets;
@@ -17,6 +18,8 @@ mod deletion;
 mod dependencies;
 mod desired;
 mod diff;
+mod edits;
+mod endpoints;
 mod engine;
 mod exclusive_fields;
 mod explanation;
@@ -49,22 +52,27 @@ mod reservation;
 mod scaled_workloads;
 mod secrets;
 mod session;
+mod settings;
 mod step_error;
 mod stuck_pods;
 mod task;
 mod task_api;
 #[cfg(test)]
 mod tests;
+mod trial;
 mod view;
 mod watch;
+mod write_rules;
 
 pub use api::{Error as ApiError, Limits, Refusal, RefusalCause, SendDeadline};
 pub use apply::ApplyResult;
 pub use connect::{Connection, Error as ConnectError, Source, connect};
 pub use credentials::Credentials;
 pub use deletion::Deletion;
+pub use edits::EDITED;
 pub use engine::Engine;
 pub use explanation::HealthyObjects;
+pub use foreign_objects::OwnerLookup;
 pub use health::{MISSING, STARTING, StableTime, WAITING};
 pub use job_ttl::JOB_OUTCOME_UNKNOWN;
 pub use logs::LogOptions;
@@ -79,3 +87,5 @@ pub use task::{
     DEPENDS_ON_ANNOTATION, NAME_ANNOTATION, ON_DELETE_ANNOTATION, REPLACE_ANNOTATION, SPEC_HASH_ANNOTATION, TASK_LABEL,
     TENANT_LABEL, Task, WAIT_ANNOTATION,
 };
+pub use trial::{CheckRun, RemainingCopies, Trial, find_trial_namespaces};
+pub use write_rules::WriteRules;

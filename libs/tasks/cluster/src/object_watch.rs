@@ -50,6 +50,7 @@ pub struct ObjectWatch {
     path: String,
     label_selector: Option<&'static str>,
     limits: WatchLimits,
+    accept: Accept,
     /// Version up to which the caller knows all changes. `None` if all objects have to be listed.
     version: Option<String>,
     /// Open stream, and the time at which it began.
@@ -59,7 +60,20 @@ pub struct ObjectWatch {
 impl ObjectWatch {
     /// Creates a watch of the collection at `path`. Sends no request yet.
     pub fn new(client: Client, path: &str, label_selector: Option<&'static str>, limits: WatchLimits) -> Self {
-        Self { client, path: path.to_owned(), label_selector, limits, version: None, stream: None }
+        Self {
+            client,
+            path: path.to_owned(),
+            label_selector,
+            limits,
+            accept: Accept::Object,
+            version: None,
+            stream: None,
+        }
+    }
+
+    /// Asks for another part of each object than the whole.
+    pub(crate) fn accepting(self, accept: Accept) -> Self {
+        Self { accept, ..self }
     }
 
     /// Continues with the changes after a list with this `resourceVersion`.
@@ -107,7 +121,7 @@ impl ObjectWatch {
         if let Some(selector) = self.label_selector {
             query.insert(0, ("labelSelector", selector));
         }
-        let request = Call::get(&self.path, &query, Accept::Object).to_request();
+        let request = Call::get(&self.path, &query, self.accept).to_request();
         let opened = open_stream(&self.client, request, self.limits.response_timeout).await;
         if let Some(refusal) = opened.as_ref().err().and_then(Error::refusal) {
             self.forget_if_expired(refusal.code.into());

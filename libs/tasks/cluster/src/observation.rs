@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use domain::{Health, ObjectRef, ObjectStatus, Problem, record::FinishedJob, record::job_key};
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
+use schema::kinds::Kind;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -17,11 +18,14 @@ use crate::{
     jobs,
     records::{JobRecord, TaskNamespace, find_job_record},
     refused_pods::RefusedPods,
+    settings::find_outdated,
     view,
 };
 
 /// Maximum number of crashes in an observation, which travel in the message of the next step.
 const MAX_CRASHES: usize = 20;
+/// Time in which the nodes learn of a ready pod, plus the second by which Kubernetes rounds its times.
+const ROUTING_TIME: SignedDuration = SignedDuration::from_secs(3);
 /// Reason shown for an object whose pods the cluster refuses.
 const REFUSED: &str = "FailedCreate";
 
@@ -98,6 +102,12 @@ impl Observation {
         self.objects.iter().map(|o| o.health).max().unwrap_or(Health::Healthy)
     }
 
+    /// Returns the time from which the Services lead to the pods of healthy workloads on all nodes.
+    pub fn find_reachable_time(&self) -> Timestamp {
+        let workloads = self.objects.iter().filter(|status| Kind::named(&status.object.kind).has_rollouts());
+        workloads.filter_map(|status| status.since).max().unwrap_or_default() + ROUTING_TIME
+    }
+
     /// Returns true if an object of this kind is not healthy yet.
     pub fn waits_for(&self, kind: &str) -> bool {
         self.objects.iter().any(|o| o.object.kind == kind && o.health != Health::Healthy)
@@ -166,7 +176,8 @@ pub(crate) fn observe(
     manager: &str,
 ) -> Observation {
     let mut assessments: Vec<_> = pairs.iter().map(|pair| assess_with_pods(pair, task_namespaces, pods)).collect();
-    let due = hold_back(pairs, task_namespaces, &mut assessments);
+    let mut due = hold_back(pairs, task_namespaces, &mut assessments);
+    due.extend(find_outdated(pairs, &mut assessments));
     allow_queueing(pairs, &mut assessments);
     allow_waiting(pairs, &mut assessments);
     let (mut objects, mut overwritten, mut findings) = (vec![], vec![], Findings::default());

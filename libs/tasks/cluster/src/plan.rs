@@ -12,25 +12,28 @@ use serde_json::Value;
 
 use crate::{
     StepError,
-    api::{Accept, Error, WriteMode},
-    apply::{ExtraObjectCheck, JOB_RUNNING, ObjectWriter, send_object},
+    api::{Accept, Conflicts, Error, WriteMode},
+    apply::{ExtraObjectCheck, JOB_RUNNING, ObjectWriter, Outgoing, find_hidden_values, send_object},
     autoscalers::find_autoscalers,
     desired::{DesiredObject, ObjectPair, desired_objects},
     diff::diff,
-    foreign_objects::refuse_foreign,
+    foreign_objects::OwnerCheck,
     jobs,
     ownership::{Owner, find_owner},
     parent::Parents,
     problems,
     prune::{dropped_objects, find_prune_problem, reason_to_keep},
     records::JobRecord,
-    replicas, secrets,
+    replicas, secrets, settings,
     step_error::object_error,
     task_api::TaskApi,
 };
 
 /// Maximum number of comparisons per object, for objects whose status changes all the time.
 const MAX_COMPARISONS: usize = 4;
+
+/// Code of the warning that changed settings replace the pods of a workload.
+pub(crate) const PODS_RESTART: &str = "pods_restart";
 
 /// Change of an object, if there is one, and problems.
 type PlannedObject = (Option<Change>, Vec<Problem>);
@@ -59,11 +62,23 @@ fn plan_job(
     })
 }
 
+/// Gives settings and workloads the numbers that they have after the whole revision is applied.
+fn number_all_changes(pairs: &mut [ObjectPair], manager: &str) {
+    settings::number_changes(pairs, manager);
+    for index in 0..pairs.len() {
+        let numbered = pairs.iter().map(|(setting, _)| (setting, setting.settings_change));
+        let last = settings::find_last_change(&pairs[index].0, numbered);
+        let (desired, _) = &mut pairs[index];
+        desired.settings_change = desired.settings_change.max(last);
+    }
+}
+
 /// Previews what applying a revision would change.
 pub(crate) struct Planner {
     pub cluster: TaskApi,
     pub parents: Parents,
     pub writer: ObjectWriter,
+    pub owners: OwnerCheck,
     pub extra_objects: ExtraObjectCheck,
     pub makes_namespaces: bool,
     pub queue: Option<Arc<str>>,
@@ -85,7 +100,9 @@ impl Planner {
         let pruned: Vec<_> =
             dropped.iter().filter(|desired| !desired.is_kept()).map(|desired| desired.object.clone()).collect();
         find_autoscalers(&self.cluster, &mut pairs, &pruned).await?;
-        match refuse_foreign(&self.cluster, &pairs).await {
+        number_all_changes(&mut pairs, &self.cluster.task.manager());
+        plan.problems.extend(find_hidden_values(&pairs));
+        match self.owners.check_owners(&mut pairs).await {
             Err(StepError::Failed(problems) | StepError::Later(problems)) => plan.problems.extend(problems),
             other => other?,
         }
@@ -126,21 +143,36 @@ impl Planner {
         jobs: &BTreeMap<ObjectRef, JobRecord>,
         make_namespaces: bool,
     ) -> Result<PlannedObject, StepError> {
+        let is_own = matches!(find_owner(live.as_ref(), &self.cluster.task), Owner::Absent | Owner::ThisTask { .. });
+        if desired.lacks_secrets() || !(is_own || desired.takeable_uid.is_some()) {
+            // Already reported. The task may not see the values of such an object.
+            return Ok((None, vec![]));
+        }
         if let Some(planned) = plan_job(desired, live.as_ref(), jobs) {
             return Ok(planned);
         }
-        if !matches!(find_owner(live.as_ref(), &self.cluster.task), Owner::Absent | Owner::ThisTask { .. }) {
-            // Already reported.
-            return Ok((None, vec![]));
+        let conflicts = if is_own && !self.owners.take_over { Conflicts::Refuse } else { Conflicts::Force };
+        let mut compared = self.compare_by_dry_run(desired, live.clone(), conflicts).await;
+        let mut found = vec![];
+        if let Err(error) = &compared
+            && error.refusal().is_some_and(crate::Refusal::is_conflict)
+        {
+            found = problems::from_error(desired, live.as_ref(), error);
+            compared = self.compare_by_dry_run(desired, live.clone(), Conflicts::Force).await;
         }
-        match self.compare_by_dry_run(desired, live.clone()).await {
-            Ok(fields) => {
-                let kind = match (live.is_some(), fields.is_empty()) {
+        match compared {
+            Ok(mut fields) => {
+                let has_new_settings =
+                    fields.extract_if(.., |change| settings::is_number_field(&change.field)).count() > 0;
+                let restarts = has_new_settings && live.is_some() && desired.kind.id.has_rollouts();
+                let text = "will restart with new pods, because a ConfigMap or Secret that they read changes";
+                found.extend(restarts.then(|| desired.locate_problem(Problem::warning(PODS_RESTART, text))));
+                let kind = match (live.is_some(), fields.is_empty() && !restarts) {
                     (false, _) => ChangeKind::Create,
                     (true, false) => ChangeKind::Update,
                     (true, true) => ChangeKind::Unchanged,
                 };
-                Ok(plan_change(desired, kind, fields))
+                Ok((Some(Change { object: desired.object.clone(), change: kind, fields }), found))
             }
             Err(Error::Refused(refusal)) if make_namespaces && refusal.lacks_namespace() => {
                 let fields = diff(&desired.object, None, Some(&desired.manifest));
@@ -159,10 +191,11 @@ impl Planner {
         &self,
         desired: &DesiredObject,
         live: Option<Value>,
+        conflicts: Conflicts,
     ) -> Result<Vec<FieldChange>, Error> {
         let (mut live, mut attempts_left) = (live, MAX_COMPARISONS);
         loop {
-            let planned = self.dry_run(desired, live.as_ref()).await?;
+            let planned = self.dry_run(desired, live.as_ref(), conflicts).await?;
             let fields = diff(&desired.object, live.as_ref(), Some(&planned));
             attempts_left -= 1;
             if live.is_none() || fields.is_empty() || attempts_left == 0 {
@@ -177,10 +210,15 @@ impl Planner {
         }
     }
 
-    async fn dry_run(&self, desired: &DesiredObject, live: Option<&Value>) -> Result<Value, Error> {
+    async fn dry_run(
+        &self,
+        desired: &DesiredObject,
+        live: Option<&Value>,
+        conflicts: Conflicts,
+    ) -> Result<Value, Error> {
         let owner = live.and_then(|l| l["metadata"]["ownerReferences"].get(0)).cloned();
         let replicas = replicas::decide(desired, live, &self.cluster.task.manager());
-        let out = self.writer.prepare_outgoing(desired, live, &replicas, owner.as_ref());
+        let out = Outgoing { conflicts, ..self.writer.prepare_outgoing(desired, live, &replicas, owner.as_ref()) };
         let mut planned = send_object(&self.cluster, desired, out, WriteMode::DryRun).await?.body;
         if desired.is_secret() {
             for key in secrets::unowned_keys(&planned) {

@@ -11,6 +11,7 @@ use crate::{
     desired::DesiredObject,
 };
 
+pub(crate) const TAKE_OVER_OPTION: &str = "`--take-over` (over HTTP `?take_over=true`)";
 const SECRET_REFUSED: &str =
     "refused by the API server; its message is withheld because it may contain a value of the Secret";
 
@@ -38,7 +39,7 @@ pub(crate) fn from_error(desired: &DesiredObject, live: Option<&Value>, error: &
 
 fn describe_conflict(manager: &str, field: &str) -> Problem {
     let text =
-        format!("the field is managed by `{manager}`: remove it from the manifest, or make `{manager}` release it");
+        format!("the field is managed by `{manager}`: take it with {TAKE_OVER_OPTION}, or remove it from the manifest");
     Problem::error("conflict", text).at(field.trim_start_matches('.'))
 }
 

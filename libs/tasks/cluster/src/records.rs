@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::{
     desired::{DesiredObject, ObjectKey},
-    task::SPEC_HASH_ANNOTATION,
+    task::{CHECKED_ANNOTATION, SPEC_HASH_ANNOTATION},
     view,
 };
 
@@ -174,6 +174,10 @@ impl ApplyRecords {
         {
             // Keeps the record unchanged, because a new version alone is not worth a write.
             job.version = known.version;
+        }
+        // The spec of a check names its revision and step, so no earlier one comes back.
+        if !view::annotation(live, CHECKED_ANNOTATION).is_empty() {
+            self.jobs.retain(|earlier, _| !earlier.starts_with(&job_record_key(name, "")));
         }
         self.put_job(key, job);
     }

@@ -144,6 +144,13 @@ impl Replicas {
     }
 }
 
+/// Returns true if a person has set the number, and no autoscaler of the task will change it.
+pub(crate) fn is_scaled_by_hand(desired: &DesiredObject, live: &Value) -> bool {
+    desired.autoscaler == Autoscaler::None
+        && view::annotation(live, SCALED_BY).is_empty()
+        && replicas_managers(live).all(|manager| !is_controller(manager))
+}
+
 fn is_controller(manager: &str) -> bool {
     AUTOSCALER_MANAGERS.iter().any(|controller| manager.starts_with(controller))
 }

@@ -1,7 +1,12 @@
 //! A session works on one task, with one identity and one deadline. It holds the settings, and hands each step to the
 //! part of the engine that performs it.
 
-use std::{collections::BTreeMap, sync::Arc};
+mod parts;
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
 
 use bytes::Bytes;
 use domain::{
@@ -13,20 +18,9 @@ use jiff::SignedDuration;
 use serde_json::Value;
 
 use crate::{
-    ApplyResult, Crash, Credentials, Deletion, HealthyObjects, LogOptions, Observation, Pruned, StableTime, StepError,
-    apply::{Applier, ExtraObjectCheck, ObjectWriter, TierWriter},
-    check::Checker,
-    computations,
-    credential_secrets::CredentialSecrets,
-    deletion,
-    explanation::Explainer,
-    job_ttl::{JobEndFinder, JobIntents, finished_jobs::FinishedJobs},
-    logs::{self, LogReader},
-    parent::Parents,
-    plan::Planner,
-    pod_reader::PodReader,
-    prune, stuck_pods,
-    task_api::TaskApi,
+    ApplyResult, Crash, Credentials, Deletion, HealthyObjects, LogOptions, Observation, OwnerLookup, Pruned,
+    RemainingCopies, StableTime, StepError, Trial, WriteRules, claims, computations, deletion,
+    job_ttl::finished_jobs::FinishedJobs, logs, prune, stuck_pods, task_api::TaskApi, trial,
 };
 
 /// Work on one task.
@@ -49,6 +43,9 @@ pub struct Session {
     pub(crate) crashes: Vec<Crash>,
     /// Name of the LocalQueue of Kueue in each namespace, if pods go through one.
     pub(crate) queue: Option<Arc<str>>,
+    pub(crate) rules: WriteRules,
+    pub(crate) owner_lookup: Option<OwnerLookup>,
+    pub(crate) finds_edits: bool,
 }
 
 impl Session {
@@ -91,6 +88,24 @@ impl Session {
     #[must_use]
     pub fn for_first_revision(self) -> Self {
         Self { is_first_revision: true, ..self }
+    }
+
+    /// Sets the rules for writes and plans.
+    #[must_use]
+    pub fn with_rules(self, rules: WriteRules) -> Self {
+        Self { rules, ..self }
+    }
+
+    /// Lets the session find out which objects of other tasks it may take over.
+    #[must_use]
+    pub fn with_owner_lookup(self, lookup: OwnerLookup) -> Self {
+        Self { owner_lookup: Some(lookup), ..self }
+    }
+
+    /// Lets checks report edited objects. For revisions that are completely applied.
+    #[must_use]
+    pub fn finding_edits(self) -> Self {
+        Self { finds_edits: true, ..self }
     }
 
     /// Runs work that sends requests to other servers than the cluster. Stops it when this session may no longer send.
@@ -285,81 +300,31 @@ impl Session {
         logs::read_log_excerpts(&self.cluster, observation).await
     }
 
-    fn parents(&self) -> Parents {
-        Parents { cluster: self.cluster.clone(), is_first_revision: self.is_first_revision }
+    /// Returns the existing volume claims that a deletion of the task may remove.
+    pub async fn list_claims(&self, inventory: &Rendered) -> Result<Vec<ObjectRef>, StepError> {
+        claims::list_claims(&self.cluster, inventory).await
     }
 
-    fn credential_secrets(&self) -> CredentialSecrets {
-        CredentialSecrets { cluster: self.cluster.clone(), credentials: self.credentials.clone() }
+    /// Returns the trial of a revision; `None` if its `plan` replaces no pods of a Deployment with a rollout.
+    ///
+    /// # Errors
+    /// [`StepError::Failed`] if a Deployment cannot have a copy.
+    pub async fn plan_trial(&self, rendered: &Rendered, plan: &DryRunResult) -> Result<Option<Trial>, StepError> {
+        trial::plan_trial(&self.cluster, rendered, plan).await
     }
 
-    fn pod_reader(&self) -> PodReader {
-        PodReader { cluster: self.cluster.clone(), stable_time: self.stable_time, crashes: self.crashes.clone() }
+    /// Gives the label by which Services select a canary to old pods whose revision had no canary.
+    pub async fn label_old_pods(&self, trial: &Trial) -> Result<(), StepError> {
+        trial::label_old_pods(&self.cluster, trial).await
     }
 
-    fn job_end_finder(&self) -> JobEndFinder {
-        JobEndFinder {
-            cluster: self.cluster.clone(),
-            parents: self.parents(),
-            finished_jobs: self.finished_jobs.clone(),
-            jobs_version: self.jobs_version,
-        }
-    }
-
-    fn job_intents(&self) -> JobIntents {
-        JobIntents {
-            cluster: self.cluster.clone(),
-            job_ends: self.job_end_finder(),
-            is_first_revision: self.is_first_revision,
-        }
-    }
-
-    fn object_writer(&self) -> ObjectWriter {
-        ObjectWriter { cluster: self.cluster.clone(), secrets: self.credential_secrets(), queue: self.queue.clone() }
-    }
-
-    fn tier_writer(&self) -> TierWriter {
-        TierWriter { writer: self.object_writer(), secrets: self.credential_secrets(), pods: self.pod_reader() }
-    }
-
-    fn extra_object_check(&self) -> ExtraObjectCheck {
-        ExtraObjectCheck { cluster: self.cluster.clone(), writer: self.object_writer() }
-    }
-
-    fn applier(&self) -> Applier {
-        Applier {
-            cluster: self.cluster.clone(),
-            parents: self.parents(),
-            intents: self.job_intents(),
-            job_ends: self.job_end_finder(),
-            pods: self.pod_reader(),
-            extra_objects: self.extra_object_check(),
-            tiers: self.tier_writer(),
-            makes_namespaces: self.makes_namespaces,
-            queue: self.queue.clone(),
-        }
-    }
-
-    fn checker(&self) -> Checker {
-        Checker { cluster: self.cluster.clone(), pods: self.pod_reader(), job_end_finder: self.job_end_finder() }
-    }
-
-    fn planner(&self) -> Planner {
-        Planner {
-            cluster: self.cluster.clone(),
-            parents: self.parents(),
-            writer: self.object_writer(),
-            extra_objects: self.extra_object_check(),
-            makes_namespaces: self.makes_namespaces,
-            queue: self.queue.clone(),
-        }
-    }
-
-    fn explainer(&self) -> Explainer {
-        Explainer { cluster: self.cluster.clone(), checker: self.checker() }
-    }
-
-    fn log_reader(&self) -> LogReader {
-        LogReader { cluster: self.cluster.clone(), checker: self.checker() }
+    /// Returns all traffic to the originals, and deletes drained copies and the checks of other revisions. Must be
+    /// called until no copy remains.
+    pub async fn remove_copies(
+        &self,
+        namespaces: BTreeSet<String>,
+        revision: Revision,
+    ) -> Result<RemainingCopies, StepError> {
+        trial::remove_copies(&self.cluster, namespaces, revision).await
     }
 }

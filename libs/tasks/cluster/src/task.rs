@@ -23,6 +23,9 @@ pub const DEPENDS_ON_ANNOTATION: &str = annotations::DEPENDS_ON;
 /// Annotation with the hash of the applied spec, for a `kind: Job` and for objects that wait for others.
 pub const SPEC_HASH_ANNOTATION: &str = "marea.dev/spec-hash";
 
+/// Annotation of a running check: the revision that it tests.
+pub(crate) const CHECKED_ANNOTATION: &str = "marea.dev/checked-revision";
+
 /// Task that a session works on.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Task {

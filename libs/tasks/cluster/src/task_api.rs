@@ -7,7 +7,7 @@ use schema::kinds::{AllowedKind, Kind};
 use serde_json::Value;
 
 use crate::{
-    api::{Accept, Api, Call, Error, collection_path, object_path},
+    api::{Accept, Api, Call, Error, WriteMode, collection_path, object_path},
     desired::{DesiredObject, ObjectPair},
     step_error::{StepError, object_error},
     task::Task,
@@ -57,8 +57,28 @@ impl TaskApi {
         namespace: String,
         accept: Accept,
     ) -> Result<ObjectList, StepError> {
-        let path = collection_path(kind, &namespace);
-        let response = self.api.send(&Call::get(&path, &[("labelSelector", &self.task.selector())], accept)).await;
+        self.request_list(kind, &namespace, &self.task.selector(), accept).await
+    }
+
+    /// Lists the objects that match a label selector, whichever task they belong to.
+    pub(crate) async fn list_selected(
+        &self,
+        kind: &AllowedKind,
+        namespace: &str,
+        selector: &str,
+    ) -> Result<ObjectList, StepError> {
+        self.request_list(kind, namespace, selector, Accept::Object).await
+    }
+
+    async fn request_list(
+        &self,
+        kind: &AllowedKind,
+        namespace: &str,
+        selector: &str,
+        accept: Accept,
+    ) -> Result<ObjectList, StepError> {
+        let path = collection_path(kind, namespace);
+        let response = self.api.send(&Call::get(&path, &[("labelSelector", selector)], accept)).await;
         let mut body = match response {
             Err(error) if kind.is_extra && error.is_not_found() => return Ok(ObjectList { version: 0, items: vec![] }),
             other => other?.body,
@@ -69,6 +89,17 @@ impl TaskApi {
             item["kind"] = kind.kind.into();
         }
         Ok(ObjectList { version: view::resource_version(&body), items })
+    }
+
+    /// Changes a listed object, unless it is gone. The manager is the task's with this suffix.
+    pub(crate) async fn patch_live(&self, live: &Value, suffix: &str, patch: &Value) -> Result<(), StepError> {
+        let object = view::object_ref(live);
+        let path = object_path(view::kind(live).definition(), &object.namespace, &object.name);
+        let manager = format!("{}-{suffix}", self.task.manager());
+        match self.api.send(&Call::merge_patch(&path, &manager, WriteMode::Persist, patch).returning_metadata()).await {
+            Err(error) if !error.is_not_found() => Err(error.into()),
+            _ => Ok(()),
+        }
     }
 
     pub(crate) async fn delete_live(&self, kind: &'static AllowedKind, object: &Value) -> Result<(), StepError> {

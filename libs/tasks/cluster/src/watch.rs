@@ -1,6 +1,6 @@
 //! Watches the objects of all tasks, with one watch per kind, in all namespaces or some. Reports tasks whose objects
-//! changed their health, so that these tasks are checked early. Records the ends of Jobs, and the
-//! times of pods.
+//! were edited, were deleted or changed their health, so that these tasks are checked early. Records the ends of Jobs,
+//! and the times of pods.
 
 mod index;
 #[cfg(test)]
@@ -35,13 +35,10 @@ const MAX_SILENCE: Duration = Duration::from_secs(150);
 const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(30)).with_jitter();
 
 impl Engine {
-    /// Watches Pods, Deployments, StatefulSets and Jobs, until `shutdown`. Sends the keys of tasks whose objects
+    /// Watches the kinds that every task may contain, until `shutdown`. Sends the keys of tasks whose objects
     /// changed. While the channel is full the watches wait, so that no change is lost.
     pub async fn watch(&self, namespaces: &[String], changed: Sender<TaskKey>, shutdown: CancellationToken) {
-        // Kinds without a pod template, such as PersistentVolumeClaim, are not watched, even if they have a health
-        // rule. The ClusterRole `marea-applier` does not permit it.
-        let active = ALLOWED_KINDS.iter().filter(|kind| kind.id.is_active() && kind.template.is_some());
-        let running = active.map(|kind| self.watch_kind(kind, namespaces, &changed));
+        let running = ALLOWED_KINDS.iter().map(|kind| self.watch_kind(kind, namespaces, &changed));
         shutdown.run_until_cancelled(join_all(running)).await;
     }
 
@@ -57,7 +54,8 @@ impl Engine {
         let limits = WatchLimits { response_timeout, stream_duration: STREAM_DURATION, max_silence: MAX_SILENCE };
         let watches = watch_paths(kind, namespaces).into_iter().map(|path| {
             let index = HealthIndex::new(kind, self.finished_jobs.clone());
-            let objects = ObjectWatch::new(self.api.client().clone(), &path, Some(TASK_LABEL), limits);
+            let objects = ObjectWatch::new(self.api.client().clone(), &path, Some(TASK_LABEL), limits)
+                .accepting(if index.follows_health() { Accept::Object } else { Accept::Metadata });
             let pods = self.pod_times.as_ref().filter(|_| kind.id == Kind::Pod).map(PodTimes::add_watch);
             let watch = HealthWatch { api: self.api.clone(), path, objects, index, pods, changed: changed.clone() };
             watch.run(kind.kind)
@@ -130,7 +128,8 @@ impl HealthWatch {
 
     async fn list_objects(&mut self) -> Result<(), Error> {
         let session = self.api.for_session(None, SendDeadline::unlimited(), Duration::from_secs(10));
-        let call = Call::get(&self.path, &[("labelSelector", TASK_LABEL)], Accept::Object);
+        let accept = if self.index.follows_health() { Accept::Object } else { Accept::MetadataList };
+        let call = Call::get(&self.path, &[("labelSelector", TASK_LABEL)], accept);
         let list = session.send(&call).await?.body;
         if let Some(pods) = &self.pods {
             pods.replace_pods(view::list(&list, "/items"), Timestamp::now());

@@ -154,3 +154,16 @@ pub struct PodLimits {
     /// Limits of containers that name none.
     pub default_limit: BTreeMap<String, String>,
 }
+
+/// Image of one container.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(deny_unknown_fields)]
+pub struct ContainerImage {
+    /// Object with the container, for example `Deployment/web`.
+    pub object: String,
+    /// Name of the container.
+    pub container: String,
+    /// Image with its tag or digest.
+    pub image: String,
+}

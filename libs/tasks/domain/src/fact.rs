@@ -52,6 +52,9 @@ pub struct RevertDetails {
     /// True if the task also gets new credentials for its servers.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub rotate_credentials: bool,
+    /// True if the task's pods are also replaced.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub restart: bool,
 }
 
 /// The event of a fact. Message types are `dev.marea.<name>.v1`, for example `dev.marea.task.applied.v1`.
@@ -160,6 +163,9 @@ pub enum FactBody {
     RolledBack {
         /// Objects that were left in the cluster on purpose.
         kept: Vec<ObjectRef>,
+        /// One warning per deleted volume claim.
+        #[serde(skip_serializing_if = "Vec::is_empty")]
+        warnings: Vec<Problem>,
     },
 }
 

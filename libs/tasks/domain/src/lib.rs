@@ -15,6 +15,7 @@ pub mod object;
 pub mod record;
 pub mod run_name;
 pub mod status;
+pub mod trial;
 
 pub use access::Tenant;
 pub use document::{Problem, Severity, encoding, problem, text};

@@ -59,6 +59,12 @@ pub struct Options {
     /// Gives the task new credentials for its servers and restarts the pods that use them.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub rotate_credentials: bool,
+    /// Replaces the pods of the task's Deployments and StatefulSets.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub restart: bool,
+    /// Takes fields that others have edited, and objects that no live task has.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub take_over: bool,
 }
 
 impl Default for Options {
@@ -71,6 +77,8 @@ impl Default for Options {
             prune_volumes: false,
             confirm_prune: false,
             rotate_credentials: false,
+            restart: false,
+            take_over: false,
         }
     }
 }
@@ -152,8 +160,8 @@ impl Command {
                 submitted(CommandKind::Apply, u32::try_from(sources.len()).unwrap_or(u32::MAX), None)
             }
             Action::Revert { to } => {
-                let rotate_credentials = self.options.rotate_credentials;
-                submitted(CommandKind::Revert, 0, Some(RevertDetails { revision: *to, rotate_credentials }))
+                let Options { rotate_credentials, restart, .. } = self.options;
+                submitted(CommandKind::Revert, 0, Some(RevertDetails { revision: *to, rotate_credentials, restart }))
             }
             Action::Delete => FactBody::RollbackRequested { actor: actor() },
         };

@@ -106,6 +106,9 @@ pub struct RevisionStatus {
     /// True for a revert that also gives the task new credentials for its servers.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub rotate_credentials: bool,
+    /// True for a revert that also replaces the task's pods.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub restart: bool,
     /// State of the revision.
     pub state: State,
     /// For SUPERSEDED, the revision that took over.
@@ -134,6 +137,7 @@ impl RevisionStatus {
         let to = self.to?;
         Some(match self.rotate_credentials {
             true => format!("revision {to} with new credentials"),
+            false if self.restart => format!("revision {to} with new pods"),
             false => format!("revert to revision {to}"),
         })
     }
@@ -193,6 +197,8 @@ pub struct TaskStatus {
 
 /// Code of the warning that a failed revision was reverted.
 pub const REVERTED: &str = "reverted";
+/// Code of the warning that a volume claim was deleted with its task.
+pub const CLAIM_DELETED: &str = "claim_deleted";
 
 impl TaskStatus {
     /// Returns for example `reverted to revision 1` if the desired revision has failed and was reverted automatically.

@@ -83,6 +83,9 @@ impl RenderContext<'_> {
             if !path.is_empty() {
                 self.add_labels(child_map(template, "metadata"));
             }
+            if object.annotation(annotations::ROLLOUT).is_some_and(|field| field.text() == Some("canary")) {
+                template["metadata"]["labels"][annotations::SERVES] = object.name().into();
+            }
             if self.defaults == Defaults::Add {
                 self.add_credentials(object, template, added);
                 self.complete_pod(object, child_map(template, "spec"), added, report);

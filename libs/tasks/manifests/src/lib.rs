@@ -19,16 +19,20 @@ mod emit;
 mod field;
 mod files;
 mod hooks;
+mod images;
 mod kinds;
 pub mod names;
 mod namespaces;
 mod needs;
 mod node;
+mod node_ports;
 mod object;
 mod policy;
 mod recheck;
 mod redact;
 mod report;
+mod rollout_rules;
+pub mod rollouts;
 mod rules;
 mod scaling_rules;
 mod schema_check;
@@ -42,9 +46,12 @@ pub use defaults::Defaults;
 pub use emit::to_yaml;
 pub use files::decode_source;
 pub use hooks::{Occasion, find_keep_annotation};
+pub use images::{list_images, replace_images};
 pub use policy::annotations;
 pub use recheck::check_rendered;
-pub use redact::{REDACTED, redact, redact_source};
+pub use redact::{redact, redact_rendered, redact_source};
+pub use report::REDACTED;
+pub use rollout_rules::{ROLLOUT_NOT_POSSIBLE, describe_obstacle, find_claim_obstacle};
 pub use scaling_rules::TASK_ID_PLACEHOLDER;
 
 use complete::{Additions, RenderContext};
@@ -113,6 +120,7 @@ pub fn render_revision(
         hooks::warn_unused_annotations(object, occasion, &mut report);
     }
     report_duplicates(files, &objects, tenant, &mut report);
+    node_ports::check_node_ports(files, &objects, &mut report);
     if is_complete {
         dependencies::check_dependencies(files, &objects, &left_out, tenant, &mut report);
         needs::warn_unused_needs(files, &objects, &mut report);
@@ -238,6 +246,7 @@ fn complete_objects(
     } else {
         vec![]
     };
+    rollout_rules::check_rollouts(files, objects, &values, report);
     let own = objects.iter().zip(values).map(|(object, manifest)| RenderedObject {
         manifest,
         file: files[object.file].name.clone(),

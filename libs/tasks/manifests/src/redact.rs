@@ -1,15 +1,12 @@
 //! Decides which parts of a Secret may be displayed, and hides the rest.
 
-use domain::SourceFile;
+use domain::{Rendered, SourceFile};
 use serde_json::{Map, Value};
 
-use crate::report::Report;
+use crate::report::{REDACTED, Report};
 
 #[cfg(test)]
 mod tests;
-
-/// Replacement for a hidden value.
-pub const REDACTED: &str = "[redacted]";
 
 /// Replacement for a file that may contain a Secret but cannot be parsed.
 const HIDDEN_SOURCE: &str = "# hidden: the file may contain a Secret and is not valid YAML\n";
@@ -23,6 +20,14 @@ pub fn redact(value: &Value) -> Value {
         Value::Array(items) => items.iter().map(redact).collect(),
         scalar => scalar.clone(),
     }
+}
+
+/// Hides the values in every Secret of a revision.
+pub fn redact_rendered(mut rendered: Rendered) -> Rendered {
+    for object in &mut rendered.objects {
+        object.manifest = redact(&object.manifest);
+    }
+    rendered
 }
 
 /// Returns the text of a file as submitted if it contains no Secret. Otherwise returns the text without Secret values

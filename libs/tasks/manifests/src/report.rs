@@ -4,6 +4,8 @@ use domain::{Problem, limits};
 
 use crate::{field::Field, node::Position};
 
+/// Replacement for a hidden value.
+pub const REDACTED: &str = "[redacted]";
 /// Number of problems listed per run. Further ones are only counted.
 const MAX_LISTED_PROBLEMS: usize = 1_000;
 

@@ -15,6 +15,7 @@ mod namespaces;
 mod needs;
 mod policy;
 mod recheck;
+mod releases;
 mod rules;
 mod scale;
 mod service_selectors;

@@ -220,8 +220,12 @@ impl Records {
         revision: Revision,
     ) -> Result<IdempotencyClaim, Error> {
         let claim = keys::idempotency_key(tenant, key_hash);
-        let (request_hash, now) = (request_hash.to_owned(), Timestamp::now());
-        let request = IdempotencyRecord { request_hash, task: id, revision, created: Some(now) };
+        let now = Timestamp::now();
+        // The hash covers the values of Secrets, so it would confirm guesses of them.
+        let wrapped = self.wrapping_keys.wrap_text(&claim, request_hash).unwrap_or_else(|| request_hash.to_owned());
+        let is_same =
+            |stored: &str| self.wrapping_keys.unwrap_text(&claim, stored).as_deref().unwrap_or(stored) == request_hash;
+        let request = IdempotencyRecord { request_hash: wrapped, task: id, revision, created: Some(now) };
         for _ in 0..MAX_ATTEMPTS {
             if self.blobs.create_json(&claim, &request).await? {
                 return Ok(IdempotencyClaim::New);
@@ -234,7 +238,7 @@ impl Records {
             }
             match stored {
                 Some(stored) if stored == request => return Ok(IdempotencyClaim::New),
-                Some(stored) if stored.request_hash != request.request_hash => {
+                Some(stored) if !is_same(&stored.request_hash) => {
                     return Ok(IdempotencyClaim::OtherRequest);
                 }
                 Some(stored) => return Ok(IdempotencyClaim::Same { id: stored.task, revision: stored.revision }),

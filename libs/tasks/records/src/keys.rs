@@ -11,6 +11,7 @@ pub(crate) const LOGINS: &str = "_access/logins/";
 pub(crate) const AUDIT_LOG: &str = "_audit/";
 pub(crate) const USAGE: &str = "_usage/";
 pub(crate) const SECRETS: &str = "_secrets/";
+pub(crate) const TASK_KEYS: &str = "_keys/";
 pub(crate) const INSTALLATION: &str = "_installation";
 /// Incarnation of the state store at the last comparison with all tasks.
 pub(crate) const COMPARED: &str = "_compared";

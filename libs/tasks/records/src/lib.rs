@@ -4,7 +4,7 @@
 //! <tenant>/tasks/<id>/<revision>/command|rendered|report|outcome|<note>
 //! <tenant>/names/<name>/<number>
 //! <tenant>/idempotency/<hash>    <tenant>/idempotency/<hash>-<ms at which the expired record was created>
-//! _installation    _compared    _logs/<tenant>/<id>
+//! _installation    _compared    _logs/<tenant>/<id>    _secrets/<tenant>/<id>    _keys/<tenant>/<id>/<number>
 //! _access/tenants/<tenant>    _access/tokens/<token id>    _access/namespaces/<namespace>/<number>
 //! _access/logins/<token id>    _audit/<time left>-<random>    _usage/<day>/<tenant>/<writer>-<page>
 //! _scaling/rules    _scaling/states/<number>    _scaling/recordings/<start>-<bytes>
@@ -14,8 +14,8 @@
 //! A note is data that a consumer stores while it processes a command.
 //!
 //! Most records are created once and never changed: the first writer wins, and a second writer gets an error or the
-//! first record. Only notes, logs, secrets, tenants, tokens, logins, usage, expired idempotency keys, `_compared` and
-//! `_scaling/rules` are replaced.
+//! first record. Only notes, logs, secrets, tenants, tokens, logins, usage, expired idempotency keys, `_compared`, keys
+//! of tasks and `_scaling/rules` are replaced.
 
 mod access;
 mod audit_log;
@@ -25,8 +25,10 @@ mod log_excerpts;
 mod logins;
 mod namespaces;
 mod scaling;
+mod sealed;
 mod secrets;
 mod sweep;
+mod task_keys;
 mod tasks;
 mod usage;
 mod version_histories;
@@ -40,6 +42,7 @@ pub use namespaces::{CLAIM_TAKEOVER_AGE, NamespaceClaim};
 pub use scaling::RecordingBlock;
 pub use secrets::SealedSecrets;
 pub use sweep::{IDEMPOTENCY_KEY_LIFETIME, SweepReport};
+pub use task_keys::{RewrapReport, WrappingKeys};
 pub use tasks::{ABANDONED_AFTER, DELETION_TIMEOUT, ExistingRecords, LOST_AFTER, find_lost, find_unprocessed};
 pub use usage::{PodEnd, PodUsage, USAGE_BACKFILL_DAYS, find_day};
 use uuid::Uuid;
@@ -49,12 +52,19 @@ pub use version_histories::VERSION_HISTORIES;
 #[derive(Clone)]
 pub struct Records {
     blobs: Arc<dyn Blobs>,
+    wrapping_keys: Arc<WrappingKeys>,
 }
 
 impl Records {
     /// Wraps a store, and measures all calls.
     pub fn new(blobs: Arc<dyn Blobs>) -> Self {
-        Self { blobs: Arc::new(MeasuredBlobs(blobs)) }
+        Self { blobs: Arc::new(MeasuredBlobs(blobs)), wrapping_keys: Arc::default() }
+    }
+
+    /// Encrypts the Secrets of new revisions, and decrypts those of stored ones.
+    #[must_use]
+    pub fn with_wrapping_keys(self, keys: WrappingKeys) -> Self {
+        Self { wrapping_keys: Arc::new(keys), ..self }
     }
 
     /// Returns the underlying store, for records that only one service reads.

@@ -26,8 +26,8 @@ fn secrets_key(key: &TaskKey) -> String {
 }
 
 fn parse_secrets_key(key: &str) -> Option<TaskKey> {
-    let (tenant, id) = key.strip_prefix(SECRETS)?.split_once('/')?;
-    Some(TaskKey { tenant: tenant.parse().ok()?, id: id.parse().ok()? })
+    let mut parts = key.split('/').skip(1);
+    Some(TaskKey { tenant: parts.next()?.parse().ok()?, id: parts.next()?.parse().ok()? })
 }
 
 impl Records {
@@ -46,15 +46,16 @@ impl Records {
         self.blobs.delete(&secrets_key(key)).await
     }
 
-    /// Deletes the secrets of requests whose task was never stored, or was deleted meanwhile.
-    pub(crate) async fn sweep_secrets(&self, now: Timestamp) -> Result<(), Error> {
+    /// Deletes the secrets or keys under `prefix` whose task was never stored, or was deleted meanwhile.
+    pub(crate) async fn sweep_secrets(&self, prefix: &str, now: Timestamp) -> Result<(), Error> {
         let mut after = None;
         loop {
-            let page = self.blobs.list(SECRETS, after.as_deref(), MAX_KEYS_PER_LIST).await?;
+            let page = self.blobs.list(prefix, after.as_deref(), MAX_KEYS_PER_LIST).await?;
             let old = page.iter().filter(|entry| now.duration_since(entry.modified) > REQUEST_TIME);
-            for key in old.filter_map(|entry| parse_secrets_key(&entry.key)) {
+            for entry in old {
+                let Some(key) = parse_secrets_key(&entry.key) else { continue };
                 if skip_invalid(self.is_gone(&key).await)? == Some(true) {
-                    self.delete_secrets(&key).await?;
+                    self.blobs.delete(&entry.key).await?;
                 }
             }
             if page.len() < MAX_KEYS_PER_LIST {

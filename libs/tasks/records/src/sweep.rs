@@ -42,7 +42,7 @@ impl Records {
     /// - the last command of any other task, if this command has no other records and is older than 7 days, because the
     ///   task would stay `PENDING`. Such a command is kept if it deletes the task, because objects may still exist.
     /// - idempotency keys older than 24 h
-    /// - secrets of tasks that do not exist
+    /// - secrets and keys of tasks that do not exist
     ///
     /// Also frees the names of tasks that do not exist. Other commands whose messages are probably lost are only
     /// reported. Tasks that were processed are kept, however long they run. Tasks and names with invalid records are
@@ -59,8 +59,10 @@ impl Records {
                 break;
             }
         }
-        if let Err(error) = self.sweep_secrets(now).await {
-            tracing::warn!(%error, "could not look for abandoned secrets; the next sweep tries again");
+        for prefix in [keys::SECRETS, keys::TASK_KEYS] {
+            if let Err(error) = self.sweep_secrets(prefix, now).await {
+                tracing::warn!(%error, "could not look for abandoned secrets; the next sweep tries again");
+            }
         }
         Ok(report)
     }

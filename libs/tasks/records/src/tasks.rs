@@ -112,12 +112,18 @@ fn group_by_revision(entries: &[BlobEntry]) -> BTreeMap<Revision, ExistingRecord
 impl Records {
     /// Creates a command. Returns `false` if another command has the number.
     pub async fn create_command(&self, command: &Command) -> Result<bool, Error> {
-        self.blobs.create_json(&keys::record_key(&command.key(), command.revision, keys::COMMAND), command).await
+        self.create_command_with_secrets(command, command).await
+    }
+
+    /// Like [`Self::create_command`], but stores only `hidden` in plain text if [`Self::encrypts_secrets`].
+    pub async fn create_command_with_secrets(&self, command: &Command, hidden: &Command) -> Result<bool, Error> {
+        let key = command.key();
+        self.create_sealed(&key, &keys::record_key(&key, command.revision, keys::COMMAND), command, hidden).await
     }
 
     /// Returns a command of a task.
     pub async fn read_command(&self, key: &TaskKey, revision: Revision) -> Result<Option<Command>, Error> {
-        self.blobs.read_json(&keys::record_key(key, revision, keys::COMMAND)).await
+        self.read_sealed(key, &keys::record_key(key, revision, keys::COMMAND)).await
     }
 
     /// Returns the existing records of a task by command, with one list call.
@@ -127,12 +133,23 @@ impl Records {
 
     /// Stores the rendered objects of a revision. Returns `false` if the revision was already rendered.
     pub async fn put_rendered(&self, key: &TaskKey, revision: Revision, rendered: &Rendered) -> Result<bool, Error> {
-        self.blobs.create_json(&keys::record_key(key, revision, keys::RENDERED), rendered).await
+        self.put_rendered_with_secrets(key, revision, rendered, rendered).await
+    }
+
+    /// Like [`Self::put_rendered`], but stores only `hidden` in plain text if [`Self::encrypts_secrets`].
+    pub async fn put_rendered_with_secrets(
+        &self,
+        key: &TaskKey,
+        revision: Revision,
+        rendered: &Rendered,
+        hidden: &Rendered,
+    ) -> Result<bool, Error> {
+        self.create_sealed(key, &keys::record_key(key, revision, keys::RENDERED), rendered, hidden).await
     }
 
     /// Returns the rendered objects of a revision.
     pub async fn read_rendered(&self, key: &TaskKey, revision: Revision) -> Result<Option<Rendered>, Error> {
-        self.blobs.read_json(&keys::record_key(key, revision, keys::RENDERED)).await
+        self.read_sealed(key, &keys::record_key(key, revision, keys::RENDERED)).await
     }
 
     /// Stores the result of validation. Returns `false` if there already is a result.

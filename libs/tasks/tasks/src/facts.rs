@@ -60,7 +60,7 @@ pub fn create_outcome_bodies(outcome: &Outcome) -> Vec<FactBody> {
             let reverted = live.map(|to| FactBody::Reverted { to, observed_version });
             [Some(FactBody::Failed { problems, objects }), reverted].into_iter().flatten().collect()
         }
-        Ending::RolledBack => vec![FactBody::RolledBack { kept }],
+        Ending::RolledBack => vec![FactBody::RolledBack { kept, warnings: problems }],
         Ending::Superseded => vec![],
     }
 }

@@ -11,8 +11,8 @@ use bootstrap::{
     HttpError,
     http::{self, IdleSuspensions, interrupt_on_stop},
 };
-use cluster::{HealthyObjects, LogOptions, SendDeadline, Session, StepError, Task};
-use domain::{Rendered, Revision, TaskId, TaskKey, TenantName, api::Explanation};
+use cluster::{CheckRun, HealthyObjects, LogOptions, SendDeadline, Session, StepError, Task, Trial};
+use domain::{Rendered, Revision, TaskId, TaskKey, TenantName, api::Explanation, trial::TRIAL_NOTE};
 use futures::StreamExt as _;
 use serde::Deserialize;
 use tasks::History;
@@ -22,6 +22,8 @@ use super::{
     InternalApi, RETRY_TIME, Shared, convert_error,
     error_responses::{ClusterRefusal, InvalidBody, Rejected, Unavailable},
 };
+
+use crate::step_handler::live_revision_number;
 
 /// Identifies a task to explain.
 #[derive(Deserialize, ToSchema)]
@@ -137,19 +139,26 @@ fn convert_log_error(error: StepError) -> HttpError {
 }
 
 impl InternalApi {
-    /// Returns the newest rendered revision, and a session to read it.
+    /// Returns the objects that the task is meant to have now, and a session to read them.
     async fn open_session(&self, key: TaskKey) -> Result<(Session, Rendered), HttpError> {
         let history = History::read(&self.context.records, &key).await?;
         let missing = || HttpError::not_found("the task does not exist or was never applied");
         let command = history.command_in_force().await?.ok_or_else(missing)?;
-        let rendered = history.newest_rendered(Revision::MAX).await?.ok_or_else(missing)?;
+        let outcome = history.outcome(command.revision).await?;
+        let live = outcome.as_ref().and_then(live_revision_number);
+        let mut rendered = history.newest_rendered(live.unwrap_or(Revision::MAX)).await?.ok_or_else(missing)?;
+        if outcome.is_none()
+            && let Some(trial) = self.context.records.read_note::<Trial>(&key, command.revision, TRIAL_NOTE).await?
+        {
+            rendered = trial.add_temporary_objects(rendered, CheckRun::new(&command));
+        }
         let engine = self.clusters.find_engine(&command, &history).await?.ok_or_else(missing)?;
         let task = Task { key: key.clone(), name: command.name };
         let session = engine.session(task, rendered.run_as.as_deref(), SendDeadline::unlimited(), RETRY_TIME);
-        let session = match history.existing_records(command.revision).outcome {
+        let session = match outcome.is_some() {
             true => session.with_stable_time_of_at_most(command.options.stable_for()),
             false => session.with_stable_time(command.options.stable_for()),
         };
-        Ok((session, rendered))
+        Ok((if live.is_some() { session.finding_edits() } else { session }, rendered))
     }
 }

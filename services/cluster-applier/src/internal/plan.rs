@@ -7,7 +7,7 @@ use axum::{
     extract::{Request, State},
 };
 use bootstrap::{HttpError, http::read_body};
-use cluster::{SendDeadline, Task};
+use cluster::{SendDeadline, Task, WriteRules};
 use domain::{Options, Rendered, Revision, SourceFile, TaskId, TaskKey, TaskName, Tenant, api::DryRunResult};
 use manifests::{Defaults, Occasion, Rendering};
 use serde::{Deserialize, Serialize};
@@ -18,7 +18,7 @@ use super::{
     InternalApi, RETRY_TIME, Shared, convert_error,
     error_responses::{ClusterRefusal, Rejected, Unavailable},
 };
-use crate::unpruned::read_unpruned;
+use crate::{owner_lookup::create_owner_lookup, unpruned::read_unpruned};
 
 /// Request for a plan.
 #[derive(Deserialize, ToSchema)]
@@ -111,10 +111,13 @@ impl InternalApi {
             false if rendered.needs.is_empty() => 1,
             false => history.credentials_generation(next).await?,
         };
-        let session = session.with_credentials(BTreeMap::new(), generation);
+        let session = session
+            .with_credentials(BTreeMap::new(), generation)
+            .with_rules(WriteRules::new(&request.options, next, request.revision.is_some()))
+            .with_owner_lookup(create_owner_lookup(&self.context.records));
         let mut plan = session.plan(&rendered, &earlier, &request.options).await.map_err(convert_error)?;
         plan.problems.splice(0..0, problems);
-        Ok(PlanResponse { plan, rendered: redact_secrets(rendered) })
+        Ok(PlanResponse { plan, rendered: manifests::redact_rendered(rendered) })
     }
 
     /// Returns the objects that would be applied, or none if the revision would be rejected.
@@ -142,11 +145,4 @@ impl InternalApi {
         problems.extend(missing);
         Ok(Rendering { problems, rendered: rendered.filter(|_| is_accepted) })
     }
-}
-
-fn redact_secrets(mut rendered: Rendered) -> Rendered {
-    for object in &mut rendered.objects {
-        object.manifest = manifests::redact(&object.manifest);
-    }
-    rendered
 }

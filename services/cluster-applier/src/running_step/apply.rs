@@ -18,6 +18,22 @@ impl RunningStep<'_> {
             Ok(Some(problem)) => return self.fail_unconfirmed_prune(problem).await,
             Err(error) => return self.retry_or_fail(&error, None).await,
         }
+        let copies = match self.remove_copies(&earlier).await {
+            Ok(copies) => copies,
+            Err(error) => return self.retry_or_fail(&error, None).await,
+        };
+        if self.trial.is_none() && self.asks_for_trial() && self.history.live_below(self.step.revision).await?.is_some()
+        {
+            if !copies.objects.is_empty() {
+                self.step.unready_since = None;
+                return self.wait_for_removal(copies, vec![]).await;
+            }
+            match Box::pin(self.plan_trial(&rendered, &earlier)).await {
+                Ok(Some(trial)) => return Box::pin(self.begin_trial(trial, &rendered)).await,
+                Ok(None) => {}
+                Err(error) => return self.retry_or_fail(&error, Some(&rendered)).await,
+            }
+        }
         let (started, applier) = (self.publish(create_start_body(&rendered)), self.applier());
         let (started, applied) = tokio::join!(started, applier.apply_with_servers(&rendered, &earlier));
         started?;
@@ -26,7 +42,7 @@ impl RunningStep<'_> {
             Ok(applied) => {
                 self.restart_deadline(&applied);
                 self.step.warnings = problem::limit_problems(applied.warnings);
-                self.act_on_verdict(&rendered, applied.observation).await
+                Box::pin(self.act_on_verdict(&rendered, applied.observation)).await
             }
             Err(error) => self.retry_or_fail(&error, Some(&rendered)).await,
         }
@@ -37,13 +53,13 @@ impl RunningStep<'_> {
     pub(super) async fn check_health(mut self) -> Result<Next, HandlerError> {
         let rendered = self.rendered_objects()?;
         match self.check_and_repair(&rendered).await {
-            Ok(observation) => self.act_on_verdict(&rendered, observation).await,
+            Ok(observation) => Box::pin(self.act_on_verdict(&rendered, observation)).await,
             Err(error) => self.retry_or_fail(&error, None).await,
         }
     }
 
     /// Returns the rendered objects of the revision.
-    fn rendered_objects(&self) -> Result<Rendered, HandlerError> {
+    pub(super) fn rendered_objects(&self) -> Result<Rendered, HandlerError> {
         let (revision, key) = (self.step.revision, &self.step.key);
         let missing = || HandlerError::fail(format!("revision {revision} of the task {key} was not rendered"));
         self.rendered.clone().ok_or_else(missing)
@@ -97,6 +113,10 @@ impl RunningStep<'_> {
 
     /// Ends the command or continues with the next check, depending on the verdict.
     async fn act_on_verdict(mut self, rendered: &Rendered, observation: Observation) -> Result<Next, HandlerError> {
+        let observation = match self.run_remaining_checks(rendered, observation).await {
+            Ok(observation) => observation,
+            Err(error) => return self.retry_or_fail(&error, Some(rendered)).await,
+        };
         let run = Box::pin(self.supervise_run(rendered, &observation)).await;
         self.note_crashes(&observation).await;
         match run {
@@ -159,13 +179,18 @@ impl RunningStep<'_> {
         Ok(vec![])
     }
 
+    /// Returns the earlier revisions whose objects may still exist.
+    pub(super) async fn take_unpruned(&mut self) -> Result<Vec<Rendered>, HandlerError> {
+        match self.unpruned.take() {
+            Some(earlier) => Ok(earlier),
+            None => Ok(read_unpruned(self.history, self.step.revision).await?),
+        }
+    }
+
     /// Prunes, then ends with DONE.
     async fn prune_and_end(mut self, rendered: &Rendered, observation: Observation) -> Result<Next, HandlerError> {
         let revision = self.step.revision;
-        let earlier = match self.unpruned.take() {
-            Some(earlier) => earlier,
-            None => read_unpruned(self.history, revision).await?,
-        };
+        let earlier = self.take_unpruned().await?;
         let pruned = match self.session.prune(rendered, &earlier, &self.command.options, &observation).await {
             Ok(pruned) => pruned,
             Err(StepError::Failed(problems)) => return self.fail_or_revert(problems, observation.objects).await,
@@ -180,6 +205,7 @@ impl RunningStep<'_> {
         if let Err(error) = Box::pin(self.session.dismiss_runners(rendered)).await {
             tracing::warn!(task.id = %self.step.key.id, ?error, "could not delete the workers of a complete computation");
         }
+        self.unpruned = Some(earlier);
         let mut problems = pruned.warnings;
         problems.extend(observation.warnings);
         problems.extend(self.step.warnings.clone());

@@ -1,7 +1,11 @@
 //! Deletes tasks.
 
+use std::collections::BTreeSet;
+
 use cluster::{Deletion, StepError};
-use domain::{FactBody, Health, ObjectRef, ObjectStatus, Outcome, Problem, problem, record::Ending};
+use domain::{
+    FactBody, Health, ObjectRef, ObjectStatus, Outcome, Problem, problem, record::Ending, status::CLAIM_DELETED,
+};
 use jiff::{SignedDuration, Timestamp};
 use messaging::HandlerError;
 use tasks::{create_fact, create_outcome, limit_objects};
@@ -13,6 +17,9 @@ use crate::{
     task_servers::{describe_outage, remove_from_servers},
     task_step::{LastReport, StepAction, hash_blockers},
 };
+
+/// Name of the note with the volume claims that existed when the deletion began.
+const CLAIMS_NOTE: &str = "claims";
 
 /// Reason why an attempt to delete the objects failed.
 enum DeletionError {
@@ -40,10 +47,14 @@ impl RunningStep<'_> {
         if self.step.earlier_steps == 0 {
             self.context.records.delete_secrets(&self.step.key).await?;
         }
-        match self.delete_objects().await {
+        let mut claims = self.read_noted_claims().await?;
+        match self.delete_objects(&mut claims).await {
             Ok(Deletion::Done { kept }) => {
                 self.context.records.delete_log_excerpts(&self.step.key).await?;
-                self.end(Outcome { kept, ..create_outcome(Ending::RolledBack) }).await
+                self.context.records.delete_task_keys(&self.step.key).await?;
+                let problems =
+                    claims.iter().filter(|claim| !kept.contains(claim)).map(describe_deleted_claim).collect();
+                self.publish_end(Outcome { problems, kept, ..create_outcome(Ending::RolledBack) }).await
             }
             Ok(Deletion::Pending { problems, objects }) => self.continue_deletion(problems, objects).await,
             Err(DeletionError::Records(error)) => Err(error.into()),
@@ -58,8 +69,16 @@ impl RunningStep<'_> {
         }
     }
 
-    /// Deletes the objects of all revisions, then the task's parts of the servers for tasks.
-    async fn delete_objects(&self) -> Result<Deletion, DeletionError> {
+    async fn read_noted_claims(&self) -> Result<BTreeSet<ObjectRef>, blobs::Error> {
+        if !self.history.existing_records(self.step.revision).notes {
+            return Ok(BTreeSet::new());
+        }
+        Ok(self.context.records.read_note(&self.step.key, self.step.revision, CLAIMS_NOTE).await?.unwrap_or_default())
+    }
+
+    /// Deletes the objects of all revisions, then the task's parts of the servers for tasks. Notes the volume
+    /// `claims` first, because no later step can see them.
+    async fn delete_objects(&self, claims: &mut BTreeSet<ObjectRef>) -> Result<Deletion, DeletionError> {
         let accepted = self.history.accepted_below(self.step.revision);
         if accepted.is_empty() {
             // No revision was applied.
@@ -67,6 +86,17 @@ impl RunningStep<'_> {
         }
         let inventory = read_inventory(self.history, &accepted).await?;
         let had_servers = !inventory.needs.is_empty();
+        let noted = claims.len();
+        claims.extend(self.session.list_claims(&inventory).await?);
+        if claims.len() > noted {
+            self.context.records.put_note(&self.step.key, self.step.revision, CLAIMS_NOTE, claims).await?;
+        }
+        // A kept Service needs its own selector back.
+        let copies = self.remove_copies(std::slice::from_ref(&inventory)).await?;
+        if !copies.objects.is_empty() {
+            let problem = Problem::error("rollback_blocked", "the pods of a temporary copy have not ended");
+            return Ok(Deletion::Pending { problems: vec![problem], objects: copies.objects });
+        }
         let mut deletion = self.session.delete_task(&[inventory]).await?;
         if matches!(&deletion, Deletion::Done { kept } if kept.iter().any(is_claim)) {
             // `delete_task` finds the PersistentVolumeClaims of StatefulSets by name. A revision that was refused
@@ -155,6 +185,10 @@ impl RunningStep<'_> {
     fn has_run_for(&self, duration: SignedDuration) -> bool {
         Timestamp::now().duration_since(self.step.started) >= duration
     }
+}
+
+fn describe_deleted_claim(claim: &ObjectRef) -> Problem {
+    Problem::warning(CLAIM_DELETED, format!("was deleted from the namespace {}", claim.namespace)).on(claim)
 }
 
 fn is_claim(object: &ObjectRef) -> bool {

@@ -1,5 +1,6 @@
 //! Ends commands.
 
+use cluster::StepError;
 use domain::{ObjectStatus, OnFailure, Outcome, Problem, Rendered, Revision, problem, record::Ending};
 use messaging::HandlerError;
 use tasks::create_outcome;
@@ -8,8 +9,27 @@ use super::{Next, RunningStep};
 use crate::publish::end_command;
 
 impl RunningStep<'_> {
-    /// Ends the command.
-    pub(super) async fn end(self, outcome: Outcome) -> Result<Next, HandlerError> {
+    /// Ends a revision once no copy of a trial is left. Until then, the step is repeated, and finds the outcome again.
+    pub(super) async fn end(mut self, mut outcome: Outcome) -> Result<Next, HandlerError> {
+        let earlier = self.take_unpruned().await?;
+        match self.remove_copies(&earlier).await {
+            Ok(copies) if copies.objects.is_empty() => {
+                outcome.observed_version = outcome.observed_version.max(copies.resource_version)
+            }
+            Ok(copies) => return self.wait_for_removal(copies, outcome.objects).await,
+            Err(StepError::Failed(problems)) => {
+                let warn = |cause: Problem| {
+                    Problem::warning("copies_left", format!("temporary copies may be left: {}", cause.message))
+                };
+                outcome.problems.extend(problems.into_iter().map(warn));
+            }
+            Err(StepError::Later(_) | StepError::LeaseEnds) => return Ok(Next::Step(self.step.repeat())),
+        }
+        self.publish_end(outcome).await
+    }
+
+    /// Stores and publishes the outcome of the command.
+    pub(super) async fn publish_end(self, outcome: Outcome) -> Result<Next, HandlerError> {
         let (started, traceparent) = (self.step.started, self.traceparent.as_deref());
         end_command(self.context, &self.command, started, &outcome, traceparent).await?;
         Ok(Next::Ended)
@@ -18,7 +38,7 @@ impl RunningStep<'_> {
     /// Ends because a later command supersedes this one: an accepted revision or a deletion.
     pub(super) async fn end_superseded(self) -> Result<Next, HandlerError> {
         let live = self.history.live_below(self.step.revision).await?;
-        self.end(Outcome { live, ..create_outcome(Ending::Superseded) }).await
+        self.publish_end(Outcome { live, ..create_outcome(Ending::Superseded) }).await
     }
 
     /// Ends with FAILED, or reverts to the live revision first.

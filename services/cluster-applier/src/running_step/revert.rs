@@ -1,6 +1,6 @@
 //! Reverts to the live revision after a failure.
 
-use cluster::{Observation, Pruned, StepError, Verdict};
+use cluster::{Observation, Pruned, StepError, Verdict, WriteRules};
 use domain::{Options, Outcome, Problem, Rendered, Revision, problem, record::Ending, status::REVERTED};
 use jiff::Timestamp;
 use messaging::HandlerError;
@@ -30,12 +30,13 @@ impl RunningStep<'_> {
                 "the live revision {to} of the task {key} has no rendered objects"
             )));
         };
+        self.session = self.session.with_rules(WriteRules::new(&self.command.options, self.step.revision, true));
         let refused = self.check_rights(&rendered).await?;
         if !refused.is_empty() {
             return self.fail_revert(to, problems, refused, None).await;
         }
         match self.apply_and_check(&rendered).await {
-            Ok(observation) => self.act_on_revert_verdict(to, problems, &rendered, observation).await,
+            Ok(observation) => Box::pin(self.act_on_revert_verdict(to, problems, &rendered, observation)).await,
             Err(error) => {
                 self.report_outage(&error).await?;
                 self.retry_or_fail_revert(to, problems, &error, None).await
@@ -43,8 +44,8 @@ impl RunningStep<'_> {
         }
     }
 
-    /// Applies the live revision. If it is not ready, also reads its pods, which may say why.
-    async fn apply_and_check(&mut self, rendered: &Rendered) -> Result<Observation, StepError> {
+    /// Applies a revision. If it is not ready, also reads its pods, which may say why.
+    pub(super) async fn apply_and_check(&mut self, rendered: &Rendered) -> Result<Observation, StepError> {
         let observation = self.apply_again(rendered).await?.observation;
         match observation.verdict {
             Verdict::Pending(_) => Box::pin(self.session.check(rendered)).await,
@@ -113,6 +114,12 @@ impl RunningStep<'_> {
         unpruned: &[Rendered],
         observation: &Observation,
     ) -> Result<(Pruned, Option<Observation>), StepError> {
+        if self.command.options.take_over {
+            let text = "objects that only the failed revision has are kept, because it may have taken them over; the next \
+                        revision without them deletes them";
+            let warnings = vec![Problem::warning(cluster::PRUNE_HELD, text)];
+            return Ok((Pruned { warnings, ..Pruned::default() }, Some(observation.clone())));
+        }
         let options = Options { confirm_prune: true, ..Options::default() };
         let pruned = self.session.prune(rendered, unpruned, &options, observation).await?;
         let observation = self.restore_replicas(rendered, unpruned, observation.clone()).await?;

@@ -1,7 +1,7 @@
 //! Watches live revisions after their commands ended: reports their health, and repairs changes of stale writers. A
 //! stale writer is a process that still writes after it lost the lease of the task.
 
-use cluster::{Observation, SendDeadline};
+use cluster::{Observation, SendDeadline, StepError, WriteRules, find_trial_namespaces};
 use domain::{Action, Command, Health, ObjectStatus, Options, Outcome, Rendered, Revision, TaskKey, record::Ending};
 use futures::future::BoxFuture;
 use jiff::{SignedDuration, Timestamp};
@@ -72,9 +72,11 @@ impl StepHandler {
         // An object can become healthy through time alone. If nothing in the cluster has changed, the report has the
         // version of the one before, and the status ignores it.
         let may_be_ignored = has_published && observation.health() == Health::Healthy;
-        Ok(observation
-            .check_at
-            .map_or(if may_be_ignored { NextCheck::Soon } else { NextCheck::OnChange }, NextCheck::At))
+        Ok(if may_be_ignored {
+            NextCheck::Soon
+        } else {
+            observation.check_at.map_or(NextCheck::OnChange, NextCheck::At)
+        })
     }
 
     /// Schedules a last check, which runs after the end of the command and repairs late writes of another process. That
@@ -185,17 +187,28 @@ impl StepHandler {
             let Some(session) = self.open_session(command, Some(rendered), &history, send_until).await? else {
                 return Ok(None);
             };
+            let session = session.finding_edits().with_rules(WriteRules { is_revert: true, ..WriteRules::default() });
             let mut observation = session.check(rendered).await?;
             if has_stale_write(&observation) {
                 let (context, servers, history, session) = (&self.context, &self.servers, &history, &session);
                 let applier = RevisionApplier { context, servers, history, session, key, revision: command.revision };
-                observation = applier.apply_again(rendered).await?.observation;
+                match applier.apply_again(rendered).await {
+                    // For example because of an edit, which the observation names.
+                    Err(StepError::Failed(_)) => {}
+                    applied => observation = applied?.observation,
+                }
             }
             save_log_excerpts(&self.context.records, &session, command, &observation).await;
             if prune_mode == PruneMode::Prune {
                 let earlier = read_inventory(&history, &history.accepted_below(command.revision + 1)).await?;
-                // The default options keep volumes, because any revision may have kept them on purpose.
-                session.prune(rendered, &[earlier], &Options::default(), &observation).await?;
+                if !session.remove_copies(find_trial_namespaces([&earlier]), command.revision).await?.objects.is_empty()
+                {
+                    return Ok(None);
+                }
+                // A reverted take-over keeps its objects. The default options keep volumes, as any revision may have done.
+                if !command.options.take_over {
+                    session.prune(rendered, &[earlier], &Options::default(), &observation).await?;
+                }
             }
             Ok(Some(observation))
         })
@@ -225,7 +238,7 @@ async fn find_live_revision(history: &History<'_>) -> Result<LiveSearch, Handler
 
 /// Returns the number of the live revision if the command applied it or reverted to it. Returns `None` after a failure
 /// without a complete revert, because the failed revision may have changed objects of the live revision.
-fn live_revision_number(outcome: &Outcome) -> Option<Revision> {
+pub(crate) fn live_revision_number(outcome: &Outcome) -> Option<Revision> {
     outcome.live.filter(|_| matches!(outcome.ending, Ending::Applied | Ending::Reverted))
 }
 
@@ -239,6 +252,8 @@ fn convert_status(status: &ObjectStatus, shown: &[ObjectStatus]) -> ObjectStatus
     if !matches!(status.reason.as_str(), "" | "Running" | "Terminating" | cluster::STARTING) {
         return ObjectStatus { health: Health::Degraded, ..status.clone() };
     }
-    let has_cause = |earlier: &&ObjectStatus| earlier.health == Health::Degraded && earlier.reason != cluster::MISSING;
+    let has_cause = |earlier: &&ObjectStatus| {
+        earlier.health == Health::Degraded && ![cluster::MISSING, cluster::EDITED].contains(&earlier.reason.as_str())
+    };
     shown.iter().find(|earlier| earlier.object == status.object).filter(has_cause).unwrap_or(status).clone()
 }

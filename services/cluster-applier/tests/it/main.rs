@@ -17,4 +17,5 @@ mod revert;
 mod series;
 mod services;
 mod stale_writes;
+mod trials;
 mod world;

@@ -1,7 +1,7 @@
 //! Examples in the help of each command.
 
 /// Commands that have examples.
-pub const COMMANDS: [&str; 30] = [
+pub const COMMANDS: [&str; 33] = [
     "up",
     "apply",
     "run",
@@ -14,6 +14,9 @@ pub const COMMANDS: [&str; 30] = [
     "diff",
     "delete",
     "revert",
+    "restart",
+    "approve",
+    "promote",
     "logs",
     "queue",
     "usage",
@@ -43,6 +46,9 @@ pub fn examples_for(name: &str) -> &'static str {
         "result" => RESULT,
         "stop" => STOP,
         "rotate" => ROTATE,
+        "restart" => RESTART,
+        "approve" => APPROVE,
+        "promote" => PROMOTE,
         "status" => STATUS,
         "list" => LIST,
         "get" => GET,
@@ -136,6 +142,20 @@ Examples:
 const ROTATE: &str = "\
 Examples:
   marea rotate pi --wait                   give its pods new passwords, and wait until they run again";
+
+const RESTART: &str = "\
+Examples:
+  marea restart shop --wait                replace its pods, and wait until the new ones are ready";
+
+const APPROVE: &str = "\
+Examples:
+  marea approve shop --wait                check the canary again, and replace the old pods
+  marea revert shop                        remove the canary instead";
+
+const PROMOTE: &str = "\
+Examples:
+  marea promote shop-staging shop --wait   give shop the images of shop-staging
+  marea promote shop shop --from-server https://staging.example";
 
 const STATUS: &str = "\
 Examples:

@@ -3,13 +3,16 @@
 use clap::{Arg, Command};
 
 /// Commands that only the full program has.
-const MISSING_COMMANDS: [&str; 18] = [
+const MISSING_COMMANDS: [&str; 21] = [
     "up",
     "apply",
     "rotate",
     "get",
     "diff",
     "revert",
+    "restart",
+    "approve",
+    "promote",
     "check",
     "contest",
     "vote",

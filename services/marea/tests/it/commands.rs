@@ -131,7 +131,7 @@ fn another_delete_waits_until_the_blocked_deletion_gets_further() {
         });
         command(&fake.server).args(["delete", "shop", "--wait"]).output().expect("started").into()
     };
-    let deleted = FactBody::RolledBack { kept: vec![] };
+    let deleted = FactBody::RolledBack { kept: vec![], warnings: vec![] };
     assert!(ok(delete([blocked_by("waits for a"), vec![fact(deleted)]].concat())).contains("ROLLED_BACK"));
     let blocked = delete(blocked_by("waits for b"));
     assert!(blocked.code == 1 && blocked.err.contains("waits for b"), "{}\n{}", blocked.out, blocked.err);

@@ -2,6 +2,7 @@
 
 mod access;
 mod audience;
+mod backup;
 mod ballots;
 mod cli;
 mod commands;
@@ -26,6 +27,7 @@ mod plan;
 mod program;
 mod real_node;
 mod released;
+mod releases;
 mod run;
 mod scaling;
 mod start;

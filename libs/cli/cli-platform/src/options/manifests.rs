@@ -148,3 +148,47 @@ pub struct RotateOptions {
     #[command(flatten)]
     pub waiting: WaitOptions,
 }
+
+/// Options of `restart`.
+#[derive(Debug, Args)]
+pub struct RestartOptions {
+    /// Full name or id of the task.
+    pub task: String,
+    /// Options of the revision.
+    #[command(flatten)]
+    pub revision_options: RevisionOptions,
+    /// Options for waiting.
+    #[command(flatten)]
+    pub waiting: WaitOptions,
+}
+
+/// Options of `approve`.
+#[derive(Debug, Args)]
+pub struct ApproveOptions {
+    /// Full name or id of the task.
+    pub task: String,
+    /// Approve only this revision [default: the one in progress].
+    #[arg(long, value_name = "N", value_parser = parse_number::<Revision>)]
+    pub revision: Option<Revision>,
+    /// Options for waiting.
+    #[command(flatten)]
+    pub waiting: WaitOptions,
+}
+
+/// Options of `promote`.
+#[derive(Debug, Args)]
+pub struct PromoteOptions {
+    /// Full name or id of the task that runs the images [token: MAREA_FROM_TOKEN, if it needs another].
+    pub from: String,
+    /// Full name or id of the task that gets them.
+    pub to: String,
+    /// URL of the server of FROM, if it has another.
+    #[arg(long, value_name = "URL")]
+    pub from_server: Option<String>,
+    /// Options of the revision.
+    #[command(flatten)]
+    pub revision_options: RevisionOptions,
+    /// Options for waiting.
+    #[command(flatten)]
+    pub waiting: WaitOptions,
+}

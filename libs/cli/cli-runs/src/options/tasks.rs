@@ -31,16 +31,20 @@ pub struct RevisionOptions {
     /// Allow pruning to delete more than half of the task's objects.
     #[arg(long)]
     pub confirm_prune: bool,
+    /// Take fields that others have edited, and objects that no live task has. Not for computations.
+    #[arg(long)]
+    pub take_over: bool,
 }
 
 impl From<RevisionOptions> for client::RevisionOptions {
     fn from(options: RevisionOptions) -> Self {
-        let RevisionOptions { on_failure, ready_deadline, stable_for, target, prune_volumes, confirm_prune } = options;
+        let RevisionOptions { on_failure, ready_deadline, stable_for, target, prune_volumes, confirm_prune, take_over } =
+            options;
         let on_failure = on_failure.map(|reaction| match reaction {
             FailureReaction::Keep => OnFailure::Keep,
             FailureReaction::Revert => OnFailure::Revert,
         });
-        Self { on_failure, ready_deadline, stable_for, target, prune_volumes, confirm_prune }
+        Self { on_failure, ready_deadline, stable_for, target, prune_volumes, confirm_prune, take_over }
     }
 }
 

@@ -69,7 +69,7 @@ fn a_revert_names_its_revision_and_new_credentials() {
         (false, "0.00 s PENDING: revert to revision 1, 2 objects"),
         (true, "0.00 s PENDING: revision 1 with new credentials, 2 objects"),
     ] {
-        let to = Some(RevertDetails { revision: 1, rotate_credentials });
+        let to = Some(RevertDetails { revision: 1, rotate_credentials, restart: false });
         let submitted = fact(0, FactBody::Submitted { command: CommandKind::Revert, files: 0, to, actor: None });
         assert_eq!(said(&mut Progress::new(2, known(2)), &[Fact { revision: 2, ..submitted }]), [expected]);
     }
@@ -83,10 +83,14 @@ fn a_deletion_counts_the_objects_that_the_task_had() {
     ];
     // All objects are gone before the first report. This happens if `marea delete a b` has waited for `a`, and `b` was
     // deleted meanwhile.
-    facts.extend([FactBody::RollbackRequested { actor: None }, FactBody::RolledBack { kept: vec![] }].map(|body| {
-        let millis = if matches!(body, FactBody::RolledBack { .. }) { 900 } else { 100 };
-        Fact { revision: 2, ..fact(millis, body) }
-    }));
+    facts.extend(
+        [FactBody::RollbackRequested { actor: None }, FactBody::RolledBack { kept: vec![], warnings: vec![] }].map(
+            |body| {
+                let millis = if matches!(body, FactBody::RolledBack { .. }) { 900 } else { 100 };
+                Fact { revision: 2, ..fact(millis, body) }
+            },
+        ),
+    );
     let last = "0.8 s ROLLED_BACK: all objects deleted";
     let said_with = |known| said(&mut Progress::new(2, known), &facts);
     assert_eq!(said_with(known(20)), ["0.00 s ROLLING_BACK: 20 objects in the cluster", last]);

@@ -15,6 +15,7 @@ fn the_time_of_a_resumed_deletion_counts_from_its_command() {
         command: CommandKind::Delete,
         to: None,
         rotate_credentials: false,
+        restart: false,
         state: State::RollbackBlocked,
         superseded_by: None,
         transitions: vec![transition(0, State::RollingBack), transition(120, State::RollbackBlocked)],

@@ -58,6 +58,7 @@ pub const ERROR_CODES: &[ErrorCode] = &[
     code(409, "namespace-taken", "The namespace belongs to another tenant."),
     code(409, "no-reveal", "The contest has no reveal, or is not closed."),
     code(409, "not-final", "The last ballots are still being counted. Try again in a few seconds."),
+    code(409, "no-canary", "No canary of this revision is serving. See the status of the task."),
     code(409, "other-target", "The task has objects on another cluster. Delete it there first."),
     code(409, "rolled-back", "The task was deleted. Submit it as a new one."),
     code(409, "tenant-in-use", "The tenant still has tasks. Delete them first."),
@@ -85,6 +86,7 @@ pub const ERROR_CODES: &[ErrorCode] = &[
     code(422, "idempotency-key-reused", "The `Idempotency-Key` was used for another request within 24 hours."),
     code(422, "invalid-ballot", "No ballot was accepted. `errors` gives the reason for each."),
     code(422, "invalid-contest", "The contest cannot be stored. `errors` names line and field of each problem."),
+    code(422, "images-do-not-match", "No container of the task matches the images, or several images match one."),
     code(
         422,
         "invalid-manifests",

@@ -19,6 +19,8 @@ pub(crate) struct Outgoing {
     pub creates: bool,
     /// Fields that this task may take over from any manager.
     pub takeovers: Vec<String>,
+    /// Treatment of all other fields of other managers.
+    pub conflicts: Conflicts,
 }
 
 /// Applies an object. Forces a conflict only if every conflicting field belongs to this task or may be taken over.
@@ -29,9 +31,9 @@ pub(crate) async fn send_object(
     mode: WriteMode,
 ) -> Result<ApiResponse, Error> {
     let (manager, path) = (cluster.task.manager(), desired.path());
-    let Outgoing { manifest, creates, takeovers } = out;
+    let Outgoing { manifest, creates, takeovers, mut conflicts } = out;
     let at_most_once = creates && mode == WriteMode::Persist && is_created_at_most_once(desired);
-    let (mut conflicts, mut claimed_defaults) = (Conflicts::Refuse, false);
+    let mut claimed_defaults = false;
     loop {
         let call = Call::apply(&path, &manager, conflicts, mode, &manifest).at_most_once(at_most_once);
         let refusal = match cluster.api.send(&call).await {
@@ -69,14 +71,7 @@ async fn build_claiming_manifest(
     let stale = exclusive_fields::stale_fields(schema, &live, &manager, manifest);
     let mut owned = fields::applied_by(&live, &manager);
     stale.iter().for_each(|path| fields::insert(&mut owned, path));
-    let mut claiming = fields::extract(&owned, &live);
-    for field in ["apiVersion", "kind"] {
-        claiming[field] = manifest[field].clone();
-    }
-    for field in ["name", "namespace", "uid"] {
-        claiming["metadata"][field] = live["metadata"][field].clone();
-    }
-    Ok(Some(claiming).filter(|_| !stale.is_empty()))
+    Ok((!stale.is_empty()).then(|| fields::extract_manifest(&owned, &live)))
 }
 
 /// Removes keys of earlier revisions from a Secret that was just applied. Returns the Secret, and the keys that the

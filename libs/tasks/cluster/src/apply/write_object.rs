@@ -9,24 +9,26 @@ use serde_json::{Value, json};
 use super::{
     JOB_RUNNING, Outgoing,
     send::{remove_unowned_keys, send_object},
+    take_over::dismiss_other_managers,
 };
 use crate::{
     StepError,
-    api::{Accept, ApiResponse, Call, Error, WriteMode},
+    api::{Accept, ApiResponse, Call, Conflicts, Error, WriteMode},
     autoscalers::find_autoscalers,
     credential_secrets::CredentialSecrets,
     desired::{DesiredObject, ObjectPair},
     fair_share,
-    foreign_objects::foreign_problem,
+    foreign_objects::describe_lost_race,
     jobs,
     ownership::{Owner, find_owner, other_writer},
     parent::owner_reference,
     records::{JobRecord, TaskNamespace},
     replicas::{self, Replicas},
-    secrets,
+    secrets, settings,
     step_error::{object_error, object_error_with_live},
     task_api::TaskApi,
     view,
+    write_rules::WriteRules,
 };
 
 /// Result of a write.
@@ -62,6 +64,7 @@ pub(crate) struct ObjectWriter {
     pub cluster: TaskApi,
     pub secrets: CredentialSecrets,
     pub queue: Option<Arc<str>>,
+    pub rules: WriteRules,
 }
 
 impl ObjectWriter {
@@ -126,7 +129,7 @@ impl ObjectWriter {
         mut live: Option<Value>,
         task_namespace: &TaskNamespace,
     ) -> Result<WriteAttempt, StepError> {
-        let mut uid = self.find_own_uid(desired, live.as_ref()).await?;
+        let mut uid = self.find_own_uid(desired, live.as_ref())?;
         if desired.is_job() {
             let record = task_namespace.records.job(&desired.object.name, &desired.spec_hash());
             match jobs::decide(desired, live.as_ref(), record) {
@@ -160,14 +163,17 @@ impl ObjectWriter {
 
     /// Returns the uid of the live object; `None` if there is none. Fails if the object belongs to somebody else or is
     /// being deleted.
-    async fn find_own_uid(&self, desired: &DesiredObject, live: Option<&Value>) -> Result<Option<String>, StepError> {
+    fn find_own_uid(&self, desired: &DesiredObject, live: Option<&Value>) -> Result<Option<String>, StepError> {
         match find_owner(live, &self.cluster.task) {
             Owner::Absent => Ok(None),
             Owner::ThisTask { uid } => Ok(Some(uid)),
             Owner::Terminating => Err(StepError::Later(vec![
                 desired.locate_problem(Problem::error("terminating", "is still being deleted")),
             ])),
-            other => Err(StepError::Failed(vec![foreign_problem(&self.cluster, desired, other).await])),
+            _ if live.map(|live| view::text(live, "/metadata/uid")) == desired.takeable_uid.as_deref() => {
+                Ok(desired.takeable_uid.clone())
+            }
+            other => Err(describe_lost_race(desired, &other)),
         }
     }
 
@@ -182,6 +188,8 @@ impl ObjectWriter {
         let uid = live.map(|live| view::text(live, "/metadata/uid"));
         let mut manifest = desired.build_manifest(parent, uid);
         replicas.write_to(&mut manifest);
+        settings::write_number(desired, &mut manifest);
+        self.rules.adapt_manifest(desired, live.unwrap_or(&Value::Null), &mut manifest);
         self.secrets.mark_template(desired, &mut manifest);
         if let Some(queue) = &self.queue {
             fair_share::add_labels(queue, desired, live, &mut manifest);
@@ -190,7 +198,8 @@ impl ObjectWriter {
         if let Some(live) = live.filter(|_| desired.is_secret()) {
             takeovers.extend(secrets::string_data_fields(live, &self.cluster.task.manager()));
         }
-        Outgoing { manifest, creates: uid.is_none(), takeovers }
+        let conflicts = if self.rules.take_over && uid.is_some() { Conflicts::Force } else { Conflicts::Refuse };
+        Outgoing { manifest, creates: uid.is_none(), takeovers, conflicts }
     }
 
     /// Accepts the response to a write. If the object was to be created but already existed, releases the fields again
@@ -210,9 +219,9 @@ impl ObjectWriter {
                 "apiVersion": api_version, "kind": kind,
                 "metadata": {"name": name, "namespace": namespace, "uid": uid},
             });
-            let out = Outgoing { manifest: nothing, creates: false, takeovers: vec![] };
+            let out = Outgoing { manifest: nothing, creates: false, takeovers: vec![], conflicts: Conflicts::Refuse };
             send_object(&self.cluster, desired, out, WriteMode::Persist).await.map_err(|e| object_error(desired, e))?;
-            return Err(StepError::Failed(vec![foreign_problem(&self.cluster, desired, Owner::Foreign).await]));
+            return Err(describe_lost_race(desired, &Owner::Foreign));
         }
         if response.repeated {
             tracing::debug!(object = %desired.object, "applied after an attempt without a response");
@@ -224,6 +233,9 @@ impl ObjectWriter {
             }),
         );
         let mut live = response.body;
+        if self.rules.take_over {
+            live = dismiss_other_managers(&self.cluster, desired, live).await.map_err(|e| object_error(desired, e))?;
+        }
         if desired.is_secret() {
             let remaining_keys;
             (live, remaining_keys) =
@@ -272,5 +284,5 @@ enum WriteAttempt {
 /// Returns true if reading again may help: after a race, or if an autoscaler changed `replicas` after the read.
 fn should_reread(desired: &DesiredObject, refusal: &crate::Refusal) -> bool {
     let scaled = || refusal.is_conflict() && refusal.conflicts().all(|(_, field)| field == ".spec.replicas");
-    refusal.is_race() || (desired.needs_full_object() && scaled())
+    refusal.is_race() || (desired.is_scalable() && scaled())
 }

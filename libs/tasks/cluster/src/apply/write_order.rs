@@ -20,6 +20,7 @@ use crate::{
     observation::assess_object,
     pod_reader::PodReader,
     records::{TaskNamespace, find_job_record},
+    settings::find_last_change,
 };
 
 /// Writes of an apply.
@@ -85,8 +86,13 @@ impl TierWriter {
         writes: &mut Writes,
     ) -> Result<(), StepError> {
         for tier in 0..TIER_COUNT {
-            let (now, later): (Vec<_>, Vec<_>) = pairs.into_iter().partition(|(desired, _)| desired.kind.tier == tier);
+            let (mut now, later): (Vec<_>, Vec<_>) =
+                pairs.into_iter().partition(|(desired, _)| desired.kind.tier == tier);
             pairs = later;
+            for (desired, _) in &mut now {
+                let written = writes.completed.iter().map(|(setting, _)| (setting, setting.settings_change));
+                desired.settings_change = desired.settings_change.max(find_last_change(desired, written));
+            }
             let running = now.into_iter().map(async |(desired, live)| {
                 let written =
                     self.writer.write_object(&desired, live, &task_namespaces[&desired.object.namespace]).await;

@@ -92,3 +92,14 @@ fn only_the_gate_of_kueue_removes_the_deadline() {
     assert_eq!(assess(QUEUE_GATE), (Phase::Unbounded, QUEUED.to_owned()));
     assert_eq!(assess("example.org/other"), (Phase::InProgress, UNSCHEDULABLE.to_owned()));
 }
+
+#[test]
+fn workers_of_computations_have_classes_of_their_own() {
+    for (priority, class) in [(Priority::Normal, "marea-normal-workers"), (Priority::High, "marea-high-workers")] {
+        let annotations = json!({PRIORITY: priority.as_str(), "marea.dev/computation": "command"});
+        let written =
+            label(Kind::Deployment, json!({"metadata": {"annotations": annotations}, "spec": {"template": {}}}), None);
+        assert_eq!(view::label(&written["spec"]["template"], PRIORITY_LABEL), class);
+        assert_eq!(read_priority(&written["spec"]["template"]), priority);
+    }
+}

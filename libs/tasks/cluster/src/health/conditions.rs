@@ -29,12 +29,27 @@ pub(super) fn assess_conditions(live: &Value, now: Timestamp) -> Assessment {
     if lags_behind(&live["status"], live) {
         return Assessment::progress("", "its controller has not processed the newest version yet");
     }
+    if live["kind"] == "Rollout" && text(live, "/apiVersion").starts_with("argoproj.io/") {
+        return assess_argo_rollout(live);
+    }
     if let Some(failure) = find_failure(live) {
         return failure;
     }
     match find_true(live, &COMPLETE) {
         Some(complete) => Assessment::current(text(complete, "/type"), "complete"),
         None => assess_unfinished(live, now),
+    }
+}
+
+/// Only the phase counts: the old pods keep a Rollout `Available`, and it is `Completed` even without pods.
+fn assess_argo_rollout(live: &Value) -> Assessment {
+    let phase = text(live, "/status/phase");
+    let message = crate::problems::shorten(text(live, "/status/message"));
+    match phase {
+        "Healthy" => Assessment::current("", "ready"),
+        "Degraded" => Assessment::failed(phase, format!("failed: {message}")),
+        "Paused" => Assessment::new(Phase::Unbounded, phase, format!("paused: {message}")),
+        _ => Assessment::progress("", format!("not ready: {message}").trim_end_matches([':', ' '])),
     }
 }
 
@@ -101,7 +116,8 @@ fn find_true<'a>(live: &'a Value, names: &[&str]) -> Option<&'a Value> {
 /// Returns true if a status or condition belongs to an earlier version of the object. If it names no version, it counts
 /// as up to date.
 fn lags_behind(report: &Value, live: &Value) -> bool {
-    let observed = report["observedGeneration"].as_i64();
+    // Argo Rollouts writes the number as text.
+    let observed = report["observedGeneration"].as_i64().or_else(|| text(report, "/observedGeneration").parse().ok());
     observed.is_some_and(|observed| observed < int(live, "/metadata/generation"))
 }
 

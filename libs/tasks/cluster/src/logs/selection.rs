@@ -1,12 +1,13 @@
 //! Selects the pods whose logs are read.
 
 use domain::{Problem, Rendered};
+use manifests::rollouts::is_check;
 use serde_json::Value;
 
 use super::LogOptions;
 use crate::{
     StepError,
-    desired::{DesiredObject, desired_objects},
+    desired::{DesiredObject, desired_objects_and_checks},
     owned_pods::find_pods,
     task_api::TaskApi,
     view,
@@ -30,13 +31,16 @@ pub(super) enum PodFilter {
 impl PodSelection {
     /// Selects by `Kind/name` of an object or a pod. An empty name selects the whole task.
     pub(super) fn new(rendered: &Rendered, name: &str) -> Result<Self, StepError> {
-        let (named, others): (Vec<_>, Vec<_>) = desired_objects(rendered)
+        let (named, others): (Vec<_>, Vec<_>) = desired_objects_and_checks(rendered)
             .into_iter()
             .partition(|desired| desired.object.to_string().eq_ignore_ascii_case(name));
         if !named.is_empty() {
             return Ok(Self { objects: named, filter: PodFilter::OfObjects });
         }
-        let objects: Vec<_> = others.into_iter().filter(|desired| desired.kind.template.is_some()).collect();
+        let objects: Vec<_> = others
+            .into_iter()
+            .filter(|desired| desired.kind.template.is_some() && !is_check(&desired.manifest))
+            .collect();
         let filter = match name.split_once('/') {
             None if name.is_empty() && objects.is_empty() => {
                 return Err(no_logs_error("no_pods", "no object of the task has pods"));

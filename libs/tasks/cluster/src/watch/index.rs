@@ -1,4 +1,4 @@
-//! Index of a watch: a digest of each object's health. Pure.
+//! Index of a watch: a digest of each object's health and writers. Pure.
 
 use std::{
     collections::{BTreeSet, HashMap},
@@ -12,6 +12,7 @@ use serde_json::Value;
 use crate::{
     health::{self, Phase},
     job_ttl::finished_jobs::FinishedJobs,
+    parent,
     task::read_task_key,
     view,
 };
@@ -38,6 +39,11 @@ impl HealthIndex {
         Self { kind, digests: HashMap::new(), listed: false, finished_jobs }
     }
 
+    /// Returns false for kinds of which only edits and deletions matter. Their metadata shows both.
+    pub(super) fn follows_health(&self) -> bool {
+        self.kind.id.is_active() && self.kind.may_have_pods()
+    }
+
     /// Replaces all objects. Returns the tasks whose objects changed, appeared or disappeared. For the first list,
     /// returns the tasks with unhealthy objects, because these objects may have failed while there was no watch.
     pub(super) fn replace(&mut self, objects: &[Value]) -> BTreeSet<TaskKey> {
@@ -56,12 +62,12 @@ impl HealthIndex {
         changed
     }
 
-    /// Adds or updates an object. Returns its task if its health changed.
+    /// Adds or updates an object. Returns its task if its digest changed.
     pub(super) fn set_object(&mut self, object: &Value) -> Option<TaskKey> {
         self.record_end(object);
         let ObjectDigest { uid, entry, .. } = self.digest_object(object)?;
         let before = self.digests.insert(uid, entry.clone());
-        (before.as_ref() != Some(&entry)).then_some(entry.0)
+        before.map_or(self.follows_health(), |before| before != entry).then_some(entry.0)
     }
 
     /// Removes an object. Returns its task if the object was known.
@@ -82,14 +88,27 @@ impl HealthIndex {
     /// Returns the digest of an object. `None` if the labels do not name a task; another writer may have changed them.
     fn digest_object(&self, object: &Value) -> Option<ObjectDigest> {
         let key = read_task_key(object)?;
+        let uid = view::text(object, "/metadata/uid").to_owned();
+        let manager = format!("marea-{}", key.id);
+        let mut hasher = DefaultHasher::new();
+        let mut has_other_writer = false;
+        let writers =
+            view::list(object, "/metadata/managedFields").iter().filter(|entry| entry["subresource"] != "status");
+        for entry in writers.filter(|_| view::controller(object).is_none()) {
+            entry.hash(&mut hasher);
+            has_other_writer |= entry["manager"] != manager && entry["manager"] != "kube-controller-manager";
+        }
+        if !self.follows_health() {
+            let digest = ObjectDigest { uid, entry: (key, hasher.finish()), is_healthy: !has_other_writer };
+            return (!parent::is_parent(object, &manager)).then_some(digest);
+        }
         let mut typed = object.clone();
         typed["kind"] = self.kind.kind.into();
         let assessment = health::assess(&typed, &[]);
         let problem = health::find_pod_problem(object).map(|problem| problem.reason);
-        let is_healthy = assessment.phase == Phase::Current && problem.is_none() && !health::is_new_pod(&typed);
-        let mut hasher = DefaultHasher::new();
+        let is_healthy =
+            assessment.phase == Phase::Current && problem.is_none() && !health::is_new_pod(&typed) && !has_other_writer;
         (&assessment.reason, &assessment.message, problem, view::int(object, "/metadata/generation")).hash(&mut hasher);
-        let uid = view::text(object, "/metadata/uid").to_owned();
         Some(ObjectDigest { uid, entry: (key, hasher.finish()), is_healthy })
     }
 }

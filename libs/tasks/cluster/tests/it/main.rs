@@ -13,6 +13,7 @@ mod logs;
 mod ownership;
 mod plans;
 mod prune;
+mod releases;
 mod rights;
 mod secrets;
 mod services;
@@ -83,6 +84,10 @@ suite! {
         a_missing_object_is_reported_and_applied_again
         a_missing_namespace_is_reported_by_name
         a_missing_namespace_is_created_if_allowed;
+    releases:
+        changed_settings_replace_only_the_pods_that_read_them
+        an_edit_is_named_shown_in_the_plan_and_taken_back
+        only_permitted_objects_of_other_tools_are_shown_and_taken;
     ownership:
         a_foreign_object_is_refused_before_anything_is_written
         an_object_of_another_task_is_refused_with_the_tasks_name

@@ -28,6 +28,7 @@ pub(super) struct FlatFact {
     actor: Option<String>,
     to: Option<Revision>,
     rotate_credentials: Option<bool>,
+    restart: Option<bool>,
     observed: Option<u64>,
     health: Option<Health>,
     objects: Option<CountOrObjects>,
@@ -126,7 +127,8 @@ impl FlatFact {
         let (command, files) = (require_field("command", self.command)?, require_field("files", self.files)?);
         // Only reverts for new credentials have this field.
         let rotate_credentials = self.rotate_credentials.unwrap_or_default();
-        let to = self.to.map(|revision| RevertDetails { revision, rotate_credentials });
+        let restart = self.restart.unwrap_or_default();
+        let to = self.to.map(|revision| RevertDetails { revision, rotate_credentials, restart });
         Ok(FactBody::Submitted { command, files, to, actor: self.actor.take() })
     }
 
@@ -174,7 +176,10 @@ impl FlatFact {
                 let (problems, objects) = (self.take_problems()?, self.take_objects()?);
                 Ok(FactBody::RollbackBlocked { problems, objects, since: self.since })
             }
-            FactType::RolledBack => Ok(FactBody::RolledBack { kept: require_field("kept", self.kept.take())? }),
+            FactType::RolledBack => Ok(FactBody::RolledBack {
+                kept: require_field("kept", self.kept.take())?,
+                warnings: self.warnings.take().unwrap_or_default(),
+            }),
         }
     }
 }

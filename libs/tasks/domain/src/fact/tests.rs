@@ -27,7 +27,7 @@ fn object_statuses() -> Vec<ObjectStatus> {
 }
 
 fn revert_to(revision: Revision, rotate_credentials: bool) -> RevertDetails {
-    RevertDetails { revision, rotate_credentials }
+    RevertDetails { revision, rotate_credentials, restart: false }
 }
 
 fn every_body() -> Vec<FactBody> {
@@ -47,7 +47,7 @@ fn every_body() -> Vec<FactBody> {
         FactBody::RollbackRequested { actor: None },
         FactBody::RollbackBlocked { problems: problems(), objects: object_statuses(), since: None },
         FactBody::RollbackBlocked { problems: vec![], objects: vec![], since: Some(Timestamp::UNIX_EPOCH) },
-        FactBody::RolledBack { kept: kept() },
+        FactBody::RolledBack { kept: kept(), warnings: vec![] },
     ]
 }
 

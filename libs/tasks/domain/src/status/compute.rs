@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{RevisionStatus, State, TaskStatus, Transition};
-use crate::{Fact, FactBody, Health, Revision, fact::CommandKind};
+use crate::{Fact, FactBody, Health, ObjectStatus, Revision, fact::CommandKind};
 
 /// Facts by revision and rank, one of each type.
 type FactSet<'a> = BTreeMap<(Revision, u8), &'a Fact>;
@@ -86,6 +86,7 @@ impl RevisionStatus {
             command: CommandKind::Apply,
             to: None,
             rotate_credentials: false,
+            restart: false,
             state: State::Pending,
             superseded_by: None,
             transitions: vec![],
@@ -103,6 +104,7 @@ impl RevisionStatus {
                 (self.command, self.files) = (*command, *files);
                 self.to = to.map(|revert| revert.revision);
                 self.rotate_credentials = to.is_some_and(|revert| revert.rotate_credentials);
+                self.restart = to.is_some_and(|revert| revert.restart);
                 State::Pending
             }
             FactBody::Validated { warnings, added, .. } => {
@@ -135,9 +137,9 @@ impl RevisionStatus {
                 self.problems.clone_from(problems);
                 State::RollbackBlocked
             }
-            FactBody::RolledBack { .. } => {
+            FactBody::RolledBack { warnings, .. } => {
                 self.command = CommandKind::Delete;
-                self.problems.clear();
+                self.problems.clone_from(warnings);
                 State::RolledBack
             }
         };
@@ -169,7 +171,7 @@ impl TaskStatus {
                 self.kept.clone_from(kept);
             }
             FactBody::Reverted { to, .. } => self.live_revision = Some(*to),
-            FactBody::RolledBack { kept } => {
+            FactBody::RolledBack { kept, .. } => {
                 self.live_revision = None;
                 self.kept.clone_from(kept);
             }
@@ -179,7 +181,7 @@ impl TaskStatus {
 
     /// Takes health and objects from the newest fact that has them: from the highest revision, and there from the fact
     /// with the highest `resourceVersion`. A fact without a version counts as the newest of its revision. After an
-    /// automatic revert, `task.failed` contains the objects of the live revision. They are healthy, and as recent as
+    /// automatic revert, `task.failed` contains the objects of the live revision. They are as recent as
     /// the `resourceVersion` in `task.reverted`.
     fn update_objects<'a>(&mut self, facts: impl Iterator<Item = &'a Fact> + Clone) {
         let reverted_at = |fact: &Fact| match fact.body {
@@ -194,10 +196,10 @@ impl TaskStatus {
                     (*observed_version, *health, objects.as_slice())
                 }
                 FactBody::Applied { observed_version, objects, .. } => {
-                    (*observed_version, Health::Healthy, objects.as_slice())
+                    (*observed_version, find_worst_health(objects), objects.as_slice())
                 }
                 FactBody::Failed { objects, .. } if reverted.contains_key(&fact.revision) => {
-                    (reverted[&fact.revision], Health::Healthy, objects.as_slice())
+                    (reverted[&fact.revision], find_worst_health(objects), objects.as_slice())
                 }
                 FactBody::Failed { objects, .. } | FactBody::RollbackBlocked { objects, .. } => {
                     (u64::MAX, Health::Degraded, objects.as_slice())
@@ -215,4 +217,9 @@ impl TaskStatus {
             self.objects = objects.to_vec();
         }
     }
+}
+
+/// Returns the health of a revision that runs. A Service without pods does not fail it, but is degraded.
+fn find_worst_health(objects: &[ObjectStatus]) -> Health {
+    objects.iter().map(|object| object.health).max().unwrap_or(Health::Healthy)
 }

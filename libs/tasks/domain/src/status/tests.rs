@@ -44,7 +44,7 @@ fn every_body() -> Vec<FactBody> {
         FactBody::Reverted { to: 1, observed_version: 11 },
         FactBody::RollbackRequested { actor: None },
         blocked(None),
-        FactBody::RolledBack { kept: vec![] },
+        FactBody::RolledBack { kept: vec![], warnings: vec![] },
     ]
 }
 
@@ -82,7 +82,7 @@ fn a_failed_revision_does_not_change_the_live_one() {
 fn a_rollback_wins_over_an_apply_that_ends_later() {
     let status = compute_from(vec![(1, submitted()), (2, FactBody::RollbackRequested { actor: None }), (1, applied())]);
     assert_eq!(status.state, State::RollingBack);
-    let status = compute_from(vec![(2, FactBody::RolledBack { kept: vec![] }), (1, applied())]);
+    let status = compute_from(vec![(2, FactBody::RolledBack { kept: vec![], warnings: vec![] }), (1, applied())]);
     assert_eq!((status.state, status.live_revision), (State::RolledBack, None));
 }
 

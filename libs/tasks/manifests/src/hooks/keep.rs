@@ -7,19 +7,35 @@ use crate::policy::annotations::ON_DELETE;
 
 /// `keep`: Helm deletes the object neither in an upgrade nor with its release.
 pub const HELM_POLICY: &str = "helm.sh/resource-policy";
+/// Mark of Flux, which may also be a label.
+const FLUX_PRUNE: &str = "kustomize.toolkit.fluxcd.io/prune";
 /// Options of Argo CD, separated by commas.
 pub const ARGO_OPTIONS: &str = "argocd.argoproj.io/sync-options";
 
 /// Annotations and values that keep an object. Argo CD has one option against pruning and one against deletion. Marea
 /// has a single policy for both, and prefers to keep too much.
-pub const KEEP_ANNOTATIONS: [(&str, &str); 4] =
-    [(ON_DELETE, "keep"), (HELM_POLICY, "keep"), (ARGO_OPTIONS, "Prune=false"), (ARGO_OPTIONS, "Delete=false")];
+pub const KEEP_ANNOTATIONS: [(&str, &str); 12] = [
+    (ON_DELETE, "keep"),
+    (HELM_POLICY, "keep"),
+    (ARGO_OPTIONS, "Prune=false"),
+    (ARGO_OPTIONS, "Delete=false"),
+    (ARGO_OPTIONS, "Prune=confirm"),
+    (ARGO_OPTIONS, "Delete=confirm"),
+    (FLUX_PRUNE, "disabled"),
+    ("kapp.k14s.io/delete-strategy", "orphan"),
+    ("cli-utils.sigs.k8s.io/on-remove", "keep"),
+    ("client.lifecycle.config.k8s.io/deletion", "detach"),
+    ("kluctl.io/skip-delete", "true"),
+    ("resources.gardener.cloud/keep-object", "true"),
+];
 
 /// Returns the annotation and the value that keep a manifest or a live object when it is pruned or its task is deleted.
-/// Stored revisions and their objects may have only the annotation of Helm or Argo CD.
+/// Stored revisions and their objects may have only the annotation of another tool.
 pub fn find_keep_annotation(object: &Value) -> Option<(&'static str, &'static str)> {
-    let annotations = &object["metadata"]["annotations"];
+    let has = |map: &str, key: &str, wanted| {
+        object["metadata"][map][key].as_str().is_some_and(|text| list_contains(text, wanted))
+    };
     KEEP_ANNOTATIONS
         .into_iter()
-        .find(|(key, wanted)| annotations[*key].as_str().is_some_and(|text| list_contains(text, wanted)))
+        .find(|&(key, wanted)| has("annotations", key, wanted) || (key == FLUX_PRUNE && has("labels", key, wanted)))
 }

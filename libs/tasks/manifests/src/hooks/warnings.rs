@@ -114,5 +114,5 @@ fn describe_unused_option(key: &str, text: &str, report: &Report) -> Option<Stri
     let has_effect =
         |option: &str| keeping.iter().chain([&SERVER_SIDE_APPLY]).any(|known| known.eq_ignore_ascii_case(option));
     let unused = split_list(text).find(|option| !has_effect(option))?;
-    Some(format!("{} has no effect in Marea, which follows only `{}`", report.quote(unused), keeping.join("` and `")))
+    Some(format!("{} has no effect in Marea, which follows only `{}`", report.quote(unused), keeping.join("`, `")))
 }

@@ -4,6 +4,7 @@
 use std::collections::BTreeSet;
 
 use domain::TaskServer;
+use jiff::SignedDuration;
 use schema::kinds::{AllowedKind, Kind};
 
 use crate::{field::Field, object::Object, report::Report};
@@ -16,7 +17,8 @@ pub const MIN_REPLICAS: &str = "marea.dev/min-replicas";
 pub const MAX_REPLICAS: &str = "marea.dev/max-replicas";
 /// Average CPU use that the autoscaler aims for, in per cent of the requests; defaults to 70.
 pub const CPU_PERCENT: &str = "marea.dev/cpu-percent";
-/// `worker` marks a Deployment or StatefulSet as the worker. A label or an annotation.
+/// `worker` marks a Deployment or StatefulSet as the worker, and `check` a Job that tests new pods. A label or an
+/// annotation.
 pub const ROLE: &str = "marea.dev/role";
 /// `started`: a `kind: Job` or an object of an extra kind counts as done once it has started. `complete`: a Pod or an
 /// object of an extra kind counts as done once it is complete.
@@ -40,6 +42,16 @@ pub const FROM: &str = "marea.dev/from";
 /// Order of the object's pods among those of its tenant, where Kueue shares the cluster.
 pub const PRIORITY: &str = "marea.dev/priority";
 
+/// `"false"` on a ConfigMap, a Secret or a workload: changed settings do not replace pods.
+pub const RESTART: &str = "marea.dev/restart";
+/// `blue-green` or `canary`: a copy of the Deployment tries each change first.
+pub const ROLLOUT: &str = "marea.dev/rollout";
+/// Number of pods of a canary.
+pub const CANARY_REPLICAS: &str = "marea.dev/canary-replicas";
+/// Time for which a canary serves, or `manual`.
+pub const CANARY_FOR: &str = "marea.dev/canary-for";
+/// Label that a canary shares with the pods of its original, set by Marea. Services select both by it.
+pub const SERVES: &str = "marea.dev/serves";
 /// Label of a ConfigMap with scaling rules for workloads of its namespace. Its value does not matter.
 pub const SCALING_RULES: &str = "marea.dev/scaling-rules";
 
@@ -64,7 +76,11 @@ pub const SPOT_LABELS: [(&str, &str); 5] = [
     ("kubernetes.azure.com/scalesetpriority", "spot"),
 ];
 
-const KNOWN_KEYS: [&str; 14] = [
+const KNOWN_KEYS: [&str; 18] = [
+    RESTART,
+    ROLLOUT,
+    CANARY_REPLICAS,
+    CANARY_FOR,
     AUTOSCALE,
     MIN_REPLICAS,
     MAX_REPLICAS,
@@ -84,7 +100,7 @@ const SCALING_KEYS: [&str; 5] = [AUTOSCALE, MIN_REPLICAS, MAX_REPLICAS, CPU_PERC
 
 /// Returns true for a label that only Marea may set.
 pub fn is_own_label(key: &str) -> bool {
-    matches!(key, TASK | TENANT) || key.starts_with(NEEDS_LABEL_PREFIX)
+    matches!(key, TASK | TENANT | SERVES) || key.starts_with(NEEDS_LABEL_PREFIX)
 }
 
 /// Returns the servers in the value of [`NEEDS`]; `None` if one is unknown.
@@ -96,6 +112,11 @@ pub fn parse_needs(text: &str) -> Option<BTreeSet<TaskServer>> {
 pub fn parse_dependencies(text: &str) -> Option<Vec<(&str, &str)>> {
     let is_valid = |(kind, name): &(&str, &str)| !kind.is_empty() && !name.is_empty() && !name.contains('/');
     text.split(',').map(|object| object.trim().split_once('/').filter(is_valid)).collect()
+}
+
+/// Returns the duration in the value of [`CANARY_FOR`]; `None` if it has none of at most a day.
+pub fn parse_canary_time(text: &str) -> Option<SignedDuration> {
+    text.parse().ok().filter(|time| (SignedDuration::ZERO..=SignedDuration::from_hours(24)).contains(time))
 }
 
 /// Checks the keys under `marea.dev/` in an object's own metadata.
@@ -137,11 +158,17 @@ fn check_annotation(kind: &AllowedKind, key: &str, field: &Field<'_>, report: &m
     let text = field.text().unwrap_or_default();
     let number = text.parse::<u32>().unwrap_or(0);
     let expected = match key {
-        AUTOSCALE | REPLACE if matches!(text, "true" | "false") => None,
-        AUTOSCALE | REPLACE => Some("\"true\" or \"false\", in quotes"),
+        AUTOSCALE | REPLACE | RESTART if matches!(text, "true" | "false") => None,
+        AUTOSCALE | REPLACE | RESTART => Some("\"true\" or \"false\", in quotes"),
         MIN_REPLICAS | MAX_REPLICAS => (number == 0).then_some("a whole number from 1, in quotes"),
-        CPU_PERCENT => (!(1..=100).contains(&number)).then_some("a whole number from 1 to 100, in quotes"),
-        ROLE => (text != "worker").then_some("worker"),
+        CPU_PERCENT | CANARY_REPLICAS => {
+            (!(1..=100).contains(&number)).then_some("a whole number from 1 to 100, in quotes")
+        }
+        ROLE if kind.id == Kind::Job => (!matches!(text, "worker" | "check")).then_some("check"),
+        ROLE => (text != "worker").then_some("worker, or check on a Job"),
+        ROLLOUT => (!matches!(text, "blue-green" | "canary")).then_some("blue-green or canary"),
+        CANARY_FOR => (text != "manual" && parse_canary_time(text).is_none())
+            .then_some("a duration of 0s to 24h, for example 5m, or manual"),
         WAIT if kind.is_extra || kind.id == Kind::Pod => {
             (!matches!(text, "started" | "complete")).then_some("started or complete")
         }
@@ -163,6 +190,8 @@ fn check_annotation(kind: &AllowedKind, key: &str, field: &Field<'_>, report: &m
         REPLACE => kind.id != Kind::Job,
         PRIORITY => kind.template.is_none() && !kind.is_extra,
         COMPUTATION => kind.id != Kind::Deployment,
+        ROLE if text == "check" => false,
+        RESTART => !kind.id.has_rollouts() && !matches!(kind.id, Kind::ConfigMap | Kind::Secret),
         _ => SCALING_KEYS.contains(&key) && !kind.id.is_scalable(),
     };
     if is_unused {
@@ -172,7 +201,7 @@ fn check_annotation(kind: &AllowedKind, key: &str, field: &Field<'_>, report: &m
 
 fn refuse_key(key: &str, what: &str, field: &Field<'_>, report: &mut Report) {
     let message = match key {
-        TASK | TENANT => format!("Marea sets the label {key}; remove it"),
+        TASK | TENANT | SERVES => format!("Marea sets the label {key}; remove it"),
         _ if is_own_label(key) => format!("Marea sets the label {key}; write the annotation {NEEDS} instead"),
         _ if KNOWN_KEYS.contains(&key) => format!("{key} is an annotation; move it to metadata.annotations"),
         SCALING_RULES => format!("{key} belongs in the metadata.labels of a ConfigMap; move it there, or remove it"),

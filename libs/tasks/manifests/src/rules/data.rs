@@ -3,7 +3,11 @@
 use base64::{Engine, engine::general_purpose::STANDARD};
 
 use super::{check_syntax_at, resources, selector};
-use crate::{field::Field, names, report::Report};
+use crate::{
+    field::Field,
+    names,
+    report::{REDACTED, Report},
+};
 
 /// Total size of the values in a ConfigMap or Secret (`MaxSecretSize`).
 const MAX_DATA_BYTES: usize = 1 << 20;
@@ -19,6 +23,7 @@ pub fn check_config_map(root: &Field<'_>, report: &mut Report) {
 
 pub fn check_secret(root: &Field<'_>, report: &mut Report) {
     check_keys(root, &["data", "stringData"], report);
+    refuse_redacted_values(root, report);
     let kind = root.text_of("type").unwrap_or_default();
     let has =
         |key: &str| ["data", "stringData"].iter().any(|m| root.get(m).is_some_and(|m| m.node.entry(key).is_some()));
@@ -36,6 +41,19 @@ pub fn check_secret(root: &Field<'_>, report: &mut Report) {
     }
     if kind.starts_with("kubernetes.io/dockerc") {
         needed.iter().for_each(|key| check_registry_json(root, key, report));
+    }
+}
+
+fn refuse_redacted_values(root: &Field<'_>, report: &mut Report) {
+    let annotations = root.get("metadata").map(|metadata| metadata.map("annotations")).unwrap_or_default();
+    for (_, field) in [root.map("data"), root.map("stringData"), annotations].into_iter().flatten() {
+        if field.text().map(str::trim).is_some_and(|text| text == REDACTED || text == STANDARD.encode(REDACTED)) {
+            let message = format!(
+                "{REDACTED} stands for a value that `marea get` has hidden, or that the server cannot decrypt; send \
+                 the real value"
+            );
+            report.error(&field, "redacted_value", message);
+        }
     }
 }
 

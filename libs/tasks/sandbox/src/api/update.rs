@@ -101,9 +101,11 @@ fn update_object(
     context: CallContext,
 ) -> Result<Reply, Failure> {
     let mut managers = Managers::of_object(live);
-    // A client resets the managers with a list of one empty entry.
+    // A client may replace the managers, or reset them with a list of one empty entry.
     if items(&new, "metadata.managedFields").len() == 1 && items(&new, "metadata.managedFields")[0] == json!({}) {
         managers = Managers::default();
+    } else if call.subresource.is_empty() && !items(&new, "metadata.managedFields").is_empty() {
+        managers = Managers::of_object(&new);
     }
     validate::check_types(call.resource, &new)
         .and_then(|()| validate::check_base64(&new))

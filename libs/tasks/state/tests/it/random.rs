@@ -29,7 +29,7 @@ fn bodies() -> Vec<FactBody> {
         FactBody::Reverted { to: 1, observed_version: 11 },
         FactBody::RollbackRequested { actor: None },
         FactBody::RollbackBlocked { problems: vec![], objects, since: None },
-        FactBody::RolledBack { kept: vec![] },
+        FactBody::RolledBack { kept: vec![], warnings: vec![] },
     ]
 }
 

@@ -80,3 +80,21 @@ fn jobs_are_healthy_when_they_are_complete() {
     assert_eq!(assess("Workflow", "complete", &running, 60).0, Phase::Unbounded);
     assert_eq!(assess("Workflow", "complete", &condition("Ready", "True"), 60).0, Phase::Unbounded);
 }
+
+#[test]
+fn an_available_argo_rollout_is_healthy_only_if_its_phase_says_so() {
+    for (phase, observed, expected) in [
+        ("Healthy", "2", Phase::Current),
+        ("Healthy", "1", Phase::InProgress),
+        ("Progressing", "2", Phase::InProgress),
+        ("Paused", "2", Phase::Unbounded),
+        ("Degraded", "2", Phase::Failed),
+    ] {
+        let mut status = condition("Available", "True");
+        status["phase"] = phase.into();
+        status["observedGeneration"] = observed.into();
+        let live = json!({"apiVersion": "argoproj.io/v1alpha1", "kind": "Rollout", "metadata": {"generation": 2},
+            "status": status});
+        assert_eq!(assess_conditions(&live, Timestamp::now()).phase, expected, "{live}");
+    }
+}

@@ -1,0 +1,43 @@
+//! Requests that release a task without new files: restart, approve, promote.
+
+use domain::{Revision, api::ContainerImage};
+use reqwest::Method;
+
+use crate::{Accepted, Client, Error, RevisionOptions, tasks::new_idempotency_key};
+
+impl Client {
+    /// Applies a revision again, and replaces its pods. Fails unless the task's latest revision is `latest`.
+    pub async fn restart_task(
+        &self,
+        task: &str,
+        revision: Revision,
+        latest: Revision,
+        options: &RevisionOptions,
+    ) -> Result<Accepted, Error> {
+        let url = self.revert_url(task, revision, options, &[("restart", "true")])?;
+        let key = new_idempotency_key();
+        self.request_json(Method::PUT, url, |r| r.header("idempotency-key", &key).header("if-match", latest)).await
+    }
+
+    /// Lets the canary of a revision go on.
+    pub async fn approve_canary(&self, task: &str, revision: Revision) -> Result<Accepted, Error> {
+        let url = self.build_url(&["yaml", task, "approval"], &[("revision", &revision.to_string())])?;
+        self.request_json(Method::POST, url, |r| r).await
+    }
+
+    /// Submits the files of the live revision with other images. Fails unless the task's latest revision is `latest`.
+    pub async fn replace_images(
+        &self,
+        task: &str,
+        images: &[ContainerImage],
+        latest: Revision,
+        options: &RevisionOptions,
+    ) -> Result<Accepted, Error> {
+        let url = self.build_url(&["yaml", task, "images"], &options.revision_query())?;
+        let key = new_idempotency_key();
+        self.request_json(Method::PUT, url, |r| {
+            r.header("idempotency-key", &key).header("if-match", latest).json(images)
+        })
+        .await
+    }
+}

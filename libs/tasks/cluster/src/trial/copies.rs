@@ -1,0 +1,91 @@
+//! Builds temporary objects. Pure.
+
+use std::collections::BTreeSet;
+
+use domain::{Rendered, record::RenderedObject, trial::COPY_LABEL};
+use manifests::rollouts::{COPY_SUFFIX, depends_on};
+use schema::kinds::Kind;
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+
+use crate::{
+    settings::{refer_to_setting, visit_references},
+    task::{TASK_LABEL, TENANT_LABEL},
+    view,
+};
+
+/// Longest name that suits every kind, and the value of a label.
+const MAX_NAME_LENGTH: usize = 63;
+/// Annotation of a switched Service: the selector that it gets back if the trial is abandoned.
+pub(super) const OWN_SELECTOR_ANNOTATION: &str = "marea.dev/own-selector";
+
+/// Returns the name of a copy. It is also valid for a Service.
+pub(super) fn name_copy(name: &str) -> String {
+    let fits = name.len() + COPY_SUFFIX.len() <= MAX_NAME_LENGTH;
+    if fits && !name.contains('.') && name.starts_with(|first: char| first.is_ascii_lowercase()) {
+        return format!("{name}{COPY_SUFFIX}");
+    }
+    format!("x{}-{:.40}{COPY_SUFFIX}", hex::encode(&Sha256::digest(name)[..4]), name.replace('.', "-"))
+}
+
+/// Returns the metadata of a temporary object for `original`. Its own marks could keep the object for ever.
+pub(super) fn build_metadata(original: &Value, name: &str) -> Value {
+    let own = &original["metadata"];
+    let short = format!("{:.MAX_NAME_LENGTH$}", view::text(own, "/name"));
+    let labels = json!({
+        TASK_LABEL: own["labels"][TASK_LABEL], TENANT_LABEL: own["labels"][TENANT_LABEL],
+        COPY_LABEL: short.trim_end_matches(['-', '.']),
+    });
+    json!({"name": name_copy(name), "namespace": own["namespace"], "labels": labels})
+}
+
+pub(super) fn copy_object(original: &RenderedObject) -> RenderedObject {
+    let mut copy = original.clone();
+    copy.manifest["metadata"] = build_metadata(&original.manifest, view::text(&original.manifest, "/metadata/name"));
+    copy
+}
+
+/// Wraps a manifest that is in no file.
+pub(super) fn add_object(manifest: Value) -> RenderedObject {
+    RenderedObject { manifest, file: String::new(), document: 0, line: 0 }
+}
+
+/// Lets the pods of `objects` read copies of the revision's settings, and returns these copies.
+pub(super) fn copy_settings(objects: &mut [RenderedObject], rendered: &Rendered) -> Vec<RenderedObject> {
+    let known: Vec<_> = rendered.objects.iter().map(|object| view::object_ref(&object.manifest)).collect();
+    let mut used = BTreeSet::new();
+    for RenderedObject { manifest, .. } in objects {
+        let namespace = view::text(manifest, "/metadata/namespace").to_owned();
+        let Some(pod) = manifest.pointer_mut("/spec/template/spec") else { continue };
+        let mut rename = |kind, name: &mut String| {
+            let setting = refer_to_setting(&namespace, kind, name);
+            if let Some(index) = known.iter().position(|object| *object == setting) {
+                used.insert(index);
+                *name = name_copy(name);
+            }
+        };
+        visit_references(pod, &mut rename);
+        for secret in pod.get_mut("imagePullSecrets").and_then(Value::as_array_mut).into_iter().flatten() {
+            if let Some(Value::String(name)) = secret.get_mut("name") {
+                rename(Kind::Secret, name);
+            }
+        }
+    }
+    used.into_iter().map(|index| copy_object(&rendered.objects[index])).collect()
+}
+
+pub(super) fn list_manifests(rendered: &Rendered) -> Vec<&Value> {
+    rendered.objects.iter().map(|object| &object.manifest).collect()
+}
+
+/// Returns the manifests that one waits for, directly or through others.
+pub(super) fn list_dependencies<'a>(manifest: &'a Value, rendered: &'a Rendered) -> Vec<&'a Value> {
+    let mut others = list_manifests(rendered);
+    let mut found = vec![manifest];
+    let mut next = 0;
+    while let Some(&waiting) = found.get(next) {
+        found.extend(others.extract_if(.., |other| depends_on(waiting, other)));
+        next += 1;
+    }
+    found.split_off(1)
+}

@@ -1,0 +1,181 @@
+//! Decides which Deployments a trial copies, and what else these need. Writes nothing.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use domain::{
+    ObjectRef, Problem, Rendered,
+    api::{ChangeKind, DryRunResult},
+    trial::TrialStep,
+};
+use jiff::{SignedDuration, Timestamp};
+use manifests::{
+    ROLLOUT_NOT_POSSIBLE, describe_obstacle, find_claim_obstacle,
+    rollouts::{RolloutStrategy, read_strategy, selects_workload},
+};
+use schema::kinds::Kind;
+use serde_json::Value;
+
+use super::{
+    checks::list_checks,
+    copies::{list_dependencies, list_manifests},
+    selectors::{choose_labels, extend_policy},
+    state::{PlannedCopy, Trial},
+};
+use crate::{
+    StepError,
+    desired::{DesiredObject, desired_objects},
+    ownership::{Owner, find_owner},
+    plan::PODS_RESTART,
+    task_api::TaskApi,
+    view,
+};
+
+/// See [`Session::plan_trial`](crate::Session::plan_trial).
+pub(crate) async fn plan_trial(
+    cluster: &TaskApi,
+    rendered: &Rendered,
+    plan: &DryRunResult,
+) -> Result<Option<Trial>, StepError> {
+    let mut copies = vec![];
+    let mut originals = vec![];
+    let mut canary_time = Some(SignedDuration::ZERO);
+    for desired in desired_objects(rendered) {
+        let Some(strategy) = read_strategy(&desired.manifest).filter(|_| replaces_pods(&desired.object, plan)) else {
+            continue;
+        };
+        let Some(copy) = plan_copy(cluster, &desired, strategy, rendered).await? else { continue };
+        if let RolloutStrategy::Canary { time, .. } = strategy {
+            canary_time = canary_time.zip(time).map(|(longest, own)| longest.max(own));
+        }
+        copies.push(copy);
+        originals.push(desired.manifest);
+    }
+    if copies.is_empty() {
+        return Ok(None);
+    }
+    let policies = plan_policies(cluster, rendered, &copies, &originals).await?;
+    let early = choose_early_objects(rendered, plan, &originals);
+    Ok(Some(Trial {
+        step: TrialStep::StartingCopy,
+        is_applied: false,
+        since: Timestamp::now(),
+        copies,
+        canary_time,
+        early,
+        policies,
+    }))
+}
+
+fn replaces_pods(workload: &ObjectRef, plan: &DryRunResult) -> bool {
+    let has_new_settings =
+        || plan.problems.iter().any(|found| found.code == PODS_RESTART && found.object == workload.to_string());
+    let update = plan.changes.iter().find(|change| change.object == *workload && change.change == ChangeKind::Update);
+    update.is_some_and(|update| {
+        has_new_settings() || update.fields.iter().any(|change| change.field.starts_with("spec.template"))
+    })
+}
+
+/// Returns `None` if the task has no pods of this Deployment to protect, or asks for none.
+async fn plan_copy(
+    cluster: &TaskApi,
+    desired: &DesiredObject,
+    strategy: RolloutStrategy,
+    rendered: &Rendered,
+) -> Result<Option<PlannedCopy>, StepError> {
+    let DesiredObject { object, manifest, .. } = desired;
+    let live = cluster.read_live_object(desired).await?.unwrap_or_default();
+    let running = view::int(&live, "/spec/replicas");
+    if !matches!(find_owner(Some(&live), &cluster.task), Owner::ThisTask { .. })
+        || running == 0
+        || manifest["spec"]["replicas"] == 0
+    {
+        return Ok(None);
+    }
+    let list_all = async |kind: Kind| cluster.list_selected(kind.definition(), &object.namespace, "").await;
+    let (claims, live_services) = tokio::try_join!(list_all(Kind::PersistentVolumeClaim), list_all(Kind::Service))?;
+    if let Some(obstacle) = claims.items.iter().find_map(|claim| find_claim_obstacle(manifest, claim)) {
+        return Err(refuse_trial(desired, &obstacle));
+    }
+    let is_canary = strategy != RolloutStrategy::BlueGreen;
+    let mut wanted_services = list_manifests(rendered);
+    wanted_services.retain(|service| selects_workload(service, manifest));
+    let mut services = BTreeMap::new();
+    for old in live_services.items.iter().filter(|service| selects_workload(service, &live)) {
+        let name = view::text(old, "/metadata/name");
+        let Some(new) = wanted_services.iter().find(|new| new["metadata"]["name"] == name) else { continue };
+        if is_canary && !list_routes(old).is_subset(&list_routes(new)) {
+            return Err(refuse_trial(
+                desired,
+                &format!("the ports of Service/{name} change, which only blue-green can try"),
+            ));
+        }
+        services.insert(name.to_owned(), old["spec"]["selector"].clone());
+    }
+    let replicas = match strategy {
+        RolloutStrategy::Canary { replicas, .. } => replicas,
+        RolloutStrategy::BlueGreen => running.max(view::int(manifest, "/spec/replicas")),
+    };
+    let has_checks = list_checks(rendered).iter().any(|(_, workload)| *workload == manifest);
+    let labels = choose_labels(manifest, live_services.items.iter().chain(wanted_services));
+    Ok(Some(PlannedCopy { original: object.clone(), is_canary, has_checks, replicas, labels, services }))
+}
+
+fn list_routes(service: &Value) -> BTreeSet<String> {
+    let ports = view::list(service, "/spec/ports").iter();
+    ports.map(|port| format!("{} {}", port["port"], port.get("targetPort").unwrap_or(&port["port"]))).collect()
+}
+
+fn refuse_trial(desired: &DesiredObject, obstacle: &str) -> StepError {
+    StepError::Failed(vec![desired.locate_problem(Problem::error(ROLLOUT_NOT_POSSIBLE, describe_obstacle(obstacle)))])
+}
+
+async fn plan_policies(
+    cluster: &TaskApi,
+    rendered: &Rendered,
+    copies: &[PlannedCopy],
+    originals: &[Value],
+) -> Result<Vec<Value>, StepError> {
+    let mut planned = vec![];
+    for namespace in copies.iter().map(|copy| &copy.original.namespace).collect::<BTreeSet<_>>() {
+        let live = cluster.list_selected(Kind::NetworkPolicy.definition(), namespace, "").await?.items;
+        // The revision's version of a policy replaces the live one.
+        let mut policies: BTreeMap<_, _> =
+            live.iter().chain(list_manifests(rendered)).map(|found| (view::object_ref(found), found)).collect();
+        policies.retain(|object, _| object.kind == "NetworkPolicy" && object.namespace == *namespace);
+        let here: Vec<_> =
+            copies.iter().zip(originals).filter(|(copy, _)| copy.original.namespace == *namespace).collect();
+        planned.extend(policies.values().flat_map(|policy| extend_policy(policy, &here)));
+    }
+    Ok(planned)
+}
+
+/// Chooses the Jobs that the copies wait for, and new objects that pods may use, unless they wait for an original.
+fn choose_early_objects(rendered: &Rendered, plan: &DryRunResult, originals: &[Value]) -> Vec<ObjectRef> {
+    let awaited: Vec<_> = originals.iter().flat_map(|original| list_dependencies(original, rendered)).collect();
+    let is_early = |manifest: &&Value| {
+        let object = view::object_ref(manifest);
+        match view::kind(manifest) {
+            Kind::Job => awaited.contains(manifest),
+            Kind::Deployment
+            | Kind::Other
+            | Kind::PersistentVolumeClaim
+            | Kind::Role
+            | Kind::RoleBinding
+            | Kind::Service
+            | Kind::ServiceAccount
+            | Kind::StatefulSet => {
+                plan.changes.iter().any(|change| change.object == object && change.change == ChangeKind::Create)
+                    && !list_dependencies(manifest, rendered).into_iter().any(|other| originals.contains(other))
+            }
+            Kind::ConfigMap
+            | Kind::CronJob
+            | Kind::HorizontalPodAutoscaler
+            | Kind::Ingress
+            | Kind::NetworkPolicy
+            | Kind::Pod
+            | Kind::PodDisruptionBudget
+            | Kind::Secret => false,
+        }
+    };
+    list_manifests(rendered).into_iter().filter(is_early).map(view::object_ref).collect()
+}

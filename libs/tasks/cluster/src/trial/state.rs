@@ -1,0 +1,108 @@
+//! The plan and the progress of a trial. Pure.
+
+use std::collections::BTreeMap;
+
+use domain::{Health, ObjectRef, ObjectStatus, trial::TrialStep};
+use jiff::{SignedDuration, Timestamp};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+
+use super::copies::name_copy;
+use crate::Observation;
+
+/// Time in which all nodes and proxies learn a new selector. Until then, the pods of the old one must stay.
+pub(super) const SWITCH_TIME: SignedDuration = SignedDuration::from_secs(5);
+
+/// Trial of a revision. It is stored between steps, and has no values of settings.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct Trial {
+    /// Current step.
+    pub step: TrialStep,
+    /// True once the objects of the step are written.
+    pub is_applied: bool,
+    /// Time at which they were written, or else at which the step began.
+    pub since: Timestamp,
+    pub(super) copies: Vec<PlannedCopy>,
+    /// Time for which the canaries serve; `None` until somebody approves.
+    pub(super) canary_time: Option<SignedDuration>,
+    /// Objects of the revision that are applied with the copies, because these may need them.
+    pub(super) early: Vec<ObjectRef>,
+    /// NetworkPolicies that treat the copies like their originals.
+    pub(super) policies: Vec<Value>,
+}
+
+/// Copy of one Deployment.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct PlannedCopy {
+    pub original: ObjectRef,
+    pub is_canary: bool,
+    pub has_checks: bool,
+    pub replicas: i64,
+    /// Labels of its pods.
+    pub labels: Value,
+    /// Services to switch, by name, with their selectors before the trial.
+    pub services: BTreeMap<String, Value>,
+}
+
+impl PlannedCopy {
+    pub(super) fn takes_part_in(&self, step: TrialStep) -> bool {
+        match step {
+            TrialStep::CheckingCopy => self.has_checks,
+            TrialStep::Canary => self.is_canary,
+            TrialStep::CheckingCanary => self.is_canary && self.has_checks,
+            TrialStep::Switching => !self.is_canary,
+            TrialStep::StartingCopy | TrialStep::Updating | TrialStep::Returning | TrialStep::RemovingCopy => true,
+        }
+    }
+
+    pub(super) fn serves_in(&self, step: TrialStep) -> bool {
+        let first = if self.is_canary { TrialStep::Canary } else { TrialStep::Switching };
+        (first..TrialStep::Returning).contains(&step)
+    }
+
+    fn is(&self, object: &ObjectRef) -> bool {
+        *object == ObjectRef { name: name_copy(&self.original.name), ..self.original.clone() }
+    }
+}
+
+impl Trial {
+    /// Goes on to the next step.
+    pub fn advance(&mut self) {
+        let is_next = |step: &TrialStep| *step > self.step && self.copies.iter().any(|copy| copy.takes_part_in(*step));
+        self.step = TrialStep::ALL.into_iter().find(is_next).unwrap_or(self.step);
+        self.is_applied = false;
+        self.since = Timestamp::now();
+    }
+
+    /// Returns the earliest end of a step whose objects are healthy; `None` if only an approval ends it.
+    pub fn find_step_end(&self, observation: &Observation) -> Option<Timestamp> {
+        match self.step {
+            TrialStep::StartingCopy => Some(observation.find_reachable_time()),
+            TrialStep::Canary => self.canary_time.map(|time| self.since + time),
+            TrialStep::Switching => Some(self.since + SWITCH_TIME),
+            _ => Some(self.since),
+        }
+    }
+
+    /// Returns true if a copy has crashed after it had been ready.
+    pub fn has_crashed(&self, observation: &Observation) -> bool {
+        self.step > TrialStep::StartingCopy
+            && observation.crashes.iter().any(|crash| self.copies.iter().any(|copy| copy.is(&crash.object)))
+    }
+
+    /// Shows the step in the status of each copy that has no problem to show.
+    pub fn show_step(&self, objects: &mut [ObjectStatus]) {
+        let end = match (self.step, self.canary_time) {
+            (TrialStep::Canary, Some(time)) => format!(" for {time:#}"),
+            (TrialStep::Canary, None) => " until `marea approve`".to_owned(),
+            _ => String::new(),
+        };
+        for status in objects.iter_mut().filter(|status| self.copies.iter().any(|copy| copy.is(&status.object))) {
+            if ["", crate::STARTING, crate::WAITING].contains(&status.reason.as_str()) {
+                status.health = Health::Progressing;
+                self.step.as_str().clone_into(&mut status.reason);
+                status.message = format!("{}{end}; {}", self.step.describe(), status.message);
+            }
+        }
+    }
+}

@@ -1,0 +1,91 @@
+//! Steps of a trial, in which a temporary copy of a Deployment runs a new revision before the original does.
+
+use serde::{Deserialize, Serialize};
+
+use crate::{State, TaskStatus};
+
+/// Label of the temporary objects of a trial, and of the copy's pods: the name of the original.
+pub const COPY_LABEL: &str = "marea.dev/copy-of";
+/// Annotation of a copied Deployment: the [`TrialStep`].
+pub const STEP_ANNOTATION: &str = "marea.dev/trial-step";
+/// Name of the note with the state of a revision's trial. Its field `step` is the [`TrialStep`].
+pub const TRIAL_NOTE: &str = "trial";
+/// Name of the note with the person who has approved a revision's canary.
+pub const APPROVAL_NOTE: &str = "approval";
+
+/// Step of a trial, in order. A trial skips those that it does not need.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum TrialStep {
+    /// The copy starts, without traffic.
+    StartingCopy,
+    /// The checks run against the copy.
+    CheckingCopy,
+    /// The copy serves next to the old pods.
+    Canary,
+    /// The checks run again.
+    CheckingCanary,
+    /// The copy of a blue-green rollout gets all traffic.
+    Switching,
+    /// The whole revision is applied, while the copy still serves.
+    Updating,
+    /// The Services select the original again.
+    Returning,
+    /// The copy drains, and is deleted.
+    RemovingCopy,
+}
+
+impl TrialStep {
+    /// All steps, in order.
+    pub const ALL: [Self; 8] = [
+        Self::StartingCopy,
+        Self::CheckingCopy,
+        Self::Canary,
+        Self::CheckingCanary,
+        Self::Switching,
+        Self::Updating,
+        Self::Returning,
+        Self::RemovingCopy,
+    ];
+
+    /// Returns the name in annotations and in the reason of the copy's status.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::StartingCopy => "StartingCopy",
+            Self::CheckingCopy => "CheckingCopy",
+            Self::Canary => "Canary",
+            Self::CheckingCanary => "CheckingCanary",
+            Self::Switching => "Switching",
+            Self::Updating => "Updating",
+            Self::Returning => "Returning",
+            Self::RemovingCopy => "RemovingCopy",
+        }
+    }
+
+    /// Returns the step with this name.
+    pub fn parse(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|step| step.as_str() == name)
+    }
+
+    /// Describes the step for people.
+    pub fn describe(self) -> &'static str {
+        match self {
+            Self::StartingCopy => "starting a copy without traffic",
+            Self::CheckingCopy => "checking the copy",
+            Self::Canary => "serving next to the old pods",
+            Self::CheckingCanary => "checking the canary again",
+            Self::Switching => "switching traffic to the copy",
+            Self::Updating => "updating the original",
+            Self::Returning => "returning traffic to the original",
+            Self::RemovingCopy => "removing the copy",
+        }
+    }
+}
+
+impl TaskStatus {
+    /// Returns the step of the trial in progress.
+    pub fn find_trial_step(&self) -> Option<TrialStep> {
+        self.revisions.iter().find(|revision| revision.state == State::ApplyingInCluster)?;
+        let deployments = self.objects.iter().filter(|status| status.object.kind == "Deployment");
+        deployments.filter_map(|status| TrialStep::parse(&status.reason)).min()
+    }
+}

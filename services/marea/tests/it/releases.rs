@@ -75,7 +75,7 @@ fn a_claim_does_not_shrink_and_a_kept_one_is_used_again() {
 
 fn read_all_files(path: &Path) -> String {
     match fs::read_dir(path) {
-        Ok(entries) => entries.map(|entry| read_all_files(&entry.unwrap().path())).collect(),
+        Ok(entries) => entries.map(|entry| read_all_files(&entry.expect("readable").path())).collect(),
         Err(_) => fs::read_to_string(path).unwrap_or_default(),
     }
 }

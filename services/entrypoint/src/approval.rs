@@ -1,4 +1,4 @@
-//! `POST /yaml/{id}/approval`: lets a canary go on.
+//! `POST /yaml/{id}/approval`: ends the waiting time of a canary.
 
 use axum::{extract::State, response::Response};
 use bootstrap::{
@@ -45,7 +45,7 @@ struct NotedStep {
     operation_id = "approve",
     params(("id" = String, Path, description = "Id or name of the task, or the end of its id."), ApprovalQuery),
     responses(
-        (status = 202, description = "Stored. The revision goes on within seconds.", body = Accepted,
+        (status = 202, description = "Stored. The revision continues within seconds.", body = Accepted,
             headers(("Location" = String, description = "Status of the task."))),
         Invalid,
         Denied,

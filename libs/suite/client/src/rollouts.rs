@@ -19,7 +19,7 @@ impl Client {
         self.request_json(Method::PUT, url, |r| r.header("idempotency-key", &key).header("if-match", latest)).await
     }
 
-    /// Lets the canary of a revision go on.
+    /// Approves the canary of a revision.
     pub async fn approve_canary(&self, task: &str, revision: Revision) -> Result<Accepted, Error> {
         let url = self.build_url(&["yaml", task, "approval"], &[("revision", &revision.to_string())])?;
         self.request_json(Method::POST, url, |r| r).await

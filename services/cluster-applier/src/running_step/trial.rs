@@ -186,7 +186,7 @@ impl RunningStep<'_> {
         Box::pin(self.apply_and_check(&checked)).await
     }
 
-    /// Goes on with the removal of the copies of this and `earlier` revisions. Sends no request if there are none.
+    /// Continues to remove the copies of this and `earlier` revisions. Sends no request if there are none.
     pub(super) async fn remove_copies(&self, earlier: &[Rendered]) -> Result<RemainingCopies, StepError> {
         let namespaces = find_trial_namespaces(self.rendered.iter().chain(earlier));
         Box::pin(self.session.remove_copies(namespaces, self.step.revision)).await

@@ -66,7 +66,7 @@ impl PlannedCopy {
 }
 
 impl Trial {
-    /// Goes on to the next step.
+    /// Moves to the next step.
     pub fn advance(&mut self) {
         let is_next = |step: &TrialStep| *step > self.step && self.copies.iter().any(|copy| copy.takes_part_in(*step));
         self.step = TrialStep::ALL.into_iter().find(is_next).unwrap_or(self.step);

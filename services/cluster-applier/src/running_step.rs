@@ -89,7 +89,7 @@ impl RunningStep<'_> {
             return Box::pin(self.revert(to, problems)).await;
         }
         let is_revert = matches!(self.command.action, Action::Revert { .. });
-        self.session = self.session.with_rules(WriteRules::new(&self.command.options, revision, is_revert));
+        self.session = self.session.with_rules(WriteRules::new(&self.command.options, self.command.created, is_revert));
         self.read_trial().await?;
         match self.trial.take_if(|trial| trial.step < TrialStep::RemovingCopy) {
             Some(trial) => Box::pin(self.continue_trial(trial)).await,

@@ -1,7 +1,7 @@
 //! Watches clusters: triggers steps when objects change, and reports the health of tasks whose last command has ended.
 
+mod missed_changes;
 mod schedule;
-mod unhealthy_tasks;
 mod watch_lease;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
@@ -17,8 +17,8 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use self::{
+    missed_changes::search_when_due,
     schedule::{CHECK_PAUSE, CheckResult, Schedule},
-    unhealthy_tasks::search_when_due,
     watch_lease::hold_watch_lease,
 };
 use crate::{

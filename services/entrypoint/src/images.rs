@@ -7,7 +7,7 @@ use bootstrap::{
     http::{Json, Path, Query},
 };
 use domain::{
-    Action, Revision,
+    Action, Options, Revision,
     access::Scope,
     api::{Accepted, ContainerImage},
 };
@@ -67,7 +67,7 @@ pub async fn replace_images(
     Json(images): Json<Vec<ContainerImage>>,
 ) -> Result<Response, HttpError> {
     caller.require_scope(Scope::Write)?;
-    let options = query.revision_options(&service.targets)?;
+    let options = Options { keep_claim_sizes: true, ..query.revision_options(&service.targets)? };
     let mismatch = |detail| HttpError::unprocessable("images-do-not-match", detail);
     if images.len() > MAX_IMAGES || images.iter().any(|offered| offered.image.len() > MAX_IMAGE_BYTES) {
         return Err(mismatch(format!("expected at most {MAX_IMAGES} images of {MAX_IMAGE_BYTES} bytes")));

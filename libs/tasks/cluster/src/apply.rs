@@ -21,6 +21,7 @@ use crate::{
     StepError,
     autoscalers::find_autoscalers,
     desired::{DesiredObject, ObjectPair, desired_objects},
+    dropped_settings::read_emptied_settings,
     endpoints::mark_empty_services,
     fair_share,
     foreign_objects::OwnerCheck,
@@ -33,6 +34,7 @@ use crate::{
     settings::number_changes,
     step_error::object_error,
     task_api::TaskApi,
+    trial::add_foreign_keys,
 };
 
 /// Result of applying a revision.
@@ -61,6 +63,7 @@ pub(crate) struct Applier {
     pub extra_objects: ExtraObjectCheck,
     pub tiers: TierWriter,
     pub owners: OwnerCheck,
+    pub emptied_settings: Vec<DesiredObject>,
     pub makes_namespaces: bool,
     pub queue: Option<Arc<str>>,
 }
@@ -70,6 +73,8 @@ impl Applier {
     pub(crate) async fn apply(&self, rendered: &Rendered) -> Result<ApplyResult, StepError> {
         let mut pairs = self.read_allowed_objects(rendered).await?;
         find_autoscalers(&self.cluster, &mut pairs, &[]).await?;
+        add_foreign_keys(&self.cluster, &mut pairs).await?;
+        pairs.extend(read_emptied_settings(&self.cluster, self.emptied_settings.clone()).await?);
         number_changes(&mut pairs, &self.cluster.task.manager());
         let pending_jobs = self.intents.find_pending_jobs(&pairs).await?;
         let mut task_namespaces =
@@ -83,7 +88,8 @@ impl Applier {
         let Writes { mut completed, wrote_waiting_objects, .. } = writes;
         let warnings = completed.iter_mut().flat_map(|(_, written)| std::mem::take(&mut written.warnings)).collect();
         let written = completed.into_iter().map(|(desired, written)| (desired, written.live));
-        let pairs: Vec<ObjectPair> = written.chain(held).collect();
+        let mut pairs: Vec<ObjectPair> = written.chain(held).collect();
+        pairs.retain(|(desired, _)| self.emptied_settings.iter().all(|emptied| emptied.object != desired.object));
         let pods = match pairs.iter().any(|pair| self.pods.needs_pods_to_end(pair)) {
             true => Box::pin(self.pods.read_pods(&pairs, &task_namespaces)).await?,
             false => Pods::default(),

@@ -12,7 +12,7 @@ use crate::{Observation, StepError, Verdict, desired::ObjectPair, problems::shor
 
 /// Reason shown for such a Service.
 const NO_READY_PODS: &str = "NoReadyPods";
-/// Time between two checks of a Service that selects pods outside its task. No watch reports their changes to the task.
+/// Time between two checks of a Service that selects pods outside its task, because no watch reports their changes.
 const RECHECK_TIME: SignedDuration = SignedDuration::from_secs(45);
 
 /// A Service without a ready pod of its task.

@@ -89,6 +89,7 @@ impl Engine {
             crashes: vec![],
             rules: WriteRules::default(),
             owner_lookup: None,
+            emptied_settings: vec![],
             finds_edits: false,
             queue: self.queue.clone(),
         }

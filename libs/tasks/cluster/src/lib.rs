@@ -18,6 +18,7 @@ mod deletion;
 mod dependencies;
 mod desired;
 mod diff;
+mod dropped_settings;
 mod edits;
 mod endpoints;
 mod engine;

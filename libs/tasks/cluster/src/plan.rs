@@ -11,12 +11,13 @@ use futures::future::join_all;
 use serde_json::Value;
 
 use crate::{
-    StepError,
+    Refusal, StepError,
     api::{Accept, Conflicts, Error, WriteMode},
     apply::{ExtraObjectCheck, JOB_RUNNING, ObjectWriter, Outgoing, find_hidden_values, send_object},
     autoscalers::find_autoscalers,
     desired::{DesiredObject, ObjectPair, desired_objects},
     diff::diff,
+    dropped_settings::{find_dependent, list_emptied_settings, read_emptied_settings},
     foreign_objects::OwnerCheck,
     jobs,
     ownership::{Owner, find_owner},
@@ -73,6 +74,12 @@ fn number_all_changes(pairs: &mut [ObjectPair], manager: &str) {
     }
 }
 
+/// Returns true if the API server misses a Role or a ServiceAccount that the revision creates.
+fn lacks_new_object(refusal: &Refusal, pairs: &[ObjectPair]) -> bool {
+    let mut created = pairs.iter().filter(|(desired, live)| live.is_none() && desired.kind.id.gives_permissions());
+    created.any(|(desired, _)| refusal.message.ends_with(&format!("\"{}\" not found", desired.object.name)))
+}
+
 /// Previews what applying a revision would change.
 pub(crate) struct Planner {
     pub cluster: TaskApi,
@@ -100,7 +107,10 @@ impl Planner {
         let pruned: Vec<_> =
             dropped.iter().filter(|desired| !desired.is_kept()).map(|desired| desired.object.clone()).collect();
         find_autoscalers(&self.cluster, &mut pairs, &pruned).await?;
+        let count = pairs.len();
+        pairs.extend(read_emptied_settings(&self.cluster, list_emptied_settings(rendered, earlier)).await?);
         number_all_changes(&mut pairs, &self.cluster.task.manager());
+        pairs.truncate(count);
         plan.problems.extend(find_hidden_values(&pairs));
         match self.owners.check_owners(&mut pairs).await {
             Err(StepError::Failed(problems) | StepError::Later(problems)) => plan.problems.extend(problems),
@@ -110,12 +120,14 @@ impl Planner {
         plan.problems.extend(crate::fair_share::find_queue_problems(self.queue.as_deref(), &pairs));
         let jobs = self.read_job_records(&pairs).await?;
         let make_namespaces = self.makes_namespaces || rendered.make_namespaces;
-        for step in join_all(pairs.iter().map(|pair| self.plan_object(pair, &jobs, make_namespaces))).await {
+        let is_premature =
+            |refusal: &Refusal| (make_namespaces && refusal.lacks_namespace()) || lacks_new_object(refusal, &pairs);
+        for step in join_all(pairs.iter().map(|pair| self.plan_object(pair, &jobs, &is_premature))).await {
             let (change, problems) = step?;
             plan.changes.extend(change);
             plan.problems.extend(problems);
         }
-        plan.changes.extend(self.plan_prune(dropped, options).await?);
+        plan.changes.extend(self.plan_prune(rendered, dropped, options).await?);
         Ok(plan)
     }
 
@@ -137,11 +149,12 @@ impl Planner {
         Ok(found)
     }
 
+    /// `is_premature` recognizes a refusal that the earlier writes of a real apply would prevent.
     async fn plan_object(
         &self,
         (desired, live): &ObjectPair,
         jobs: &BTreeMap<ObjectRef, JobRecord>,
-        make_namespaces: bool,
+        is_premature: &(impl Fn(&Refusal) -> bool + Sync),
     ) -> Result<PlannedObject, StepError> {
         let is_own = matches!(find_owner(live.as_ref(), &self.cluster.task), Owner::Absent | Owner::ThisTask { .. });
         if desired.lacks_secrets() || !(is_own || desired.takeable_uid.is_some()) {
@@ -155,7 +168,7 @@ impl Planner {
         let mut compared = self.compare_by_dry_run(desired, live.clone(), conflicts).await;
         let mut found = vec![];
         if let Err(error) = &compared
-            && error.refusal().is_some_and(crate::Refusal::is_conflict)
+            && error.refusal().is_some_and(Refusal::is_conflict)
         {
             found = problems::from_error(desired, live.as_ref(), error);
             compared = self.compare_by_dry_run(desired, live.clone(), Conflicts::Force).await;
@@ -167,14 +180,14 @@ impl Planner {
                 let restarts = has_new_settings && live.is_some() && desired.kind.id.has_rollouts();
                 let text = "will restart with new pods, because a ConfigMap or Secret that they read changes";
                 found.extend(restarts.then(|| desired.locate_problem(Problem::warning(PODS_RESTART, text))));
-                let kind = match (live.is_some(), fields.is_empty() && !restarts) {
+                let kind = match (live.is_some(), fields.is_empty() && !has_new_settings) {
                     (false, _) => ChangeKind::Create,
                     (true, false) => ChangeKind::Update,
                     (true, true) => ChangeKind::Unchanged,
                 };
                 Ok((Some(Change { object: desired.object.clone(), change: kind, fields }), found))
             }
-            Err(Error::Refused(refusal)) if make_namespaces && refusal.lacks_namespace() => {
+            Err(Error::Refused(refusal)) if live.is_none() && is_premature(&refusal) => {
                 let fields = diff(&desired.object, None, Some(&desired.manifest));
                 Ok(plan_change(desired, ChangeKind::Create, fields))
             }
@@ -228,14 +241,20 @@ impl Planner {
         Ok(planned)
     }
 
-    async fn plan_prune(&self, dropped: Vec<DesiredObject>, options: &Options) -> Result<Vec<Change>, StepError> {
+    async fn plan_prune(
+        &self,
+        rendered: &Rendered,
+        dropped: Vec<DesiredObject>,
+        options: &Options,
+    ) -> Result<Vec<Change>, StepError> {
         let pairs = self.cluster.read_live_objects(dropped).await?;
         let ours = pairs
             .into_iter()
             .filter(|(_, live)| matches!(find_owner(live.as_ref(), &self.cluster.task), Owner::ThisTask { .. }));
         let change = |(desired, live): ObjectPair| {
             let reason = live.and_then(|live| reason_to_keep(&desired, &live, options));
-            let change = if reason.is_some() { ChangeKind::Keep } else { ChangeKind::Delete };
+            let is_kept = reason.is_some() || find_dependent(rendered, &desired.object).is_some();
+            let change = if is_kept { ChangeKind::Keep } else { ChangeKind::Delete };
             Change { object: desired.object, change, fields: vec![] }
         };
         Ok(ours.map(change).collect())

@@ -12,7 +12,8 @@ use serde_json::{Value, json};
 use crate::{
     StepError,
     api::Call,
-    desired::{DesiredObject, desired_objects},
+    desired::{DesiredObject, desired_objects, desired_objects_and_checks},
+    dropped_settings::find_dependent,
     observation::Observation,
     owned_pods::find_pods,
     ownership::{Owner, find_owner},
@@ -22,8 +23,8 @@ use crate::{
     view,
 };
 
-/// Warning code: objects were not pruned, because pods of an earlier template may need them. The next revision without
-/// such pods prunes these objects.
+/// Warning code: objects were not pruned, because pods may need them. The next revision without such pods prunes these
+/// objects.
 pub const PRUNE_HELD: &str = "prune_held";
 
 /// Result of a prune.
@@ -48,7 +49,7 @@ pub(crate) fn dropped_objects(current: &Rendered, earlier: &[Rendered]) -> Vec<D
         let ObjectRef { namespace, name, .. } = &desired.object;
         (desired.kind.group, desired.kind.kind, namespace.clone(), name.clone())
     };
-    let mut seen: BTreeSet<_> = desired_objects(current).iter().map(identity).collect();
+    let mut seen: BTreeSet<_> = desired_objects_and_checks(current).iter().map(identity).collect();
     let is_left_out = |object: &ObjectRef| {
         let mut hooks = current.left_out.iter();
         hooks.any(|hook| hook.name == object.name && hook.kind == object.kind && hook.namespace == object.namespace)
@@ -131,7 +132,13 @@ pub(crate) async fn prune(
     for (desired, live) in cluster.read_live_objects(dropped_objects(current, earlier)).await? {
         let Owner::ThisTask { uid } = find_owner(live.as_ref(), &cluster.task) else { continue };
         match live.and_then(|live| reason_to_keep(&desired, &live, options)) {
-            None => deletable.push((desired, uid)),
+            None => match find_dependent(current, &desired.object) {
+                None => deletable.push((desired, uid)),
+                Some(workload) => {
+                    let text = format!("is no longer in the files, but is kept until {workload} stops reading it");
+                    pruned.warnings.insert(0, Problem::warning(PRUNE_HELD, text).on(&desired.object));
+                }
+            },
             Some(text) => {
                 pruned.warnings.push(Problem::warning("not_pruned", text).on(&desired.object));
                 pruned.kept.push(desired.object);

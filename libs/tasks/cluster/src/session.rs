@@ -19,8 +19,9 @@ use serde_json::Value;
 
 use crate::{
     ApplyResult, Crash, Credentials, Deletion, HealthyObjects, LogOptions, Observation, OwnerLookup, Pruned,
-    RemainingCopies, StableTime, StepError, Trial, WriteRules, claims, computations, deletion,
-    job_ttl::finished_jobs::FinishedJobs, logs, prune, stuck_pods, task_api::TaskApi, trial,
+    RemainingCopies, StableTime, StepError, Trial, WriteRules, claims, computations, deletion, desired::DesiredObject,
+    dropped_settings::list_emptied_settings, job_ttl::finished_jobs::FinishedJobs, logs, prune, stuck_pods,
+    task_api::TaskApi, trial,
 };
 
 /// Work on one task.
@@ -45,6 +46,7 @@ pub struct Session {
     pub(crate) queue: Option<Arc<str>>,
     pub(crate) rules: WriteRules,
     pub(crate) owner_lookup: Option<OwnerLookup>,
+    pub(crate) emptied_settings: Vec<DesiredObject>,
     pub(crate) finds_edits: bool,
 }
 
@@ -100,6 +102,12 @@ impl Session {
     #[must_use]
     pub fn with_owner_lookup(self, lookup: OwnerLookup) -> Self {
         Self { owner_lookup: Some(lookup), ..self }
+    }
+
+    /// Lets applies of `rendered` replace the pods that have read an optional setting of `earlier` revisions.
+    #[must_use]
+    pub fn replacing(self, rendered: &Rendered, earlier: &[Rendered]) -> Self {
+        Self { emptied_settings: list_emptied_settings(rendered, earlier), ..self }
     }
 
     /// Lets checks report edited objects. For revisions that are completely applied.

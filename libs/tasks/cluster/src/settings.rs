@@ -18,8 +18,15 @@ use crate::{
 /// Annotation with the number of the last change.
 const CHANGE_ANNOTATION: &str = "marea.dev/settings-change";
 
-/// Calls `visit` with the name of each setting that a pod reads as variables or files.
-pub(crate) fn visit_references(value: &mut Value, visit: &mut dyn FnMut(Kind, &mut String)) {
+/// A pod's use of a setting.
+pub(crate) struct SettingReference {
+    pub setting: ObjectRef,
+    /// True if the pod also starts without it.
+    pub is_optional: bool,
+}
+
+/// Calls `visit` for each setting that a pod reads as variables or files: with its name, and whether it is optional.
+pub(crate) fn visit_references(value: &mut Value, visit: &mut dyn FnMut(Kind, &mut String, bool)) {
     if let Value::Array(items) = value {
         items.iter_mut().for_each(|item| visit_references(item, visit));
     }
@@ -32,9 +39,10 @@ pub(crate) fn visit_references(value: &mut Value, visit: &mut dyn FnMut(Kind, &m
                 continue;
             }
         };
+        let is_optional = field["optional"] == true;
         for name in ["name", "secretName"] {
             if let Some(Value::String(name)) = field.get_mut(name) {
-                visit(kind, name);
+                visit(kind, name, is_optional);
             }
         }
     }
@@ -42,9 +50,14 @@ pub(crate) fn visit_references(value: &mut Value, visit: &mut dyn FnMut(Kind, &m
 
 /// Returns the settings that the pods of a workload read.
 pub(crate) fn list_settings(workload: &Value) -> Vec<ObjectRef> {
+    list_references(workload).into_iter().map(|found| found.setting).collect()
+}
+
+pub(crate) fn list_references(workload: &Value) -> Vec<SettingReference> {
     let mut found = vec![];
-    visit_references(&mut workload["spec"]["template"]["spec"].clone(), &mut |kind, name| {
-        found.push(refer_to_setting(view::text(workload, "/metadata/namespace"), kind, name))
+    visit_references(&mut workload["spec"]["template"]["spec"].clone(), &mut |kind, name, is_optional| {
+        let setting = refer_to_setting(view::text(workload, "/metadata/namespace"), kind, name);
+        found.push(SettingReference { setting, is_optional });
     });
     found
 }
@@ -138,7 +151,7 @@ fn changes_values(desired: &DesiredObject, live: &Value, manager: &str) -> bool 
 }
 
 /// Returns true if only other managers own a key.
-fn is_foreign_key(live: &Value, map: &str, key: &str, manager: &str) -> bool {
+pub(crate) fn is_foreign_key(live: &Value, map: &str, key: &str, manager: &str) -> bool {
     let owns = |entry: &&Value| {
         [map, "stringData"].iter().any(|map| entry["fieldsV1"][format!("f:{map}")].get(format!("f:{key}")).is_some())
     };

@@ -1,13 +1,15 @@
 //! The effects that a command's options have on the manifests that are written. Pure.
 
-use domain::{Options, Revision};
+use domain::Options;
+use jiff::Timestamp;
 use schema::{kinds::Kind, quantity::Quantity};
 use serde_json::Value;
 
 use crate::{desired::DesiredObject, view};
 
-/// Annotation of a pod template with the last revision that asked for new pods.
-const RESTART_ANNOTATION: &str = "marea.dev/restarted-in";
+/// Annotation of a pod template with the time of the last command that asked for new pods. The number of a revision
+/// would not do, because it can repeat after a take-over or a restore.
+const RESTART_ANNOTATION: &str = "marea.dev/restarted-at";
 const CLAIM_SIZE: &str = "/spec/resources/requests/storage";
 
 /// Rules for the writes of a session.
@@ -15,16 +17,17 @@ const CLAIM_SIZE: &str = "/spec/resources/requests/storage";
 pub struct WriteRules {
     /// Take edited fields, and objects that no live task has.
     pub take_over: bool,
-    /// Revision that replaces all pods.
-    pub restart: Option<Revision>,
-    /// True if the revision was applied before. Its volume claims may have grown since.
-    pub is_revert: bool,
+    /// Time of a command that replaces all pods.
+    pub restart: Option<Timestamp>,
+    /// True if the files were applied before. Their volume claims may have grown since.
+    pub keep_claim_sizes: bool,
 }
 
 impl WriteRules {
     /// Returns the rules of a command.
-    pub fn new(options: &Options, revision: Revision, is_revert: bool) -> Self {
-        Self { take_over: options.take_over, restart: options.restart.then_some(revision), is_revert }
+    pub fn new(options: &Options, created: Timestamp, is_revert: bool) -> Self {
+        let keep_claim_sizes = is_revert || options.keep_claim_sizes;
+        Self { take_over: options.take_over, restart: options.restart.then_some(created), keep_claim_sizes }
     }
 
     /// Adapts a manifest that is about to replace a live object.
@@ -32,14 +35,13 @@ impl WriteRules {
         if desired.kind.id.has_rollouts() {
             // Dropping the annotation would replace the pods again.
             let last = view::annotation(&live["spec"]["template"], RESTART_ANNOTATION).parse().ok();
-            if let Some(revision) = self.restart.or(last) {
-                manifest["spec"]["template"]["metadata"]["annotations"][RESTART_ANNOTATION] =
-                    revision.to_string().into();
+            if let Some(time) = self.restart.or(last) {
+                manifest["spec"]["template"]["metadata"]["annotations"][RESTART_ANNOTATION] = time.to_string().into();
             }
         }
-        if self.is_revert && desired.kind.id == Kind::PersistentVolumeClaim {
+        if self.keep_claim_sizes && desired.kind.id == Kind::PersistentVolumeClaim {
             keep_larger_size(manifest, live);
-        } else if self.is_revert
+        } else if self.keep_claim_sizes
             && let Some(Value::Array(claims)) = manifest.pointer_mut("/spec/volumeClaimTemplates")
         {
             claims

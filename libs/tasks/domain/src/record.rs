@@ -65,6 +65,9 @@ pub struct Options {
     /// Takes fields that others have edited, and objects that no live task has.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub take_over: bool,
+    /// Leaves volume claims that have grown at their size, as a revert does. Set for files of an earlier revision.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub keep_claim_sizes: bool,
 }
 
 impl Default for Options {
@@ -79,6 +82,7 @@ impl Default for Options {
             rotate_credentials: false,
             restart: false,
             take_over: false,
+            keep_claim_sizes: false,
         }
     }
 }

@@ -9,6 +9,7 @@ use axum::{
 use bootstrap::{HttpError, http::read_body};
 use cluster::{SendDeadline, Task, WriteRules};
 use domain::{Options, Rendered, Revision, SourceFile, TaskId, TaskKey, TaskName, Tenant, api::DryRunResult};
+use jiff::Timestamp;
 use manifests::{Defaults, Occasion, Rendering};
 use serde::{Deserialize, Serialize};
 use tasks::History;
@@ -113,7 +114,7 @@ impl InternalApi {
         };
         let session = session
             .with_credentials(BTreeMap::new(), generation)
-            .with_rules(WriteRules::new(&request.options, next, request.revision.is_some()))
+            .with_rules(WriteRules::new(&request.options, Timestamp::now(), request.revision.is_some()))
             .with_owner_lookup(create_owner_lookup(&self.context.records));
         let mut plan = session.plan(&rendered, &earlier, &request.options).await.map_err(convert_error)?;
         plan.problems.splice(0..0, problems);

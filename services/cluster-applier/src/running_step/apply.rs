@@ -34,6 +34,7 @@ impl RunningStep<'_> {
                 Err(error) => return self.retry_or_fail(&error, Some(&rendered)).await,
             }
         }
+        self.session = self.session.replacing(&rendered, &earlier);
         let (started, applier) = (self.publish(create_start_body(&rendered)), self.applier());
         let (started, applied) = tokio::join!(started, applier.apply_with_servers(&rendered, &earlier));
         started?;

@@ -1,6 +1,5 @@
 //! Ends commands.
 
-use cluster::StepError;
 use domain::{ObjectStatus, OnFailure, Outcome, Problem, Rendered, Revision, problem, record::Ending};
 use messaging::HandlerError;
 use tasks::create_outcome;
@@ -17,13 +16,16 @@ impl RunningStep<'_> {
                 outcome.observed_version = outcome.observed_version.max(copies.resource_version)
             }
             Ok(copies) => return self.wait_for_removal(copies, outcome.objects).await,
-            Err(StepError::Failed(problems)) => {
+            Err(error) => {
+                let problems = match self.plan_retry(&error) {
+                    Ok(next) => return Ok(next),
+                    Err(problems) => problems,
+                };
                 let warn = |cause: Problem| {
                     Problem::warning("copies_left", format!("temporary copies may be left: {}", cause.message))
                 };
                 outcome.problems.extend(problems.into_iter().map(warn));
             }
-            Err(StepError::Later(_) | StepError::LeaseEnds) => return Ok(Next::Step(self.step.repeat())),
         }
         self.publish_end(outcome).await
     }

@@ -30,13 +30,21 @@ impl RunningStep<'_> {
                 "the live revision {to} of the task {key} has no rendered objects"
             )));
         };
-        self.session = self.session.with_rules(WriteRules::new(&self.command.options, self.step.revision, true));
+        self.session = self.session.with_rules(WriteRules::new(&self.command.options, self.command.created, true));
+        let earlier = read_unpruned(self.history, self.step.revision).await?;
+        let unpruned: Vec<_> = self.rendered.iter().cloned().chain(earlier).collect();
+        // A reverted take-over keeps its objects, with their values.
+        if !self.command.options.take_over {
+            self.session = self.session.replacing(&rendered, &unpruned);
+        }
         let refused = self.check_rights(&rendered).await?;
         if !refused.is_empty() {
             return self.fail_revert(to, problems, refused, None).await;
         }
         match self.apply_and_check(&rendered).await {
-            Ok(observation) => Box::pin(self.act_on_revert_verdict(to, problems, &rendered, observation)).await,
+            Ok(observation) => {
+                Box::pin(self.act_on_revert_verdict(to, problems, &rendered, &unpruned, observation)).await
+            }
             Err(error) => {
                 self.report_outage(&error).await?;
                 self.retry_or_fail_revert(to, problems, &error, None).await
@@ -69,10 +77,11 @@ impl RunningStep<'_> {
         to: Revision,
         problems: Vec<Problem>,
         rendered: &Rendered,
+        unpruned: &[Rendered],
         observation: Observation,
     ) -> Result<Next, HandlerError> {
         match &observation.verdict {
-            Verdict::Healthy => self.finish_revert(to, problems, rendered, observation).await,
+            Verdict::Healthy => self.finish_revert(to, problems, rendered, unpruned, observation).await,
             Verdict::Pending(unready) if !self.is_late(unready, &observation) => {
                 self.report_observation(&observation).await?;
                 let refused = self.delete_stuck_pods(rendered, &observation).await?;
@@ -95,11 +104,10 @@ impl RunningStep<'_> {
         to: Revision,
         problems: Vec<Problem>,
         rendered: &Rendered,
+        unpruned: &[Rendered],
         observation: Observation,
     ) -> Result<Next, HandlerError> {
-        let earlier = read_unpruned(self.history, self.step.revision).await?;
-        let unpruned: Vec<_> = self.rendered.iter().cloned().chain(earlier).collect();
-        match self.prune_other_revisions(rendered, &unpruned, &observation).await {
+        match self.prune_other_revisions(rendered, unpruned, &observation).await {
             Ok((pruned, Some(observation))) => self.end_reverted(to, problems, pruned, observation).await,
             Ok((_, None)) => Ok(Next::Step(self.step.repeat())),
             Err(error) => self.retry_or_fail_revert(to, problems, &error, Some(observation)).await,

@@ -114,8 +114,11 @@ impl RunningStep<'_> {
                 return Ok(observation);
             }
         }
-        // The pods of the other revisions keep their credentials.
         let mut others = read_unpruned(self.history, self.step.revision).await.map_err(records_unavailable)?;
+        if trial.step == TrialStep::Updating {
+            self.session = self.session.clone().replacing(rendered, &others);
+        }
+        // The pods of the other revisions keep their credentials.
         others.push(rendered.clone());
         let applied = self.applier().apply_with_servers(&objects, &others).await?;
         self.restart_deadline(&applied);

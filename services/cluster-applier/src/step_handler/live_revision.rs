@@ -187,7 +187,8 @@ impl StepHandler {
             let Some(session) = self.open_session(command, Some(rendered), &history, send_until).await? else {
                 return Ok(None);
             };
-            let session = session.finding_edits().with_rules(WriteRules { is_revert: true, ..WriteRules::default() });
+            let session =
+                session.finding_edits().with_rules(WriteRules { keep_claim_sizes: true, ..WriteRules::default() });
             let mut observation = session.check(rendered).await?;
             if has_stale_write(&observation) {
                 let (context, servers, history, session) = (&self.context, &self.servers, &history, &session);
@@ -201,7 +202,11 @@ impl StepHandler {
             save_log_excerpts(&self.context.records, &session, command, &observation).await;
             if prune_mode == PruneMode::Prune {
                 let earlier = read_inventory(&history, &history.accepted_below(command.revision + 1)).await?;
-                if !session.remove_copies(find_trial_namespaces([&earlier]), command.revision).await?.objects.is_empty()
+                if !session
+                    .remove_copies(find_trial_namespaces([rendered, &earlier]), command.revision)
+                    .await?
+                    .objects
+                    .is_empty()
                 {
                     return Ok(None);
                 }

@@ -6,6 +6,7 @@ use domain::{
     trial::{APPROVAL_NOTE, TrialStep},
 };
 use serde_json::{Value, json};
+use tokio_util::sync::CancellationToken;
 
 use crate::world::{World, config_map, deployment, job};
 
@@ -77,7 +78,7 @@ async fn a_canary_serves_next_to_untouched_pods_until_it_is_approved() {
     assert_eq!(read_field(&world, CORE, "configmaps/settings", "/data/key").await, "1");
     assert_eq!(read_field(&world, CORE, "configmaps/settings-trial", "/data/key").await, "2");
     let peer = "/spec/ingress/0/from/1/podSelector/matchExpressions/0/values/0";
-    assert_eq!(read_field(&world, POLICIES, "db-peers-trial", peer).await, "web");
+    assert_eq!(read_field(&world, POLICIES, "db-peers-web-trial", peer).await, "web");
     let migration = read_field(&world, JOBS, "migrate", "/metadata/uid").await;
 
     world.context.records.put_note(&world.key, 2, APPROVAL_NOTE, &"local").await.unwrap();
@@ -88,6 +89,37 @@ async fn a_canary_serves_next_to_untouched_pods_until_it_is_approved() {
     assert_eq!(read_field(&world, JOBS, "migrate", "/metadata/uid").await, migration, "it ran once, before the copy");
     let variables = read_field(&world, JOBS, "check", "/spec/template/spec/containers/0/env").await;
     assert_eq!([&variables[0]["value"], &variables[2]["value"]], ["web-trial.default.svc", "canary"]);
+}
+
+#[tokio::test]
+async fn a_copy_gets_the_keys_of_others_and_a_new_backend_starts_only_once() {
+    let world = install_shop().await;
+    world.patch(&format!("{CORE}/configmaps/settings"), &json!({"data": {"added": "by hand"}})).await;
+    let mut cache = deployment("cache", "");
+    cache["spec"]["template"]["spec"]["containers"][0]["envFrom"] = json!([{"configMapRef": {"name": "cache"}}]);
+    let objects = [describe_shop("canary", "2"), vec![cache, config_map("cache", "1")]].concat();
+    world.submit_revision(2, Options::default(), &objects).await;
+    world.wait_for_status(|status| status.find_trial_step() == Some(TrialStep::Canary)).await;
+    let copied = read_field(&world, CORE, "configmaps/settings-trial", "/data").await;
+    assert_eq!(copied, json!({"key": "2", "added": "by hand"}));
+
+    world.context.records.put_note(&world.key, 2, APPROVAL_NOTE, &"local").await.unwrap();
+    world.wait_for_state(2, State::Done).await;
+    assert_eq!(read_field(&world, DEPLOYMENTS, "cache", "/metadata/generation").await, 1);
+}
+
+#[tokio::test]
+async fn an_abandoned_switch_gives_the_old_pods_their_port_back() {
+    let world = install_shop().await;
+    let mut objects = describe_shop("blue-green", "2");
+    objects[3]["spec"]["ports"][0]["targetPort"] = 9090.into();
+    world.submit_revision(2, Options::default(), &objects).await;
+    world.wait_for_status(|status| status.find_trial_step() == Some(TrialStep::Switching)).await;
+    objects[1]["spec"]["template"]["metadata"]["annotations"] = json!({sandbox::names::OUTCOME: "ImagePullBackOff"});
+    world.submit_revision(3, Options::default(), &objects).await;
+    world.wait_for_status(|status| status.objects.iter().any(|object| object.reason == "ImagePullBackOff")).await;
+    assert_eq!(read_field(&world, CORE, "services/web", "/spec/selector").await, json!({"app": "web"}));
+    assert_eq!(read_field(&world, CORE, "services/web", "/spec/ports/0/targetPort").await, 80);
 }
 
 #[tokio::test]
@@ -130,5 +162,20 @@ async fn an_edit_and_a_deletion_show_after_the_end() {
     world.patch(&path, &json!({"data": {"key": "by hand"}})).await;
     world.wait_for_status(|status| status.health == Health::Degraded && status.objects[0].reason == "Edited").await;
     let _: Value = world.client.request(http::Request::delete(path).body(vec![]).unwrap()).await.unwrap();
+    world.wait_for_status(|status| status.objects[0].reason == "Missing").await;
+}
+
+#[tokio::test]
+async fn a_deletion_while_no_replica_ran_shows_after_the_next_start() {
+    let world = World::without_service().await;
+    let stop = CancellationToken::new();
+    let replica = world.start_replica_until(stop.clone());
+    world.submit_revision(1, Options::default(), &[config_map("a", "1")]).await;
+    world.wait_for_state(1, State::Done).await;
+    stop.cancel();
+    replica.await.unwrap();
+    let deletion = http::Request::delete(format!("{CORE}/configmaps/a")).body(vec![]).unwrap();
+    let _: Value = world.client.request(deletion).await.unwrap();
+    world.start_replica();
     world.wait_for_status(|status| status.objects[0].reason == "Missing").await;
 }

@@ -94,7 +94,7 @@ fn task(revisions: u32, objects: u64) -> TaskStatus {
 
 /// Responds with the newest tasks, or with an older one that has failed.
 async fn list_tasks(Query(asked): QueryMap) -> Json<Value> {
-    let newest = task(1, 1);
+    let newest = task(1, 0);
     let failed = TaskStatus {
         id: TaskId::new(),
         name: OLD_FAILURE.parse().expect("a label"),

@@ -53,17 +53,23 @@ fn only_a_healthy_task_is_promoted_and_the_target_keeps_its_secrets() {
 fn a_claim_does_not_shrink_and_a_kept_one_is_used_again() {
     let base = tempfile::tempdir().unwrap();
     let up = Up::start(&base.path().join("data"), &["--ephemeral"]);
+    // Only claims that a pod has used can grow.
+    let user = "---\n{apiVersion: apps/v1, kind: Deployment, metadata: {name: notes}, spec: {\
+        selector: {matchLabels: {app: notes}}, template: {metadata: {labels: {app: notes}}, spec: {\
+        containers: [{name: c, image: 'notes:1'}], volumes: [{name: a, persistentVolumeClaim: {claimName: cache}}, \
+        {name: b, persistentVolumeClaim: {claimName: notes}}]}}}}\n";
     let describe_claims = |size: &str| {
         [("cache", ""), ("notes", "marea.dev/on-delete: keep")].map(|(name, annotations)| format!(
             "---\n{{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {{name: {name}, annotations: {{{annotations}}}}}, \
              spec: {{accessModes: [ReadWriteOnce], resources: {{requests: {{storage: {size}}}}}}}}}\n"
-        )).concat()
+        )).concat() + user
     };
     let grown = describe_claims("2Gi");
     let take_over = |name| run_with_files(&up, name, &grown, &["apply", "--wait", "--take-over"]);
     ok(apply_files(&up, "notes", &describe_claims("1Gi")));
     ok(apply_files(&up, "notes", &grown));
     ok(up.run(&["revert", "notes", "--wait"]));
+    ok(up.run(&["promote", "notes", "notes", "--wait"]));
     ok(run_with_files(&up, "notes", &grown, &["diff", "--exit-code"]));
     expect_failure(&take_over("other"), "belongs to the task `notes`");
 

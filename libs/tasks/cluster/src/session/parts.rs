@@ -75,6 +75,7 @@ impl Session {
             extra_objects: self.extra_object_check(),
             tiers: self.tier_writer(),
             owners: self.owner_check(),
+            emptied_settings: self.emptied_settings.clone(),
             makes_namespaces: self.makes_namespaces,
             queue: self.queue.clone(),
         }

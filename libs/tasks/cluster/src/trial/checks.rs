@@ -1,6 +1,7 @@
 //! Prepares the Jobs that test new pods. Pure.
 
 use domain::{Command, Rendered, Revision, record::RenderedObject};
+use jiff::Timestamp;
 use manifests::{
     annotations::{PRIORITY, ROLE},
     rollouts::{depends_on, find_checked_workload, is_check, selects_workload},
@@ -16,18 +17,27 @@ use crate::{
     view,
 };
 
+/// Annotation of a check's pods: the time of the command that they test.
+const SUBMITTED_ANNOTATION: &str = "marea.dev/submitted-at";
+
 /// The command for which checks run.
 #[derive(Debug, Clone, Copy)]
 pub struct CheckRun {
     revision: Revision,
+    /// Tells commands with the same number apart, which a restored backup can cause.
+    created: Timestamp,
     /// Time limit of a check that sets none.
     deadline_seconds: u32,
 }
 
 impl CheckRun {
-    /// Takes the number and the `ready_deadline` of a command.
+    /// Takes the number, the time and the `ready_deadline` of a command.
     pub fn new(command: &Command) -> Self {
-        Self { revision: command.revision, deadline_seconds: command.options.ready_deadline_seconds }
+        Self {
+            revision: command.revision,
+            created: command.created,
+            deadline_seconds: command.options.ready_deadline_seconds,
+        }
     }
 
     /// Returns the revision with the checks of those workloads that had no trial; `None` if there are none.
@@ -68,6 +78,8 @@ impl CheckRun {
             spec.entry("backoffLimit").or_insert(0.into());
             spec.entry("activeDeadlineSeconds").or_insert(self.deadline_seconds.into());
         }
+        job.manifest["spec"]["template"]["metadata"]["annotations"][SUBMITTED_ANNOTATION] =
+            self.created.to_string().into();
         let service = view::object_ref(service);
         let variables = [
             ("MAREA_CHECK_HOST", format!("{}.{}.svc", service.name, service.namespace)),

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use domain::{Rendered, record::RenderedObject, trial::COPY_LABEL};
+use domain::{ObjectRef, Rendered, record::RenderedObject, trial::COPY_LABEL};
 use manifests::rollouts::{COPY_SUFFIX, depends_on};
 use schema::kinds::Kind;
 use serde_json::{Value, json};
@@ -16,8 +16,11 @@ use crate::{
 
 /// Longest name that suits every kind, and the value of a label.
 const MAX_NAME_LENGTH: usize = 63;
-/// Annotation of a switched Service: the selector that it gets back if the trial is abandoned.
-pub(super) const OWN_SELECTOR_ANNOTATION: &str = "marea.dev/own-selector";
+const ACCOUNT_ANNOTATION: &str = "kubernetes.io/service-account.name";
+/// Annotation of a switched Service: the selector and the ports that it gets back if the trial is abandoned.
+pub(super) const OWN_ROUTING_ANNOTATION: &str = "marea.dev/own-routing";
+/// Annotation of a copied setting: the whole name of its original.
+pub(super) const ORIGINAL_ANNOTATION: &str = "marea.dev/original";
 
 /// Returns the name of a copy. It is also valid for a Service.
 pub(super) fn name_copy(name: &str) -> String {
@@ -50,28 +53,49 @@ pub(super) fn add_object(manifest: Value) -> RenderedObject {
     RenderedObject { manifest, file: String::new(), document: 0, line: 0 }
 }
 
-/// Lets the pods of `objects` read copies of the revision's settings, and returns these copies.
-pub(super) fn copy_settings(objects: &mut [RenderedObject], rendered: &Rendered) -> Vec<RenderedObject> {
-    let known: Vec<_> = rendered.objects.iter().map(|object| view::object_ref(&object.manifest)).collect();
+/// Lets the pods of `objects` read copies of the `copied` settings, and returns these copies. A setting that the revision
+/// drops has no copy, so the pods do not find it.
+pub(super) fn copy_settings(
+    objects: &mut [RenderedObject],
+    rendered: &Rendered,
+    copied: &[ObjectRef],
+) -> Vec<RenderedObject> {
     let mut used = BTreeSet::new();
     for RenderedObject { manifest, .. } in objects {
         let namespace = view::text(manifest, "/metadata/namespace").to_owned();
         let Some(pod) = manifest.pointer_mut("/spec/template/spec") else { continue };
         let mut rename = |kind, name: &mut String| {
             let setting = refer_to_setting(&namespace, kind, name);
-            if let Some(index) = known.iter().position(|object| *object == setting) {
-                used.insert(index);
+            if copied.contains(&setting) {
+                used.insert(setting);
                 *name = name_copy(name);
             }
         };
-        visit_references(pod, &mut rename);
+        visit_references(pod, &mut |kind, name, _| rename(kind, name));
         for secret in pod.get_mut("imagePullSecrets").and_then(Value::as_array_mut).into_iter().flatten() {
             if let Some(Value::String(name)) = secret.get_mut("name") {
                 rename(Kind::Secret, name);
             }
         }
     }
-    used.into_iter().map(|index| copy_object(&rendered.objects[index])).collect()
+    rendered
+        .objects
+        .iter()
+        .filter(|object| used.contains(&view::object_ref(&object.manifest)))
+        .map(copy_setting)
+        .collect()
+}
+
+fn copy_setting(original: &RenderedObject) -> RenderedObject {
+    let mut copy = copy_object(original);
+    let metadata = &original.manifest["metadata"];
+    let annotations = &mut copy.manifest["metadata"]["annotations"];
+    annotations[ORIGINAL_ANNOTATION] = metadata["name"].clone();
+    // The token of a ServiceAccount is invalid without it.
+    if let Some(account) = metadata["annotations"].get(ACCOUNT_ANNOTATION) {
+        annotations[ACCOUNT_ANNOTATION] = account.clone();
+    }
+    copy
 }
 
 pub(super) fn list_manifests(rendered: &Rendered) -> Vec<&Value> {

@@ -1,4 +1,4 @@
-//! The writes of a trial that are not applies: labels for old pods, and the removal of copies.
+//! The requests of a trial that are not applies: labels for old pods, keys for copies, and the removal of copies.
 //!
 //! The removal reads only the cluster, so any later command can finish it.
 
@@ -18,15 +18,15 @@ use schema::kinds::Kind;
 use serde_json::{Value, json};
 
 use super::{
-    copies::{OWN_SELECTOR_ANNOTATION, list_manifests},
-    state::{SWITCH_TIME, Trial},
+    copies::{ORIGINAL_ANNOTATION, OWN_ROUTING_ANNOTATION, list_manifests},
+    state::{SWITCH_TIME, ServiceRouting, Trial},
 };
 use crate::{
     StepError,
-    api::{Accept, Call, Conflicts, WriteMode},
-    desired::DesiredObject,
+    api::{Accept, Call, Conflicts, WriteMode, object_path},
+    desired::{DesiredObject, ObjectPair},
     fields, health,
-    settings::list_settings,
+    settings::{is_foreign_key, list_settings},
     task::CHECKED_ANNOTATION,
     task_api::TaskApi,
     view,
@@ -67,6 +67,29 @@ pub(crate) async fn label_old_pods(cluster: &TaskApi, trial: &Trial) -> Result<(
     Ok(())
 }
 
+/// Completes the copies of settings with the keys that others have added to their originals.
+pub(crate) async fn add_foreign_keys(cluster: &TaskApi, pairs: &mut [ObjectPair]) -> Result<(), StepError> {
+    for (DesiredObject { kind, object, manifest, .. }, _) in pairs {
+        let name = view::annotation(manifest, ORIGINAL_ANNOTATION);
+        if name.is_empty() {
+            continue;
+        }
+        let original = cluster.get_object(&object_path(kind, &object.namespace, name), Accept::Object).await?;
+        let original = original.unwrap_or_default();
+        let manager = cluster.task.manager();
+        for map in ["data", "binaryData"] {
+            for (key, value) in original[map].as_object().into_iter().flatten() {
+                if manifest.get(map).is_none_or(|own| own.get(key).is_none())
+                    && is_foreign_key(&original, map, key, &manager)
+                {
+                    manifest[map][key] = value.clone();
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
 /// See [`Session::remove_copies`](crate::Session::remove_copies).
 pub(crate) async fn remove_copies(
     cluster: &TaskApi,
@@ -77,7 +100,7 @@ pub(crate) async fn remove_copies(
     let selector = format!("{},{COPY_LABEL}", cluster.task.selector());
     for namespace in &namespaces {
         for service in cluster.list(Kind::Service.definition(), namespace.clone(), Accept::Object).await?.items {
-            restore_selector(cluster, &service).await?;
+            restore_routing(cluster, &service).await?;
         }
         let copies = cluster.list_selected(Kind::Deployment.definition(), namespace, &selector).await?;
         remaining.resource_version = remaining.resource_version.max(copies.version);
@@ -94,12 +117,19 @@ pub(crate) async fn remove_copies(
     Ok(remaining)
 }
 
-async fn restore_selector(cluster: &TaskApi, service: &Value) -> Result<(), StepError> {
-    let Ok(selector) = serde_json::from_str(view::annotation(service, OWN_SELECTOR_ANNOTATION)) else { return Ok(()) };
+async fn restore_routing(cluster: &TaskApi, service: &Value) -> Result<(), StepError> {
+    let Ok(ServiceRouting { selector, ports }) =
+        serde_json::from_str(view::annotation(service, OWN_ROUTING_ANNOTATION))
+    else {
+        return Ok(());
+    };
     let manager = cluster.task.manager();
     let mut manifest = fields::extract_manifest(&fields::applied_by(service, &manager), service);
     manifest["spec"]["selector"] = selector;
-    manifest["metadata"]["annotations"].as_object_mut().map(|annotations| annotations.remove(OWN_SELECTOR_ANNOTATION));
+    if !ports.is_null() {
+        manifest["spec"]["ports"] = ports;
+    }
+    manifest["metadata"]["annotations"].as_object_mut().map(|annotations| annotations.remove(OWN_ROUTING_ANNOTATION));
     let path = DesiredObject::from_live(Kind::Service.definition(), service).path();
     cluster.api.send(&Call::apply(&path, &manager, Conflicts::Force, WriteMode::Persist, &manifest)).await?;
     Ok(())

@@ -4,12 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use domain::{
     ObjectRef, Problem, Rendered,
-    api::{ChangeKind, DryRunResult},
-    trial::TrialStep,
+    api::{Change, ChangeKind, DryRunResult},
+    trial::{COPY_LABEL, TrialStep},
 };
 use jiff::{SignedDuration, Timestamp};
 use manifests::{
-    ROLLOUT_NOT_POSSIBLE, describe_obstacle, find_claim_obstacle,
+    ROLLOUT_NOT_POSSIBLE,
+    annotations::SCALING_RULES,
+    describe_obstacle, find_claim_obstacle,
     rollouts::{RolloutStrategy, read_strategy, selects_workload},
 };
 use schema::kinds::Kind;
@@ -19,13 +21,15 @@ use super::{
     checks::list_checks,
     copies::{list_dependencies, list_manifests},
     selectors::{choose_labels, extend_policy},
-    state::{PlannedCopy, Trial},
+    state::{PlannedCopy, ServiceRouting, Trial},
 };
 use crate::{
     StepError,
     desired::{DesiredObject, desired_objects},
+    fields,
     ownership::{Owner, find_owner},
     plan::PODS_RESTART,
+    settings::list_settings,
     task_api::TaskApi,
     view,
 };
@@ -54,7 +58,9 @@ pub(crate) async fn plan_trial(
         return Ok(None);
     }
     let policies = plan_policies(cluster, rendered, &copies, &originals).await?;
-    let early = choose_early_objects(rendered, plan, &originals);
+    let in_use = list_settings_in_use(cluster, rendered).await?;
+    let early = choose_early_objects(rendered, plan, &originals, &in_use);
+    let copied_settings = choose_copied_settings(plan, &early);
     Ok(Some(Trial {
         step: TrialStep::StartingCopy,
         is_applied: false,
@@ -62,6 +68,7 @@ pub(crate) async fn plan_trial(
         copies,
         canary_time,
         early,
+        copied_settings,
         policies,
     }))
 }
@@ -109,7 +116,9 @@ async fn plan_copy(
                 &format!("the ports of Service/{name} change, which only blue-green can try"),
             ));
         }
-        services.insert(name.to_owned(), old["spec"]["selector"].clone());
+        let own = fields::extract(&fields::applied_by(old, &cluster.task.manager()), old);
+        let ports = own["spec"].get("ports").unwrap_or(&new["spec"]["ports"]).clone();
+        services.insert(name.to_owned(), ServiceRouting { selector: old["spec"]["selector"].clone(), ports });
     }
     let replicas = match strategy {
         RolloutStrategy::Canary { replicas, .. } => replicas,
@@ -137,7 +146,8 @@ async fn plan_policies(
 ) -> Result<Vec<Value>, StepError> {
     let mut planned = vec![];
     for namespace in copies.iter().map(|copy| &copy.original.namespace).collect::<BTreeSet<_>>() {
-        let live = cluster.list_selected(Kind::NetworkPolicy.definition(), namespace, "").await?.items;
+        let no_copies = format!("!{COPY_LABEL}");
+        let live = cluster.list_selected(Kind::NetworkPolicy.definition(), namespace, &no_copies).await?.items;
         // The revision's version of a policy replaces the live one.
         let mut policies: BTreeMap<_, _> =
             live.iter().chain(list_manifests(rendered)).map(|found| (view::object_ref(found), found)).collect();
@@ -149,13 +159,47 @@ async fn plan_policies(
     Ok(planned)
 }
 
-/// Chooses the Jobs that the copies wait for, and new objects that pods may use, unless they wait for an original.
-fn choose_early_objects(rendered: &Rendered, plan: &DryRunResult, originals: &[Value]) -> Vec<ObjectRef> {
+/// Returns the settings that the live workloads name, even if they do not exist yet.
+async fn list_settings_in_use(cluster: &TaskApi, rendered: &Rendered) -> Result<Vec<ObjectRef>, StepError> {
+    let mut workloads = desired_objects(rendered);
+    workloads.retain(|desired| desired.kind.id.has_rollouts());
+    let pairs = cluster.read_live_objects(workloads).await?;
+    Ok(pairs.iter().flat_map(|(_, live)| live).flat_map(list_settings).collect())
+}
+
+/// Chooses the settings that the revision changes or deletes later.
+fn choose_copied_settings(plan: &DryRunResult, early: &[ObjectRef]) -> Vec<ObjectRef> {
+    let is_copied = |Change { object, change, .. }: &&Change| {
+        matches!(Kind::named(&object.kind), Kind::ConfigMap | Kind::Secret)
+            && !matches!(change, ChangeKind::Unchanged | ChangeKind::Keep)
+            && !early.contains(object)
+    };
+    plan.changes.iter().filter(is_copied).map(|change| change.object.clone()).collect()
+}
+
+/// Chooses the Jobs that the copies wait for, and new objects that pods may use, unless they wait for an original or
+/// old pods would read them.
+fn choose_early_objects(
+    rendered: &Rendered,
+    plan: &DryRunResult,
+    originals: &[Value],
+    settings_in_use: &[ObjectRef],
+) -> Vec<ObjectRef> {
     let awaited: Vec<_> = originals.iter().flat_map(|original| list_dependencies(original, rendered)).collect();
     let is_early = |manifest: &&Value| {
         let object = view::object_ref(manifest);
+        let can_happen_now = |kind| {
+            plan.changes.iter().any(|change| change.object == object && change.change == kind)
+                && !list_dependencies(manifest, rendered).into_iter().any(|other| originals.contains(other))
+        };
         match view::kind(manifest) {
             Kind::Job => awaited.contains(manifest),
+            Kind::ConfigMap | Kind::Secret => {
+                let has_rules = manifest["metadata"]["labels"].get(SCALING_RULES).is_some();
+                // Without the numbers of unchanged settings, their readers would restart when the original is updated.
+                can_happen_now(ChangeKind::Unchanged)
+                    || (!has_rules && !settings_in_use.contains(&object) && can_happen_now(ChangeKind::Create))
+            }
             Kind::Deployment
             | Kind::Other
             | Kind::PersistentVolumeClaim
@@ -163,18 +207,13 @@ fn choose_early_objects(rendered: &Rendered, plan: &DryRunResult, originals: &[V
             | Kind::RoleBinding
             | Kind::Service
             | Kind::ServiceAccount
-            | Kind::StatefulSet => {
-                plan.changes.iter().any(|change| change.object == object && change.change == ChangeKind::Create)
-                    && !list_dependencies(manifest, rendered).into_iter().any(|other| originals.contains(other))
-            }
-            Kind::ConfigMap
-            | Kind::CronJob
+            | Kind::StatefulSet => can_happen_now(ChangeKind::Create),
+            Kind::CronJob
             | Kind::HorizontalPodAutoscaler
             | Kind::Ingress
             | Kind::NetworkPolicy
             | Kind::Pod
-            | Kind::PodDisruptionBudget
-            | Kind::Secret => false,
+            | Kind::PodDisruptionBudget => false,
         }
     };
     list_manifests(rendered).into_iter().filter(is_early).map(view::object_ref).collect()

@@ -55,8 +55,10 @@ pub(super) fn extend_policy(policy: &Value, copies: &[(&PlannedCopy, &Value)]) -
         ("pods", spec)
     });
     let build_policy = |(part, spec)| {
-        let (_, original) = copies.first()?;
-        let metadata = build_metadata(original, &format!("{}-{part}", view::text(policy, "/metadata/name")));
+        // The trial of another task may extend the same policy.
+        let (copy, original) = copies.first()?;
+        let name = format!("{}-{part}-{}", view::text(policy, "/metadata/name"), copy.original.name);
+        let metadata = build_metadata(original, &name);
         Some(json!({"apiVersion": policy["apiVersion"], "kind": "NetworkPolicy", "metadata": metadata, "spec": spec}))
     };
     for_peers.into_iter().chain(for_copies).filter_map(build_policy).collect()

@@ -27,6 +27,8 @@ pub struct Trial {
     pub(super) canary_time: Option<SignedDuration>,
     /// Objects of the revision that are applied with the copies, because these may need them.
     pub(super) early: Vec<ObjectRef>,
+    /// Settings that the old pods must not see before they are replaced, or that the copies must not see.
+    pub(super) copied_settings: Vec<ObjectRef>,
     /// NetworkPolicies that treat the copies like their originals.
     pub(super) policies: Vec<Value>,
 }
@@ -40,8 +42,15 @@ pub(super) struct PlannedCopy {
     pub replicas: i64,
     /// Labels of its pods.
     pub labels: Value,
-    /// Services to switch, by name, with their selectors before the trial.
-    pub services: BTreeMap<String, Value>,
+    /// Services to switch, by name, as they were before the trial.
+    pub services: BTreeMap<String, ServiceRouting>,
+}
+
+/// Fields by which a Service leads to the pods of one version.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(super) struct ServiceRouting {
+    pub selector: Value,
+    pub ports: Value,
 }
 
 impl PlannedCopy {

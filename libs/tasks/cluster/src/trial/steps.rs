@@ -11,8 +11,8 @@ use serde_json::{Value, json};
 
 use super::{
     checks::{CheckRun, build_service, list_checks},
-    copies::{OWN_SELECTOR_ANNOTATION, add_object, copy_object, copy_settings, list_dependencies, name_copy},
-    state::{PlannedCopy, Trial},
+    copies::{OWN_ROUTING_ANNOTATION, add_object, copy_object, copy_settings, list_dependencies, name_copy},
+    state::{PlannedCopy, ServiceRouting, Trial},
 };
 use crate::{
     desired::DesiredObject,
@@ -42,7 +42,7 @@ impl Trial {
                 on_trial.push(self.prepare_early_object(object, rendered));
             }
         }
-        let settings = copy_settings(&mut on_trial, rendered);
+        let settings = copy_settings(&mut on_trial, rendered, &self.copied_settings);
         Rendered { objects: [on_trial, settings, real].concat(), ..rendered.clone() }
     }
 
@@ -97,10 +97,11 @@ impl Trial {
         let is_due =
             service.kind == "Service" && service.namespace == copy.original.namespace && copy.serves_in(self.step);
         let earlier = copy.services.get(&service.name).filter(|_| is_due)?;
-        let own = if self.step == TrialStep::Updating { &object.manifest["spec"]["selector"] } else { earlier };
+        let own = if self.step == TrialStep::Updating { &object.manifest["spec"] } else { &json!(earlier) };
+        let own = json!(ServiceRouting { selector: own["selector"].clone(), ports: own["ports"].clone() });
         let label = if copy.is_canary { SERVES } else { COPY_LABEL };
         let mut switched = object.clone();
-        switched.manifest["metadata"]["annotations"][OWN_SELECTOR_ANNOTATION] = own.to_string().into();
+        switched.manifest["metadata"]["annotations"][OWN_ROUTING_ANNOTATION] = own.to_string().into();
         switched.manifest["spec"]["selector"] = json!({label: copy.original.name});
         Some(switched)
     }

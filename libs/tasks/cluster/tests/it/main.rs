@@ -76,6 +76,7 @@ macro_rules! suite {
 suite! {
     tasks:
         a_first_apply_reads_and_writes_each_object_once
+        services_without_pods_are_named_after_one_more_read
         a_first_revision_without_jobs_needs_no_records
         writes_of_the_first_revision_are_detected_in_the_second
         objects_that_only_have_to_be_accepted_are_healthy_immediately
@@ -86,6 +87,8 @@ suite! {
         a_missing_namespace_is_created_if_allowed;
     releases:
         changed_settings_replace_only_the_pods_that_read_them
+        a_dropped_setting_replaces_its_optional_readers_and_stays_for_the_others
+        a_pod_is_planned_together_with_its_new_account
         an_edit_is_named_shown_in_the_plan_and_taken_back
         only_permitted_objects_of_other_tools_are_shown_and_taken;
     ownership:

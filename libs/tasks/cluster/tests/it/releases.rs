@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use crate::harness::{Harness, config_map, deployment, secret, service};
 
-const TAKE_OVER: WriteRules = WriteRules { take_over: true, restart: None, is_revert: false };
+const TAKE_OVER: WriteRules = WriteRules { take_over: true, restart: None, keep_claim_sizes: false };
 
 fn describe_reader(name: &str, container: &Value, volumes: &Value) -> Value {
     let mut reader = deployment(name, Some(0));
@@ -44,6 +44,43 @@ pub async fn changed_settings_replace_only_the_pods_that_read_them(harness: Harn
             assert_eq!(live["metadata"]["generation"], generation, "r{index} with {plain} and {hidden}");
         }
     }
+}
+
+pub async fn a_dropped_setting_replaces_its_optional_readers_and_stays_for_the_others(harness: Harness) {
+    let read = |name: &str, optional: bool| {
+        let source = json!({"envFrom": [{"configMapRef": {"name": name, "optional": optional}}]});
+        describe_reader(name, &source, &json!([]))
+    };
+    let readers = [read("optional", true), read("required", false)];
+    let earlier =
+        [harness.rendered([readers.clone(), ["optional", "required"].map(|name| config_map(name, "1"))].concat())];
+    harness.session().apply(&earlier[0]).await.unwrap();
+    let rendered = harness.rendered(readers);
+    let session = harness.session().replacing(&rendered, &earlier);
+    let plan = session.plan(&rendered, &earlier, &Options::default()).await.unwrap();
+    let changes: Vec<_> = plan.changes.iter().map(|change| change.change).collect();
+    assert_eq!(changes, [ChangeKind::Update, ChangeKind::Unchanged, ChangeKind::Delete, ChangeKind::Keep]);
+
+    // The second apply is that of a process that repeats the step.
+    session.apply(&rendered).await.unwrap();
+    let observation = session.apply(&rendered).await.unwrap().observation;
+    assert_eq!(observation.objects.len(), 2);
+    assert!(harness.get("/api/v1", "configmaps/optional").await.unwrap()["data"].is_null());
+    for (name, generation) in [("optional", 2), ("required", 1)] {
+        let live = harness.get("/apis/apps/v1", &format!("deployments/{name}")).await.unwrap();
+        assert_eq!(live["metadata"]["generation"], generation, "{name}");
+    }
+    let pruned = session.prune(&rendered, &earlier, &Options::default(), &observation).await.unwrap();
+    assert_eq!(pruned.deleted.iter().map(|object| &object.name).collect::<Vec<_>>(), ["optional"]);
+    assert!(pruned.warnings[0].message.contains("until Deployment/required stops reading it"), "{pruned:?}");
+}
+
+pub async fn a_pod_is_planned_together_with_its_new_account(harness: Harness) {
+    let account = json!({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": {"name": "new"}});
+    let pod = json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "single"},
+        "spec": {"serviceAccountName": "new", "containers": [{"name": "main", "image": "example/main:1"}]}});
+    let plan = harness.session().plan(&harness.rendered([account, pod]), &[], &Options::default()).await.unwrap();
+    assert!(plan.problems.is_empty() && plan.changes.len() == 2, "{plan:?}");
 }
 
 pub async fn an_edit_is_named_shown_in_the_plan_and_taken_back(harness: Harness) {

@@ -8,7 +8,20 @@ use serde_json::{Value, json};
 use crate::harness::{Harness, config_map, secret, service, waiting_job};
 
 fn five_objects() -> [Value; 5] {
-    [config_map("a", "1"), config_map("b", "1"), secret("c", "1"), service("d"), service("e")]
+    // Without a selector, a Service needs no pods.
+    let [d, e] = ["d", "e"].map(|name| {
+        let mut service = service(name);
+        service["spec"].as_object_mut().unwrap().remove("selector");
+        service
+    });
+    [config_map("a", "1"), config_map("b", "1"), secret("c", "1"), d, e]
+}
+
+pub async fn services_without_pods_are_named_after_one_more_read(harness: Harness) {
+    let seen = harness.apply([service("d"), service("e")]).await.observation;
+    assert_eq!(harness.counts(), (2 + 1, 2 + 2));
+    assert_eq!((&seen.verdict, seen.health()), (&Verdict::Healthy, Health::Degraded));
+    assert_eq!(seen.objects[1].message, "selects no ready pod with app=e");
 }
 
 pub async fn a_first_apply_reads_and_writes_each_object_once(harness: Harness) {

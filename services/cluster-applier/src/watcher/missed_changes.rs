@@ -1,5 +1,5 @@
-//! Searches for tasks whose last reported health was bad. They may have recovered while no replica was watching, so the
-//! watches would not report it.
+//! Searches for tasks whose health may have changed while no replica was watching. The watches report neither a task
+//! that has recovered meanwhile, nor one that has lost an object.
 
 use std::time::Duration;
 
@@ -12,7 +12,8 @@ use tokio::{
 
 use super::schedule::MAX_PAUSE;
 
-/// Number of tasks per list call.
+/// Number of tasks per list call. Of the healthy tasks, only those on a tenant's first page are checked, because each
+/// check sends requests to the cluster.
 const PAGE_SIZE: usize = 500;
 /// Number of pages that are read without pauses, so that the search of a small installation ends soon.
 const PAGES_WITHOUT_PAUSE: usize = 20;
@@ -31,8 +32,8 @@ pub(super) async fn search_when_due(
     let mut due = search_due.subscribe();
     // Fails only if the sender was dropped.
     while due.wait_for(|is_due| *is_due).await.is_ok() {
-        while let Err(error) = queue_unhealthy_tasks(context, changed).await {
-            tracing::warn!(%error, "could not list unhealthy tasks; trying again later");
+        while let Err(error) = queue_checks(context, changed).await {
+            tracing::warn!(%error, "could not list the tasks to check; trying again later");
             tokio::time::sleep(MAX_PAUSE).await;
         }
         tokio::time::sleep(CHECK_TIME).await;
@@ -40,8 +41,8 @@ pub(super) async fn search_when_due(
     }
 }
 
-/// Queues a check of each unhealthy task.
-async fn queue_unhealthy_tasks(context: &Context, changed: &mpsc::Sender<TaskKey>) -> anyhow::Result<()> {
+/// Queues a check of each unhealthy task, and of the newest healthy ones.
+async fn queue_checks(context: &Context, changed: &mpsc::Sender<TaskKey>) -> anyhow::Result<()> {
     let mut page_count = 0;
     for tenant in context.records.list_tenants_with_task_records().await? {
         let mut cursor = None;
@@ -51,7 +52,7 @@ async fn queue_unhealthy_tasks(context: &Context, changed: &mpsc::Sender<TaskKey
             let page = context.states.list_tasks(&tenant, None, cursor, PAGE_SIZE).await?;
             let duration = began.elapsed();
             let live = page.tasks.iter().filter(|task| task.live_revision.is_some());
-            for task in live.filter(|task| task.health != Health::Healthy) {
+            for task in live.filter(|task| cursor.is_none() || task.health != Health::Healthy) {
                 // The channel closes only at shutdown.
                 let _ = changed.send(TaskKey { tenant: tenant.clone(), id: task.id }).await;
             }

@@ -69,7 +69,7 @@ pub async fn approve_canary(
     let command = command.ok_or_else(|| refuse("no revision is in progress"))?;
     let revision = command.revision;
     if query.revision.is_some_and(|wanted| wanted != revision) {
-        return Err(refuse(&format!("the task is now at revision {revision}")));
+        return Err(refuse(&format!("the revision in progress is {revision}")));
     }
     match records.read_note(&key, revision, TRIAL_NOTE).await? {
         Some(NotedStep { step: TrialStep::Canary }) => {}

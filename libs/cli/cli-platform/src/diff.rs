@@ -34,12 +34,17 @@ async fn diff_revisions(client: &Client, task: &str, revision: u32, ui: &mut Ui)
     let old = client.get_rendered(task, Some(revision)).await?;
     let new = client.get_rendered(task, None).await?;
     let objects = revision_diff::compare_revisions(&old, &new);
+    let has_secrets = [old, new].iter().all(|all| all.objects.iter().any(|object| object.manifest["kind"] == "Secret"));
     if !ui.print_json_or_yaml(&json!({ "objects": objects }))? {
         match ui.format {
             OutputFormat::Name => objects.iter().try_for_each(|one| ui.print_line(&one.object))?,
+            _ if objects.is_empty() && has_secrets => report!("no visible part differs from revision {revision}"),
             _ if objects.is_empty() => report!("revision {revision} and the latest one are the same"),
             _ => revision_diff::print_diff("", &revision_diff::join_diffs(&objects), ui)?,
         }
+    }
+    if has_secrets {
+        report!("warning: the values of Secrets are hidden, so they were not compared");
     }
     Ok(!objects.is_empty())
 }

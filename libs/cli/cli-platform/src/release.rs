@@ -11,7 +11,7 @@ use cli_base::{
 };
 use cli_runs::{find, options::WaitOptions, wait};
 use client::{Accepted, Client};
-use domain::{Health, Revision, State, TaskStatus, api::ContainerImage, status::REVERTED};
+use domain::{Health, Revision, State, TaskStatus, api::ContainerImage, status::REVERTED, trial::TrialStep};
 use schema::kinds::Kind;
 
 use crate::options::{ApproveOptions, PromoteOptions, RestartOptions};
@@ -47,33 +47,55 @@ pub async fn approve_canary(client: &Client, options: &ApproveOptions, ui: &mut 
 
 /// Runs the command `promote`.
 pub async fn promote_images(client: &Client, options: PromoteOptions, ui: &mut Ui) -> CommandResult {
-    let source = match &options.from_server {
-        // `MAREA_TOKEN` is never sent to another server.
-        Some(server) => create_client_for(server, FROM_TOKEN)?,
-        None if env::var_os(FROM_TOKEN).is_some_and(|token| !token.is_empty()) => {
-            create_client_for(&client.server(), FROM_TOKEN)?
-        }
-        None => client.clone(),
+    let has_own_access =
+        options.from_server.is_some() || env::var_os(FROM_TOKEN).is_some_and(|token| !token.is_empty());
+    // `MAREA_TOKEN` is never sent to another server.
+    let source = match has_own_access {
+        true => create_client_for(&options.from_server.unwrap_or_else(|| client.server()), FROM_TOKEN)?,
+        false => client.clone(),
     };
     let (client, target) = find::find_task_to_change(client, &options.to).await?;
     if !target.state.is_final() {
         return Err(describe_unsettled(&target, target.desired_revision, target.state));
     }
-    let images = read_healthy_images(&source, &options.from).await?;
-    let accepted = client
-        .replace_images(&target.id.to_string(), &images, target.desired_revision, &options.revision_options.into())
-        .await?;
-    for ContainerImage { object, image, .. } in &images {
-        report!("{}", escape_controls(&format!("{} runs {image} in {object}", options.from)));
+    let (source, origin) =
+        find::find_task_to_change(&source, &options.from).await.map_err(|failure| match has_own_access {
+            true => failure
+                .hint(format_args!("check the source's name on {}, and its token in {FROM_TOKEN}", source.server())),
+            false => failure,
+        })?;
+    let images = read_healthy_images(&source, &origin).await?;
+    let id = target.id.to_string();
+    let own = manifests::list_images(client.get_rendered(&id, target.live_revision).await?);
+    let accepted =
+        client.replace_images(&id, &images, target.desired_revision, &options.revision_options.into()).await?;
+    for line in describe_promotion(&own, &images) {
+        report!("{}", escape_controls(&line));
     }
     follow_revision(&client, &accepted, &options.waiting, ui).await
 }
 
+/// Returns a line for each container of the target, and a warning for each image that none of them gets.
+fn describe_promotion(own: &[ContainerImage], offered: &[ContainerImage]) -> Vec<String> {
+    let chosen: Vec<_> =
+        own.iter().map(|container| manifests::choose_image(container, offered).ok().flatten()).collect();
+    let changes = own.iter().zip(&chosen).map(|(ContainerImage { object, container, image }, new)| match new {
+        Some(new) if new != image => format!("{object}, container {container}: {image} → {new}"),
+        Some(_) => format!("{object}, container {container}: already has {image}"),
+        None => format!("{object}, container {container}: keeps {image}, because no image matches"),
+    });
+    let unused = offered.iter().filter(|source| !chosen.contains(&Some(source.image.as_str())));
+    let warn = |source: &ContainerImage| {
+        format!("warning: {} of {} matches no container, and was not promoted", source.image, source.object)
+    };
+    changes.chain(unused.map(warn)).collect()
+}
+
 /// Returns the images of a task if the cluster, not only the last report, shows that it is healthy.
-async fn read_healthy_images(client: &Client, task: &str) -> Result<Vec<ContainerImage>, Failure> {
-    let (client, status) = find::find_task_to_change(client, task).await?;
+async fn read_healthy_images(client: &Client, status: &TaskStatus) -> Result<Vec<ContainerImage>, Failure> {
+    let task = &status.name;
     let id = status.id.to_string();
-    let rendered = client.get_rendered(&id, Some(find_running_revision(&status)?)).await?;
+    let rendered = client.get_rendered(&id, Some(find_running_revision(status)?)).await?;
     let refuse = |cause: &str| Failure::failed(escape_controls(&format!("nothing was promoted: task {task} {cause}")));
     // A paused Deployment counts as healthy, but its pods may have earlier images.
     let mut objects = client.get_pods(&id).await?.into_iter().map(|found| found.status);
@@ -99,6 +121,9 @@ fn describe_unsettled(status: &TaskStatus, revision: Revision, state: State) -> 
     let failure =
         Failure::failed(format!("nothing was sent: revision {revision} of task {name} is {}", state.as_str()));
     match state {
+        State::ApplyingInCluster if status.find_trial_step() == Some(TrialStep::Canary) => failure.hint(format_args!(
+            "its canary is serving; end that with `{{marea}} approve {name}` or `{{marea}} revert {name}`"
+        )),
         State::Pending | State::ApplyingInCluster => {
             failure.hint(format_args!("wait until it ends: `{{marea}} status {name} --watch`"))
         }

@@ -3,11 +3,12 @@
 use cli_base::{
     CommandResult,
     failure::Failure,
+    report,
     ui::{Tone, Ui},
 };
 use cli_runs::{find, undo, wait};
 use client::{Client, RevisionOptions};
-use domain::TaskStatus;
+use domain::{State, TaskStatus};
 
 use crate::{options::RevertOptions, prune_guard};
 
@@ -18,6 +19,13 @@ pub async fn run(client: &Client, options: RevertOptions, ui: &mut Ui) -> Comman
         Some(to) => to,
         None => undo::find_last_healthy_revision(&status).ok_or_else(|| no_healthy_revision(&status))?,
     };
+    if status
+        .revisions
+        .iter()
+        .any(|known| known.revision == to && matches!(known.state, State::Failed | State::Superseded))
+    {
+        report!("warning: revision {to} never became DONE, and a revert runs no check or trial");
+    }
     let run_options: RevisionOptions = options.revision_options.into();
     prune_guard::check_revert(&client, &status, to, &run_options).await?;
     let accepted = client.revert_task(&status.id.to_string(), to, &run_options).await?;

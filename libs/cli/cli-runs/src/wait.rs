@@ -156,8 +156,12 @@ pub fn print_progress(
         for line in lines {
             let mut shown = line.show(progress.subject_width(), ui);
             // While a later revision is in progress, the command would undo that one.
-            if can_undo && line.subject == State::Done.as_str() && status.state == State::Done {
-                let undo = format!("    (undo: {} {})", ui.program, undo::suggest_command(status));
+            if can_undo
+                && line.subject == State::Done.as_str()
+                && status.state == State::Done
+                && let Some(command) = undo::suggest_command(status)
+            {
+                let undo = format!("    (undo: {} {command})", ui.program);
                 shown.push_str(&ui.paint(Tone::Dim, undo));
             }
             ui.print_line(shown)?;
@@ -202,9 +206,15 @@ fn print_end(status: &TaskStatus, end: &RevisionStatus, expected_warning: &str, 
             // Without objects there are no pods, and after a revert none of this revision.
             let has_logs = !status.objects.is_empty() && reverted.is_none();
             let logs = if has_logs { format!(" and `{{marea}} logs {name}`") } else { String::new() };
+            let stays = has_logs && is_newest && state == State::Failed && status.live_revision.is_some();
+            let way_back = if stays {
+                format!("; its objects stay in the cluster until `{{marea}} revert {name}`")
+            } else {
+                String::new()
+            };
             let reverted = reverted.map(|text| format!("; {text}")).unwrap_or_default();
             Err(Failure::failed(format!("task {name} revision {} is {}{reverted}", end.revision, state.as_str()))
-                .hint(format_args!("see `{{marea}} status {name} --events`{logs}")))
+                .hint(format_args!("see `{{marea}} status {name} --events`{logs}{way_back}")))
         }
     }
 }

@@ -46,7 +46,11 @@ pub fn replace_images(mut files: Vec<SourceFile>, offered: &[ContainerImage]) ->
     if has_match { Ok(files) } else { Err(advice.to_owned()) }
 }
 
-fn choose_image<'a>(own: &ContainerImage, offered: &'a [ContainerImage]) -> Result<Option<&'a str>, String> {
+/// Returns the offered image that a container gets, if any.
+///
+/// # Errors
+/// If several images match.
+pub fn choose_image<'a>(own: &ContainerImage, offered: &'a [ContainerImage]) -> Result<Option<&'a str>, String> {
     let rank = |other: &ContainerImage| {
         let has_name = other.container == own.container;
         let has_place = has_name && other.object == own.object;

@@ -46,7 +46,7 @@ pub use defaults::Defaults;
 pub use emit::to_yaml;
 pub use files::decode_source;
 pub use hooks::{Occasion, find_keep_annotation};
-pub use images::{list_images, replace_images};
+pub use images::{choose_image, list_images, replace_images};
 pub use policy::annotations;
 pub use recheck::check_rendered;
 pub use redact::{redact, redact_rendered, redact_source};

@@ -89,6 +89,9 @@ impl RunningStep<'_> {
             let end = self.find_step_end(&trial, &observation).await?;
             if end.is_none_or(|end| end > Timestamp::now()) {
                 trial.show_step(&mut observation.objects);
+                if trial.step < TrialStep::Updating {
+                    observation.objects.extend(Box::pin(self.check_old_workloads()).await?);
+                }
                 observation.check_at = observation.check_at.into_iter().chain(end).min();
                 self.report_observation(&observation).await?;
                 return Ok(Next::Step(self.step.next_step(StepAction::CheckHealth)));
@@ -99,6 +102,14 @@ impl RunningStep<'_> {
         self.trial = Some(trial);
         self.step.action = StepAction::CheckHealth;
         Box::pin(self.check_health()).await
+    }
+
+    /// Returns the health of the live revision's workloads, to show it next to the copies. Empty if the check fails.
+    async fn check_old_workloads(&self) -> Result<Vec<ObjectStatus>, HandlerError> {
+        let Some(live) = self.history.live_below(self.step.revision).await? else { return Ok(vec![]) };
+        let mut old = self.history.rendered(live).await?.unwrap_or_default();
+        old.objects.retain(|object| matches!(object.manifest["kind"].as_str(), Some("Deployment" | "StatefulSet")));
+        Ok(self.find_existing(&old).await)
     }
 
     async fn save_trial(&self, trial: &Trial) -> Result<(), HandlerError> {

@@ -70,6 +70,7 @@ async fn start_canary() -> World {
 #[tokio::test]
 async fn a_canary_serves_next_to_untouched_pods_until_it_is_approved() {
     let world = start_canary().await;
+    world.wait_for_status(|status| status.objects.iter().any(|old| old.object.to_string() == "Deployment/web")).await;
     let pods = format!("{CORE}/pods");
     assert_eq!(read_field(&world, CORE, "services/web", "/spec/selector").await, json!({"marea.dev/serves": "web"}));
     assert_eq!(count_objects(&world, &pods, "marea.dev/serves%3Dweb").await, 3);

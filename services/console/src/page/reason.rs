@@ -110,9 +110,9 @@ fn explain_task(task: &TaskStatus, pods: &[ObjectPods]) -> Option<Explanation> {
     let severity = |object: &ObjectStatus| find_severity(object, pods);
     let worst = unhealthy().reduce(|worst, next| if severity(next) > severity(worst) { next } else { worst })?;
     if let Some(step) = TrialStep::parse(&worst.reason).filter(|_| severity(worst) == Severity::Progressing) {
-        let text = format!("Trial with {}: {}", worst.object, step.describe());
-        let detail = Some(worst.message.clone()).filter(|message| message != step.describe());
-        return Some(Explanation { text, detail, is_problem: false });
+        let rest = worst.message.strip_prefix(step.describe()).unwrap_or_default();
+        let text = format!("Trial with {}: {}{rest}", worst.object, step.describe());
+        return Some(Explanation { text, detail: None, is_problem: false });
     }
     let state = match severity(worst) {
         Severity::Degraded => "is not healthy",

@@ -84,6 +84,11 @@ fn render_actions(task: &TaskStatus, run: Option<&RunView>) -> Markup {
                     button.primary title="End the canary's waiting time" { "Approve revision " (revision) }
                 }
             }
+            @if let Some(live) = task.live_revision.filter(|_| task.find_trial_step().is_some()) {
+                a.button href={ (path("revert")) "?to=" (live) } data-key="abort" title="End the trial" {
+                    "Revert to revision " (live)
+                }
+            }
             @if !task.state.is_deletion() {
                 a.button href=(path("replace")) data-key="replace" { "Send a new revision" }
             }

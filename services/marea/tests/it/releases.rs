@@ -40,13 +40,16 @@ fn only_a_healthy_task_is_promoted_and_the_target_keeps_its_secrets() {
     expect_failure(&up.run(&["promote", "staging", "shop"]), "is not healthy: Service/staging");
 
     ok(apply_files(&up, "staging", &describe_shop("staging", 2, "staging")));
-    ok(up.run(&["promote", "staging", "shop", "--wait"]));
+    let promotion = up.run(&["promote", "staging", "shop", "--wait"]);
+    assert!(promotion.err.contains("Deployment/shop, container c: shop:1 → shop:2"), "{}", promotion.err);
+    ok(promotion);
     assert!(ok(up.run(&["restart", "shop", "--wait"])).contains("revision 2 with new pods"));
     let promoted = describe_shop("shop", 2, "shop");
     ok(run_with_files(&up, "shop", &promoted, &["diff", "--exit-code"]));
     let diff = ok(run_with_files(&up, "shop", &promoted.replace(PASSWORD, "next"), &["diff"]));
     assert!(diff.contains("will restart with new pods"), "{diff}");
     expect_failure(&up.run(&["approve", "shop"]), "no canary waits");
+    assert!(up.run(&["diff", "--name", "shop", "--revision", "2"]).err.contains("they were not compared"));
 }
 
 #[test]

@@ -1,4 +1,4 @@
-use domain::{Fact, FactBody, status::compute_status};
+use domain::{Fact, FactBody, fact::RevertDetails, status::compute_status};
 use jiff::Timestamp;
 
 use super::*;
@@ -36,6 +36,21 @@ fn the_first_healthy_revision_is_undone_by_a_deletion_and_later_ones_by_a_revert
         facts.extend(end_revision(revision, command, is_healthy));
         let status = compute_status(&facts).expect("facts");
         let found = (suggest_command(&status), find_last_healthy_revision(&status));
-        assert_eq!((found.0.as_str(), found.1), expected, "revision {revision}");
+        assert_eq!((found.0.expect("a command").as_str(), found.1), expected, "revision {revision}");
     }
+}
+
+#[test]
+fn a_restart_is_skipped_and_an_aborted_revision_cannot_be_undone() {
+    let compute_after = |is_second_healthy, revert: RevertDetails| {
+        let mut third = end_revision(3, CommandKind::Revert, true);
+        third[0].body = FactBody::Submitted { command: CommandKind::Revert, files: 0, to: Some(revert), actor: None };
+        let earlier =
+            [end_revision(1, CommandKind::Apply, true), end_revision(2, CommandKind::Apply, is_second_healthy)];
+        compute_status(&[earlier.concat(), third.to_vec()].concat()).expect("facts")
+    };
+    let restarted = compute_after(true, RevertDetails { revision: 2, rotate_credentials: false, restart: true });
+    assert_eq!(find_last_healthy_revision(&restarted), Some(1));
+    let aborted = compute_after(false, RevertDetails { revision: 1, rotate_credentials: false, restart: false });
+    assert_eq!(suggest_command(&aborted), None);
 }

@@ -18,7 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(60);
 pub async fn works_with_the_rights_of_one_namespace(line: &Platform) {
     let dir = tempfile::tempdir().expect("a folder");
     let reader = up(line, APPLIER, dir.path()).read_output();
-    let lacks = ["warning: may not create, patch, delete deployments", "warning: may not get pods/log"];
+    let lacks = ["warning: may not get, create, patch, delete deployments", "warning: may not get pods/log"];
     assert!(lacks.iter().all(|line| reader.contains(line)), "{reader}");
 
     let runner = format!("system:serviceaccount:{}:{RUNNER}", line.namespace);

@@ -4,7 +4,6 @@ use std::time::{Duration, Instant};
 
 use domain::{Revision, State, TaskStatus, trial::COPY_LABEL};
 use testkit::{NodeInstallation, in_own_network, until};
-use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use super::{PATIENCE, User, assert_says, await_some};
@@ -56,6 +55,7 @@ async fn release_under_load(user: &User<'_>, first: &str) {
     let failures: Vec<_> = answers.iter().filter_map(|answer| answer.as_ref().err()).collect();
     assert!(failures.is_empty(), "{} of {} requests failed: {failures:#?}", failures.len(), answers.len());
     assert!(answers.len() >= 19 * seconds, "only {} requests in {seconds} s", answers.len());
+    println!("{} requests in {seconds} s, and none failed", answers.len());
     let count = |start: &str| answers.iter().flatten().filter(|page| page.starts_with(start)).count();
     assert!(count("version 2 in USD from shop-trial-") > 0, "the copy served no request");
     assert_eq!(count("version 1 in EUR") + count("version 2 in USD"), answers.len(), "a pod had the wrong settings");
@@ -119,16 +119,16 @@ async fn assert_no_copy(user: &User<'_>) {
     await_some("the pods of the copy are gone", || list("replicasets,pods").is_empty().then_some(())).await;
 }
 
-/// Sends requests at a fixed rate, without retries, and returns the answers. The server closes each connection.
+/// Sends requests at a fixed rate, without retries, and returns the answers in order. The server closes each connection.
 async fn send_requests(url: String, stop: CancellationToken) -> Vec<Result<String, String>> {
     let http = testkit::http();
     let mut ticks = tokio::time::interval(REQUEST_INTERVAL);
-    let mut requests = JoinSet::new();
+    let mut requests = vec![];
     while !stop.is_cancelled() {
         ticks.tick().await;
-        requests.spawn(fetch_page(http.get(&url)));
+        requests.push(tokio::spawn(fetch_page(http.get(&url))));
     }
-    requests.join_all().await
+    futures::future::try_join_all(requests).await.expect("no request panics")
 }
 
 async fn fetch_page(request: reqwest::RequestBuilder) -> Result<String, String> {

@@ -81,7 +81,7 @@ impl RunningStep<'_> {
         observation: Observation,
     ) -> Result<Next, HandlerError> {
         match &observation.verdict {
-            Verdict::Healthy => self.finish_revert(to, problems, rendered, unpruned, observation).await,
+            Verdict::Healthy => Box::pin(self.finish_revert(to, problems, rendered, unpruned, observation)).await,
             Verdict::Pending(unready) if !self.is_late(unready, &observation) => {
                 self.report_observation(&observation).await?;
                 let refused = self.delete_stuck_pods(rendered, &observation).await?;

@@ -10,7 +10,7 @@ use crate::{
     api::{Accept, ApiResponse, Call, Conflicts, Error, WriteMode, object_path},
     desired::DesiredObject,
     records::{ApplyRecords, DATA_KEY, INTENTS_KEY, Intents, JobRecord},
-    task::{NAME_ANNOTATION, TASK_LABEL, TENANT_LABEL},
+    task::{NAME_ANNOTATION, PARENT_LABEL, TASK_LABEL, TENANT_LABEL},
     task_api::TaskApi,
     view,
 };
@@ -56,7 +56,10 @@ impl Parents {
             "apiVersion": "v1", "kind": "ConfigMap",
             "metadata": {
                 "name": name, "namespace": namespace,
-                "labels": {TASK_LABEL: self.cluster.task.key.id, TENANT_LABEL: self.cluster.task.key.tenant},
+                "labels": {
+                    TASK_LABEL: self.cluster.task.key.id, TENANT_LABEL: self.cluster.task.key.tenant,
+                    PARENT_LABEL: "true",
+                },
                 "annotations": {NAME_ANNOTATION: self.cluster.task.name},
             },
         });

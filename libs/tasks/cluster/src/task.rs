@@ -10,6 +10,10 @@ use crate::view;
 pub const TASK_LABEL: &str = annotations::TASK;
 /// Label on every object of a task: the tenant.
 pub const TENANT_LABEL: &str = annotations::TENANT;
+/// Label of the parent, by which the watches skip it.
+pub(crate) const PARENT_LABEL: &str = "marea.dev/parent";
+/// Selects the objects of all tasks, without their parents.
+pub(crate) const WATCHED_OBJECTS: &str = "marea.dev/task,!marea.dev/parent";
 /// Annotation on the parent: the task's name, for errors of other tasks that contain the same object.
 pub const NAME_ANNOTATION: &str = "marea.dev/task-name";
 /// Annotation of an object that outlives its task.

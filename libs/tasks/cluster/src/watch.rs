@@ -22,7 +22,7 @@ use crate::{
     api::{Accept, Api, Call, Error, Refusal, SendDeadline, all_namespaces_path, collection_path},
     object_watch::{ObjectWatch, WatchLimits, WatchUpdate},
     pod_times::{PodTimes, WatchedPods},
-    task::TASK_LABEL,
+    task::WATCHED_OBJECTS,
     view,
 };
 
@@ -54,7 +54,7 @@ impl Engine {
         let limits = WatchLimits { response_timeout, stream_duration: STREAM_DURATION, max_silence: MAX_SILENCE };
         let watches = watch_paths(kind, namespaces).into_iter().map(|path| {
             let index = HealthIndex::new(kind, self.finished_jobs.clone());
-            let objects = ObjectWatch::new(self.api.client().clone(), &path, Some(TASK_LABEL), limits)
+            let objects = ObjectWatch::new(self.api.client().clone(), &path, Some(WATCHED_OBJECTS), limits)
                 .accepting(if index.follows_health() { Accept::Object } else { Accept::Metadata });
             let pods = self.pod_times.as_ref().filter(|_| kind.id == Kind::Pod).map(PodTimes::add_watch);
             let watch = HealthWatch { api: self.api.clone(), path, objects, index, pods, changed: changed.clone() };
@@ -129,7 +129,7 @@ impl HealthWatch {
     async fn list_objects(&mut self) -> Result<(), Error> {
         let session = self.api.for_session(None, SendDeadline::unlimited(), Duration::from_secs(10));
         let accept = if self.index.follows_health() { Accept::Object } else { Accept::MetadataList };
-        let call = Call::get(&self.path, &[("labelSelector", TASK_LABEL)], accept);
+        let call = Call::get(&self.path, &[("labelSelector", WATCHED_OBJECTS)], accept);
         let list = session.send(&call).await?.body;
         if let Some(pods) = &self.pods {
             pods.replace_pods(view::list(&list, "/items"), Timestamp::now());

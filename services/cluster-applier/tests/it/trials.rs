@@ -8,7 +8,7 @@ use domain::{
 use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-use crate::world::{World, config_map, deployment, job};
+use crate::world::{SOON, World, config_map, deployment, job};
 
 const CORE: &str = "/api/v1/namespaces/default";
 const DEPLOYMENTS: &str = "/apis/apps/v1/namespaces/default/deployments";
@@ -115,7 +115,12 @@ async fn an_abandoned_switch_gives_the_old_pods_their_port_back() {
     let mut objects = describe_shop("blue-green", "2");
     objects[3]["spec"]["ports"][0]["targetPort"] = 9090.into();
     world.submit_revision(2, Options::default(), &objects).await;
-    world.wait_for_status(|status| status.find_trial_step() == Some(TrialStep::Switching)).await;
+    // The status may skip such a short step.
+    let is_switched = || async {
+        let port = read_field(&world, CORE, "services/web", "/spec/ports/0/targetPort").await;
+        if port == 9090 { Ok(()) } else { Err(port.to_string()) }
+    };
+    testkit::until("the switch", SOON, is_switched).await.unwrap();
     objects[1]["spec"]["template"]["metadata"]["annotations"] = json!({sandbox::names::OUTCOME: "ImagePullBackOff"});
     world.submit_revision(3, Options::default(), &objects).await;
     world.wait_for_status(|status| status.objects.iter().any(|object| object.reason == "ImagePullBackOff")).await;

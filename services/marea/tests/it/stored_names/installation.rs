@@ -16,7 +16,7 @@ pub struct Installation {
     pub up: Up,
     pub tenant: &'static str,
     pub vhost: TracedVhost,
-    pub redis: &'static RedisCluster,
+    pub redis: RedisCluster,
     folder: TempDir,
     admin_token: String,
     tenant_token: String,
@@ -26,7 +26,8 @@ impl Installation {
     /// Starts it with a tenant, and with a contest given as name and file. The vhost has the tenant's name. Returns
     /// `None`, with a message, if a server is not installed.
     pub async fn start(tenant: &'static str, contest: (&str, &str), more: &[&str]) -> Option<Self> {
-        let (broker, redis) = RabbitMq::shared().await.zip(RedisCluster::shared().await)?;
+        // On a shared Redis, another installation may hold the lease without which `_compared` is not written.
+        let (broker, redis) = RabbitMq::shared().await.zip(RedisCluster::start().await)?;
         let vhost = TracedVhost::create(broker, tenant).await;
         let folder = tempfile::tempdir().expect("a folder");
         let [records, contests] = ["records", "contests"].map(|part| folder.path().join(part));

@@ -11,9 +11,9 @@ use super::{installation::Installation, json_keys::mask_ids};
 /// Longer than the test reads.
 const LEASE_TIME: Duration = Duration::from_secs(60);
 
-/// Adds the keys of the tenant, its tasks and its contest, and the fields of hashes. Other tests use the same servers.
+/// Adds the keys of the tenant, its tasks and its contest, and the fields of hashes.
 pub async fn collect_names(installation: &Installation, names: &mut BTreeSet<String>) {
-    let (redis, tenant) = (installation.redis, installation.tenant);
+    let (redis, tenant) = (&installation.redis, installation.tenant);
     let states = RedisStateStore::connect(&redis.url()).await.expect("Redis answers");
     let key = TaskKey { tenant: tenant.parse().expect("a name"), id: TaskId::new() };
     let lease = states.acquire_lease(&key, "test", LEASE_TIME).await.expect("an answer").expect("a new task is free");

@@ -1,5 +1,5 @@
-# Scaling rule for the worker of the sample task, for `marea up`: its source `simulated-load` rises and falls every two
-# minutes. With this rule in the task, Marea adds no HorizontalPodAutoscaler.
+# Scaling rule for the worker of the sample task, for `marea up`: its source `marea-ballots` is the measured rate of
+# ballots, so `make load` adds replicas. With this rule in the task, Marea adds no HorizontalPodAutoscaler.
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -16,5 +16,5 @@ data:
         scale_up: {wait: 4s}
         scale_down: {wait: 10s}
         metrics:
-          - {strategy: target, source: simulated-load, json_path: $.requests_per_second, unit: requests/s,
-             per_replica: true, target: 50}
+          - {strategy: target, source: marea-ballots, json_path: $.accepted_per_second, unit: ballots/s,
+             per_replica: true, target: 200}

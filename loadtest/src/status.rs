@@ -98,6 +98,7 @@ fn finished_task(task: TaskId) -> Vec<Fact> {
         name: domain::TaskName::generated(task),
         revision: 1,
         time: Timestamp::now(),
+        stamps: Default::default(),
         body,
     };
     vec![

@@ -2,7 +2,7 @@
 //!
 //! Any number of replicas may run. One of them is elected and scales; the others forward requests to it. Decisions are
 //! made in `libs/scaling/scaling`. This service measures ([`sources`]), writes to the cluster (`workloads`), records and
-//! serves.
+//! serves. It also serves the figures of all of Marea ([`system`]).
 
 mod address_guard;
 mod controller;
@@ -14,6 +14,7 @@ mod recorder;
 mod rule_memories;
 mod rules;
 pub mod sources;
+pub mod system;
 mod workloads;
 
 use std::{net::SocketAddr, path::PathBuf, sync::Arc};
@@ -31,6 +32,7 @@ use leader::{Candidate, Leadership};
 use recorder::{Recorder, Retention};
 pub use rules::{create_tenant_scope, parse_rules};
 use sources::Connections;
+use system::ClusterFlow;
 use workloads::{LeaseName, Workloads};
 
 bootstrap::settings! {
@@ -61,6 +63,9 @@ bootstrap::settings! {
         recording_days: u32 = 30,
         /// Size limit of the kept measurements and decisions in MiB. Above it, the oldest are deleted.
         recording_mib: u32 = 1024,
+        /// URL of the Prometheus that scrapes Marea's services and has the rules in `k8s/monitoring/rules`, for the page
+        /// `/system`. `marea up` measures itself instead.
+        prometheus_url: Secret = Secret::default(),
     }
 }
 
@@ -188,16 +193,18 @@ pub fn routes(autoscaler: &Autoscaler) -> OpenApiRouter {
 /// Scales and serves requests until `shutdown`, then finishes running steps.
 ///
 /// # Errors
-/// If the kubeconfig is invalid or the address is not available.
+/// If the kubeconfig or a setting is invalid, or the address is not available.
 pub async fn run(context: RecordsContext, config: Config, shutdown: CancellationToken) -> anyhow::Result<()> {
     let connection = cluster::connect(&find_cluster(&config)).await?;
     let (client, namespace) = (connection.client, &connection.namespace);
     let autoscaler = Autoscaler::new(&context, client, namespace, &config, "", &Secret::default());
     autoscaler.add_readiness_checks();
+    let figures = ClusterFlow::new(&config.prometheus_url, autoscaler.0.dependencies.workloads.clone(), namespace)?;
+    let routes = routes(&autoscaler).merge(system::routes(Arc::new(figures)));
     let serving = async {
         let Some(address) = config.listen else { return anyhow::Ok(()) };
         let listener = listen(&context, address).await.with_context(|| format!("cannot listen on {address}"))?;
-        serve(listener, app(&context, routes(&autoscaler)), shutdown.clone()).await;
+        serve(listener, app(&context, routes), shutdown.clone()).await;
         Ok(())
     };
     let scaling = async {

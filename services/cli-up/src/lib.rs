@@ -11,6 +11,7 @@ mod draw_key;
 pub mod options;
 mod parts;
 mod permissions;
+mod process_flow;
 mod sandbox_journal;
 mod secrets_key;
 mod services;

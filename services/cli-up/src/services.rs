@@ -12,7 +12,7 @@ use bootstrap::{
     http::{App, Limits, Server, explain_outages},
 };
 use cli_base::failure::Failure;
-use cli_platform::simulated_load;
+use cli_platform::local_sources;
 use client::SIMULATED_HEADER;
 use cluster_applier::Clusters;
 use console::ProcessFacts;
@@ -25,7 +25,7 @@ use tokio_util::sync::CancellationToken;
 use utoipa_axum::router::OpenApiRouter;
 use versions::Versions;
 
-use crate::{cluster::Cluster, contests::Contests, settings::Settings};
+use crate::{cluster::Cluster, contests::Contests, process_flow::ProcessFlow, settings::Settings};
 
 #[cfg(test)]
 mod tests;
@@ -97,7 +97,7 @@ pub fn start(
     let PreparedServices { contests, versions, task_servers, local_runs, shared, data } = prepared;
     let address = listener.local_addr()?;
     let configs = ServiceConfigs::new(settings, address);
-    let built_in_rules = simulated_load::rule_file(own_address(address));
+    let built_in_rules = local_sources::rule_file(own_address(address));
     let autoscaler = cluster.create_autoscaler(&context, settings, &built_in_rules);
     let clusters = Clusters::single(cluster.engine());
     if matches!(cluster, Cluster::Real { .. }) {
@@ -108,7 +108,9 @@ pub fn start(
     let (internal, _document) = cluster_applier::routes(&context, &clusters, &task_servers).split_for_parts();
     let routes = merge_routes(&context, &configs, &contests, facts, &stop)?.merge(OpenApiRouter::from(internal));
     let routes = routes.merge(autoscaler::routes(&autoscaler)).merge(versions::routes(&versions));
-    let routes = routes.merge(simulated_load::route().into());
+    let flow = ProcessFlow::new(&context, settings, autoscaler.clone());
+    let routes = routes.merge(autoscaler::system::routes(flow.clone()));
+    let routes = routes.merge(local_sources::route_simulated_load().merge(flow.route_source()).into());
     let has_private_metrics = !context.access.allows_missing_tokens();
     let app = App { guard: context.guard.clone(), has_private_metrics, ..App::default() };
     add_fault_details(&context.readiness, data.clone());
@@ -138,6 +140,7 @@ pub fn start(
     running.spawn_task_pipeline(context, configs);
     let scaling = stop.clone();
     running.spawn_infallible("autoscaler", async move { autoscaler.scale(scaling).await });
+    running.spawn_infallible("flow", flow.record_history(stop.clone()));
     let watching = stop.clone();
     running.spawn_infallible("versions", async move { versions.watch(watching).await });
     if let Cluster::Simulated(sandbox) = cluster {

@@ -19,6 +19,9 @@ pub static PAGE_STYLES: LazyLock<Asset> =
 /// Further style sheet of the pages about contests.
 pub static CONTEST_STYLES: LazyLock<Asset> =
     LazyLock::new(|| Asset::new("contests.css", "text/css; charset=utf-8", include_str!("assets/contests.css")));
+/// Further style sheet of the page `/system`.
+pub static SYSTEM_STYLES: LazyLock<Asset> =
+    LazyLock::new(|| Asset::new("system.css", "text/css; charset=utf-8", include_str!("assets/system.css")));
 /// Script that keeps pages up to date.
 pub static LIVE_SCRIPT: LazyLock<Asset> =
     LazyLock::new(|| Asset::new("live.js", "text/javascript; charset=utf-8", include_str!("assets/live.js")));
@@ -54,7 +57,7 @@ impl Asset {
 
 /// Serves the files.
 pub fn asset_routes<S: Clone + Send + Sync + 'static>() -> Router<S> {
-    let assets: [&'static Asset; 3] = [&PAGE_STYLES, &CONTEST_STYLES, &LIVE_SCRIPT];
+    let assets: [&'static Asset; 4] = [&PAGE_STYLES, &CONTEST_STYLES, &SYSTEM_STYLES, &LIVE_SCRIPT];
     let add = |routes: Router<S>, asset: &'static Asset| routes.route(&asset.path, get(async move || asset.respond()));
     assets.into_iter().fold(Router::new(), add).route("/favicon.ico", get(respond_with_icon))
 }

@@ -20,6 +20,7 @@ pub mod revision_diff;
 pub mod run_form;
 pub mod run_outputs;
 pub mod scaling_rules;
+pub mod system;
 pub mod task;
 pub mod task_events;
 pub mod task_list;

@@ -1,4 +1,4 @@
-//! The web page: an overview of everything, and pages of each part. For tasks: live list, details, results, logs,
+//! The web page: an overview of everything, the flow of work through the services, and pages of each part. For tasks: live list, details, results, logs,
 //! manifests, differences, upload, and a form that runs a computation. For contests: live standings, log, audit, voting
 //! and the organizer's pages. For scaling rules: charts, decisions and pauses. For services: their versions in all
 //! environments.
@@ -45,6 +45,7 @@ use axum::{
 use bootstrap::Secret;
 use client::Client;
 use frame_policy::{EXPECTED_ORIGIN, build_frame_policy};
+use futures::{FutureExt as _, future::select_ok};
 use handlers::overview::OlderTasks;
 use pieces::local::LocalRuns;
 use reqwest::Url;
@@ -86,7 +87,7 @@ struct ConsoleService {
     stopping: CancellationToken,
 }
 
-/// Returns the page's routes: `/`, `/tasks/…`, `/standings/…`, `/organize/…`, `/autoscaling/…`, `/releases/…`,
+/// Returns the page's routes: `/`, `/system`, `/tasks/…`, `/standings/…`, `/organize/…`, `/autoscaling/…`, `/releases/…`,
 /// `/costs`, `/login`, `/assets/…`. Streams end on `stopping`.
 pub fn routes(config: &Config, stopping: CancellationToken) -> Result<Router, client::Error> {
     routes_in_process(config, ProcessFacts::default(), stopping)
@@ -128,6 +129,9 @@ pub fn routes_in_process(
     Ok(Router::new()
         .route("/", get(handlers::overview::show_page))
         .route("/changes/overview", get(handlers::overview::show_changes))
+        .route("/system", get(handlers::system::show_page))
+        .route("/changes/system", get(handlers::system::show_changes))
+        .route("/system/runbooks/{name}", get(handlers::system::show_runbook))
         .route("/tasks", get(handlers::task_list::show_page))
         .route("/changes", get(handlers::task_list::show_changes))
         .route("/upload", get(handlers::upload::show_form).post(handlers::upload::submit_task))
@@ -231,14 +235,15 @@ pub async fn run(
     // When a gateway serves page and API at one address, it sends this path to the API.
     let document = find_api_page(&config.server, "/docs");
     let routes = routes.route("/docs", get(async move || Redirect::temporary(document.as_str())));
-    // The same applies to the pages for an audience.
+    // The same applies to the pages for an audience, and to the figures of `/system`.
     let server = config.server.clone();
     let redirect = get(move |uri: Uri| {
         let mut address = find_api_page(&server, uri.path());
         address.set_query(uri.query());
         std::future::ready(Redirect::temporary(address.as_str()))
     });
-    let routes = routes.route("/vote/{contest}", redirect.clone()).route("/screen/{contest}", redirect);
+    let routes = routes.route("/vote/{contest}", redirect.clone()).route("/screen/{contest}", redirect.clone());
+    let routes = routes.route("/system/flow", redirect);
     // The API sends browsers from its path to the board. This does the same without a gateway.
     let routes = routes.route("/versions", get(handlers::releases::redirect_to_board));
     let listener = TcpListener::bind(&config.listen).await;
@@ -259,11 +264,15 @@ fn find_api_page(server: &str, path: &str) -> Url {
 }
 
 /// Checks that the API answers, even if it asks for a token. Its `/readyz` is not used, because a gateway may send that
-/// path to any service, even to this one.
+/// path to any service, even to this one. The tasks are unavailable while the broker or Redis is, and then the page
+/// `/system` is needed most. So its route is enough.
 async fn check_api(client: &Client) -> Result<(), String> {
-    match client.list_tasks(client::TaskFilter::default(), None, 1).await {
-        Ok(_) => Ok(()),
-        Err(error) if error.status().is_some_and(|status| status < 500) => Ok(()),
-        Err(error) => Err(error.to_string()),
-    }
+    let accept_refusal = |error: client::Error| match error.status() {
+        Some(..500) => Ok(()),
+        _ => Err(error.to_string()),
+    };
+    let tasks =
+        client.list_tasks(client::TaskFilter::default(), None, 1).map(|read| read.map(drop).or_else(accept_refusal));
+    let flow = client.get_ballot_flow().map(|read| read.map(drop).or_else(accept_refusal));
+    select_ok([tasks.boxed(), flow.boxed()]).await.map(drop)
 }

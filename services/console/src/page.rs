@@ -31,9 +31,11 @@ mod run_form;
 mod screen;
 mod standings;
 mod standings_history;
+pub mod system;
 mod table_page;
 mod task;
 mod task_list;
+mod task_way;
 #[cfg(test)]
 mod tests;
 mod titles;
@@ -78,6 +80,24 @@ pub use upload::{UploadForm, upload};
 pub use vote::{
     BallotState, NEW_BALLOT, SentBallot, VoteForm, announce_ballot, collect_choices, sent, sent_live, unsent, vote,
 };
+
+/// Says that the cluster is simulated, on pages that show its replicas.
+fn render_simulation_note(is_simulated: bool) -> Markup {
+    html! {
+        @if is_simulated {
+            p.hint #simulated { span.badge { "simulated" } " The cluster of this computer is simulated: its pods run no containers." }
+        }
+    }
+}
+
+/// Describes how many ballots of a contest may wait, given the number of all contests.
+fn describe_waiting(ballots: Option<u64>) -> String {
+    match ballots {
+        Some(0) => "0 in the queues".to_owned(),
+        Some(ballots) => format!("up to {}", format_number(ballots)),
+        None => "unknown".to_owned(),
+    }
+}
 
 /// Renders a state as a badge, in words and color.
 fn task_state_badge(state: State) -> Markup {

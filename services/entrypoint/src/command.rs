@@ -7,7 +7,7 @@ use bootstrap::{Caller, HttpError};
 use domain::{Action, Command, Options, Revision, TaskId, TaskName, api::Accepted};
 use jiff::Timestamp;
 use messaging::topology::CONFIRM_TIMEOUT;
-use tasks::publish_command;
+use tasks::publish_fact;
 use tracing::Span;
 
 use crate::{
@@ -74,7 +74,10 @@ impl EntrypointService {
     /// Publishes a stored command and waits for the broker to confirm it. Only then may the client receive 202.
     pub async fn publish_and_wait(&self, command: &Command) -> Result<Accepted, HttpError> {
         let started = Instant::now();
-        let confirmed = tokio::time::timeout(CONFIRM_TIMEOUT, publish_command(&*self.context.bus, command)).await;
+        let mut fact = command.to_fact();
+        fact.stamps.published = Some(Timestamp::now());
+        let publishing = publish_fact(&*self.context.bus, &fact, command.traceparent.as_deref());
+        let confirmed = tokio::time::timeout(CONFIRM_TIMEOUT, publishing).await;
         // A refusal takes no time, and would make the broker look fast.
         if !matches!(confirmed, Ok(Err(_))) {
             metrics::histogram!("entrypoint_confirm_duration_seconds").record(started.elapsed());

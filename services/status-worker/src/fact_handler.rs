@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use async_trait::async_trait;
 use domain::Fact;
+use jiff::Timestamp;
 use messaging::{Delivery, Handler, HandlerError};
 use state::{Error, StateStore};
 use tokio::sync::{mpsc, oneshot};
@@ -34,7 +35,9 @@ async fn add_queued_facts(mut queued: mpsc::Receiver<QueuedFact>, states: Arc<dy
     while queued.recv_many(&mut batch, MAX_BATCH_SIZE).await > 0 {
         #[expect(clippy::cast_precision_loss, reason = "a batch is small")]
         metrics::histogram!("status_worker_batch_size").record(batch.len() as f64);
-        let (facts, senders): (Vec<_>, Vec<_>) = batch.drain(..).map(|queued| (queued.fact, queued.result)).unzip();
+        let (mut facts, senders): (Vec<_>, Vec<_>) = batch.drain(..).map(|queued| (queued.fact, queued.result)).unzip();
+        let now = Timestamp::now();
+        facts.iter_mut().filter(|fact| fact.body.ends_revision()).for_each(|fact| fact.stamps.stored = Some(now));
         let result = states.add_facts(&facts).await;
         for sender in senders {
             // If the receiver is gone, its consumer was cancelled and the message is delivered again.

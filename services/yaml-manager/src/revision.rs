@@ -54,7 +54,7 @@ impl SubmissionHandler {
         };
         for body in facts {
             metrics::counter!("yaml_manager_revisions_total", "result" => body.type_name()).increment(1);
-            let fact = Fact { time, body, ..submitted.clone() };
+            let fact = Fact { time, stamps: Default::default(), body, ..submitted.clone() };
             publish_fact(&*self.context.bus, &fact, traceparent).await?;
         }
         if is_rejected { self.republish_later_commands(&key, revision).await } else { Ok(()) }

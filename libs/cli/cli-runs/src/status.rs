@@ -322,6 +322,7 @@ mod tests {
             name: TaskName::generated(task),
             revision: 1,
             time: at(seconds),
+            stamps: Default::default(),
             body,
         };
         let applied = FactBody::Applied { observed_version: 1, objects: vec![], kept: vec![], warnings: vec![] };

@@ -35,6 +35,11 @@ pub trait Strategy: fmt::Debug + Send + Sync {
         false
     }
 
+    /// Returns the share of the metric that each replica should have, if that is fixed. Only charts use it.
+    fn target_per_replica(&self) -> Option<f64> {
+        None
+    }
+
     /// Returns how the metric depends on the number of replicas. Only [`replay`](crate::replay()) uses it.
     fn load_model(&self) -> LoadModel {
         LoadModel::Total

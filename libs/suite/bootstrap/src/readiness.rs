@@ -76,12 +76,17 @@ impl Readiness {
 
     async fn run_checks(&self, is_wanted: impl Fn(&str) -> bool) -> Outages {
         let checks = self.checks.read().iter().filter(|(name, _)| is_wanted(name)).cloned().collect::<Vec<_>>();
+        let names: Vec<_> = checks.iter().map(|(name, _)| *name).collect();
         let results = checks.into_iter().map(|(name, check)| async move {
             let answer = tokio::time::timeout(CHECK_TIMEOUT, check()).await;
             let failed = answer.unwrap_or_else(|_| Err(format!("no answer within {CHECK_TIMEOUT:?}"))).err();
             failed.map(|reason| (name, reason))
         });
-        join_all(results).await.into_iter().flatten().collect()
+        let outages: Outages = join_all(results).await.into_iter().flatten().collect();
+        for name in names {
+            metrics::gauge!("marea_dependency_up", "dependency" => name).set(u8::from(!outages.contains_key(name)));
+        }
+        outages
     }
 }
 

@@ -16,6 +16,8 @@ mod runs;
 mod scaling_rules;
 mod send;
 mod sessions;
+#[cfg(feature = "platform")]
+mod system;
 mod tasks;
 #[cfg(test)]
 mod tests;

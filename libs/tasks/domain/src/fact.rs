@@ -24,9 +24,26 @@ pub struct Fact {
     pub revision: Revision,
     /// Time of the event by the publisher's clock, for display and for [`Fact::precedence`].
     pub time: Timestamp,
+    /// Times at which services handled the fact, for display only.
+    #[serde(flatten)]
+    pub stamps: FactStamps,
     /// The event itself.
     #[serde(flatten)]
     pub body: FactBody,
+}
+
+/// Times at which services handled a fact. A fact that was computed again from the records has none.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct FactStamps {
+    /// For the first fact of a command, the time at which `entrypoint` had stored it and published the fact.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, format = DateTime, nullable = false))]
+    pub published: Option<Timestamp>,
+    /// For the fact that ends a revision, the time at which `status-worker` passed it to the store of states.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, format = DateTime, nullable = false))]
+    pub stored: Option<Timestamp>,
 }
 
 /// Kind of a command.
@@ -190,6 +207,11 @@ impl FactBody {
     /// Returns true for the first fact about each command, which entrypoint publishes.
     pub fn begins_command(&self) -> bool {
         matches!(self, Self::Submitted { .. } | Self::RollbackRequested { .. })
+    }
+
+    /// Returns true if a revision has a final state after this fact.
+    pub fn ends_revision(&self) -> bool {
+        matches!(self, Self::Applied { .. } | Self::Rejected { .. } | Self::Failed { .. } | Self::RolledBack { .. })
     }
 
     /// Returns true if a revision with this fact supersedes earlier revisions. A revision that is only submitted, or

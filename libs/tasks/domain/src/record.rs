@@ -170,7 +170,7 @@ impl Command {
             Action::Delete => FactBody::RollbackRequested { actor: actor() },
         };
         let (tenant, task, name) = (self.tenant.clone(), self.task, self.name.clone());
-        Fact { tenant, task, name, revision: self.revision, time: self.created, body }
+        Fact { tenant, task, name, revision: self.revision, time: self.created, stamps: Default::default(), body }
     }
 }
 

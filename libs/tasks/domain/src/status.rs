@@ -5,7 +5,8 @@ use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Health, LogExcerpt, ObjectRef, ObjectStatus, Problem, Revision, TaskId, TaskName, TenantName, fact::CommandKind,
+    Health, LogExcerpt, ObjectRef, ObjectStatus, Problem, Revision, TaskId, TaskName, TenantName,
+    fact::{CommandKind, FactStamps},
 };
 
 mod compute;
@@ -89,6 +90,9 @@ pub struct Transition {
     /// Time of the fact. For ROLLBACK_BLOCKED, the time since which the deletion is blocked.
     #[cfg_attr(feature = "openapi", schema(value_type = String, format = DateTime))]
     pub time: Timestamp,
+    /// Times at which services handled the fact, if they are known.
+    #[serde(flatten)]
+    pub stamps: FactStamps,
 }
 
 /// Status of one revision.

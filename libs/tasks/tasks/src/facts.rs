@@ -26,7 +26,7 @@ const MAX_ADDED_LINES: usize = 200;
 /// Creates a fact about a command.
 pub fn create_fact(command: &Command, time: Timestamp, body: FactBody) -> Fact {
     let (tenant, task, name) = (command.tenant.clone(), command.task, command.name.clone());
-    Fact { tenant, task, name, revision: command.revision, time, body }
+    Fact { tenant, task, name, revision: command.revision, time, stamps: Default::default(), body }
 }
 
 /// Creates the body of the fact that a revision was accepted. `problems` come from the validation.

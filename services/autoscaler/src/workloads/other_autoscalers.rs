@@ -32,10 +32,22 @@ impl Workloads {
         kind: AutoscalerKind,
         namespace: &str,
     ) -> Result<OtherAutoscalers, ClusterError> {
+        let autoscalers = self.list_autoscaler_objects(kind, namespace).await?;
+        Ok(autoscalers.into_iter().filter_map(|autoscaler| find_target(autoscaler, kind)).collect())
+    }
+
+    /// Lists all autoscalers of a kind in a namespace.
+    ///
+    /// # Errors
+    /// If the API server refuses or does not answer.
+    pub async fn list_autoscaler_objects(
+        &self,
+        kind: AutoscalerKind,
+        namespace: &str,
+    ) -> Result<Vec<DynamicObject>, ClusterError> {
         let api: Api<DynamicObject> = Api::namespaced_with(self.client.clone(), namespace, &to_api_resource(kind));
         // The API server answers from its cache, which lags by less than a second.
-        let list = self.send(api.list(&ListParams::default().match_any())).await?;
-        Ok(list.items.into_iter().filter_map(|autoscaler| find_target(autoscaler, kind)).collect())
+        Ok(self.send(api.list(&ListParams::default().match_any())).await?.items)
     }
 }
 

@@ -191,8 +191,15 @@ impl World {
 
     pub async fn publish(&self, revision: Revision, body: FactBody) {
         let name = "shop".parse().unwrap();
-        let fact =
-            Fact { tenant: self.key.tenant.clone(), task: self.key.id, name, revision, time: Timestamp::now(), body };
+        let fact = Fact {
+            tenant: self.key.tenant.clone(),
+            task: self.key.id,
+            name,
+            revision,
+            time: Timestamp::now(),
+            stamps: Default::default(),
+            body,
+        };
         self.context.bus.publish(&Route::Fact(fact.body.type_name()), tasks::to_message(&fact)).await.unwrap();
     }
 

@@ -7,7 +7,7 @@ use axum::{
 use jiff::Timestamp;
 use maud::Markup;
 
-use super::TableQuery;
+use super::{TableQuery, system::count_waiting_ballots};
 use crate::{error::PageError, page, session::PageReader};
 
 pub async fn show_page(
@@ -15,8 +15,10 @@ pub async fn show_page(
     Path(name): Path<String>,
     Query(asked): Query<TableQuery>,
 ) -> Result<Markup, PageError> {
-    let (audit, contest) = tokio::join!(reader.client.audit(&name), reader.client.contest(&name));
-    Ok(page::audit(&audit?, contest.ok().as_ref(), asked.page, Timestamp::now(), reader.signed_in))
+    let client = &reader.client;
+    let (audit, waiting, contest) =
+        tokio::join!(client.audit(&name), count_waiting_ballots(client), client.contest(&name));
+    Ok(page::audit(&audit?, waiting, contest.ok().as_ref(), asked.page, Timestamp::now(), reader.signed_in))
 }
 
 /// Returns the live part of the page as a response to the script.
@@ -25,7 +27,7 @@ pub async fn show_changes(
     Path(name): Path<String>,
     Query(asked): Query<TableQuery>,
 ) -> Result<(HeaderMap, Markup), PageError> {
-    let audit = reader.client.audit(&name).await?;
+    let (audit, waiting) = tokio::join!(reader.client.audit(&name), count_waiting_ballots(&reader.client));
     let headers = HeaderMap::from_iter([(super::PAUSE_HEADER, HeaderValue::from_static("2000"))]);
-    Ok((headers, page::audit_live(&audit, asked.page, Timestamp::now())))
+    Ok((headers, page::audit_live(&audit?, waiting, asked.page, Timestamp::now())))
 }

@@ -12,7 +12,7 @@ use contests::standings::{MAX_REQUESTED_ROWS, StandingsWithHistory};
 use maud::Markup;
 use serde::Deserialize;
 
-use super::TableQuery;
+use super::{TableQuery, system::count_waiting_ballots};
 use crate::{
     ConsoleService,
     error::PageError,
@@ -76,7 +76,11 @@ impl ConsoleService {
 async fn read_page(client: &Client, name: &str, layout: ContestLayout) -> Result<ContestPage, Error> {
     let (defined, read) = tokio::try_join!(client.contest_defined(name), read_standings(client, name))?;
     let (_, definition) = defined;
-    Ok(ContestPage { definition, standings: read.standings, history: read.history, layout })
+    let mut page = ContestPage { definition, standings: read.standings, history: read.history, waiting: None, layout };
+    if page.shows_waiting() {
+        page.waiting = count_waiting_ballots(client).await;
+    }
+    Ok(page)
 }
 
 pub async fn show_page(

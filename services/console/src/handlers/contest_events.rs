@@ -1,5 +1,7 @@
 //! Server-sent events with the standings of one contest.
 
+use std::time::Duration;
+
 use axum::{
     extract::{Path, Query, State},
     http::HeaderMap,
@@ -7,6 +9,7 @@ use axum::{
 };
 use client::{Client, Lines};
 use contests::{Definition, standings::StandingsWithHistory};
+use futures::future::OptionFuture;
 use maud::Markup;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -14,6 +17,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     MIN_EVENT_INTERVAL, change_event,
     contest::{ContestQuery, hash_live_part, open_standings},
+    system::count_waiting_ballots,
 };
 use crate::{
     ConsoleService,
@@ -21,6 +25,9 @@ use crate::{
     page::{self, ContestLayout, ContestPage},
     session::PageReader,
 };
+
+/// Time after which the number of waiting ballots is read again. It grows while the standings do not change.
+const RECOUNT_INTERVAL: Duration = Duration::from_secs(2);
 
 /// State of a stream.
 struct StandingsStream {
@@ -35,6 +42,8 @@ struct StandingsStream {
     next_event_at: Instant,
     /// Latest standings that were received and not sent yet.
     latest: Option<String>,
+    /// Standings on the page if ballots may wait, with the time at which these are counted again.
+    unsettled: Option<(Instant, String)>,
 }
 
 /// Change of the page: its live part, the version of that part, and the announcement.
@@ -66,6 +75,7 @@ pub async fn stream_changes(
         known: last.or(asked.after),
         next_event_at: Instant::now(),
         latest: None,
+        unsettled: None,
     };
     Ok(bootstrap::http::stream_events(stream, |mut stream| async move {
         let change = stream.wait_for_change().await?;
@@ -78,8 +88,12 @@ impl StandingsStream {
     async fn wait_for_change(&mut self) -> Option<PageChange> {
         loop {
             self.receive_latest().await?;
-            let read: StandingsWithHistory = serde_json::from_str(&self.latest.take()?).ok()?;
-            let shown = self.add_definition(read).await?;
+            let text = self.latest.take()?;
+            let mut shown = self.add_definition(serde_json::from_str(&text).ok()?).await?;
+            self.unsettled = shown.shows_waiting().then(|| (Instant::now() + RECOUNT_INTERVAL, text));
+            if shown.shows_waiting() {
+                shown.waiting = count_waiting_ballots(&self.client).await;
+            }
             let live = page::contest_live(&shown);
             let version = hash_live_part(&live);
             if self.known.as_ref() != Some(&version) {
@@ -96,13 +110,23 @@ impl StandingsStream {
         if standings.revision != self.definition.revision() {
             (_, self.definition) = self.client.contest_defined(&standings.contest).await.ok()?;
         }
-        Some(ContestPage { definition: self.definition.clone(), standings, history, layout: self.layout })
+        Some(ContestPage {
+            definition: self.definition.clone(),
+            standings,
+            history,
+            waiting: None,
+            layout: self.layout,
+        })
     }
 
     /// Waits until there are standings and the next event is due. Keeps only the latest standings.
     async fn receive_latest(&mut self) -> Option<()> {
         loop {
+            let recount_at = self.unsettled.as_ref().filter(|_| self.latest.is_none()).map(|(at, _)| *at);
             tokio::select! {
+                Some(()) = OptionFuture::from(recount_at.map(tokio::time::sleep_until)) => {
+                    self.latest = self.unsettled.take().map(|(_, standings)| standings);
+                }
                 () = self.stopping.cancelled() => return None,
                 () = tokio::time::sleep_until(self.next_event_at), if self.latest.is_some() => return Some(()),
                 line = self.lines.next() => {

@@ -1,4 +1,4 @@
-//! The overview: tasks, contests, scaling, versions, and Marea's own services.
+//! The overview: the flow of work, tasks, contests, scaling, versions, and Marea's own services.
 
 mod older_tasks;
 
@@ -56,7 +56,7 @@ pub async fn show_page(
         return Ok(Redirect::temporary(&format!("/tasks?{query}")).into_response());
     }
     // A reload shows the present states, for example after somebody has deleted a failed task.
-    let overview = Box::pin(read_overview(&reader.client, runs, &service.older_tasks, Duration::ZERO)).await?;
+    let overview = Box::pin(read_overview(&service, &reader.client, runs, Duration::ZERO)).await?;
     Ok(page::overview(&overview, reader.signed_in).into_response())
 }
 
@@ -66,7 +66,7 @@ pub async fn show_changes(
     reader: PageReader,
     runs: VisibleRuns,
 ) -> Result<(HeaderMap, Markup), PageError> {
-    let overview = Box::pin(read_overview(&reader.client, runs, &service.older_tasks, older_tasks::MAX_AGE)).await?;
+    let overview = Box::pin(read_overview(&service, &reader.client, runs, older_tasks::MAX_AGE)).await?;
     let headers = [
         (PAUSE_HEADER, HeaderValue::from_static("5000")),
         (ANNOUNCEMENT_HEADER, escape_header(&page::announce_overview(&overview))),
@@ -77,14 +77,15 @@ pub async fn show_changes(
 /// Reads the content of the page. For older tasks that need attention, a search that began less than `max_age` ago is
 /// recent enough.
 async fn read_overview(
+    service: &ConsoleService,
     client: &Client,
     runs: VisibleRuns,
-    older: &OlderTasks,
     max_age: Duration,
 ) -> Result<Overview, PageError> {
     let everything = BoardSelection::default();
-    let (tasks, contests, scaling, versions, unresponsive_servers, own_workloads) = tokio::try_join!(
-        read_part("tasks", read_tasks(client, older, max_age)),
+    let (flow, tasks, contests, scaling, versions, unresponsive_servers, own_workloads) = tokio::try_join!(
+        read_part("system", client.get_flow(false)),
+        read_part("tasks", read_tasks(client, &service.older_tasks, max_age)),
         read_part("contests", read_open_contests(client)),
         read_part("scaling", read_steps(client)),
         read_part("versions", client.versions(&everything)),
@@ -93,6 +94,8 @@ async fn read_overview(
     )?;
     let local_runs = runs.list().await;
     Ok(Overview {
+        flow,
+        is_simulated: service.is_simulated,
         tasks,
         contests,
         scaling,

@@ -60,8 +60,12 @@ pub async fn redirect_to_board(RawQuery(query): RawQuery) -> Redirect {
     Redirect::to(&format!("/releases{query}"))
 }
 
-pub async fn show_board(reader: PageReader, Query(asked): Query<BoardQuery>) -> Result<Markup, PageError> {
-    Ok(page::releases(&read_board(&reader.client, &asked).await?, reader.signed_in))
+pub async fn show_board(
+    State(service): State<ConsoleService>,
+    reader: PageReader,
+    Query(asked): Query<BoardQuery>,
+) -> Result<Markup, PageError> {
+    Ok(page::releases(&read_board(&reader.client, &asked).await?, service.is_simulated, reader.signed_in))
 }
 
 /// Returns the live part of the board as a response to the script.

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use axum::{
     Form,
-    extract::{Path, Query},
+    extract::{Path, Query, State},
     http::{HeaderMap, HeaderValue},
     response::Redirect,
 };
@@ -14,6 +14,7 @@ use serde::Deserialize;
 
 use super::TableQuery;
 use crate::{
+    ConsoleService,
     error::PageError,
     page::{self, Period, RuleDetails},
     session::PageReader,
@@ -24,8 +25,18 @@ fn live_headers() -> HeaderMap {
     HeaderMap::from_iter([(super::PAUSE_HEADER, HeaderValue::from_static("2000"))])
 }
 
-pub async fn show_list(reader: PageReader, Query(asked): Query<TableQuery>) -> Result<Markup, PageError> {
-    Ok(page::rules(&reader.client.scaling_rules().await?, asked.page, Timestamp::now(), reader.signed_in))
+pub async fn show_list(
+    State(service): State<ConsoleService>,
+    reader: PageReader,
+    Query(asked): Query<TableQuery>,
+) -> Result<Markup, PageError> {
+    Ok(page::rules(
+        &reader.client.scaling_rules().await?,
+        asked.page,
+        Timestamp::now(),
+        service.is_simulated,
+        reader.signed_in,
+    ))
 }
 
 /// Returns the live part of the list as a response to the script.
@@ -54,11 +65,12 @@ async fn read_rule(reader: &PageReader, name: &str, period: Period) -> Result<Ru
 }
 
 pub async fn show_rule(
+    State(service): State<ConsoleService>,
     reader: PageReader,
     Path(name): Path<String>,
     Query(asked): Query<RuleQuery>,
 ) -> Result<Markup, PageError> {
-    Ok(page::rule(&read_rule(&reader, &name, asked.since).await?, reader.signed_in))
+    Ok(page::rule(&read_rule(&reader, &name, asked.since).await?, service.is_simulated, reader.signed_in))
 }
 
 /// Returns the live part of a rule's page as a response to the script.

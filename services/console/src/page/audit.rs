@@ -19,37 +19,44 @@ const REFRESH: u32 = 10;
 const PAGE_SIZE: usize = 100;
 
 /// Renders the audit page with a page of the producers. If the contest could not be read, the title contains its name.
-pub fn audit(audit: &Audit, contest: Option<&Contest>, number: usize, now: Timestamp, signed_in: bool) -> Markup {
+pub fn audit(
+    audit: &Audit,
+    waiting: Option<u64>,
+    contest: Option<&Contest>,
+    number: usize,
+    now: Timestamp,
+    signed_in: bool,
+) -> Markup {
     let title = format!("Audit of {}", contest.map_or(&audit.contest, |contest| &contest.title));
     let state = contest.map_or(ContestState::Open, |contest| contest.state);
     let content = html! {
         h1 { (title) }
         (section_links(&audit.contest, state, Section::Audit))
         div #live data-changes={ "/standings/" (audit.contest) "/audit/changes?page=" (number) } {
-            (audit_live(audit, number, now))
+            (audit_live(audit, waiting, number, now))
         }
     };
     Frame { refresh: Some(REFRESH), ..Frame::new(&title, NavigationItem::Contests, signed_in) }.around(&content)
 }
 
-/// Renders the live part of the page.
-pub fn audit_live(audit: &Audit, number: usize, now: Timestamp) -> Markup {
+/// Renders the live part of the page. `waiting` is the number of ballots of all contests in the queues.
+pub fn audit_live(audit: &Audit, waiting: Option<u64>, number: usize, now: Timestamp) -> Markup {
     html! {
         p {
             @if audit.settled {
                 span.badge.good { "settled" } " Every accepted ballot was received or is a dead letter."
             } @else {
-                span.badge.busy { "not settled" } " Some ballots may still be in flight."
+                span.badge.busy { "not settled" } " The audit cannot prove yet that nothing is in flight."
             }
         }
-        (render_totals(audit))
+        (render_totals(audit, waiting))
         h2 #producers { "Producers" }
         p.hint { "A producer is one ingest process. It numbers its batches, so that missing ones are noticed." }
         (render_producers(audit, number, now))
     }
 }
 
-fn render_totals(audit: &Audit) -> Markup {
+fn render_totals(audit: &Audit, waiting: Option<u64>) -> Markup {
     let totals = &audit.totals;
     html! {
         dl.facts {
@@ -61,7 +68,7 @@ fn render_totals(audit: &Audit) -> Markup {
             div { dt { "Over limit" } dd { (format_number(totals.over_limit)) } }
             @if totals.replaced > 0 { div { dt { "Replaced" } dd { (format_number(totals.replaced)) } } }
             div { dt { "Dead letters" } dd { (format_number(totals.dead)) } }
-            div { dt { "In flight" } dd { (format_interval(audit.in_flight)) } }
+            div { dt { "In flight" } dd { (format_interval(audit.in_flight, waiting)) } }
             div { dt { "Lost" } dd { @if audit.lost > 0 { strong.bad { (format_number(audit.lost)) } } @else { "0" } } }
             div { dt { "Abandoned" } dd { (format_number(audit.abandoned)) } }
         }
@@ -73,11 +80,14 @@ fn render_totals(audit: &Audit) -> Markup {
     }
 }
 
-fn format_interval(interval: Interval) -> String {
+fn format_interval(interval: Interval, waiting: Option<u64>) -> String {
     match interval.at_most {
         Some(most) if most == interval.at_least => format_number(most),
         Some(most) => format!("{} to {}", format_number(interval.at_least), format_number(most)),
-        None => format!("at least {}", format_number(interval.at_least)),
+        None if interval.at_least > waiting.unwrap_or_default() => {
+            format!("{} or more", format_number(interval.at_least))
+        }
+        None => super::describe_waiting(waiting),
     }
 }
 

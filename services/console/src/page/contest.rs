@@ -124,7 +124,7 @@ pub fn contest_live(page: &ContestPage) -> Markup {
 
 fn render_totals(page: &ContestPage) -> Markup {
     let (standings, totals) = (&page.standings, &page.standings.totals);
-    let waiting = if standings.settled { "no ballots" } else { "some ballots" };
+    let waiting = if standings.settled { "0".to_owned() } else { super::describe_waiting(page.waiting) };
     html! {
         dl.facts {
             div { dt { "State" } dd { (state_badge(standings.state, standings.r#final)) } }

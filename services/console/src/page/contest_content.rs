@@ -57,11 +57,18 @@ pub struct ContestPage {
     pub standings: Standings,
     /// History of the standings, if the server has one.
     pub history: Option<StandingsHistory>,
+    /// Ballots of all contests that wait in the queues, if that is known and the page shows it.
+    pub waiting: Option<u64>,
     /// Layout.
     pub layout: ContestLayout,
 }
 
 impl ContestPage {
+    /// Returns true if the page has a place for [`ContestPage::waiting`].
+    pub fn shows_waiting(&self) -> bool {
+        !self.layout.is_bare() && !self.standings.settled
+    }
+
     /// Returns true if the public may see the page, and must not see the standings now. The reader's token does not
     /// matter. Before a reveal, that includes the ordinary page, because the organizer's laptop may feed the projector.
     pub(super) fn hides_standings(&self) -> bool {

@@ -10,6 +10,7 @@ use crate::assets::{Asset, LIVE_SCRIPT, PAGE_STYLES};
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum NavigationItem {
     Overview,
+    System,
     Tasks,
     Upload,
     Costs,
@@ -76,6 +77,7 @@ impl<'a> Frame<'a> {
                     nav aria-label="Main" {
                         ul {
                             li { a href="/" aria-current=[current(NavigationItem::Overview)] { "Overview" } }
+                            li { a href="/system" aria-current=[current(NavigationItem::System)] { "System" } }
                             li { a href="/tasks" aria-current=[current(NavigationItem::Tasks)] { "Tasks" } }
                             li { a href="/upload" aria-current=[current(NavigationItem::Upload)] { "Send files" } }
                             li { a href="/costs" aria-current=[current(NavigationItem::Costs)] { "Costs" } }

@@ -6,6 +6,7 @@ mod versions;
 
 use client::{Contest, RuleCondition, RuleStatus, ServiceWorkload, TaskPage};
 use contests::Standings;
+use flow::api::Flow;
 use jiff::Timestamp;
 use maud::{Markup, html};
 use releases::VersionBoard;
@@ -19,6 +20,7 @@ use super::{
     rules::{condition_badge, rule_path},
     run::{ListedRun, render_local_runs},
     standings::find_leader,
+    system::render_summary,
 };
 use crate::time::render_age;
 
@@ -62,6 +64,10 @@ pub struct ScalingSteps {
 /// Content of the overview.
 #[derive(Debug, Clone)]
 pub struct Overview {
+    /// Flow of work through Marea's services.
+    pub flow: Part<Flow>,
+    /// True if the cluster is simulated.
+    pub is_simulated: bool,
     /// Newest tasks.
     pub tasks: Part<TaskPage>,
     /// Open contests.
@@ -84,7 +90,6 @@ pub struct Overview {
 pub fn overview(overview: &Overview, signed_in: bool) -> Markup {
     let content = html! {
         h1 { "Overview" }
-        (tasks::render_search())
         div #live data-changes="/changes/overview" { (overview_live(overview)) }
     };
     Frame { refresh: Some(REFRESH), ..Frame::new("Overview", NavigationItem::Overview, signed_in) }.around(&content)
@@ -105,11 +110,16 @@ pub fn announce_overview(overview: &Overview) -> String {
 pub fn overview_live(overview: &Overview) -> Markup {
     let now = overview.now;
     html! {
+        // Most readers see one tenant only, and need no reminder of that.
+        @if !matches!(overview.flow, Err(PartError::NotPermitted)) {
+            (render_section("system", "/system", "System", &overview.flow, render_summary))
+        }
+        (tasks::render_search())
         @if !overview.local_runs.is_empty() { (render_local_runs(&overview.local_runs, now)) }
         (render_section("tasks", "/tasks", "Tasks", &overview.tasks, |page| tasks::render_tasks(page, now)))
         div.parts {
             (render_section("contests", "/standings", "Open contests", &overview.contests, |all| render_contests(all)))
-            (render_section("scaling", "/autoscaling", "Scaling", &overview.scaling, |all| render_scaling(all, now)))
+            (render_section("scaling", "/autoscaling", "Scaling", &overview.scaling, |all| render_scaling(all, overview.is_simulated, now)))
             (render_section("versions", "/releases", "Versions", &overview.versions, versions::render_versions))
             (services::render_services(overview))
         }
@@ -159,7 +169,7 @@ fn render_contests(contests: &[OpenContest]) -> Markup {
     }
 }
 
-fn render_scaling(scaling: &ScalingSteps, now: Timestamp) -> Markup {
+fn render_scaling(scaling: &ScalingSteps, is_simulated: bool, now: Timestamp) -> Markup {
     let is_stuck =
         |rule: &&RuleStatus| matches!(rule.condition(), RuleCondition::NotApplied | RuleCondition::MetricMissing);
     html! {
@@ -178,7 +188,7 @@ fn render_scaling(scaling: &ScalingSteps, now: Timestamp) -> Markup {
             @for step in scaling.steps.iter().flatten() {
                 li {
                     a href=(rule_path(&step.rule)) { (step.rule) } ": "
-                    strong { (step.decision.from) " → " (step.decision.to) } " replicas, " (render_age(step.at, now))
+                    strong { (step.decision.from) " → " (step.decision.to) } (if is_simulated { " simulated replicas, " } else { " replicas, " }) (render_age(step.at, now))
                     div.soft { (render_message(&step.decision.reason.text)) }
                 }
             }

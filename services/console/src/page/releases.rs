@@ -83,10 +83,11 @@ fn build_url(path: &str, selection: &BoardSelection, number: usize) -> String {
 }
 
 /// Renders the board.
-pub fn releases(page: &BoardPage, signed_in: bool) -> Markup {
+pub fn releases(page: &BoardPage, is_simulated: bool, signed_in: bool) -> Markup {
     let (changes, events) = (page.live_url("/changes/releases"), page.live_url("/changes/releases/events"));
     let content = html! {
         h1 { "Versions" }
+        (super::render_simulation_note(is_simulated))
         (render_filter(page))
         div #live data-changes=(changes) data-events=(events) data-version=(page.tag) { (releases_live(page)) }
     };

@@ -82,11 +82,12 @@ pub struct RuleDetails {
 }
 
 /// Renders the page of a rule.
-pub fn rule(details: &RuleDetails, signed_in: bool) -> Markup {
+pub fn rule(details: &RuleDetails, is_simulated: bool, signed_in: bool) -> Markup {
     let RuleDetails { rule, period, .. } = details;
     let path = rule_path(&rule.name);
     let content = html! {
         h1 { (rule.name) }
+        (super::render_simulation_note(is_simulated))
         nav.actions aria-label="Period" {
             @for one in Period::ALL {
                 a.button href={ (path) "?since=" (one.as_str()) } aria-current=[(one == *period).then_some("page")] {

@@ -29,9 +29,10 @@ pub fn rule_path(name: &str) -> String {
 }
 
 /// Renders a page of the list of scaling rules.
-pub fn rules(all: &ScalingOverview, number: usize, now: Timestamp, signed_in: bool) -> Markup {
+pub fn rules(all: &ScalingOverview, number: usize, now: Timestamp, is_simulated: bool, signed_in: bool) -> Markup {
     let content = html! {
         h1 { "Scaling rules" }
+        (super::render_simulation_note(is_simulated))
         div #live data-changes={ "/changes/autoscaling?page=" (number) } { (rules_live(all, number, now)) }
     };
     Frame { refresh: Some(REFRESH), ..Frame::new("Scaling rules", NavigationItem::Scaling, signed_in) }.around(&content)

@@ -17,6 +17,7 @@ use super::{
     revisions::render_newest_revisions,
     run::{RunView, run_live},
     run_form::{self, command::COMMAND_PATH, runs_computation},
+    task_way::render_way,
 };
 use crate::time::render_age;
 
@@ -119,6 +120,7 @@ pub fn task_live(task: &TaskStatus, details: &TaskDetails, chosen: &ObjectChoice
         @if details.run.is_none() { (render_reason(task, &details.pods)) }
         @if let Some(run) = &details.run { (run_live(run)) h2 #task { "Task" } }
         (render_details(task, now))
+        @if let Some(revision) = task.revisions.first() { (render_way(revision)) }
         @if let Some(result) = &details.result { (render_result(task, result)) }
         // Marea has written the manifests of a run, so their notes are of no use to its owner.
         @if let Some(revision) = task.revisions.first().filter(|_| details.run.is_none()) { (render_notes(revision)) }

@@ -21,6 +21,7 @@ fn fact(revision: u32, millis: i64, body: FactBody) -> Fact {
         name: "swj-demo".parse().expect("a label"),
         revision,
         time: Timestamp::from_millisecond(millis).expect("in range"),
+        stamps: Default::default(),
         body,
     }
 }

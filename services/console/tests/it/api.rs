@@ -240,6 +240,7 @@ fn facts() -> [Fact; 7] {
         name: "swj-demo".parse().expect("a label"),
         revision,
         time: Timestamp::from_millisecond(1_790_000_000_000 + millis).expect("in range"),
+        stamps: Default::default(),
         body,
     };
     let object = |kind: &str, name: &str, health, reason: &str, message: &str| ObjectStatus {

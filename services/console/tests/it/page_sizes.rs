@@ -73,6 +73,7 @@ fn task(revisions: u32, objects: u64) -> TaskStatus {
         name: "large".parse().expect("a label"),
         revision,
         time: Timestamp::now(),
+        stamps: Default::default(),
         body,
     };
     let object = |number| ObjectStatus {

@@ -112,6 +112,7 @@ fn another_delete_waits_until_the_blocked_deletion_gets_further() {
         name: "shop".parse().expect("a name"),
         revision: 2,
         time: Timestamp::UNIX_EPOCH,
+        stamps: Default::default(),
         body,
     };
     let blocked_by = |text: &str| {

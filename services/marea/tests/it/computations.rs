@@ -162,7 +162,8 @@ fn check_scaling_rule(dir: &Path) {
 async fn serve_picture(revision: Revision, content: &'static str) -> String {
     let body = FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None };
     let (tenant, name) = ("local".parse().expect("a label"), "pi".parse().expect("a name"));
-    let fact = Fact { tenant, task: TaskId::new(), name, revision, time: Timestamp::now(), body };
+    let fact =
+        Fact { tenant, task: TaskId::new(), name, revision, time: Timestamp::now(), stamps: Default::default(), body };
     let status = serde_json::to_value(compute_status(&[fact]).expect("a status")).expect("JSON");
     let headers = [("content-type", "image/png"), ("content-disposition", "inline; filename=\"result.png\"")];
     let result = move || async move { (headers, content) };

@@ -135,7 +135,7 @@ pub fn task_name(key: &TaskKey) -> TaskName {
 
 pub fn fact(key: &TaskKey, revision: Revision, body: FactBody) -> Fact {
     let (tenant, task, name) = (key.tenant.clone(), key.id, task_name(key));
-    Fact { tenant, task, name, revision, time: Timestamp::now(), body }
+    Fact { tenant, task, name, revision, time: Timestamp::now(), stamps: Default::default(), body }
 }
 
 pub fn submitted() -> FactBody {

@@ -30,8 +30,8 @@ use super::{
 };
 use crate::{
     check::{print_verdict, require_text},
+    local_sources,
     options::{CheckRulesOptions, ReplayOptions},
-    simulated_load,
     sources::Sources,
 };
 
@@ -96,10 +96,10 @@ fn read_scope(namespace: &str, shared: Option<&Path>, ui: &Ui) -> Result<TenantS
     Ok(create_local_scope(namespace, &sources))
 }
 
-/// Returns the limits and sources of a tenant as `marea up` has them. It shares its simulated load with its user.
+/// Returns the limits and sources of a tenant as `marea up` has them. It shares its own sources with its user.
 fn create_local_scope(namespace: &str, shared: &[SourceDefinition]) -> TenantScope {
-    let simulated = simulated_load::define_source();
-    create_tenant_scope(namespace, Tenant::local().max_replicas, simulated.iter().chain(shared))
+    let own = local_sources::define_sources();
+    create_tenant_scope(namespace, Tenant::local().max_replicas, own.iter().chain(shared))
 }
 
 /// Parses a file. Its problems and warnings name the file.

@@ -14,6 +14,7 @@ fn fact(millis: i64, body: FactBody) -> Fact {
         name: "swj".parse().expect("a label"),
         revision: 1,
         time: Timestamp::from_millisecond(millis).expect("in range"),
+        stamps: Default::default(),
         body,
     }
 }

@@ -11,6 +11,7 @@ fn end_revision(revision: Revision, command: CommandKind, is_healthy: bool) -> [
         name: "shop".parse().expect("a label"),
         revision,
         time: Timestamp::UNIX_EPOCH,
+        stamps: Default::default(),
         body,
     };
     let end = match is_healthy {

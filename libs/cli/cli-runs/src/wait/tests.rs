@@ -7,7 +7,7 @@ use super::*;
 fn the_time_of_a_resumed_deletion_counts_from_its_command() {
     let transition = |second, state| {
         let time = Timestamp::from_second(second).expect("in range");
-        Transition { event: String::new(), state, time }
+        Transition { event: String::new(), state, time, stamps: Default::default() }
     };
     let blocked = RevisionStatus {
         actor: None,

@@ -55,6 +55,10 @@ impl Strategy for Target {
         Proposal::new(self.follow_average(input), text)
     }
 
+    fn target_per_replica(&self) -> Option<f64> {
+        self.per_replica.then_some(self.target)
+    }
+
     fn load_model(&self) -> LoadModel {
         if self.per_replica { LoadModel::Total } else { LoadModel::Average }
     }

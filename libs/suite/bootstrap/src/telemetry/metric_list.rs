@@ -125,6 +125,12 @@ pub const METRICS: &[Metric] = {
             "Duration of a request to a Kubernetes API server",
         ),
         metric("marea_cluster_retries_total", Counter, &[], "Requests to Kubernetes API servers that were sent again"),
+        metric(
+            "marea_dependency_up",
+            Gauge,
+            &["dependency"],
+            "1 if a part in `/readyz` answered its last check, else 0",
+        ),
         metric("marea_state_operation_seconds", Histogram, &["operation", "outcome"], "Duration of a call to Redis"),
         metric(
             "marea_task_step_duration_seconds",

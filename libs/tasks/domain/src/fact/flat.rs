@@ -10,7 +10,7 @@ use serde::{
     de::{Error, SeqAccess, Visitor, value::SeqAccessDeserializer},
 };
 
-use super::{CommandKind, Fact, FactBody, RevertDetails};
+use super::{CommandKind, Fact, FactBody, FactStamps, RevertDetails};
 use crate::{Health, ObjectRef, ObjectStatus, Problem, Revision, TaskId, TaskName, TenantName};
 
 /// Union of the fields of all types. The type decides which are present.
@@ -21,6 +21,8 @@ pub(super) struct FlatFact {
     name: TaskName,
     revision: Revision,
     time: Timestamp,
+    published: Option<Timestamp>,
+    stored: Option<Timestamp>,
     #[serde(rename = "type")]
     kind: FactType,
     command: Option<CommandKind>,
@@ -189,7 +191,7 @@ impl TryFrom<FlatFact> for Fact {
 
     fn try_from(mut flat: FlatFact) -> Result<Self, MissingField> {
         let body = flat.read_body()?;
-        let FlatFact { tenant, task, name, revision, time, .. } = flat;
-        Ok(Self { tenant, task, name, revision, time, body })
+        let FlatFact { tenant, task, name, revision, time, published, stored, .. } = flat;
+        Ok(Self { tenant, task, name, revision, time, stamps: FactStamps { published, stored }, body })
     }
 }

@@ -58,6 +58,7 @@ fn fact(body: FactBody) -> Fact {
         name: "swj".parse().unwrap(),
         revision: 1,
         time: "2026-11-22T06:00:00Z".parse().unwrap(),
+        stamps: Default::default(),
         body,
     }
 }

@@ -153,7 +153,7 @@ impl RevisionStatus {
             FactBody::RollbackBlocked { since: Some(since), .. } => since,
             _ => fact.time,
         };
-        self.transitions.push(Transition { event: fact.body.type_name().to_owned(), state, time });
+        self.transitions.push(Transition { event: fact.body.type_name().to_owned(), state, time, stamps: fact.stamps });
     }
 
     fn supersede_by(&mut self, other: &Fact) {

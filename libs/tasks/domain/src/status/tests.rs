@@ -11,6 +11,7 @@ fn fact(revision: Revision, body: FactBody) -> Fact {
         name: "demo".parse().expect("label"),
         revision,
         time: Timestamp::UNIX_EPOCH,
+        stamps: Default::default(),
         body,
     }
 }

@@ -35,6 +35,7 @@ impl Task {
             name: self.name.clone(),
             revision,
             time: Timestamp::UNIX_EPOCH,
+            stamps: Default::default(),
             body,
         }
     }

@@ -56,7 +56,7 @@ pub fn describe_urgent(urgent: usize) -> String {
 /// Renders the form that searches for a task by name.
 pub fn render_search() -> Markup {
     html! {
-        form.row method="get" action=(task_list::PATH) role="search" aria-label="Tasks" {
+        form.row method="get" action=(task_list::PATH) role="search" aria-label="Tasks" data-key="search" {
             div {
                 label for="name" { "Find a task by name" }
                 input.medium #name type="search" name="name" maxlength="52" autocomplete="off";

@@ -69,7 +69,7 @@ pub(super) fn contest_pages() -> [(&'static str, String); 8] {
         ("vote", vote(&form, true).into_string()),
         ("sent", page::sent(&sent, true).into_string()),
         ("unsent", page::unsent(&[(EVIL.to_owned(), EVIL.to_owned())].into(), EVIL, true).into_string()),
-        ("audit", page::audit(&audit, Some(&contest), 0, Timestamp::UNIX_EPOCH, true).into_string()),
+        ("audit", page::audit(&audit, None, Some(&contest), 0, Timestamp::UNIX_EPOCH, true).into_string()),
     ]
 }
 
@@ -82,7 +82,7 @@ fn contest_page(definition: &Definition, standings: &Standings, layout: ContestL
         rows: vec![row(EVIL, vec![Some(0), Some(-7)]), row("b", vec![None, Some(1)])],
     };
     let (definition, standings) = (definition.clone(), standings.clone());
-    let page = ContestPage { definition, standings, history: Some(history), layout };
+    let page = ContestPage { definition, standings, history: Some(history), waiting: None, layout };
     page::contest(&page, EVIL, true).into_string()
 }
 

@@ -53,6 +53,8 @@ fn example() -> Overview {
         more: serde_json::Map::new(),
     };
     Overview {
+        flow: Err(PartError::NotPermitted),
+        is_simulated: false,
         tasks: Ok(TaskPage { tasks: vec![status(EVIL)], next: Some("x".into()) }),
         contests: Ok(vec![OpenContest { contest, standings: None }]),
         scaling: Ok(scaling()),

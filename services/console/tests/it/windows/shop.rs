@@ -163,6 +163,7 @@ fn task() -> TaskStatus {
         name: "checkout".parse().expect("a label"),
         revision,
         time: Timestamp::now() - SignedDuration::from_mins(minutes_ago),
+        stamps: Default::default(),
         body,
     };
     let status = |kind, health, reason: &str, message: &str| ObjectStatus {

@@ -138,6 +138,7 @@ fn create_blocked_deletion(tenant: &str) -> Fact {
         name: "blocked".parse().expect("a name"),
         revision: 1,
         time: Timestamp::now(),
+        stamps: Default::default(),
         body: FactBody::RollbackBlocked {
             problems: vec![Problem::error("finalizer", "waits")],
             objects,

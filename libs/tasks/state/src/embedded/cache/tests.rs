@@ -10,6 +10,7 @@ fn task() -> (TaskKey, Arc<TaskStatus>) {
         name: "demo".parse().expect("a label"),
         revision: 1,
         time: Timestamp::UNIX_EPOCH,
+        stamps: Default::default(),
         body: FactBody::ApplyStarted { objects: 1 },
     };
     (fact.key(), Arc::new(status::compute_status([&fact]).expect("a fact")))

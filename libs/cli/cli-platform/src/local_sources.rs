@@ -1,4 +1,5 @@
-//! Load that rises and falls, as the data source `simulated-load` of scaling rules. Only `marea up` serves it.
+//! Data sources for scaling rules that only `marea up` has: `marea-ballots`, the measured rates of its ballots, and
+//! `simulated-load`, a made-up load that rises and falls.
 
 use std::{f64::consts::TAU, net::SocketAddr};
 
@@ -9,7 +10,9 @@ use jiff::Timestamp;
 use scaling::SourceDefinition;
 use serde_json::json;
 
-/// Path of the current load.
+/// Path of the figures about ballots.
+pub const BALLOTS_PATH: &str = "/internal/ballots";
+/// Path of the simulated load.
 const PATH: &str = "/internal/simulated-load";
 /// Time between two peaks, in seconds.
 const PERIOD: f64 = 120.0;
@@ -18,24 +21,20 @@ const AVERAGE: f64 = 200.0;
 /// Difference between the average and a peak, in requests per second.
 const SWING: f64 = 150.0;
 
-/// Returns the route that serves the current load.
-pub fn route() -> Router {
+/// Returns the route that serves the simulated load.
+pub fn route_simulated_load() -> Router {
     Router::new().route(PATH, get(|| async { Json(json!({ "requests_per_second": load_at(Timestamp::now()) })) }))
 }
 
-/// Returns a rule file with the source. Tasks of this computer's user may use it in their own rules.
+/// Returns a rule file with the sources. Tasks of this computer's user may use them in their own rules.
 pub fn rule_file(address: SocketAddr) -> String {
     let tenant = Tenant::local();
-    let source = json!({
-        "type": "http",
-        "url": format!("http://{address}{PATH}"),
-        "share_with": [tenant.default_namespace()],
-    });
-    json!({ "sources": { "simulated-load": source } }).to_string()
+    let source = |path| json!({ "type": "http", "url": format!("http://{address}{path}"), "share_with": [tenant.default_namespace()] });
+    json!({ "sources": { "marea-ballots": source(BALLOTS_PATH), "simulated-load": source(PATH) } }).to_string()
 }
 
-/// Returns the source for checks of rules, which send no requests.
-pub fn define_source() -> Vec<SourceDefinition> {
+/// Returns the sources for checks of rules, which send no requests.
+pub fn define_sources() -> Vec<SourceDefinition> {
     let nowhere = SocketAddr::from(([127, 0, 0, 1], 0));
     parse_rules(&rule_file(nowhere), &catalog(), None).map(|file| file.sources).unwrap_or_default()
 }

@@ -1,0 +1,89 @@
+use std::{collections::BTreeMap, time::Duration};
+
+use jiff::Timestamp;
+
+use super::*;
+use crate::{
+    Installation, build_report,
+    parts::{BALLOTS, CONSUMERS, MONGODB, list_services},
+};
+
+const VOTES: &str = "marea.ballots.votes";
+
+/// Returns a reading of an idle installation, with these changes.
+fn measure(second: i64, changes: &[(Measure, &str, f64)]) -> Reading {
+    let mut reading = Reading::new(Timestamp::from_second(second).expect("a time"), Duration::from_secs(5));
+    for service in list_services() {
+        reading.set(Measure::Replicas, service, 1.0);
+        reading.set(Measure::Requests, service, 0.0);
+    }
+    CONSUMERS.into_iter().for_each(|service| reading.set(Measure::Depth, service, 0.0));
+    reading.set(Measure::Depth, VOTES, 0.0);
+    changes.iter().for_each(|(measure, part, value)| reading.set(*measure, part, *value));
+    reading
+}
+
+fn fill_queue(second: i64, depth: f64, handled: f64) -> Reading {
+    let published = [(Measure::Batches, BALLOTS, 30.0), (Measure::BatchedBallots, BALLOTS, 3_000.0)];
+    let queue = [(Measure::Depth, "tally", depth), (Measure::Handled, VOTES, handled)];
+    measure(second, &[published, queue].concat())
+}
+
+fn describe(readings: &[Reading]) -> Vec<String> {
+    build_report(readings, Installation::default()).findings.into_iter().map(|finding| finding.text).collect()
+}
+
+#[test]
+fn a_backlog_is_reported_in_ballots_and_seconds() {
+    let findings = build_report(&[fill_queue(0, 120.0, 15.0)], Installation::default()).findings;
+    assert_eq!(findings, [warn("tally", "tally is 12,000 ballots behind, about 8 s".to_owned(), "queue-age")]);
+    assert_eq!(describe(&[fill_queue(0, 120.0, 0.5)]), ["tally is 12,000 ballots behind, about 4 min"]);
+}
+
+#[test]
+fn a_consumer_that_keeps_up_is_not_reported() {
+    assert_eq!(describe(&[measure(0, &[])]), [""; 0]);
+    assert_eq!(describe(&[fill_queue(0, 120.0, 100.0)]), [""; 0]);
+    assert_eq!(describe(&[fill_queue(0, 1.0, 0.2), fill_queue(5, 1.0, 0.2)]), [""; 0]);
+    assert_eq!(describe(&[measure(0, &[]), fill_queue(5, 1.0, 0.0)]), [""; 0], "it has just arrived");
+}
+
+#[test]
+fn an_outage_comes_before_the_queue_that_it_stops() {
+    let mut now = fill_queue(5, 3.0, 0.0);
+    now.set(Measure::Answers, MONGODB, 0.0);
+    now.set(Measure::Depth, DEAD_LETTERS, 2.0);
+    let expected = [
+        "MongoDB does not answer, so ballots wait in their queues",
+        "tally is 300 ballots behind, and handles none",
+        "2 dead letters wait for your decision",
+    ];
+    assert_eq!(describe(&[fill_queue(0, 3.0, 0.0), now]), expected);
+}
+
+#[test]
+fn missing_replicas_and_errors_are_reported() {
+    let changes = [
+        (Measure::Replicas, "yaml-manager", 0.0),
+        (Measure::Replicas, "versions", 0.0),
+        (Measure::Requests, "ingest", 9_000.0),
+        (Measure::Errors, "ingest", 450.0),
+        (Measure::Requests, "entrypoint", 1_000.0),
+        (Measure::Errors, "entrypoint", 1.0),
+    ];
+    let scaling = BTreeMap::from([("ingest", ServiceScaling::Load { target: 4_000.0, min: 1, max: 1 })]);
+    let flow = build_report(&[measure(0, &changes)], Installation { scaling, ..Installation::default() });
+    let expected = [
+        "yaml-manager has no running replica",
+        "ingest fails 5 % of its requests",
+        "ingest needs more than its maximum of 1 replica",
+    ];
+    assert_eq!(flow.findings.iter().map(|finding| &finding.text).collect::<Vec<_>>(), expected);
+}
+
+#[test]
+fn a_queue_that_cannot_be_seen_does_not_pass_for_an_empty_one() {
+    let mut blind = Reading::new(Timestamp::UNIX_EPOCH, Duration::from_secs(5));
+    CONSUMERS[..3].iter().for_each(|service| blind.set(Measure::Depth, service, 0.0));
+    assert_eq!(describe(&[blind]), ["The depth of the queues is unknown for tally"]);
+}

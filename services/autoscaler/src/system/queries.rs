@@ -1,0 +1,94 @@
+//! The queries for Prometheus. Depths and requests come from the rules in `k8s/monitoring/rules/scaling.yaml`, which the
+//! autoscalers follow; the other figures from the metrics that the dashboards show.
+
+use std::time::Duration;
+
+use flow::{
+    Measure,
+    parts::{BALLOTS, CONSUMERS, DEAD_LETTERS, STORES},
+};
+
+/// Period over which rates are averaged. It is that of the rule `marea:pod_http_requests:rate1m`.
+pub const RATE_WINDOW: Duration = Duration::from_mins(1);
+/// Zero for each replica that is scraped, so that a counter that has never counted is not unknown.
+const ZERO: &str = r#"(up{job="marea"} == 1) * 0"#;
+/// Matches the requests of users.
+const WITHOUT_PROBES: &str = r#"path!~"/livez|/readyz|/metrics""#;
+
+/// A query for one measure.
+pub struct FlowQuery {
+    pub measure: Measure,
+    /// Part that the only series describes. If `None`, each series has one label, which names its part.
+    pub part: Option<&'static str>,
+    pub promql: String,
+}
+
+/// Returns all queries.
+pub fn list_queries() -> Vec<FlowQuery> {
+    let by_label = list_service_queries().into_iter().chain(list_queue_queries());
+    let by_label = by_label.map(|(measure, promql)| FlowQuery { measure, part: None, promql });
+    let of_one_part = list_ballot_queries().into_iter().chain(list_store_queries());
+    by_label.chain(of_one_part.map(|(measure, part, promql)| FlowQuery { measure, part: Some(part), promql })).collect()
+}
+
+/// Returns the rates of a metric of the services. `labels` may be empty.
+fn rate(metric: &str, labels: &str) -> String {
+    format!(r#"rate({metric}{{job="marea", {labels}}}[{}s])"#, RATE_WINDOW.as_secs())
+}
+
+fn p99(histogram: &str, labels: &str, by: &str) -> String {
+    format!("histogram_quantile(0.99, sum by (le, {by}) ({}))", rate(&format!("{histogram}_bucket"), labels))
+}
+
+fn list_service_queries() -> Vec<(Measure, String)> {
+    let server_errors = rate("http_requests_total", &format!(r#"{WITHOUT_PROBES}, status=~"5..""#));
+    let failed_messages = rate("messaging_deliveries_total", r#"outcome!="handled""#);
+    let timed_requests = format!(r#"service!~"ingest|{}", {WITHOUT_PROBES}, path!~".*/changes""#, CONSUMERS.join("|"));
+    vec![
+        (Measure::Replicas, r#"sum by (service) (up{job="marea"})"#.to_owned()),
+        (Measure::Requests, "sum by (service) (marea:pod_http_requests:rate1m)".to_owned()),
+        (Measure::Errors, format!("sum by (service) ({server_errors} or {failed_messages} or {ZERO})")),
+        (Measure::P99, p99("http_request_duration_seconds", &timed_requests, "service")),
+        (Measure::P99, p99("ingest_confirm_seconds", "", "service")),
+        (Measure::P99, p99("messaging_handle_seconds", "", "service")),
+        (Measure::Depth, "max by (service) (marea:service_queue_depth:sum)".to_owned()),
+    ]
+}
+
+fn list_queue_queries() -> Vec<(Measure, String)> {
+    // Removes the prefix of the installation, and the index within a group.
+    let by_set = |depths: &str| {
+        let set = r".*(marea\\.ballots\\.[^.]+|marea\\.[^.]+).*";
+        format!(r#"sum by (set) (label_replace({depths}, "set", "$1", "queue", "{set}"))"#)
+    };
+    let seconds = RATE_WINDOW.as_secs();
+    vec![
+        (Measure::Depth, by_set("marea:queue_depth:max")),
+        (Measure::Growth, by_set(&format!("delta(marea:queue_depth:max[{seconds}s]) / {seconds}"))),
+        (Measure::Handled, format!("sum by (queue) ({})", rate("messaging_deliveries_total", ""))),
+    ]
+}
+
+fn list_ballot_queries() -> Vec<(Measure, &'static str, String)> {
+    let sum = |metric, labels, service: &str| {
+        format!(r#"sum({} or (up{{job="marea", service="{service}"}} == 1) * 0)"#, rate(metric, labels))
+    };
+    let dead_letters = r#"max({__name__=~"rabbitmq_(detailed_)?queue_messages", queue=~".*marea\\.dead-letter"})"#;
+    vec![
+        (Measure::Accepted, BALLOTS, sum("ingest_ballots_total", r#"outcome="accepted""#, "ingest")),
+        (Measure::Counted, BALLOTS, sum("tally_ballots_total", r#"outcome="counted""#, "tally")),
+        (Measure::Batches, BALLOTS, sum("ingest_batch_size_count", "", "ingest")),
+        (Measure::BatchedBallots, BALLOTS, sum("ingest_batch_size_sum", "", "ingest")),
+        (Measure::Depth, DEAD_LETTERS, dead_letters.to_owned()),
+    ]
+}
+
+fn list_store_queries() -> Vec<(Measure, &'static str, String)> {
+    let queries = STORES.iter().flat_map(|store| {
+        let answers = format!(r#"min(marea_dependency_up{{job="marea", dependency=~"{}"}})"#, store.checks.join("|"));
+        let calls = format!("sum({} or {ZERO})", rate(&format!("{}_count", store.histogram), ""));
+        [(Measure::Answers, answers), (Measure::Calls, calls), (Measure::P99, p99(store.histogram, "", ""))]
+            .map(|(measure, promql)| (measure, store.name, promql))
+    });
+    queries.collect()
+}

@@ -1,0 +1,253 @@
+//! Figures for the page `/system`, which this process measures itself.
+//!
+//! It measures once per step of the history, and once per second while somebody looks. It asks its stores whether they
+//! answer only in the second case.
+
+mod probe;
+mod request_owner;
+mod totals;
+
+use std::{
+    collections::{BTreeMap, VecDeque},
+    sync::Arc,
+    time::Duration,
+};
+
+use async_trait::async_trait;
+use autoscaler::{Autoscaler, system::FlowSource};
+use axum::{
+    Json, Router,
+    extract::{FromRequestParts as _, State},
+    http::request::Parts,
+    routing::get,
+};
+use bootstrap::{Caller, Context, HttpError, http::is_from_this_computer, telemetry};
+use cli_platform::local_sources::BALLOTS_PATH;
+use flow::{
+    HISTORY_LENGTH, HISTORY_STEP, Installation, Measure, Reading,
+    api::{BallotFlow, Flow, FlowOrigin, RuleFlow, ServiceScaling},
+    build_report, describe_ballots,
+    parts::{self, CONSUMERS, DEAD_LETTERS, STORES, find_consumer, list_services},
+};
+use futures::{FutureExt as _, future::join_all};
+use jiff::Timestamp;
+use messaging::{
+    Bus,
+    topology::{DEAD_LETTER_QUEUE, consumed_queues},
+};
+use tokio::{
+    sync::Mutex,
+    time::{Instant, MissedTickBehavior},
+};
+use tokio_util::sync::CancellationToken;
+
+use self::{probe::Probe, totals::Totals};
+use crate::settings::Settings;
+
+/// Time for which all viewers get the same measurement.
+const MAX_AGE: Duration = Duration::from_millis(900);
+/// Greatest age of the depths of the queues, which a broker may be slow to report.
+const MAX_DEPTH_AGE: Duration = Duration::from_secs(1);
+/// Greatest age of the checks of the stores. A store that hangs makes them take 2 s.
+const MAX_CHECK_AGE: Duration = Duration::from_secs(4);
+/// Shortest period over which rates are averaged. A little less than a step, whose length varies.
+const MIN_RATE_WINDOW: Duration = Duration::from_millis(4_500);
+/// Period that percentiles cover.
+const PERCENTILE_WINDOW: Duration = Duration::from_mins(1);
+/// Maximum number of scaling rules in the report.
+const MAX_RULES: usize = 3;
+
+/// Depths by the name of a queue, a consumer, or [`DEAD_LETTERS`]. Unknown ones are left out.
+type Depths = BTreeMap<&'static str, f64>;
+
+/// Measures this process.
+pub struct ProcessFlow {
+    autoscaler: Autoscaler,
+    replaced_stores: Vec<&'static str>,
+    /// Holding this lock makes concurrent viewers share a measurement.
+    recording: Mutex<Recording>,
+    report: Mutex<ReportCache>,
+}
+
+struct Recording {
+    depths: Probe<Depths>,
+    /// Totals of the last minute, one per step, oldest first.
+    earlier: VecDeque<Sample>,
+    /// Readings of the last 15 minutes, one per step.
+    history: VecDeque<Reading>,
+    latest: Option<Arc<Measurement>>,
+}
+
+/// Totals and depths at one moment.
+#[derive(Clone)]
+struct Sample {
+    at: Instant,
+    totals: Totals,
+    depths: Depths,
+}
+
+struct Measurement {
+    sample: Sample,
+    /// The history, and then the reading of this moment.
+    readings: Vec<Reading>,
+    rules: Vec<RuleFlow>,
+}
+
+struct ReportCache {
+    /// Names of the readiness checks that fail.
+    outages: Probe<Vec<&'static str>>,
+    /// Last report, with the time of its sample.
+    last: Option<(Instant, Arc<Flow>)>,
+}
+
+impl ProcessFlow {
+    pub fn new(context: &Context, settings: &Settings, autoscaler: Autoscaler) -> Arc<Self> {
+        let bus = context.bus.clone();
+        let depths = Probe::new(MAX_DEPTH_AGE, move || read_depths(bus.clone()).boxed());
+        let readiness = context.readiness.clone();
+        let outages = Probe::new(MAX_CHECK_AGE, move || {
+            let readiness = readiness.clone();
+            async move {
+                let (required, tolerated) = readiness.all_outages().await;
+                required.into_keys().chain(tolerated.into_keys()).collect()
+            }
+            .boxed()
+        });
+        let recording = Recording { depths, earlier: VecDeque::new(), history: VecDeque::new(), latest: None };
+        Arc::new(Self {
+            autoscaler,
+            replaced_stores: list_replaced_stores(settings),
+            recording: Mutex::new(recording),
+            report: Mutex::new(ReportCache { outages, last: None }),
+        })
+    }
+
+    /// Adds a reading to the history at each step, until `stop`.
+    pub async fn record_history(self: Arc<Self>, stop: CancellationToken) {
+        let mut steps = tokio::time::interval(HISTORY_STEP);
+        steps.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        while stop.run_until_cancelled(steps.tick()).await.is_some() {
+            let mut recording = self.recording.lock().await;
+            let measurement = self.measure(&mut recording).await;
+            recording.keep(&measurement);
+        }
+    }
+
+    /// Returns the route of the data source `marea-ballots`. The autoscaler sends no token to it.
+    pub fn route_source(self: &Arc<Self>) -> Router {
+        let read_ballots = async |State(flow): State<Arc<Self>>, mut head: Parts| {
+            if !is_from_this_computer(&head) {
+                Caller::from_request_parts(&mut head, &()).await?.require_contest_reader()?;
+            }
+            Ok::<_, HttpError>(Json(flow.read_ballots().await))
+        };
+        Router::new().route(BALLOTS_PATH, get(read_ballots)).with_state(self.clone())
+    }
+
+    async fn share_measurement(&self) -> Arc<Measurement> {
+        let mut recording = self.recording.lock().await;
+        match recording.latest.clone().filter(|latest| latest.sample.at.elapsed() < MAX_AGE) {
+            Some(latest) => latest,
+            None => self.measure(&mut recording).await,
+        }
+    }
+
+    async fn measure(&self, recording: &mut Recording) -> Arc<Measurement> {
+        let depths = recording.depths.read().await.unwrap_or_default();
+        let sample = Sample { at: Instant::now(), totals: Totals::parse(&telemetry::render_metrics()), depths };
+        let mut reading = recording.compare(&sample);
+        let rules = self.autoscaler.list_rule_figures(MAX_RULES, self.replaced_stores.contains(&parts::KUBERNETES));
+        for rule in &rules {
+            reading.set(Measure::RuleMetric, &rule.name, rule.value.unwrap_or(f64::NAN));
+            reading.set(Measure::RuleReplicas, &rule.name, rule.replicas.map_or(f64::NAN, |replicas| replicas as f64));
+        }
+        // The clock may have jumped, for example while the computer slept.
+        recording.history.retain(|old| reading.at - HISTORY_LENGTH <= old.at && old.at < reading.at);
+        let readings = recording.history.iter().cloned().chain([reading]).collect();
+        recording.latest.insert(Arc::new(Measurement { sample, readings, rules })).clone()
+    }
+}
+
+#[async_trait]
+impl FlowSource for ProcessFlow {
+    async fn read_flow(&self) -> Arc<Flow> {
+        let mut cache = self.report.lock().await;
+        let measurement = self.share_measurement().await;
+        if let Some((_, flow)) = cache.last.as_ref().filter(|(at, _)| *at == measurement.sample.at) {
+            return flow.clone();
+        }
+        let mut readings = measurement.readings.clone();
+        if let Some((now, outages)) = readings.last_mut().zip(cache.outages.read().await) {
+            for store in &STORES {
+                let answers = !store.checks.iter().any(|check| outages.contains(check));
+                now.set(Measure::Answers, store.name, u8::from(answers).into());
+            }
+        }
+        let installation = Installation {
+            source: FlowOrigin::Process,
+            problem: None,
+            scaling: list_services().map(|service| (service, ServiceScaling::Nothing)).collect(),
+            replaced_stores: self.replaced_stores.clone(),
+            rules: measurement.rules.clone(),
+        };
+        let flow = Arc::new(build_report(&readings, installation));
+        cache.last = Some((measurement.sample.at, flow.clone()));
+        flow
+    }
+
+    async fn read_ballots(&self) -> BallotFlow {
+        describe_ballots(&self.share_measurement().await.readings)
+    }
+}
+
+impl Recording {
+    /// Turns a sample into a reading, by comparing it with earlier ones.
+    fn compare(&self, now: &Sample) -> Reading {
+        // The first sample has no period, so its rates are unknown.
+        let oldest = self.earlier.front().unwrap_or(now);
+        let before = self.earlier.iter().rfind(|sample| now.at - sample.at >= MIN_RATE_WINDOW).unwrap_or(oldest);
+        let mut reading = Reading::new(Timestamp::now(), now.at - before.at);
+        now.totals.add_rates(&before.totals, &mut reading);
+        now.totals.add_percentiles(&oldest.totals, &mut reading);
+        list_services().for_each(|service| reading.set(Measure::Replicas, service, 1.0));
+        for (part, depth) in &now.depths {
+            reading.set(Measure::Depth, part, *depth);
+            if let Some(earlier) = before.depths.get(part) {
+                reading.set(Measure::Growth, part, (depth - earlier) / reading.window.as_secs_f64());
+            }
+        }
+        reading
+    }
+
+    fn keep(&mut self, measurement: &Measurement) {
+        self.history.extend(measurement.readings.last().map(Reading::to_history));
+        self.earlier.retain(|old| measurement.sample.at - old.at < PERCENTILE_WINDOW);
+        self.earlier.push_back(measurement.sample.clone());
+    }
+}
+
+async fn read_depths(bus: Arc<dyn Bus>) -> Depths {
+    let read = async |queue: &'static str| {
+        let depth = bus.queue_depth(queue).await.ok();
+        (queue, depth.map(|depth| (depth.ready + depth.unacknowledged) as f64))
+    };
+    let names: Vec<_> = consumed_queues().map(|queue| queue.name).collect();
+    let (queues, (_, dead_letters)) = tokio::join!(join_all(names.into_iter().map(read)), read(DEAD_LETTER_QUEUE));
+    let sums = CONSUMERS.map(|consumer| {
+        let own = queues.iter().filter(|(queue, _)| find_consumer(queue) == Some(consumer));
+        (consumer, own.map(|(_, depth)| *depth).sum())
+    });
+    let all = queues.into_iter().chain(sums).chain([(DEAD_LETTERS, dead_letters)]);
+    all.filter_map(|(part, depth)| Some((part, depth?))).collect()
+}
+
+fn list_replaced_stores(settings: &Settings) -> Vec<&'static str> {
+    let stores = [
+        (parts::BROKER, settings.platform.amqp.is_empty()),
+        (parts::OBJECT_STORAGE, settings.platform.blobs.is_empty()),
+        (parts::REDIS, settings.platform.redis.is_empty()),
+        (parts::MONGODB, settings.tally.mongo.is_empty()),
+        (parts::KUBERNETES, settings.own.kube_context.is_empty()),
+    ];
+    stores.into_iter().filter(|(_, is_replaced)| *is_replaced).map(|(name, _)| name).collect()
+}

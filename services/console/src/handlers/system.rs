@@ -1,0 +1,46 @@
+//! The flow of work through Marea's own services, and the runbooks that it links to.
+
+use std::time::Duration;
+
+use axum::{
+    extract::Path,
+    http::{HeaderMap, HeaderValue, StatusCode},
+};
+use client::Client;
+use flow::api::FlowOrigin;
+use maud::Markup;
+
+use super::{ANNOUNCEMENT_HEADER, PAUSE_HEADER, escape_header};
+use crate::{error::PageError, page, session::PageReader};
+
+/// Longest time that the pages of a contest wait for the number of waiting ballots.
+const BALLOTS_TIMEOUT: Duration = Duration::from_millis(700);
+
+pub async fn show_page(reader: PageReader) -> Result<Markup, PageError> {
+    Ok(page::system::render_page(&reader.client.get_flow(true).await?, reader.signed_in))
+}
+
+/// Returns the live part of the page as a response to the script.
+pub async fn show_changes(reader: PageReader) -> Result<(HeaderMap, Markup), PageError> {
+    let flow = reader.client.get_flow(true).await?;
+    // With the age of a measurement, the first pause keeps the figures of `marea up` younger than 2 s.
+    let pause = if flow.source == FlowOrigin::Process { "900" } else { "2500" };
+    let headers = HeaderMap::from_iter([
+        (PAUSE_HEADER, HeaderValue::from_static(pause)),
+        (ANNOUNCEMENT_HEADER, escape_header(&page::system::announce_flow(&flow))),
+    ]);
+    Ok((headers, page::system::render_live(&flow)))
+}
+
+/// Shows a runbook. They are part of the public manual, so this needs no token.
+pub async fn show_runbook(reader: PageReader, Path(name): Path<String>) -> (StatusCode, Markup) {
+    match page::system::render_runbook(&name, reader.signed_in) {
+        Some(runbook) => (StatusCode::OK, runbook),
+        None => (StatusCode::NOT_FOUND, page::failure(404, "No runbook has this name.", &[], false, reader.signed_in)),
+    }
+}
+
+/// Returns the number of ballots of all contests that wait in the queues, if it is known.
+pub(super) async fn count_waiting_ballots(client: &Client) -> Option<u64> {
+    tokio::time::timeout(BALLOTS_TIMEOUT, client.get_ballot_flow()).await.ok()?.ok()?.waiting
+}

@@ -1,0 +1,85 @@
+//! The page `/system`: both pipelines with their live figures, the stores, and charts of the last 15 minutes.
+
+mod chart;
+mod charts;
+mod figures;
+mod pipelines;
+mod runbook;
+mod summary;
+
+use flow::api::{Flow, FlowOrigin};
+use maud::{Markup, html};
+pub use runbook::render_runbook;
+pub use summary::render_summary;
+
+use super::{
+    frame::{Frame, NavigationItem, format_sentence},
+    message::render_message,
+};
+use crate::{assets::SYSTEM_STYLES, time::format_exact};
+
+/// Seconds after which the page reloads without script.
+const REFRESH: u32 = 5;
+
+/// Renders the page.
+pub fn render_page(flow: &Flow, signed_in: bool) -> Markup {
+    let content = html! {
+        h1 { "System" }
+        div #live data-changes="/changes/system" { (render_live(flow)) }
+    };
+    let frame = Frame::new("System", NavigationItem::System, signed_in);
+    Frame { refresh: Some(REFRESH), more_styles: Some(&SYSTEM_STYLES), ..frame }.around(&content)
+}
+
+/// Renders the live part of the page.
+pub fn render_live(flow: &Flow) -> Markup {
+    html! {
+        (render_findings(flow))
+        (pipelines::render_tasks(flow))
+        (pipelines::render_contests(flow))
+        (charts::render_rules(flow))
+        (pipelines::render_stores(flow))
+        (charts::render_services(flow))
+        (pipelines::render_queue_table(flow))
+        p.hint #origin {
+            @match flow.source {
+                FlowOrigin::Process => "All services run in this process, which measures itself. Rates are averages over 5 to 10 seconds",
+                FlowOrigin::Prometheus => "The figures come from Prometheus. Rates are averages over a minute",
+            }
+            ", and p99 covers the last minute. "
+            @if let Some(at) = flow.measured { "Measured at " time datetime=(at) { (format_exact(at)) } ". " }
+            a href="/system/flow" { "The same as JSON" }
+        }
+    }
+}
+
+/// Returns the text that a screen reader announces. It has no figures, so that it rarely changes.
+pub fn announce_flow(flow: &Flow) -> String {
+    let mut parts: Vec<_> = flow.findings.iter().map(|finding| finding.part.as_str()).collect();
+    parts.sort_unstable();
+    parts.dedup();
+    match &flow.problem {
+        Some(problem) => format_sentence(problem),
+        None if parts.is_empty() => "No work piles up".to_owned(),
+        None => format!("Attention needed: {}", parts.join(", ")),
+    }
+}
+
+/// Says where work piles up, or why nothing is known.
+fn render_findings(flow: &Flow) -> Markup {
+    html! {
+        div #findings {
+            @if let Some(problem) = &flow.problem {
+                p.reason.busy { "The figures are unknown: " (render_message(problem)) "." }
+            } @else if flow.findings.is_empty() {
+                p.reason.good { strong { "No work piles up." } }
+            }
+            @for finding in &flow.findings {
+                p class={ "reason " (if finding.critical { "bad" } else { "busy" }) } {
+                    strong { (finding.text) "." }
+                    @if let Some(path) = runbook::find_runbook_path(&finding.runbook) { " " a href=(path) { "Runbook" } }
+                }
+            }
+        }
+    }
+}

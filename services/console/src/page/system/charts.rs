@@ -1,0 +1,139 @@
+//! Charts of the last 15 minutes: the ballots, and the replicas of each service and rule beside the load that scales
+//! them.
+
+use document::amounts::format_count;
+use flow::{
+    api::{Flow, FlowHistory, FlowOrigin, RuleFlow, ScalingHistory, ServiceFlow, ServiceScaling},
+    parts::OTHER_SERVICES,
+};
+use maud::{Markup, html};
+
+use super::{
+    chart::{Chart, LineKind},
+    figures::{format_value, render_count, render_rate},
+    pipelines::render_service_figures,
+};
+use crate::page::rule_path;
+
+/// Renders the rates and the backlog of the ballots.
+pub fn render_ballots(flow: &Flow) -> Markup {
+    let ballots = &flow.ballots;
+    html! {
+        figure.chart #ballots {
+            figcaption {
+                strong { "Ballots" }
+                span.key { "accepted " b #accepted-rate { (render_rate(ballots.accepted_per_second)) } }
+                span.key.second { "counted " b #counted-rate { (render_rate(ballots.counted_per_second)) } }
+                span { "waiting " b #waiting { (render_count(ballots.waiting)) } }
+            }
+            @if let Some(FlowHistory { times, accepted, counted, .. }) = &flow.history {
+                (Chart { title: "Ballots per second", times, lines: &[(LineKind::Main, accepted), (LineKind::Second, counted)] }.render())
+            }
+            @if ballots.accepted.is_some() {
+                p.hint {
+                    "Since the start: " span #accepted { (render_count(ballots.accepted)) } " accepted, "
+                    span #counted { (render_count(ballots.counted)) } " counted"
+                }
+            }
+        }
+    }
+}
+
+/// Renders the workloads that Marea's autoscaler scales.
+pub fn render_rules(flow: &Flow) -> Markup {
+    let Some(history) = flow.history.as_ref().filter(|_| !flow.rules.is_empty()) else { return html! {} };
+    html! {
+        section aria-labelledby="flow-rules" #rules {
+            h2 #flow-rules { "Scaling rules" }
+            @for rule in &flow.rules {
+                @if let Some(values) = history.rules.get(&rule.name) { (render_rule(rule, &history.times, values)) }
+            }
+        }
+    }
+}
+
+fn render_rule(rule: &RuleFlow, times: &[i64], values: &ScalingHistory) -> Markup {
+    let unit = if rule.unit.is_empty() { "measured value" } else { &rule.unit };
+    html! {
+        figure.chart data-key=(rule.name) {
+            figcaption {
+                strong { a href=(rule_path(&rule.name)) { (rule.name) } }
+                @if rule.simulated { span { span.badge.soft { "simulated" } " The cluster is simulated, so these replicas do no work." } }
+            }
+            (render_scaling(unit, rule.target, times, values))
+        }
+    }
+}
+
+/// Renders a chart for each service, and the figures of those that are in no pipeline.
+pub fn render_services(flow: &Flow) -> Markup {
+    let is_one_process = flow.source == FlowOrigin::Process;
+    html! {
+        section aria-labelledby="flow-load" {
+            h2 #flow-load { (if is_one_process { "Load" } else { "Load and replicas" }) }
+            @if is_one_process {
+                p.hint { "On a cluster, these values scale the services. Here, each runs once, as a part of this process." }
+            }
+            div.charts.single[is_one_process] {
+                @for service in &flow.services { (render_service(service, flow.history.as_ref(), is_one_process)) }
+            }
+        }
+        section aria-labelledby="flow-others" {
+            h2 #flow-others { "Other services" }
+            div.nodes {
+                @for service in OTHER_SERVICES.into_iter().filter_map(|name| flow.find_service(name)) {
+                    div.node #{ "service-" (service.name) } { h3 { (service.name) } (render_service_figures(service)) }
+                }
+            }
+        }
+    }
+}
+
+fn render_service(service: &ServiceFlow, history: Option<&FlowHistory>, is_one_process: bool) -> Markup {
+    let is_scaled = matches!(service.scaling, ServiceScaling::Load { .. } | ServiceScaling::Other);
+    let history = history.filter(|_| is_scaled || !OTHER_SERVICES.contains(&service.name.as_str()));
+    let Some((times, values)) = history.and_then(|all| Some((&all.times, all.services.get(&service.name)?))) else {
+        return html! {};
+    };
+    let unit = if service.queue.is_some() { "queued messages" } else { "requests/s" };
+    let (target, note) = match service.scaling {
+        ServiceScaling::Load { target, min, max } => {
+            (Some(target), format!("{min} to {}", format_count(max, "replica")))
+        }
+        ServiceScaling::Other => (None, "scaled by another metric".to_owned()),
+        ServiceScaling::Nothing => (None, "no HorizontalPodAutoscaler".to_owned()),
+        ServiceScaling::Unknown => (None, "target unknown".to_owned()),
+    };
+    html! {
+        figure.chart #{ "chart-" (service.name) } {
+            figcaption { strong { (service.name) } span.soft { (if is_one_process { unit } else { &note }) } }
+            @if is_one_process {
+                (Chart { title: unit, times, lines: &[(LineKind::Main, &values.load)] }.render())
+            } @else {
+                (render_scaling(unit, target, times, values))
+            }
+        }
+    }
+}
+
+/// Renders the load with the target of all replicas together, and the replicas beside it.
+fn render_scaling(unit: &str, target: Option<f64>, times: &[i64], values: &ScalingHistory) -> Markup {
+    let targets: Vec<_> = values.replicas.iter().map(|replicas| Some((*replicas)? * target?)).collect();
+    let describe_last =
+        |values: &[Option<f64>]| values.last().copied().flatten().map_or("unknown".to_owned(), format_value);
+    html! {
+        div.beside {
+            div {
+                p.legend {
+                    span.key { (unit) " " b { (describe_last(&values.load)) } }
+                    @if let Some(target) = target { span.key.limit { "target " (format_value(target)) " per replica" } }
+                }
+                (Chart { title: unit, times, lines: &[(LineKind::Main, &values.load), (LineKind::Target, &targets)] }.render())
+            }
+            div {
+                p.legend { span.key { "replicas " b { (describe_last(&values.replicas)) } } }
+                (Chart { title: "Replicas", times, lines: &[(LineKind::Main, &values.replicas)] }.render())
+            }
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! The way of a task's newest revision through the four services, with the time in each.
+
+use domain::{
+    fact::CommandKind,
+    status::{RevisionStatus, State, Transition, format_elapsed},
+};
+use jiff::{SignedDuration, Timestamp};
+use maud::{Markup, html};
+
+#[cfg(test)]
+mod tests;
+
+/// Stay of a revision in a service, including the wait in its queue.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+enum Stay {
+    Took(SignedDuration),
+    /// It has passed, but a time is missing, for example because the state was computed again from the records.
+    Unknown,
+    /// It has been here since this time.
+    Since(Timestamp),
+    NotYet,
+    /// It does not pass this service.
+    Skipped,
+}
+
+impl Stay {
+    fn between(start: Option<Timestamp>, end: Option<Timestamp>) -> Self {
+        start.zip(end).map_or(Self::Unknown, |(start, end)| Self::Took(end.duration_since(start)))
+    }
+}
+
+/// Renders the services with their times.
+pub fn render_way(revision: &RevisionStatus) -> Markup {
+    html! {
+        h2 #way { "Way of revision " (revision.revision) }
+        ol.way aria-labelledby="way" {
+            @for (service, stay) in list_stays(revision) {
+                li aria-current=[matches!(stay, Stay::Since(_)).then_some("step")] {
+                    strong { (service) }
+                    @match stay {
+                        Stay::Took(duration) => span { (format_stay(duration)) },
+                        Stay::Unknown => span.soft { "time unknown" },
+                        Stay::Since(start) => span.busy { "here since " time datetime=(start) { (start.strftime("%H:%M:%S UTC")) } },
+                        Stay::NotYet => span.soft { "not yet" },
+                        Stay::Skipped => span.soft { "not needed" },
+                    }
+                }
+            }
+        }
+        p.hint { "Each time includes the wait in the service's queue. For cluster-applier, it lasts until the objects are healthy or gone." }
+    }
+}
+
+fn format_stay(duration: SignedDuration) -> String {
+    // The clocks of two machines may differ.
+    match duration.as_secs_f64().max(0.0) * 1_000.0 {
+        ..1.0 => "under 1 ms".to_owned(),
+        millis @ ..999.5 => format!("{millis:.0} ms"),
+        _ => format_elapsed(duration),
+    }
+}
+
+fn list_stays(revision: &RevisionStatus) -> [(&'static str, Stay); 4] {
+    let find = |events: &[&str]| -> Option<&Transition> {
+        revision
+            .transitions
+            .iter()
+            .find(|step| step.state != State::Superseded && events.contains(&step.event.as_str()))
+    };
+    let first = find(&["task.submitted", "task.rollback_requested"]);
+    let checked = find(&["task.validated", "task.rejected"]).map(|step| step.time);
+    let last = find(&["task.rejected", "task.applied", "task.failed", "task.rolled_back"]);
+    let sent = first.map(|step| step.stamps.published.unwrap_or(step.time));
+    let is_deletion = revision.command == CommandKind::Delete;
+    let is_past_manager = is_deletion || checked.is_some() || last.is_some() || find(&["task.apply_started"]).is_some();
+    let since = |start: Option<Timestamp>| start.map_or(Stay::Unknown, Stay::Since);
+    let manager = match (is_deletion, is_past_manager) {
+        (true, _) => Stay::Skipped,
+        (false, true) => Stay::between(sent, checked),
+        (false, false) => since(sent),
+    };
+    let applier_start = if is_deletion { sent } else { checked };
+    let applier = match last {
+        Some(last) if last.state == State::Rejected => Stay::Skipped,
+        Some(last) => Stay::between(applier_start, Some(last.time)),
+        None if is_past_manager => since(applier_start),
+        None => Stay::NotYet,
+    };
+    [
+        ("entrypoint", Stay::between(first.map(|step| step.time), first.and_then(|step| step.stamps.published))),
+        ("yaml-manager", manager),
+        ("cluster-applier", applier),
+        ("status-worker", last.map_or(Stay::NotYet, |last| Stay::between(Some(last.time), last.stamps.stored))),
+    ]
+}

@@ -157,6 +157,7 @@ services:
       <<: *platform
       MAREA_KUBECONFIG: /kubeconfig/admin.yaml
       MAREA_SCALING_RULES: /scaling/rules.yaml
+      MAREA_PROMETHEUS_URL: http://prometheus:9090
       # The scaling rules of computations read the queues of their tasks.
       MAREA_SCALING_TENANT_HOSTS: 172.31.240.21
     network_mode: service:kubernetes
@@ -354,7 +355,7 @@ services:
     image: prom/prometheus:v3.5.0
     command: [--config.file=/etc/prometheus/prometheus.yaml, --storage.tsdb.path=/prometheus,
       --storage.tsdb.retention.time=7d]
-    volumes: ["./prometheus:/etc/prometheus:ro", "prometheus:/prometheus"]
+    volumes: ["./prometheus:/etc/prometheus:ro", "../k8s/monitoring/rules:/etc/marea-rules:ro", "prometheus:/prometheus"]
     ports: ["127.0.0.1:9090:9090"]
 
   grafana:

@@ -2,6 +2,9 @@ global:
   scrape_interval: 5s
   evaluation_interval: 5s
 
+# The page /system reads the results of these rules.
+rule_files: [/etc/marea-rules/scaling.yaml]
+
 scrape_configs:
   # Finds every replica of a service: Docker's DNS server returns one address per replica.
   - job_name: marea

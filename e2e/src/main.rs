@@ -8,6 +8,7 @@ mod faults;
 mod helm;
 mod installer;
 mod load;
+mod system_page;
 mod tasks;
 mod teams;
 mod upgrades;
@@ -41,7 +42,7 @@ struct Cli {
 enum Part {
     /// A new installation: tasks, a computation, votes and killed pods.
     New,
-    /// An installation with Prometheus, in which a HorizontalPodAutoscaler adds pods.
+    /// An installation with Prometheus, in which a HorizontalPodAutoscaler adds pods and the page /system shows it.
     Scaling,
     /// An installation that was made by hand, which k8s/install takes over and upgrades under load.
     Upgrade,
@@ -103,7 +104,10 @@ async fn check_scaling(user: &User, programs: &std::path::Path) {
     user.cluster.load_marea(programs, installer::TAG);
     user.cluster.load_stand_ins("monitoring");
     step("one command installs Marea", installer::check_first_run(user)).await;
+    step("the page /system shows one replica", system_page::check_replicas(user, 1)).await;
     step("a deep queue adds pods", contests::check_autoscaler(user)).await;
+    step("the page /system has the replicas of kubectl", system_page::check_replicas(user, 2)).await;
+    step("the page /system shows an outage and its queue", system_page::check_outage(user)).await;
 }
 
 async fn open_shell(user: &User, programs: &std::path::Path) {

@@ -9,6 +9,7 @@ spec:
     # Lists each path, because `/metrics` and the probes of the processes must not be public.
     - matches:
         - path: {type: Exact, value: /}
+        - path: {type: PathPrefix, value: /system}
         - path: {type: PathPrefix, value: /tasks}
         - path: {type: PathPrefix, value: /upload}
         - path: {type: PathPrefix, value: /changes}

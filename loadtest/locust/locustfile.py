@@ -14,6 +14,7 @@ import time
 from locust import FastHttpUser, User, constant_throughput, events, task
 
 import ballots
+import comparison
 
 _source = None
 
@@ -34,7 +35,9 @@ def load(environment, **_):
     global _source
     # In a distributed run, the master has no users of its own.
     if environment.parsed_options is not None:
-        _source = ballots.endless(ballots.read(environment.parsed_options.ballots))
+        found = ballots.read(environment.parsed_options.ballots)
+        _source = ballots.endless(found)
+        comparison.attach(environment, has_ids=any('"id"' in ballot for ballot in found))
 
 
 class Paced:
@@ -60,7 +63,9 @@ class HttpVoter(Paced, FastHttpUser):
         with self.client.post(path, data="\n".join(lines), headers=headers, catch_response=True) as answer:
             if answer.status_code != 202:
                 answer.failure(_reason(answer))
-            elif codes := _refused(answer):
+                return
+            comparison.note_ballots(answer.text)
+            if codes := _refused(answer):
                 answer.failure(f"202, ballots refused: {codes}")
 
 
@@ -107,7 +112,9 @@ class GrpcVoter(Paced, User):
         lines = [next(_source) for _ in range(self.environment.parsed_options.batch)]
         began, failure, size = time.perf_counter(), None, 0
         try:
-            size, refused = self.caster.cast(lines)
+            reply, refused = self.caster.cast(lines)
+            size = reply.ByteSize()
+            comparison.accepted.add_ballots(reply.accepted, reply.first_id)
             failure = f"OK, ballots refused: {refused}" if refused else None
         except self.caster.Error as error:
             failure = self.caster.reason(error)

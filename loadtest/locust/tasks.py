@@ -11,6 +11,7 @@ import random
 
 from locust import FastHttpUser, SequentialTaskSet, events, task
 
+import comparison
 import locustfile
 
 _numbers = itertools.count(1)
@@ -45,11 +46,16 @@ class Steps(SequentialTaskSet):
         body = f"apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {name}\ndata:\n  key: value\n"
         answer = self._ask("POST", "/yaml", "POST /yaml", 202, data=body, headers=self._headers("application/yaml"))
         self.id = answer.json()["id"] if answer else ""
+        if self.id:
+            comparison.accepted.tasks.append(self.id)
 
     @task
     def vote(self):
         body, headers = next(locustfile._source), self._headers("application/json")
-        self._ask("POST", "/votes", "POST /votes", 202, data=body, headers=headers)
+        options = self.user.environment.parsed_options
+        path = "/votes" if options.contest == "bands" else f"/{options.kind}/{options.contest}"
+        if answer := self._ask("POST", path, "POST /votes", 202, data=body, headers=headers):
+            comparison.note_ballots(answer.text)
 
     @task
     def look(self):
@@ -59,6 +65,8 @@ class Steps(SequentialTaskSet):
         with self.client.get(path, name="GET /status", catch_response=True, headers=headers) as answer:
             if answer.status_code != 200:
                 answer.failure(locustfile._reason(answer))
+            elif answer.json()["state"] == "DONE":
+                comparison.accepted.done.append(self.id)
             elif answer.json()["state"] in ("FAILED", "REJECTED"):
                 problems = [problem for revision in answer.json()["revisions"] for problem in revision.get("problems", [])]
                 said = "; ".join(f"{problem['code']}: {problem['message']}" for problem in problems)
@@ -68,7 +76,8 @@ class Steps(SequentialTaskSet):
     def take_back(self):
         if self.id:
             headers = self._headers("application/json")
-            self._ask("DELETE", f"/yaml/{self.id}", "DELETE /yaml", 202, headers=headers)
+            if self._ask("DELETE", f"/yaml/{self.id}", "DELETE /yaml", 202, headers=headers):
+                comparison.accepted.deleted.append(self.id)
 
 
 class Person(FastHttpUser):

@@ -41,10 +41,10 @@ class Caster:
         self._metadata = [("authorization", f"Bearer {token}")] if token else []
 
     def cast(self, lines):
-        """Cast ballots given as JSON texts. Return the size of the response, and the codes of refused ballots."""
+        """Cast ballots given as JSON texts. Return the response, and the codes of refused ballots."""
         request = _request(self._contest, [json.loads(line) for line in lines])
         reply = self._ingest.Cast(request, metadata=self._metadata, timeout=10)
-        return reply.ByteSize(), ", ".join(sorted({rejected.code for rejected in reply.rejected}))
+        return reply, ", ".join(sorted({rejected.code for rejected in reply.rejected}))
 
     @staticmethod
     def reason(error):

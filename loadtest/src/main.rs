@@ -19,6 +19,7 @@ mod report;
 mod scaling;
 mod start;
 mod status;
+mod system_page;
 mod tallied;
 mod up;
 mod visible;
@@ -94,6 +95,8 @@ enum Scenario {
     Tally,
     /// Time from casting a vote until the standings show it, in `marea up`.
     Visible,
+    /// Rate of votes in `marea up` with ten open pages `/system`, compared with none.
+    SystemPage,
     /// 10,000 phones load the form and vote within 10 s, in `marea up` and with real servers.
     Audience,
     /// `marea run` with 5,000 short pieces on this computer, compared with xargs and GNU parallel.
@@ -188,6 +191,7 @@ async fn measure(scenario: Scenario, cli: &Cli) -> Result<Vec<Row>> {
         Scenario::VotesBulk => bulk::measure(cli.seconds).await,
         Scenario::Tally => tallied::measure(cli.seconds).await,
         Scenario::Visible => visible::measure(cli.seconds).await,
+        Scenario::SystemPage => system_page::measure(cli.seconds).await,
         Scenario::Audience => audience::measure().await,
         Scenario::Pieces => pieces::measure().await,
         Scenario::PiecesCall => pieces::heavy::measure_calls().await,

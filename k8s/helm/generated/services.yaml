@@ -234,6 +234,8 @@ data:
         location /screen/ { proxy_pass http://tally; }
         location /contests { proxy_pass http://$contests; }
         location /scaling { proxy_pass http://autoscaler; }
+        location = /system/flow { proxy_pass http://autoscaler; }
+        location = /system/ballots { proxy_pass http://autoscaler; }
         location /versions { proxy_pass http://versions; }
 
         location /marea.ingest.v1.Ingest/ { grpc_pass grpc://ingest_grpc; grpc_read_timeout 1h; }
@@ -247,7 +249,7 @@ data:
     }
 kind: ConfigMap
 metadata:
-  name: front-md82969hd5
+  name: front-85269482b7
   namespace: "@namespace@"
 ---
 apiVersion: v1
@@ -1154,7 +1156,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: front-md82969hd5
+          name: front-85269482b7
         name: configuration
       - emptyDir:
           sizeLimit: 64Mi

@@ -2,4 +2,10 @@
 # `--check`.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
-resources: [podmonitors.yaml, rules.yaml]
+resources: [podmonitors.yaml, rules.yaml, system-page.yaml]
+patches:
+  - patch: |-
+      - op: add
+        path: /spec/template/spec/containers/0/env/-
+        value: {name: MAREA_PROMETHEUS_URL, value: "http://kube-prometheus-stack-prometheus.monitoring.svc:9090"}
+    target: {kind: Deployment, name: autoscaler}

@@ -1,4 +1,4 @@
-# Lets scaling rules use Prometheus as a data source.
+# Lets the autoscaler read Prometheus, for scaling rules and the page /system.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {name: autoscaler-sources, namespace: marea}

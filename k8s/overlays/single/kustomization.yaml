@@ -51,7 +51,12 @@ configMapGenerator:
     files: [rabbitmq.conf, enabled_plugins]
   - {name: ingest, namespace: marea, literals: [MAREA_SAMPLES=true]}
   - {name: cluster-applier, namespace: marea, literals: [MAREA_WATCH_NAMESPACES=demo]}
-  - {name: autoscaler, namespace: marea, literals: [MAREA_SCALING_NAMESPACES=demo, MAREA_SCALING_TENANT_HOSTS=task-servers.marea]}
+  - name: autoscaler
+    namespace: marea
+    literals:
+      - MAREA_SCALING_NAMESPACES=demo
+      - MAREA_SCALING_TENANT_HOSTS=task-servers.marea
+      - MAREA_PROMETHEUS_URL=http://prometheus:9090
   - {name: versions, namespace: marea, literals: ["MAREA_ENVIRONMENT_NAMESPACES=dev=marea+demo"]}
   # Browsers reach the page without TLS.
   - {name: console, namespace: marea, behavior: merge, literals: [MAREA_SECURE_COOKIE=false]}

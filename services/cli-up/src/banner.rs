@@ -41,6 +41,7 @@ pub fn print_start(facts: &StartFacts<'_>, ui: &mut Ui) -> CommandResult {
     let web = format!("http://{}", facts.address);
     let mut rows = vec![
         ("Web", format!("{web:<30}  tasks, standings, ballot log, scaling, versions")),
+        ("System", format!("{:<30}  services, queues and stores at work", format!("{web}/system"))),
         ("API", format!("{:<30}  OpenAPI: /openapi.json   metrics: /metrics", format!("{web}/docs"))),
         ("gRPC", format!("{:<30}  marea.ingest.v1.Ingest, reflection on", facts.address)),
         ("Cluster", facts.cluster.to_string()),

@@ -67,7 +67,9 @@ async fn show_progress(
         failure.report(&ui.program);
     }
     let program = ui.program.clone();
+    let load_hint = if banner::is_checkout() { ": make load" } else { "." };
     let below = [
+        format!("The demo casts these made-up ballots itself. More of them add replicas{load_hint}"),
         banner::vote_hint(address),
         format!("Next: {program} status {}   {program} scaling explain worker", task::NAME),
         format!("      {program} versions   {program} contest standings bands --watch"),

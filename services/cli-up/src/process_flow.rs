@@ -27,7 +27,7 @@ use flow::{
     HISTORY_LENGTH, HISTORY_STEP, Installation, Measure, Reading,
     api::{BallotFlow, Flow, FlowOrigin, RuleFlow, ServiceScaling},
     build_report, describe_ballots,
-    parts::{self, CONSUMERS, DEAD_LETTERS, STORES, find_consumer, list_services},
+    parts::{self, BALLOTS, CONSUMERS, DEAD_LETTERS, STORES, find_consumer, list_services},
 };
 use futures::{FutureExt as _, future::join_all};
 use jiff::Timestamp;
@@ -76,6 +76,8 @@ struct Recording {
     /// Readings of the last 15 minutes, one per step.
     history: VecDeque<Reading>,
     latest: Option<Arc<Measurement>>,
+    /// True if the totals of this process cover every ballot in the queues, so that their number needs no estimate.
+    knows_all_ballots: bool,
 }
 
 /// Totals and depths at one moment.
@@ -113,7 +115,9 @@ impl ProcessFlow {
             }
             .boxed()
         });
-        let recording = Recording { depths, earlier: VecDeque::new(), history: VecDeque::new(), latest: None };
+        let knows_all_ballots = settings.platform.amqp.is_empty();
+        let recording =
+            Recording { depths, earlier: VecDeque::new(), history: VecDeque::new(), latest: None, knows_all_ballots };
         Arc::new(Self {
             autoscaler,
             replaced_stores: list_replaced_stores(settings),
@@ -155,6 +159,11 @@ impl ProcessFlow {
     async fn measure(&self, recording: &mut Recording) -> Arc<Measurement> {
         let depths = recording.depths.read().await.unwrap_or_default();
         let sample = Sample { at: Instant::now(), totals: Totals::parse(&telemetry::render_metrics()), depths };
+        if recording.latest.is_none() {
+            // An earlier run may have left ballots in the queues.
+            recording.knows_all_ballots &=
+                sample.depths.get("tally") == Some(&0.0) && sample.totals.handled_ballots == 0.0;
+        }
         let mut reading = recording.compare(&sample);
         let rules = self.autoscaler.list_rule_figures(MAX_RULES, self.replaced_stores.contains(&parts::KUBERNETES));
         for rule in &rules {
@@ -210,6 +219,9 @@ impl Recording {
         now.totals.add_rates(&before.totals, &mut reading);
         now.totals.add_percentiles(&oldest.totals, &mut reading);
         list_services().for_each(|service| reading.set(Measure::Replicas, service, 1.0));
+        if self.knows_all_ballots {
+            reading.set(Measure::Waiting, BALLOTS, (now.totals.queued_ballots - now.totals.handled_ballots).max(0.0));
+        }
         for (part, depth) in &now.depths {
             reading.set(Measure::Depth, part, *depth);
             if let Some(earlier) = before.depths.get(part) {

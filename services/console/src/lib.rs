@@ -235,15 +235,14 @@ pub async fn run(
     // When a gateway serves page and API at one address, it sends this path to the API.
     let document = find_api_page(&config.server, "/docs");
     let routes = routes.route("/docs", get(async move || Redirect::temporary(document.as_str())));
-    // The same applies to the pages for an audience, and to the figures of `/system`.
+    // The same applies to the pages for an audience.
     let server = config.server.clone();
     let redirect = get(move |uri: Uri| {
         let mut address = find_api_page(&server, uri.path());
         address.set_query(uri.query());
         std::future::ready(Redirect::temporary(address.as_str()))
     });
-    let routes = routes.route("/vote/{contest}", redirect.clone()).route("/screen/{contest}", redirect.clone());
-    let routes = routes.route("/system/flow", redirect);
+    let routes = routes.route("/vote/{contest}", redirect.clone()).route("/screen/{contest}", redirect);
     // The API sends browsers from its path to the board. This does the same without a gateway.
     let routes = routes.route("/versions", get(handlers::releases::redirect_to_board));
     let listener = TcpListener::bind(&config.listen).await;

@@ -152,7 +152,7 @@ pub struct BallotFlow {
     pub accepted_per_second: Option<f64>,
     /// Ballots that `tally` counts, without duplicates and those over a limit.
     pub counted_per_second: Option<f64>,
-    /// Ballots in the queues, estimated from the depth and the sizes of the latest batches.
+    /// Ballots in the queues. With RabbitMQ, estimated from their depth and the sizes of the latest batches.
     pub waiting: Option<u64>,
     /// Ballots accepted since `marea up` started; `null` on a cluster.
     pub accepted: Option<u64>,
@@ -165,7 +165,7 @@ pub struct BallotFlow {
 pub struct StoreFlow {
     /// `rabbitmq`, `object-storage`, `redis`, `mongodb` or `kubernetes`.
     pub name: String,
-    /// Name for people, for example `MongoDB`, or `Embedded ballot log` if `marea up` replaces the server.
+    /// Name for people, for example `MongoDB`, or `Embedded log` if `marea up` replaces the server.
     pub title: String,
     /// False if at least one replica of a service cannot reach it.
     pub answers: Option<bool>,

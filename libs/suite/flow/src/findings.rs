@@ -69,8 +69,8 @@ fn find_backlog(service: &ServiceFlow, flow: &Flow, readings: &[Reading]) -> Opt
     let queue = service.queue?;
     let depth = queue.depth.filter(|depth| *depth > 0)?;
     let amount = match flow.ballots.waiting {
-        Some(ballots) if name == "tally" => format_count(ballots, "ballot"),
-        None if name == "tally" => format_phrase(depth, "batch of ballots", "batches of ballots"),
+        Some(ballots @ 1..) if name == "tally" => format_count(ballots, "ballot"),
+        _ if name == "tally" => format_phrase(depth, "batch of ballots", "batches of ballots"),
         _ => format_count(depth, "message"),
     };
     let behind = format!("{name} is {amount} behind");

@@ -42,6 +42,11 @@ pub struct Store {
     pub outage: &'static str,
 }
 
+/// Operation of a store that waits for a change on purpose, so that percentiles leave it out.
+pub const WAITING_OPERATION: &str = "changed";
+/// End of the routes that do the same.
+pub const WAITING_ROUTE: &str = "/changes";
+
 /// Name of the broker among the [`STORES`].
 pub const BROKER: &str = "rabbitmq";
 /// Name of the object storage.
@@ -74,7 +79,7 @@ pub const STORES: [Store; 5] = [
     Store {
         name: REDIS,
         server: "Redis",
-        replacement: "Embedded states",
+        replacement: "Embedded cache",
         checks: &["states", "tallies"],
         histogram: "marea_state_operation_seconds",
         outage: "tasks and ballots wait in their queues",
@@ -82,7 +87,7 @@ pub const STORES: [Store; 5] = [
     Store {
         name: MONGODB,
         server: "MongoDB",
-        replacement: "Embedded ballot log",
+        replacement: "Embedded log",
         checks: &["log"],
         histogram: "marea_ballots_operation_seconds",
         outage: "ballots wait in their queues",

@@ -38,6 +38,8 @@ pub enum Measure {
     Batches,
     /// Rate of the ballots in these batches.
     BatchedBallots,
+    /// Ballots in the queues, if the source can count them.
+    Waiting,
     /// Ballots accepted since the start of the process.
     AcceptedTotal,
     /// Ballots counted since the start of the process.
@@ -52,7 +54,7 @@ impl Measure {
     /// Returns true if a report needs earlier values too.
     pub fn has_history(self) -> bool {
         use Measure::*;
-        !matches!(self, Errors | P99 | Growth | Handled | Answers | Calls | AcceptedTotal | CountedTotal)
+        !matches!(self, Errors | P99 | Growth | Handled | Answers | Calls | Waiting | AcceptedTotal | CountedTotal)
     }
 }
 

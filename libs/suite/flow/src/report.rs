@@ -46,7 +46,7 @@ pub fn build_report(readings: &[Reading], installation: Installation) -> Flow {
         replicas: read_count(now, Measure::Replicas, name),
         requests_per_second: read_figure(now, Measure::Requests, name),
         errors_per_second: read_figure(now, Measure::Errors, name),
-        p99_seconds: now.get(Measure::P99, name),
+        p99_seconds: read_p99(now, name),
         queue: CONSUMERS.contains(&name).then(|| sum_queues(now, name, &queues)),
         scaling: installation.scaling.get(name).copied().unwrap_or_default(),
     };
@@ -72,7 +72,7 @@ pub fn describe_ballots(readings: &[Reading]) -> BallotFlow {
     readings.last().map_or_else(BallotFlow::default, |now| BallotFlow {
         accepted_per_second: read_figure(now, Measure::Accepted, BALLOTS),
         counted_per_second: read_figure(now, Measure::Counted, BALLOTS),
-        waiting: estimate_waiting_ballots(readings),
+        waiting: read_count(now, Measure::Waiting, BALLOTS).or_else(|| estimate_waiting_ballots(readings)),
         accepted: read_count(now, Measure::AcceptedTotal, BALLOTS),
         counted: read_count(now, Measure::CountedTotal, BALLOTS),
     })
@@ -84,6 +84,10 @@ fn read_count(reading: &Reading, measure: Measure, part: &str) -> Option<u64> {
 
 fn read_figure(reading: &Reading, measure: Measure, part: &str) -> Option<f64> {
     reading.get(measure, part).map(round_figure)
+}
+
+fn read_p99(reading: &Reading, part: &str) -> Option<f64> {
+    reading.get(Measure::P99, part).map(|seconds| (seconds * 1e6).round() / 1e6)
 }
 
 /// Rounds to three decimals, which keeps responses short, and still shows one event per minute.
@@ -129,7 +133,7 @@ fn list_stores(now: &Reading, replaced: &[&str]) -> Vec<StoreFlow> {
         title: if replaced.contains(&store.name) { store.replacement } else { store.server }.to_owned(),
         answers: now.get(Measure::Answers, store.name).map(|answers| answers > 0.0),
         calls_per_second: read_figure(now, Measure::Calls, store.name),
-        p99_seconds: now.get(Measure::P99, store.name),
+        p99_seconds: read_p99(now, store.name),
     });
     stores.collect()
 }

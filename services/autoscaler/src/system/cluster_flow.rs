@@ -17,6 +17,9 @@ use tokio::time::timeout;
 use super::{FlowSource, prometheus::Prometheus, service_scaling::describe_scaling};
 use crate::workloads::Workloads;
 
+#[cfg(test)]
+mod tests;
+
 /// Time limit for Prometheus and for the API server. Shorter than a step, so that measurements do not overlap.
 const TIMEOUT: Duration = Duration::from_secs(4);
 /// Problem of an installation without the setting.

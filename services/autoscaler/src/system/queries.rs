@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use flow::{
     Measure,
-    parts::{BALLOTS, CONSUMERS, DEAD_LETTERS, STORES},
+    parts::{BALLOTS, CONSUMERS, DEAD_LETTERS, STORES, WAITING_OPERATION, WAITING_ROUTE},
 };
 
 /// Period over which rates are averaged. It is that of the rule `marea:pod_http_requests:rate1m`.
@@ -43,7 +43,8 @@ fn p99(histogram: &str, labels: &str, by: &str) -> String {
 fn list_service_queries() -> Vec<(Measure, String)> {
     let server_errors = rate("http_requests_total", &format!(r#"{WITHOUT_PROBES}, status=~"5..""#));
     let failed_messages = rate("messaging_deliveries_total", r#"outcome!="handled""#);
-    let timed_requests = format!(r#"service!~"ingest|{}", {WITHOUT_PROBES}, path!~".*/changes""#, CONSUMERS.join("|"));
+    let timed_requests =
+        format!(r#"service!~"ingest|{}", {WITHOUT_PROBES}, path!~".*{WAITING_ROUTE}""#, CONSUMERS.join("|"));
     vec![
         (Measure::Replicas, r#"sum by (service) (up{job="marea"})"#.to_owned()),
         (Measure::Requests, "sum by (service) (marea:pod_http_requests:rate1m)".to_owned()),
@@ -86,8 +87,9 @@ fn list_ballot_queries() -> Vec<(Measure, &'static str, String)> {
 fn list_store_queries() -> Vec<(Measure, &'static str, String)> {
     let queries = STORES.iter().flat_map(|store| {
         let answers = format!(r#"min(marea_dependency_up{{job="marea", dependency=~"{}"}})"#, store.checks.join("|"));
+        let timed = format!(r#"operation!="{WAITING_OPERATION}""#);
         let calls = format!("sum({} or {ZERO})", rate(&format!("{}_count", store.histogram), ""));
-        [(Measure::Answers, answers), (Measure::Calls, calls), (Measure::P99, p99(store.histogram, "", ""))]
+        [(Measure::Answers, answers), (Measure::Calls, calls), (Measure::P99, p99(store.histogram, &timed, ""))]
             .map(|(measure, promql)| (measure, store.name, promql))
     });
     queries.collect()

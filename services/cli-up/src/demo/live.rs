@@ -140,15 +140,15 @@ async fn read_lines(boards: &mut [Board], client: &Client) -> Vec<String> {
     }
     // The autoscaler reads the rule some seconds after the task was applied.
     let rule = client.scaling_rule(RULE).await.ok();
-    lines.push(shorten_text(&describe_scaling(rule.as_ref()), columns));
+    lines.push(shorten_text(&describe_scaling(rule.as_ref(), client.is_simulated()), columns));
     lines
 }
 
 /// Returns the latest decision on the sample task's worker.
-fn describe_scaling(rule: Option<&RuleStatus>) -> String {
+fn describe_scaling(rule: Option<&RuleStatus>, is_simulated: bool) -> String {
     let decision = rule.and_then(|rule| rule.last_decision.as_ref()).map(|recorded| recorded.decision.to_string());
     let text = decision.map_or_else(|| "no decision yet".to_owned(), |decision| escape_controls(&decision));
-    format!("{:<9} worker {text}", "scaling")
+    format!("{:<9} {}worker {text}", "scaling", if is_simulated { "simulated " } else { "" })
 }
 
 /// Returns the width of the terminal, or a default.

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use flow::{
     Measure, Reading,
-    parts::{BALLOTS, CONSUMERS, STORES, find_consumer, list_services},
+    parts::{BALLOTS, CONSUMERS, STORES, WAITING_OPERATION, WAITING_ROUTE, find_consumer, list_services},
 };
 use messaging::topology::{consumed_queues, find_queue};
 
@@ -23,6 +23,10 @@ pub struct Totals {
     /// Counts by the measure that is their rate.
     counts: BTreeMap<(Measure, &'static str), f64>,
     durations: BTreeMap<&'static str, Buckets>,
+    /// Ballots that `tally` has handled, whatever their verdict.
+    pub handled_ballots: f64,
+    /// Ballots that the broker has confirmed, in time or late.
+    pub queued_ballots: f64,
 }
 
 /// A line of Prometheus' text format.
@@ -68,6 +72,11 @@ impl Totals {
 
     /// Returns `None` for a series that the report does not use.
     fn add_count(&mut self, series: &Series<'_>) -> Option<()> {
+        match series.name {
+            "ingest_ballots_total" if series.label("outcome") != "not_accepted" => self.queued_ballots += series.value,
+            "tally_ballots_total" => self.handled_ballots += series.value,
+            _ => {}
+        }
         let (key, failed_service) = match series.name {
             "http_requests_total" => {
                 let service = find_owner(series.label("method"), series.label("path"))?;
@@ -93,14 +102,13 @@ impl Totals {
     fn add_bucket(&mut self, histogram: &str, series: &Series<'_>) -> Option<()> {
         let part = match histogram {
             "http_request_duration_seconds" => {
-                // The routes `…/changes` wait for a change on purpose.
-                let route = Some(series.label("path")).filter(|route| !route.ends_with("/changes"))?;
+                let route = Some(series.label("path")).filter(|route| !route.ends_with(WAITING_ROUTE))?;
                 find_owner(series.label("method"), route)
                     .filter(|name| *name != "ingest" && !CONSUMERS.contains(name))?
             }
             "ingest_confirm_seconds" => "ingest",
             "messaging_handle_seconds" => find_consumer(series.label("queue"))?,
-            other => find_store(other)?,
+            other => find_store(other).filter(|_| series.label("operation") != WAITING_OPERATION)?,
         };
         let bound: f64 = series.label("le").parse().ok()?;
         let buckets = self.durations.entry(part).or_default();

@@ -48,7 +48,7 @@ pub fn render_live(flow: &Flow) -> Markup {
             }
             ", and p99 covers the last minute. "
             @if let Some(at) = flow.measured { "Measured at " time datetime=(at) { (format_exact(at)) } ". " }
-            a href="/system/flow" { "The same as JSON" }
+            code { "GET /system/flow" } " returns the same figures."
         }
     }
 }

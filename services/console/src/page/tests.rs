@@ -134,8 +134,8 @@ fn scaling_pages() -> [(&'static str, String); 2] {
         now: Timestamp::UNIX_EPOCH,
     };
     [
-        ("rules", super::rules(&all, 0, Timestamp::UNIX_EPOCH, true).into_string()),
-        ("rule", super::rule(&details, true).into_string()),
+        ("rules", super::rules(&all, 0, Timestamp::UNIX_EPOCH, false, true).into_string()),
+        ("rule", super::rule(&details, false, true).into_string()),
     ]
 }
 

@@ -13,4 +13,5 @@ mod login;
 mod overview;
 mod page_sizes;
 mod pages;
+mod system;
 mod windows;

@@ -33,6 +33,7 @@ mod scaling;
 mod start;
 mod stored_names;
 mod survival;
+mod system;
 mod traces;
 mod up;
 mod versions;

@@ -85,7 +85,7 @@ fn a_redraw_moves_by_the_rows_that_a_narrow_terminal_shows() {
 
 #[test]
 fn the_scaling_of_the_task_is_explained_in_one_line() {
-    assert_eq!(describe_scaling(None), "scaling   worker no decision yet");
+    assert_eq!(describe_scaling(None, false), "scaling   worker no decision yet");
     let rule = serde_json::json!({
         "name": "default/worker", "mode": "active", "limits": {"min": 2, "max": 8},
         "workload": {"kind": "Deployment", "namespace": "default", "name": "worker"},
@@ -96,5 +96,5 @@ fn the_scaling_of_the_task_is_explained_in_one_line() {
         },
     });
     let rule = serde_json::from_value(rule).expect("a rule");
-    assert_eq!(describe_scaling(Some(&rule)), "scaling   worker 3 → 5: 83.3 requests/s per replica, target 50");
+    assert_eq!(describe_scaling(Some(&rule), false), "scaling   worker 3 → 5: 83.3 requests/s per replica, target 50");
 }

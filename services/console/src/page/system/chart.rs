@@ -20,7 +20,9 @@ const VIEW: &str = "0 -3 1000 106";
 pub enum LineKind {
     Main,
     Second,
-    /// A value to stay below.
+    /// A value that changes in steps.
+    Steps,
+    /// A value to stay below, which changes in steps.
     Target,
 }
 
@@ -57,7 +59,7 @@ impl Chart<'_> {
                 svg viewBox=(VIEW) preserveAspectRatio="none" role="img" aria-label=(summary) {
                     @for (kind, values) in self.lines.iter().rev() {
                         @let points = self.times.iter().zip(*values).map(|(time, value)| value.map(|value| place(*time, value)));
-                        path.limit[*kind == LineKind::Target].second[*kind == LineKind::Second] d=(draw_line(points)) {}
+                        path.limit[*kind == LineKind::Target].second[*kind == LineKind::Second] d=(draw_line(points, matches!(kind, LineKind::Steps | LineKind::Target))) {}
                     }
                 }
                 div.times { span { (minutes) " min ago" } span { "now" } }
@@ -73,7 +75,7 @@ fn round_up(value: f64) -> f64 {
 }
 
 /// Draws a line with gaps for unknown values. Leaves out the inner points of level stretches.
-fn draw_line(points: impl Iterator<Item = Option<(f64, f64)>>) -> String {
+fn draw_line(points: impl Iterator<Item = Option<(f64, f64)>>, has_steps: bool) -> String {
     let mut points = points.map(|point| point.map(|(x, y)| (x.round() as i32, y.round() as i32))).peekable();
     let mut path = String::new();
     let mut last_height = None;
@@ -81,9 +83,12 @@ fn draw_line(points: impl Iterator<Item = Option<(f64, f64)>>) -> String {
         if let Some((x, y)) = point {
             let is_inner =
                 last_height == Some(y) && points.peek().copied().flatten().is_some_and(|(_, next)| next == y);
-            if !is_inner {
-                let _ = write!(path, "{}{x} {y}", if last_height.is_some() { 'L' } else { 'M' });
-            }
+            let _ = match last_height {
+                _ if is_inner => Ok(()),
+                None => write!(path, "M{x} {y}"),
+                Some(_) if has_steps => write!(path, "H{x}V{y}"),
+                Some(_) => write!(path, "L{x} {y}"),
+            };
         }
         last_height = point.map(|(_, y)| y);
     }

@@ -58,7 +58,7 @@ fn render_rule(rule: &RuleFlow, times: &[i64], values: &ScalingHistory) -> Marku
         figure.chart data-key=(rule.name) {
             figcaption {
                 strong { a href=(rule_path(&rule.name)) { (rule.name) } }
-                @if rule.simulated { span { span.badge.soft { "simulated" } " The cluster is simulated, so these replicas do no work." } }
+                @if rule.simulated { span { span.badge.soft { "simulated" } " These replicas run no containers." } }
             }
             (render_scaling(unit, rule.target, times, values))
         }
@@ -132,7 +132,7 @@ fn render_scaling(unit: &str, target: Option<f64>, times: &[i64], values: &Scali
             }
             div {
                 p.legend { span.key { "replicas " b { (describe_last(&values.replicas)) } } }
-                (Chart { title: "Replicas", times, lines: &[(LineKind::Main, &values.replicas)] }.render())
+                (Chart { title: "Replicas", times, lines: &[(LineKind::Steps, &values.replicas)] }.render())
             }
         }
     }

@@ -1,0 +1,81 @@
+"""Collects what Marea accepts from the users of all of Locust's processes, and ends the test with the comparison."""
+
+import json
+import sys
+from collections.abc import Callable
+from typing import Any
+
+import outcome
+
+accepted = outcome.Accepted()
+
+
+def note_ballots(response: str) -> None:
+    """Note the ballots of a response with the status 202."""
+    receipt = json.loads(response)
+    ids = receipt.get("ids") or [""]
+    accepted.add_ballots(receipt["accepted"], ids["first"] if isinstance(ids, dict) else ids[0])
+
+
+class Comparison:
+    """Listens to the events of the process that leads the test."""
+
+    def __init__(self, environment: Any, has_ids: bool) -> None:
+        self.environment = environment
+        self.has_ids = has_ids
+        # Totals of the contest before the test, or the reason why they could not be read.
+        self.before: outcome.Counts | OSError | None = None
+
+    def find_server(self) -> outcome.Server:
+        """Return the server, which users may choose on Locust's web page."""
+        return outcome.Server(self.environment.host, self.environment.parsed_options.token)
+
+    def begin(self, **_: object) -> None:
+        """Read the totals before the first test."""
+        try:
+            if self.before is None:
+                self.before = self.find_server().read_totals(self.environment.parsed_options.contest)
+        except OSError as error:
+            self.before = error
+
+    def compare_ballots(self) -> tuple[bool, str]:
+        """Return whether all ballots were counted, and a sentence."""
+        if not isinstance(self.before, dict):
+            raise self.before or OSError("the test has not started")
+        contest = self.environment.parsed_options.contest
+        return outcome.compare_ballots(self.find_server(), contest, self.before, accepted, self.has_ids)
+
+    def end(self, exit_code: int, **_: object) -> None:
+        """Print the comparisons below Locust's tables, and fail if work is missing."""
+        comparisons: list[tuple[int, str, Callable[[], tuple[bool, str]]]] = [
+            (len(accepted.tasks), "tasks", lambda: outcome.compare_tasks(self.find_server(), accepted)),
+            (accepted.ballots, "ballots", self.compare_ballots),
+        ]
+        is_complete = True
+        for count, name, compare in comparisons:
+            if not count:
+                continue
+            try:
+                agrees, text = compare()
+            except OSError as error:
+                # A token that may only send is enough for a load test.
+                agrees = getattr(error, "code", None) in (403, 404)
+                text = f"{name}: {count:,} accepted, but could not be compared: {error}"
+            print(text, file=sys.stderr)
+            is_complete = is_complete and agrees
+        if not accepted.tasks and not accepted.ballots and self.before is not None:
+            print(f"nothing was accepted; does Marea run at {self.environment.host}?", file=sys.stderr)
+        if not is_complete:
+            sys.exit(exit_code or 1)
+
+
+def attach(environment: Any, has_ids: bool) -> None:
+    """Listen to Locust's events. `has_ids` says whether the ballots bring their own ids."""
+    events = environment.events
+    if environment.parsed_options.worker:
+        events.report_to_master.add_listener(lambda data, **_: data.update(accepted=accepted.take()))
+        return
+    events.worker_report.add_listener(lambda data, **_: accepted.merge(data["accepted"]))
+    comparison = Comparison(environment, has_ids)
+    events.test_start.add_listener(comparison.begin)
+    events.quit.add_listener(comparison.end)

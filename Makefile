@@ -5,7 +5,7 @@ CARGO ?= cargo
 .DEFAULT_GOAL := help
 export PACKAGE
 
-.PHONY: help up build test test-servers test-long test-all test-quick e2e servers delivery lint fmt clippy doc unused light alone bench bench-limits load clean
+.PHONY: help up build test test-servers test-long test-all test-quick e2e servers delivery lint fmt clippy doc unused light alone bench bench-limits load picture clean
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -83,8 +83,12 @@ endif
 bench-limits: ## Run the tests that measure a time, each alone, and check their limits
 	@.ci/test limits $(TESTS)
 
-load: ## Run a load test with Locust against a running Marea (ARGS="--web", "--grpc", "--host URL")
+load: ## Run a load test with Locust against `make up` or MAREA_SERVER (ARGS="--tasks", "--grpc", "--web")
 	@loadtest/locust/run $(ARGS)
+
+picture: ## Take the README's picture of the page /system under load; needs Chromium
+	$(CARGO) build --workspace --bin marea
+	@loadtest/picture
 
 clean: ## Delete the build and the data of `make up`
 	$(CARGO) clean

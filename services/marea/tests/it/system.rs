@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use testkit::{http, until};
 
-use crate::program::{CONFIG, Up, folder, ok};
+use crate::program::{CONFIG, Ran, Up, command, folder, ok};
 
 const ADMIN: &str = "mrt_0123456789ab_0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 
@@ -13,8 +13,11 @@ const ADMIN: &str = "mrt_0123456789ab_0123456789abcdef0123456789abcdef0123456789
 async fn only_administrators_see_the_flow_and_readers_of_contests_the_backlog() {
     let dir = tempfile::tempdir().expect("a folder");
     let up = Up::start(&dir.path().join("marea"), &["--ephemeral", "--admin-token", ADMIN]);
-    ok(up.run(&["--token", ADMIN, "tenant", "set", "shop", "--namespace", "shop"]));
-    let create = |scope| ok(up.run(&["--token", ADMIN, "token", "create", "--tenant", "shop", "--scope", scope]));
+    let run = |arguments: &[&str]| -> Ran {
+        command(&up.server).env("MAREA_TOKEN", ADMIN).args(arguments).output().expect("started").into()
+    };
+    ok(run(&["tenant", "set", "shop", "--namespace", "shop"]));
+    let create = |scope| ok(run(&["token", "create", "--tenant", "shop", "--scope", scope]));
     let (reader, voter) = (create("read"), create("ballots"));
     let expected = [
         ("/system/flow", [200, 403, 403]),
@@ -61,7 +64,7 @@ async fn votes_add_replicas_to_the_worker_of_the_demo() {
     let vote_and_read = || async {
         http().post(format!("{}/votes/bands", up.server)).json(&ballots).send().await.expect("an answer");
         let flow = http().get(format!("{}/system/flow?history=false", up.server)).send().await.expect("an answer");
-        let rule = flow.json::<Value>().await.expect("JSON")["rules"][0].take();
+        let rule = flow.json::<Value>().await.expect("JSON")["rules"][0].clone();
         // The manifest has three replicas.
         if rule["replicas"].as_u64() > Some(3) { Ok(rule) } else { Err(rule.to_string()) }
     };

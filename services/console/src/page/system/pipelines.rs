@@ -139,7 +139,7 @@ pub fn render_queue_table(flow: &Flow) -> Markup {
         @if !flow.queues.is_empty() {
             h2 #flow-queues { "Queues" }
             div.scroll tabindex="0" role="region" aria-labelledby="flow-queues" #queue-table {
-                table {
+                table.queues {
                     @if flow.source == FlowOrigin::Prometheus { caption { "A group of ballot queues appears with its first ballot." } }
                     thead { tr { th scope="col" { "Queue" } @for title in ["Depth", "In", "Out"] { th.number scope="col" { (title) } } } }
                     tbody {

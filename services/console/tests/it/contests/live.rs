@@ -31,7 +31,7 @@ async fn a_stream_does_not_repeat_the_displayed_standings() {
     // Standings do not change any more once they are settled.
     let page = testkit::until("settled", LONG, || async {
         let (_, page) = world.read("/standings/bands").await;
-        if page.contains("<dd>no ballots</dd>") { Ok(page) } else { Err(page) }
+        if page.contains("Still being counted</dt><dd>0</dd>") { Ok(page) } else { Err(page) }
     });
     let page = page.await.expect("settled");
     let mark = page.split("data-version=\"").nth(1).and_then(|rest| rest.split('"').next()).expect("a mark");

@@ -1,5 +1,6 @@
 """Collects what Marea accepts from the users of all of Locust's processes, and ends the test with the comparison."""
 
+import dataclasses
 import json
 import sys
 from collections.abc import Callable
@@ -30,11 +31,12 @@ class Comparison:
         """Return the server, which users may choose on Locust's web page."""
         return outcome.Server(self.environment.host, self.environment.parsed_options.token)
 
-    def begin(self, **_: object) -> None:
+    def read_start(self, **_: object) -> None:
         """Read the totals before the first test."""
         try:
             if self.before is None:
-                self.before = self.find_server().read_totals(self.environment.parsed_options.contest)
+                server = dataclasses.replace(self.find_server(), retry_seconds=0)
+                self.before = server.read_totals(self.environment.parsed_options.contest)
         except OSError as error:
             self.before = error
 
@@ -45,7 +47,7 @@ class Comparison:
         contest = self.environment.parsed_options.contest
         return outcome.compare_ballots(self.find_server(), contest, self.before, accepted, self.has_ids)
 
-    def end(self, exit_code: int, **_: object) -> None:
+    def report_outcome(self, exit_code: int, **_: object) -> None:
         """Print the comparisons below Locust's tables, and fail if work is missing."""
         comparisons: list[tuple[int, str, Callable[[], tuple[bool, str]]]] = [
             (len(accepted.tasks), "tasks", lambda: outcome.compare_tasks(self.find_server(), accepted)),
@@ -59,23 +61,25 @@ class Comparison:
                 agrees, text = compare()
             except OSError as error:
                 # A token that may only send is enough for a load test.
-                agrees = getattr(error, "code", None) in (403, 404)
+                agrees = outcome.find_status(error) in (401, 403, 404)
                 text = f"{name}: {count:,} accepted, but could not be compared: {error}"
             print(text, file=sys.stderr)
             is_complete = is_complete and agrees
         if not accepted.tasks and not accepted.ballots and self.before is not None:
             print(f"nothing was accepted; does Marea run at {self.environment.host}?", file=sys.stderr)
         if not is_complete:
-            sys.exit(exit_code or 1)
+            sys.exit(exit_code or self.environment.parsed_options.exit_code_on_error)
 
 
 def attach(environment: Any, has_ids: bool) -> None:
     """Listen to Locust's events. `has_ids` says whether the ballots bring their own ids."""
     events = environment.events
     if environment.parsed_options.worker:
-        events.report_to_master.add_listener(lambda data, **_: data.update(accepted=accepted.take()))
+        events.report_to_master.add_listener(lambda data, **_: data.update(accepted=accepted.take_all()))
         return
-    events.worker_report.add_listener(lambda data, **_: accepted.merge(data["accepted"]))
+    events.worker_report.add_listener(lambda data, **_: accepted.add_taken(data["accepted"]))
+    if environment.parsed_options.no_comparison:
+        return
     comparison = Comparison(environment, has_ids)
-    events.test_start.add_listener(comparison.begin)
-    events.quit.add_listener(comparison.end)
+    events.test_start.add_listener(comparison.read_start)
+    events.quit.add_listener(comparison.report_outcome)

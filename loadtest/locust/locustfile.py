@@ -27,6 +27,7 @@ def options(parser):
     parser.add_argument("--batch", type=int, default=1, help="ballots per request (default: 1)")
     parser.add_argument("--rate", type=float, default=0, help="requests per second and user (default: 0, no pause)")
     parser.add_argument("--token", default="", env_var="MAREA_TOKEN", is_secret=True, help="access token")
+    parser.add_argument("--no-comparison", action="store_true", help="end without waiting for the accepted work")
     parser.add_argument("--grpc", default="", help="host:port of the gRPC service (default: from --host)")
 
 

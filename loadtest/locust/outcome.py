@@ -6,13 +6,14 @@ import dataclasses
 import datetime
 import json
 import time
+import urllib.error
 import urllib.parse
 import urllib.request
 from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
 # Seconds without progress after which missing work counts as lost.
-PATIENCE = 30
+STALL_SECONDS = 30
 # Seconds by which the clocks of two `ingest` processes may differ.
 CLOCK_MARGIN = 60
 VERDICTS = {"counted": "counted", "duplicate": "duplicate", "over_limit": "over the limit", "replaced": "replaced"}
@@ -40,16 +41,21 @@ class Accepted:
             self.ballots += count
             self.requests.append(first_id.partition(".")[0])
 
-    def take(self) -> dict[str, Any]:
+    def take_all(self) -> dict[str, Any]:
         """Return everything for another process, and forget it."""
         taken = vars(self).copy()
         vars(self).update(vars(Accepted()))
         return taken
 
-    def merge(self, taken: dict[str, Any]) -> None:
+    def add_taken(self, taken: dict[str, Any]) -> None:
         """Add what another process has taken."""
         for name, more in taken.items():
             vars(self)[name] += more
+
+
+def find_status(error: OSError) -> int:
+    """Return the HTTP status of a failed request; 503 if there was no response."""
+    return error.code if isinstance(error, urllib.error.HTTPError) else 503
 
 
 @dataclasses.dataclass
@@ -58,25 +64,45 @@ class Server:
 
     url: str
     token: str
+    # Seconds for which a request is repeated while the server is unavailable.
+    retry_seconds: float = STALL_SECONDS
 
-    def ask(self, path: str, method: str = "GET", **query: object) -> Any:
+    def send_request(self, path: str, method: str = "GET", **query: object) -> Any:
         """Send a request, without a proxy as Locust does, and return the JSON of the response."""
         url = f"{self.url.rstrip('/')}{path}?{urllib.parse.urlencode(query)}"
         headers = {"authorization": f"Bearer {self.token}"} if self.token else {}
         opener = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        with opener.open(urllib.request.Request(url, headers=headers, method=method), timeout=PATIENCE) as response:
-            return json.load(response)
+        request = urllib.request.Request(url, headers=headers, method=method)
+        deadline = time.monotonic() + self.retry_seconds
+        while True:
+            try:
+                with opener.open(request, timeout=STALL_SECONDS) as response:
+                    return json.load(response)
+            except OSError as error:
+                if find_status(error) < 500 or time.monotonic() > deadline:
+                    raise
+                time.sleep(1)
+
+    def read_first_state(self, task: str) -> str:
+        """Return the state of a task's first revision."""
+        try:
+            revisions = self.send_request(f"/status/{task}")["revisions"]
+        except OSError as error:
+            if find_status(error) == 404:
+                return "LOST"
+            raise
+        return next((str(one["state"]) for one in revisions if one["revision"] == 1), "PENDING")
 
     def read_totals(self, contest: str) -> Counts:
         """Return the ballots of a contest by verdict."""
-        totals = self.ask(f"/contests/{contest}/standings", top=1)["totals"]
+        totals = self.send_request(f"/contests/{contest}/standings", top=1)["totals"]
         return collections.Counter({verdict: totals.get(verdict, 0) for verdict in VERDICTS})
 
     def read_log(self, contest: str, since: datetime.datetime) -> Iterator[dict[str, Any]]:
         """Return the logged ballots of a contest."""
         query = {"since": since.isoformat(), "limit": "1000"}
         while True:
-            page = self.ask(f"/contests/{contest}/ballots", "GET", **query)
+            page = self.send_request(f"/contests/{contest}/ballots", "GET", **query)
             yield from page["ballots"]
             if not page.get("next"):
                 return
@@ -90,7 +116,7 @@ def _await_all(read: Callable[[], Result], count_missing: Callable[[Result], int
         result = read()
         missing = count_missing(result)
         if fewest is None or missing < fewest:
-            fewest, deadline = missing, time.monotonic() + PATIENCE
+            fewest, deadline = missing, time.monotonic() + STALL_SECONDS
         if missing <= 0 or time.monotonic() > deadline:
             return result
         time.sleep(0.5)
@@ -121,7 +147,7 @@ def compare_ballots(server: Server, contest: str, before: Counts, accepted: Acce
     parts = [f"{verdicts[name]:,} {words}" for name, words in VERDICTS.items() if verdicts[name] or name == "counted"]
     missing = count_missing(verdicts)
     if missing > 0:
-        parts.append(f"{missing:,} STILL MISSING after {PATIENCE} s without progress (see /system)")
+        parts.append(f"{missing:,} STILL MISSING after {STALL_SECONDS} s without progress (see /system)")
     return missing <= 0, f"ballots for {contest}: {accepted.ballots:,} accepted, {', '.join(parts)}{note}"
 
 
@@ -131,14 +157,13 @@ def compare_tasks(server: Server, accepted: Accepted) -> tuple[bool, str]:
 
     def read_states() -> Counts:
         for task in [task for task, state in states.items() if state in OPEN_STATES]:
-            revisions = server.ask(f"/status/{task}")["revisions"]
-            states[task] = next((one["state"] for one in revisions if one["revision"] == 1), "PENDING")
+            states[task] = server.read_first_state(task)
         return collections.Counter(states.values())
 
     counts = _await_all(read_states, lambda counts: sum(counts[state] for state in OPEN_STATES))
     for task in states.keys() - set(accepted.deleted):
         with contextlib.suppress(OSError):
-            server.ask(f"/yaml/{task}", "DELETE")
+            server.send_request(f"/yaml/{task}", "DELETE")
     parts = [f"{counts.pop('DONE', 0):,} DONE"]
     if superseded := counts.pop("SUPERSEDED", 0):
         parts.append(f"{superseded:,} deleted by their users before that")

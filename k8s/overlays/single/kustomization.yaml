@@ -56,7 +56,7 @@ configMapGenerator:
     literals:
       - MAREA_SCALING_NAMESPACES=demo
       - MAREA_SCALING_TENANT_HOSTS=task-servers.marea
-      - MAREA_PROMETHEUS_URL=http://prometheus:9090
+      - OPTIONAL_MAREA_PROMETHEUS_URL=http://prometheus:9090
   - {name: versions, namespace: marea, literals: ["MAREA_ENVIRONMENT_NAMESPACES=dev=marea+demo"]}
   # Browsers reach the page without TLS.
   - {name: console, namespace: marea, behavior: merge, literals: [MAREA_SECURE_COOKIE=false]}

@@ -139,7 +139,7 @@ pub async fn run_locust(cluster: &Cluster, users: u32, seconds: u32, think: &str
     let mut command = Command::new(run);
     command.args(["--tasks", "--json", "--host", &cluster.front.url, "--think", think, "--exit-code-on-error", "0"]);
     command.args(["--users", &users.to_string(), "--spawn-rate", &users.to_string()]);
-    command.args(["--run-time", &format!("{seconds}s"), "--stop-timeout", "10"]);
+    command.args(["--run-time", &format!("{seconds}s"), "--stop-timeout", "10", "--no-comparison"]);
     command.env("MAREA_TOKEN", &cluster.token).stdout(Stdio::piped()).kill_on_drop(true);
     let output = command.spawn()?.wait_with_output().await?;
     let text = String::from_utf8_lossy(&output.stdout);

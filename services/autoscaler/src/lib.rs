@@ -122,13 +122,19 @@ impl Autoscaler {
         }))
     }
 
-    /// Adds the API server to the readiness checks. Scaling continues while the records are unavailable.
+    /// Adds the API server to the readiness checks. Scaling continues while the records are unavailable. Once the API
+    /// server has answered, the process stays ready without it too, so that `/system/flow` can report its outage.
     pub fn add_readiness_checks(&self) {
         let (readiness, workloads) = (&self.0.dependencies.context.readiness, self.0.dependencies.workloads.clone());
         readiness.tolerate("records");
+        let own_readiness = readiness.clone();
         readiness.add_check("cluster", move || {
-            let workloads = workloads.clone();
-            async move { workloads.check_ready().await.map_err(|e| e.to_string()) }
+            let (readiness, workloads) = (own_readiness.clone(), workloads.clone());
+            async move {
+                workloads.check_ready().await.map_err(|e| e.to_string())?;
+                readiness.tolerate("cluster");
+                Ok(())
+            }
         });
     }
 

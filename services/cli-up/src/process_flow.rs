@@ -29,11 +29,14 @@ use flow::{
     build_report, describe_ballots,
     parts::{self, BALLOTS, CONSUMERS, DEAD_LETTERS, STORES, find_consumer, list_services},
 };
-use futures::{FutureExt as _, future::join_all};
+use futures::{
+    FutureExt as _,
+    future::{join_all, try_join_all},
+};
 use jiff::Timestamp;
 use messaging::{
     Bus,
-    topology::{DEAD_LETTER_QUEUE, consumed_queues},
+    topology::{DEAD_LETTER_QUEUE, ballot_groups, consumed_queues},
 };
 use tokio::{
     sync::Mutex,
@@ -48,8 +51,12 @@ use crate::settings::Settings;
 const MAX_AGE: Duration = Duration::from_millis(900);
 /// Greatest age of the depths of the queues, which a broker may be slow to report.
 const MAX_DEPTH_AGE: Duration = Duration::from_secs(1);
-/// Greatest age of the checks of the stores. A store that hangs makes them take 2 s.
+/// Longest wait for them.
+const DEPTH_TIMEOUT: Duration = Duration::from_millis(250);
+/// Greatest age of the checks of the stores.
 const MAX_CHECK_AGE: Duration = Duration::from_secs(4);
+/// Longest wait for them if there are no recent ones. A store that hangs makes them take 2 s.
+const CHECK_TIMEOUT: Duration = Duration::from_millis(2_100);
 /// Shortest period over which rates are averaged. A little less than a step, whose length varies.
 const MIN_RATE_WINDOW: Duration = Duration::from_millis(4_500);
 /// Period that percentiles cover.
@@ -57,7 +64,8 @@ const PERCENTILE_WINDOW: Duration = Duration::from_mins(1);
 /// Maximum number of scaling rules in the report.
 const MAX_RULES: usize = 3;
 
-/// Depths by the name of a queue, a consumer, or [`DEAD_LETTERS`]. Unknown ones are left out.
+/// Depths by the name of a queue, a consumer, or [`DEAD_LETTERS`]. Unknown ones are left out. The embedded bus
+/// also has [`BALLOTS`]: all batches, including the delayed ones.
 type Depths = BTreeMap<&'static str, f64>;
 
 /// Measures this process.
@@ -76,8 +84,9 @@ struct Recording {
     /// Readings of the last 15 minutes, one per step.
     history: VecDeque<Reading>,
     latest: Option<Arc<Measurement>>,
-    /// True if the totals of this process cover every ballot in the queues, so that their number needs no estimate.
-    knows_all_ballots: bool,
+    /// Difference between queued and finished ballots when the embedded queues were last at rest. Ballots of an earlier
+    /// run, dead letters and repeated deliveries change it.
+    difference_at_rest: Option<f64>,
 }
 
 /// Totals and depths at one moment.
@@ -104,10 +113,10 @@ struct ReportCache {
 
 impl ProcessFlow {
     pub fn new(context: &Context, settings: &Settings, autoscaler: Autoscaler) -> Arc<Self> {
-        let bus = context.bus.clone();
-        let depths = Probe::new(MAX_DEPTH_AGE, move || read_depths(bus.clone()).boxed());
+        let (bus, is_embedded) = (context.bus.clone(), settings.platform.amqp.is_empty());
+        let depths = Probe::new(MAX_DEPTH_AGE, DEPTH_TIMEOUT, move || read_depths(bus.clone(), is_embedded).boxed());
         let readiness = context.readiness.clone();
-        let outages = Probe::new(MAX_CHECK_AGE, move || {
+        let outages = Probe::new(MAX_CHECK_AGE, CHECK_TIMEOUT, move || {
             let readiness = readiness.clone();
             async move {
                 let (required, tolerated) = readiness.all_outages().await;
@@ -115,9 +124,13 @@ impl ProcessFlow {
             }
             .boxed()
         });
-        let knows_all_ballots = settings.platform.amqp.is_empty();
-        let recording =
-            Recording { depths, earlier: VecDeque::new(), history: VecDeque::new(), latest: None, knows_all_ballots };
+        let recording = Recording {
+            depths,
+            earlier: VecDeque::new(),
+            history: VecDeque::new(),
+            latest: None,
+            difference_at_rest: None,
+        };
         Arc::new(Self {
             autoscaler,
             replaced_stores: list_replaced_stores(settings),
@@ -159,11 +172,7 @@ impl ProcessFlow {
     async fn measure(&self, recording: &mut Recording) -> Arc<Measurement> {
         let depths = recording.depths.read().await.unwrap_or_default();
         let sample = Sample { at: Instant::now(), totals: Totals::parse(&telemetry::render_metrics()), depths };
-        if recording.latest.is_none() {
-            // An earlier run may have left ballots in the queues.
-            recording.knows_all_ballots &=
-                sample.depths.get("tally") == Some(&0.0) && sample.totals.handled_ballots == 0.0;
-        }
+        recording.note_rest(&sample);
         let mut reading = recording.compare(&sample);
         let rules = self.autoscaler.list_rule_figures(MAX_RULES, self.replaced_stores.contains(&parts::KUBERNETES));
         for rule in &rules {
@@ -181,15 +190,16 @@ impl ProcessFlow {
 impl FlowSource for ProcessFlow {
     async fn read_flow(&self) -> Arc<Flow> {
         let mut cache = self.report.lock().await;
-        let measurement = self.share_measurement().await;
-        if let Some((_, flow)) = cache.last.as_ref().filter(|(at, _)| *at == measurement.sample.at) {
+        if let Some((_, flow)) = cache.last.as_ref().filter(|(at, _)| at.elapsed() < MAX_AGE) {
             return flow.clone();
         }
+        let outages = cache.outages.read().await;
+        let measurement = self.share_measurement().await;
         let mut readings = measurement.readings.clone();
-        if let Some((now, outages)) = readings.last_mut().zip(cache.outages.read().await) {
+        if let Some((now, outages)) = readings.last_mut().zip(outages) {
             for store in &STORES {
                 let answers = !store.checks.iter().any(|check| outages.contains(check));
-                now.set(Measure::Answers, store.name, u8::from(answers).into());
+                now.set(Measure::Reachable, store.name, u8::from(answers).into());
             }
         }
         let installation = Installation {
@@ -210,6 +220,15 @@ impl FlowSource for ProcessFlow {
 }
 
 impl Recording {
+    /// Notes the difference of the totals if no ballot waits, and none has come or gone since the previous sample.
+    fn note_rest(&mut self, now: &Sample) {
+        let read_totals = |sample: &Sample| (sample.totals.queued_ballots, sample.totals.finished_ballots);
+        let is_unchanged = self.latest.as_ref().is_none_or(|latest| read_totals(&latest.sample) == read_totals(now));
+        if is_unchanged && now.depths.get(BALLOTS) == Some(&0.0) {
+            self.difference_at_rest = Some(now.totals.queued_ballots - now.totals.finished_ballots);
+        }
+    }
+
     /// Turns a sample into a reading, by comparing it with earlier ones.
     fn compare(&self, now: &Sample) -> Reading {
         // The first sample has no period, so its rates are unknown.
@@ -219,8 +238,10 @@ impl Recording {
         now.totals.add_rates(&before.totals, &mut reading);
         now.totals.add_percentiles(&oldest.totals, &mut reading);
         list_services().for_each(|service| reading.set(Measure::Replicas, service, 1.0));
-        if self.knows_all_ballots {
-            reading.set(Measure::Waiting, BALLOTS, (now.totals.queued_ballots - now.totals.handled_ballots).max(0.0));
+        if let Some(at_rest) = self.difference_at_rest {
+            let waiting = now.totals.queued_ballots - now.totals.finished_ballots - at_rest;
+            let is_empty = now.depths.get(BALLOTS) == Some(&0.0);
+            reading.set(Measure::Waiting, BALLOTS, if is_empty { 0.0 } else { waiting.max(0.0) });
         }
         for (part, depth) in &now.depths {
             reading.set(Measure::Depth, part, *depth);
@@ -238,7 +259,7 @@ impl Recording {
     }
 }
 
-async fn read_depths(bus: Arc<dyn Bus>) -> Depths {
+async fn read_depths(bus: Arc<dyn Bus>, is_embedded: bool) -> Depths {
     let read = async |queue: &'static str| {
         let depth = bus.queue_depth(queue).await.ok();
         (queue, depth.map(|depth| (depth.ready + depth.unacknowledged) as f64))
@@ -249,7 +270,9 @@ async fn read_depths(bus: Arc<dyn Bus>) -> Depths {
         let own = queues.iter().filter(|(queue, _)| find_consumer(queue) == Some(consumer));
         (consumer, own.map(|(_, depth)| *depth).sum())
     });
-    let all = queues.into_iter().chain(sums).chain([(DEAD_LETTERS, dead_letters)]);
+    let groups = ballot_groups().filter(|_| is_embedded).map(|group| bus.count_waiting(group));
+    let batches = try_join_all(groups).await.ok().filter(|_| is_embedded).map(|all| all.iter().sum::<u64>() as f64);
+    let all = queues.into_iter().chain(sums).chain([(DEAD_LETTERS, dead_letters), (BALLOTS, batches)]);
     all.filter_map(|(part, depth)| Some((part, depth?))).collect()
 }
 

@@ -1,7 +1,7 @@
-//! The web page: an overview of everything, the flow of work through the services, and pages of each part. For tasks: live list, details, results, logs,
-//! manifests, differences, upload, and a form that runs a computation. For contests: live standings, log, audit, voting
-//! and the organizer's pages. For scaling rules: charts, decisions and pauses. For services: their versions in all
-//! environments.
+//! The web page: an overview of everything, the flow of work through the services, and pages of each part. For tasks:
+//! live list, details, results, logs, manifests, differences, upload, and a form that runs a computation. For contests:
+//! live standings, log, audit, voting and the organizer's pages. For scaling rules: charts, decisions and pauses. For
+//! services: their versions in all environments.
 //!
 //! The page uses only Marea's public HTTP API, with the token of its reader; only `marea up` also lets it
 //! read the runs on its computer. It is rendered on the server, works
@@ -87,8 +87,8 @@ struct ConsoleService {
     stopping: CancellationToken,
 }
 
-/// Returns the page's routes: `/`, `/system`, `/tasks/…`, `/standings/…`, `/organize/…`, `/autoscaling/…`, `/releases/…`,
-/// `/costs`, `/login`, `/assets/…`. Streams end on `stopping`.
+/// Returns the page's routes: `/`, `/system`, `/tasks/…`, `/standings/…`, `/organize/…`, `/autoscaling/…`,
+/// `/releases/…`, `/costs`, `/login`, `/assets/…`. Streams end on `stopping`.
 pub fn routes(config: &Config, stopping: CancellationToken) -> Result<Router, client::Error> {
     routes_in_process(config, ProcessFacts::default(), stopping)
 }

@@ -94,7 +94,7 @@ fn render_simulation_note(is_simulated: bool) -> Markup {
 fn describe_waiting(ballots: Option<u64>) -> String {
     match ballots {
         Some(0) => "0 in the queues".to_owned(),
-        Some(ballots) => format!("up to {}", format_number(ballots)),
+        Some(ballots) => format!("up to about {}", format_number(ballots)),
         None => "unknown".to_owned(),
     }
 }

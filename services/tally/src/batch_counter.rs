@@ -97,12 +97,16 @@ impl BatchCounter {
         let stored = self.write_entries(&entries).await?;
         let mut counted = self.update_counters(stored, until).await?.into_iter();
         let mut results = Vec::with_capacity(logged.len());
+        let (mut finished, mut finished_counted) = (0, 0);
         for batch in logged {
-            results.push(match batch {
-                Ok(_entry) => counted.next().unwrap_or(Ok(())),
-                Err(error) => Err(error),
-            });
+            results.push(batch.and_then(|entry| {
+                counted.next().unwrap_or(Ok(()))?;
+                finished += entry.ballots;
+                finished_counted += entry.counted;
+                Ok(())
+            }));
         }
+        record_finished(finished_counted, finished.saturating_sub(finished_counted));
         Ok(results)
     }
 
@@ -227,6 +231,12 @@ struct PendingEntries {
     /// Positions of these entries in the input of [`BatchCounter::update_counters`].
     positions: Vec<usize>,
     entries: Vec<LedgerEntry>,
+}
+
+/// Records ballots whose batches have reached the counters, and so leave their queue.
+pub fn record_finished(counted: u64, others: u64) {
+    metrics::counter!("tally_finished_ballots_total", "outcome" => "counted").increment(counted);
+    metrics::counter!("tally_finished_ballots_total", "outcome" => "other").increment(others);
 }
 
 fn record_verdicts(entry: &LedgerEntry) {

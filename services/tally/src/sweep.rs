@@ -20,8 +20,12 @@ use uuid::Uuid;
 
 use self::earlier_sweeps::{CompleteSweep, EarlierSweeps};
 use crate::{
-    StoreError, Stores, batch_counter::record_lag, counting_deadline, definitions::DefinitionCache,
-    ledger_contests::counter_slot, rebuild::Rebuilder,
+    StoreError, Stores,
+    batch_counter::{record_finished, record_lag},
+    counting_deadline,
+    definitions::DefinitionCache,
+    ledger_contests::counter_slot,
+    rebuild::Rebuilder,
 };
 
 /// Interval of checks whether a server of the counters was replaced.
@@ -64,6 +68,7 @@ pub struct Sweeper {
 pub async fn sweep_regularly(sweeper: &Sweeper, every: Duration, shutdown: CancellationToken) {
     // Without a first value of 0, Prometheus would not see the first event as an increase, and no alert would fire.
     metrics::counter!("tally_restored_entries_total").increment(0);
+    record_finished(0, 0);
     let mut ticks = interval(CHECK_PAUSE);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let (mut incarnation, mut next): (Option<String>, _) = (None, Instant::now() + every);

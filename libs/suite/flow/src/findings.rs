@@ -12,7 +12,7 @@ use crate::{
 #[cfg(test)]
 mod tests;
 
-/// Shortest delay that is reported. A consumer that keeps up always has some messages in its hands.
+/// Shortest delay that is reported. A consumer that keeps up always has some unfinished messages.
 const MIN_DELAY_SECONDS: f64 = 2.0;
 /// Fewest messages that are reported while the consumer handles some. Below that, its rate says little.
 const MIN_DEPTH: u64 = 10;
@@ -61,7 +61,7 @@ fn find_outages(flow: &Flow) -> impl Iterator<Item = FlowFinding> {
 fn find_missing_service(service: &ServiceFlow) -> Option<FlowFinding> {
     let name = service.name.as_str();
     let is_missing = service.replicas == Some(0) && PIPELINE_SERVICES.contains(&name);
-    is_missing.then(|| alert(name, format!("{name} has no running replica"), "pods-unavailable"))
+    is_missing.then(|| alert(name, format!("{name} has no replica that answers"), "pods-unavailable"))
 }
 
 fn find_backlog(service: &ServiceFlow, flow: &Flow, readings: &[Reading]) -> Option<FlowFinding> {

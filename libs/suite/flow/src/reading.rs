@@ -14,6 +14,12 @@ pub const HISTORY_STEP: Duration = Duration::from_secs(5);
 pub enum Measure {
     /// Running replicas of a service.
     Replicas,
+    /// Load per replica at which a service's HorizontalPodAutoscaler aims.
+    Target,
+    /// Fewest replicas that it allows.
+    MinReplicas,
+    /// Most replicas that it allows.
+    MaxReplicas,
     /// Rate of requests to a service, without probes.
     Requests,
     /// Rate of a service's server errors, and of messages that it postponed or gave up.
@@ -24,10 +30,10 @@ pub enum Measure {
     Depth,
     /// Rate at which the depth of a queue grows.
     Growth,
-    /// Rate of messages that leave a queue.
+    /// Rate of messages that leave a queue for good.
     Handled,
     /// 1 if a store answers, else 0.
-    Answers,
+    Reachable,
     /// Rate of calls to a store.
     Calls,
     /// Rate of accepted ballots.
@@ -54,7 +60,8 @@ impl Measure {
     /// Returns true if a report needs earlier values too.
     pub fn has_history(self) -> bool {
         use Measure::*;
-        !matches!(self, Errors | P99 | Growth | Handled | Answers | Calls | Waiting | AcceptedTotal | CountedTotal)
+        let is_rate = matches!(self, Requests | Accepted | Counted | Batches | BatchedBallots);
+        is_rate || matches!(self, Replicas | Depth | RuleMetric | RuleReplicas)
     }
 }
 

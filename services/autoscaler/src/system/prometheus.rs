@@ -23,7 +23,7 @@ pub enum PrometheusError {
     Refused(String),
     #[error("the server in the setting `prometheus_url` answered with {0}, and not with figures of Prometheus")]
     OtherServer(reqwest::StatusCode),
-    #[error("Prometheus has no metrics of Marea's services; it needs to scrape them as the job `marea`")]
+    #[error("Prometheus scrapes none of Marea's services; check its job `marea`, and the network policies")]
     NoTargets,
 }
 
@@ -78,7 +78,7 @@ impl Prometheus {
         }
         let mut readings: Vec<_> = readings.into_values().collect();
         readings.iter_mut().for_each(add_missing_replicas);
-        let has_targets = readings.last().is_some_and(|last| last.list_parts(Measure::Replicas).next().is_some());
+        let has_targets = readings.last().is_some_and(has_scraped_service);
         if has_targets { Ok(readings) } else { Err(PrometheusError::NoTargets) }
     }
 
@@ -107,9 +107,13 @@ fn add_series(readings: &mut BTreeMap<i64, Reading>, query: &FlowQuery, series: 
     }
 }
 
+fn has_scraped_service(reading: &Reading) -> bool {
+    list_services().any(|service| reading.get(Measure::Replicas, service) > Some(0.0))
+}
+
 /// A service without pods has no series. That means zero replicas if Prometheus sees other services.
 fn add_missing_replicas(reading: &mut Reading) {
-    if reading.list_parts(Measure::Replicas).next().is_some() {
+    if has_scraped_service(reading) {
         for service in list_services() {
             reading.set(Measure::Replicas, service, reading.get(Measure::Replicas, service).unwrap_or_default());
         }

@@ -25,7 +25,7 @@ pub struct FlowQuery {
 
 /// Returns all queries.
 pub fn list_queries() -> Vec<FlowQuery> {
-    let by_label = list_service_queries().into_iter().chain(list_queue_queries());
+    let by_label = list_service_queries().into_iter().chain(list_queue_queries()).chain(list_autoscaler_queries());
     let by_label = by_label.map(|(measure, promql)| FlowQuery { measure, part: None, promql });
     let of_one_part = list_ballot_queries().into_iter().chain(list_store_queries());
     by_label.chain(of_one_part.map(|(measure, part, promql)| FlowQuery { measure, part: Some(part), promql })).collect()
@@ -56,6 +56,18 @@ fn list_service_queries() -> Vec<(Measure, String)> {
     ]
 }
 
+/// These need kube-state-metrics, which the installation on one cluster does not have.
+fn list_autoscaler_queries() -> [(Measure, String); 3] {
+    let target =
+        r#"target_metric{metric_name=~"marea_(queue_depth|http_requests_per_second)", metric_target_type="average"}"#;
+    [(Measure::Target, target), (Measure::MinReplicas, "min_replicas"), (Measure::MaxReplicas, "max_replicas")].map(
+        |(measure, field)| {
+            let own = format!(r#"kube_horizontalpodautoscaler_spec_{field} and on (namespace) up{{job="marea"}}"#);
+            (measure, format!("max by (horizontalpodautoscaler) ({own})"))
+        },
+    )
+}
+
 fn list_queue_queries() -> Vec<(Measure, String)> {
     // Removes the prefix of the installation, and the index within a group.
     let by_set = |depths: &str| {
@@ -66,7 +78,7 @@ fn list_queue_queries() -> Vec<(Measure, String)> {
     vec![
         (Measure::Depth, by_set("marea:queue_depth:max")),
         (Measure::Growth, by_set(&format!("delta(marea:queue_depth:max[{seconds}s]) / {seconds}"))),
-        (Measure::Handled, format!("sum by (queue) ({})", rate("messaging_deliveries_total", ""))),
+        (Measure::Handled, format!("sum by (queue) ({})", rate("messaging_deliveries_total", r#"outcome!="retried""#))),
     ]
 }
 
@@ -77,7 +89,7 @@ fn list_ballot_queries() -> Vec<(Measure, &'static str, String)> {
     let dead_letters = r#"max({__name__=~"rabbitmq_(detailed_)?queue_messages", queue=~".*marea\\.dead-letter"})"#;
     vec![
         (Measure::Accepted, BALLOTS, sum("ingest_ballots_total", r#"outcome="accepted""#, "ingest")),
-        (Measure::Counted, BALLOTS, sum("tally_ballots_total", r#"outcome="counted""#, "tally")),
+        (Measure::Counted, BALLOTS, sum("tally_finished_ballots_total", r#"outcome="counted""#, "tally")),
         (Measure::Batches, BALLOTS, sum("ingest_batch_size_count", "", "ingest")),
         (Measure::BatchedBallots, BALLOTS, sum("ingest_batch_size_sum", "", "ingest")),
         (Measure::Depth, DEAD_LETTERS, dead_letters.to_owned()),
@@ -89,7 +101,7 @@ fn list_store_queries() -> Vec<(Measure, &'static str, String)> {
         let answers = format!(r#"min(marea_dependency_up{{job="marea", dependency=~"{}"}})"#, store.checks.join("|"));
         let timed = format!(r#"operation!="{WAITING_OPERATION}""#);
         let calls = format!("sum({} or {ZERO})", rate(&format!("{}_count", store.histogram), ""));
-        [(Measure::Answers, answers), (Measure::Calls, calls), (Measure::P99, p99(store.histogram, &timed, ""))]
+        [(Measure::Reachable, answers), (Measure::Calls, calls), (Measure::P99, p99(store.histogram, &timed, ""))]
             .map(|(measure, promql)| (measure, store.name, promql))
     });
     queries.collect()

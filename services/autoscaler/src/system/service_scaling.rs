@@ -1,9 +1,10 @@
-//! Reads the targets of Marea's services from their HorizontalPodAutoscalers.
+//! Reads the targets of Marea's services from their HorizontalPodAutoscalers, or from the metrics about those.
 
 use std::collections::BTreeMap;
 
 use cluster::read_scaled_workload;
 use flow::{
+    Measure, Reading,
     api::ServiceScaling,
     parts::{CONSUMERS, list_services},
 };
@@ -12,6 +13,22 @@ use serde_json::Value;
 
 #[cfg(test)]
 mod tests;
+
+/// Returns the scaling of each service, if Prometheus has metrics about HorizontalPodAutoscalers. They have the names of
+/// their services.
+pub fn read_scaling(reading: &Reading) -> Option<BTreeMap<&'static str, ServiceScaling>> {
+    let describe = |service| {
+        let values =
+            [Measure::Target, Measure::MinReplicas, Measure::MaxReplicas].map(|measure| reading.get(measure, service));
+        let scaling = match values {
+            [Some(target), Some(min), Some(max)] => ServiceScaling::Load { target, min: min as u64, max: max as u64 },
+            [.., Some(_)] => ServiceScaling::Other,
+            [.., None] => ServiceScaling::Nothing,
+        };
+        (service, scaling)
+    };
+    reading.list_parts(Measure::MaxReplicas).next().map(|_| list_services().map(describe).collect())
+}
 
 /// Returns the scaling of each service, given all HorizontalPodAutoscalers of its namespace.
 pub fn describe_scaling(autoscalers: &[DynamicObject]) -> BTreeMap<&'static str, ServiceScaling> {

@@ -23,8 +23,10 @@ pub struct Totals {
     /// Counts by the measure that is their rate.
     counts: BTreeMap<(Measure, &'static str), f64>,
     durations: BTreeMap<&'static str, Buckets>,
-    /// Ballots that `tally` has handled, whatever their verdict.
-    pub handled_ballots: f64,
+    /// Ballots that have left the queues, whatever their verdict.
+    pub finished_ballots: f64,
+    /// Ballots that the ledger has as counted. Unlike the finished ones, these include no repeated delivery.
+    ledger_ballots: f64,
     /// Ballots that the broker has confirmed, in time or late.
     pub queued_ballots: f64,
 }
@@ -74,26 +76,33 @@ impl Totals {
     fn add_count(&mut self, series: &Series<'_>) -> Option<()> {
         match series.name {
             "ingest_ballots_total" if series.label("outcome") != "not_accepted" => self.queued_ballots += series.value,
-            "tally_ballots_total" => self.handled_ballots += series.value,
+            "tally_finished_ballots_total" => self.finished_ballots += series.value,
+            "tally_ballots_total" if series.label("outcome") == "counted" => self.ledger_ballots += series.value,
             _ => {}
         }
-        let (key, failed_service) = match series.name {
-            "http_requests_total" => {
+        let mut add = |measure, part| *self.counts.entry((measure, part)).or_default() += series.value;
+        match (series.name, series.label("outcome")) {
+            ("http_requests_total", _) => {
                 let service = find_owner(series.label("method"), series.label("path"))?;
-                ((Measure::Requests, service), Some(service).filter(|_| series.label("status").starts_with('5')))
+                add(Measure::Requests, service);
+                if series.label("status").starts_with('5') {
+                    add(Measure::Errors, service);
+                }
             }
-            "messaging_deliveries_total" => {
+            ("messaging_deliveries_total", outcome) => {
                 let queue = find_queue(series.label("queue"))?.name;
-                ((Measure::Handled, queue), find_consumer(queue).filter(|_| series.label("outcome") != "handled"))
+                if outcome != "retried" {
+                    add(Measure::Handled, queue);
+                }
+                if outcome != "handled" {
+                    add(Measure::Errors, find_consumer(queue)?);
+                }
             }
-            "ingest_ballots_total" if series.label("outcome") == "accepted" => ((Measure::Accepted, BALLOTS), None),
-            "tally_ballots_total" if series.label("outcome") == "counted" => ((Measure::Counted, BALLOTS), None),
-            "ingest_batch_size_count" => ((Measure::Batches, BALLOTS), None),
-            "ingest_batch_size_sum" => ((Measure::BatchedBallots, BALLOTS), None),
-            name => ((Measure::Calls, find_store(name.strip_suffix("_count")?)?), None),
-        };
-        for key in [key].into_iter().chain(failed_service.map(|service| (Measure::Errors, service))) {
-            *self.counts.entry(key).or_default() += series.value;
+            ("ingest_ballots_total", "accepted") => add(Measure::Accepted, BALLOTS),
+            ("tally_finished_ballots_total", "counted") => add(Measure::Counted, BALLOTS),
+            ("ingest_batch_size_count", _) => add(Measure::Batches, BALLOTS),
+            ("ingest_batch_size_sum", _) => add(Measure::BatchedBallots, BALLOTS),
+            (name, _) => add(Measure::Calls, find_store(name.strip_suffix("_count")?)?),
         }
         Some(())
     }
@@ -126,7 +135,7 @@ impl Totals {
             reading.set(measure, part, increase / reading.window.as_secs_f64());
             match measure {
                 Measure::Accepted => reading.set(Measure::AcceptedTotal, part, *count),
-                Measure::Counted => reading.set(Measure::CountedTotal, part, *count),
+                Measure::Counted => reading.set(Measure::CountedTotal, part, count.min(self.ledger_ballots)),
                 _ => {}
             }
         }

@@ -132,7 +132,7 @@ impl RunningStep<'_> {
             RunVerdict::Unknown | RunVerdict::Starting | RunVerdict::Fine => {}
         }
         match &observation.verdict {
-            Verdict::Healthy => self.prune_and_end(rendered, observation).await,
+            Verdict::Healthy => Box::pin(self.prune_and_end(rendered, observation)).await,
             Verdict::Failed(problems) => {
                 let problems = problems.clone();
                 self.fail_or_revert(problems, observation.objects).await

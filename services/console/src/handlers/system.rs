@@ -15,6 +15,10 @@ use crate::{error::PageError, page, session::PageReader};
 
 /// Longest time that the pages of a contest wait for the number of waiting ballots.
 const BALLOTS_TIMEOUT: Duration = Duration::from_millis(700);
+/// Pause between two updates in `marea up`. With the age of a measurement, it keeps the figures younger than 2 s.
+const PROCESS_PAUSE_MILLIS: u32 = 900;
+/// Pause between two updates on a cluster: half the time between two sets of queries.
+const PROMETHEUS_PAUSE_MILLIS: u32 = 2_500;
 
 pub async fn show_page(reader: PageReader) -> Result<Markup, PageError> {
     Ok(page::system::render_page(&reader.client.get_flow(true).await?, reader.signed_in))
@@ -23,10 +27,9 @@ pub async fn show_page(reader: PageReader) -> Result<Markup, PageError> {
 /// Returns the live part of the page as a response to the script.
 pub async fn show_changes(reader: PageReader) -> Result<(HeaderMap, Markup), PageError> {
     let flow = reader.client.get_flow(true).await?;
-    // With the age of a measurement, the first pause keeps the figures of `marea up` younger than 2 s.
-    let pause = if flow.source == FlowOrigin::Process { "900" } else { "2500" };
+    let pause = if flow.source == FlowOrigin::Process { PROCESS_PAUSE_MILLIS } else { PROMETHEUS_PAUSE_MILLIS };
     let headers = HeaderMap::from_iter([
-        (PAUSE_HEADER, HeaderValue::from_static(pause)),
+        (PAUSE_HEADER, HeaderValue::from(pause)),
         (ANNOUNCEMENT_HEADER, escape_header(&page::system::announce_flow(&flow))),
     ]);
     Ok((headers, page::system::render_live(&flow)))

@@ -10,9 +10,9 @@ use maud::{Markup, html};
 #[cfg(test)]
 mod tests;
 
-/// Stay of a revision in a service, including the wait in its queue.
+/// Time of a revision in a service, including the wait in its queue.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Stay {
+enum ServiceTime {
     Took(SignedDuration),
     /// It has passed, but a time is missing, for example because the state was computed again from the records.
     Unknown,
@@ -23,7 +23,7 @@ enum Stay {
     Skipped,
 }
 
-impl Stay {
+impl ServiceTime {
     fn between(start: Option<Timestamp>, end: Option<Timestamp>) -> Self {
         start.zip(end).map_or(Self::Unknown, |(start, end)| Self::Took(end.duration_since(start)))
     }
@@ -34,15 +34,15 @@ pub fn render_way(revision: &RevisionStatus) -> Markup {
     html! {
         h2 #way { "Way of revision " (revision.revision) }
         ol.way aria-labelledby="way" {
-            @for (service, stay) in list_stays(revision) {
-                li aria-current=[matches!(stay, Stay::Since(_)).then_some("step")] {
+            @for (service, time) in list_times(revision) {
+                li aria-current=[matches!(time, ServiceTime::Since(_)).then_some("step")] {
                     strong { (service) }
-                    @match stay {
-                        Stay::Took(duration) => span { (format_stay(duration)) },
-                        Stay::Unknown => span.soft { "time unknown" },
-                        Stay::Since(start) => span.busy { "here since " time datetime=(start) { (start.strftime("%H:%M:%S UTC")) } },
-                        Stay::NotYet => span.soft { "not yet" },
-                        Stay::Skipped => span.soft { "not needed" },
+                    @match time {
+                        ServiceTime::Took(duration) => span { (format_time(duration)) },
+                        ServiceTime::Unknown => span.soft { "time unknown" },
+                        ServiceTime::Since(start) => span.busy { "here since " time datetime=(start) { (start.strftime("%H:%M:%S UTC")) } },
+                        ServiceTime::NotYet => span.soft { "not yet" },
+                        ServiceTime::Skipped => span.soft { "not needed" },
                     }
                 }
             }
@@ -51,7 +51,7 @@ pub fn render_way(revision: &RevisionStatus) -> Markup {
     }
 }
 
-fn format_stay(duration: SignedDuration) -> String {
+fn format_time(duration: SignedDuration) -> String {
     // The clocks of two machines may differ.
     match duration.as_secs_f64().max(0.0) * 1_000.0 {
         ..1.0 => "under 1 ms".to_owned(),
@@ -60,7 +60,7 @@ fn format_stay(duration: SignedDuration) -> String {
     }
 }
 
-fn list_stays(revision: &RevisionStatus) -> [(&'static str, Stay); 4] {
+fn list_times(revision: &RevisionStatus) -> [(&'static str, ServiceTime); 4] {
     let find = |events: &[&str]| -> Option<&Transition> {
         revision
             .transitions
@@ -73,23 +73,28 @@ fn list_stays(revision: &RevisionStatus) -> [(&'static str, Stay); 4] {
     let sent = first.map(|step| step.stamps.published.unwrap_or(step.time));
     let is_deletion = revision.command == CommandKind::Delete;
     let is_past_manager = is_deletion || checked.is_some() || last.is_some() || find(&["task.apply_started"]).is_some();
-    let since = |start: Option<Timestamp>| start.map_or(Stay::Unknown, Stay::Since);
+    // The records do not say when a revision was checked. A fact that was computed from them has the command's time.
+    let checked = checked.filter(|time| first.is_none_or(|first| first.time != *time));
+    let since = |start: Option<Timestamp>| start.map_or(ServiceTime::Unknown, ServiceTime::Since);
     let manager = match (is_deletion, is_past_manager) {
-        (true, _) => Stay::Skipped,
-        (false, true) => Stay::between(sent, checked),
+        (true, _) => ServiceTime::Skipped,
+        (false, true) => ServiceTime::between(sent, checked),
         (false, false) => since(sent),
     };
     let applier_start = if is_deletion { sent } else { checked };
     let applier = match last {
-        Some(last) if last.state == State::Rejected => Stay::Skipped,
-        Some(last) => Stay::between(applier_start, Some(last.time)),
+        Some(last) if last.state == State::Rejected => ServiceTime::Skipped,
+        Some(last) => ServiceTime::between(applier_start, Some(last.time)),
         None if is_past_manager => since(applier_start),
-        None => Stay::NotYet,
+        None => ServiceTime::NotYet,
     };
     [
-        ("entrypoint", Stay::between(first.map(|step| step.time), first.and_then(|step| step.stamps.published))),
+        ("entrypoint", ServiceTime::between(first.map(|step| step.time), first.and_then(|step| step.stamps.published))),
         ("yaml-manager", manager),
         ("cluster-applier", applier),
-        ("status-worker", last.map_or(Stay::NotYet, |last| Stay::between(Some(last.time), last.stamps.stored))),
+        (
+            "status-worker",
+            last.map_or(ServiceTime::NotYet, |last| ServiceTime::between(Some(last.time), last.stamps.stored)),
+        ),
     ]
 }

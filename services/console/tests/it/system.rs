@@ -68,7 +68,7 @@ async fn the_figures_agree_with_the_ballots_that_were_sent_also_during_an_outage
     await_text(&mut browser, "main", "what works while a server is down").await;
     check_windows(&mut browser, "system-runbook").await;
     browser.go(&format!("{server}/standings/bands")).await;
-    await_text(&mut browser, "dl.facts", "up to 1,200").await;
+    await_text(&mut browser, "dl.facts", "up to about 1,200").await;
     browser.go(&server).await;
     await_text(&mut browser, "[data-key=system]", "1,200 waiting").await;
     check_windows(&mut browser, "system-overview").await;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use testkit::{http, until};
 
-use crate::program::{CONFIG, Ran, Up, command, folder, ok};
+use crate::program::{CONFIG, Ran, Up, command, ok};
 
 const ADMIN: &str = "mrt_0123456789ab_0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 
@@ -43,8 +43,11 @@ async fn only_administrators_see_the_flow_and_readers_of_contests_the_backlog() 
 async fn the_page_of_a_task_has_a_time_for_each_service() {
     let dir = tempfile::tempdir().expect("a folder");
     let up = Up::start(&dir.path().join("marea"), &["--ephemeral"]);
-    let (_files, path) = folder("shop", CONFIG);
-    ok(up.run(&["apply", "-f", &path, "--wait"]));
+    let sent = http().post(format!("{}/yaml?name=shop", up.server)).header("content-type", "application/yaml");
+    assert_eq!(sent.body(CONFIG).send().await.expect("an answer").status(), 202);
+    // The list, because an early request for the status could compute it from the records, which lack the times.
+    let is_done = || async { Some(ok(up.run(&["list"]))).filter(|list| list.contains("DONE")).ok_or("not yet") };
+    until("the task is done", Duration::from_mins(1), is_done).await.expect("done");
     let page =
         http().get(format!("{}/tasks/shop", up.server)).send().await.expect("an answer").text().await.expect("text");
     for service in ["entrypoint", "yaml-manager", "cluster-applier", "status-worker"] {

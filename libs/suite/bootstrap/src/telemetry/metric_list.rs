@@ -162,6 +162,12 @@ pub const METRICS: &[Metric] = {
              dead",
         ),
         metric("tally_batch_ballots", Summary, &[], "Ballots per counted batch"),
+        metric(
+            "tally_finished_ballots_total",
+            Counter,
+            &["outcome"],
+            "Ballots whose batch has reached the counters, by outcome: counted, other. Includes repeated deliveries",
+        ),
         metric("tally_lag_seconds", Histogram, &["contest"], "Time from building a batch to counting it"),
         metric("tally_ledger_backlog_entries", Gauge, &["contest"], "Ledger entries that Redis may not hold yet"),
         metric("tally_rebuilds_total", Counter, &["contest"], "Rebuilds of a contest's counters from its ledger"),

@@ -51,7 +51,7 @@ fn a_consumer_that_keeps_up_is_not_reported() {
 #[test]
 fn an_outage_comes_before_the_queue_that_it_stops() {
     let mut now = fill_queue(5, 3.0, 0.0);
-    now.set(Measure::Answers, MONGODB, 0.0);
+    now.set(Measure::Reachable, MONGODB, 0.0);
     now.set(Measure::Depth, DEAD_LETTERS, 2.0);
     let expected = [
         "MongoDB does not answer, so ballots wait in their queues",
@@ -74,7 +74,7 @@ fn missing_replicas_and_errors_are_reported() {
     let scaling = BTreeMap::from([("ingest", ServiceScaling::Load { target: 4_000.0, min: 1, max: 1 })]);
     let flow = build_report(&[measure(0, &changes)], Installation { scaling, ..Installation::default() });
     let expected = [
-        "yaml-manager has no running replica",
+        "yaml-manager has no replica that answers",
         "ingest fails 5 % of its requests",
         "ingest needs more than its maximum of 1 replica",
     ];

@@ -49,7 +49,7 @@ async fn viewers_share_one_set_of_queries() {
     };
     let source = open(&format!("http://{}", serve(Router::new().route("/api/v1/query_range", get(answer))).await));
     let flows = join_all((0..50).map(|_| source.read_flow())).await;
-    assert!(flows[0].problem.as_ref().is_some_and(|problem| problem.contains("no metrics of Marea")));
+    assert!(flows[0].problem.as_ref().is_some_and(|problem| problem.contains("scrapes none of Marea")));
     // A new step may have begun between two viewers.
     assert!([1, 2].map(|sets| sets * list_queries().len()).contains(&queries.load(Ordering::Relaxed)), "{queries:?}");
 }
@@ -70,6 +70,14 @@ fn render_target(name: &str) -> String {
             (r#"messaging_handle_seconds_bucket{le="0.1"}"#, grow(100.0)),
             (r#"messaging_handle_seconds_bucket{le="+Inf"}"#, grow(100.0)),
             (r#"marea_dependency_up{dependency="log"}"#, 0.0),
+        ],
+        "kube-state-metrics" => &[
+            (
+                r#"kube_horizontalpodautoscaler_spec_target_metric{horizontalpodautoscaler="tally",metric_name="marea_queue_depth",metric_target_type="average"}"#,
+                64.0,
+            ),
+            (r#"kube_horizontalpodautoscaler_spec_min_replicas{horizontalpodautoscaler="tally"}"#, 2.0),
+            (r#"kube_horizontalpodautoscaler_spec_max_replicas{horizontalpodautoscaler="tally"}"#, 12.0),
         ],
         _ => &[
             (r#"rabbitmq_detailed_queue_messages{queue="marea.ballots.votes.0"}"#, 700.0),
@@ -93,6 +101,7 @@ async fn a_real_prometheus_with_the_rules_of_the_autoscalers_answers_every_query
     let jobs = json!([
         {"job_name": "marea", "static_configs": services},
         {"job_name": "rabbitmq", "static_configs": [scrape("rabbitmq", "d")]},
+        {"job_name": "objects", "static_configs": [scrape("kube-state-metrics", "e")]},
     ]);
     let folder = Folder::new("prometheus");
     let rules = std::fs::read_to_string(workspace().join("k8s/monitoring/rules/scaling.yaml")).expect("the rules");
@@ -121,6 +130,7 @@ async fn a_real_prometheus_with_the_rules_of_the_autoscalers_answers_every_query
     );
     assert_eq!((find("tally").p99_seconds, find("tally").errors_per_second), (Some(0.099), Some(0.0)));
     assert!(find("ingest").errors_per_second < find("ingest").requests_per_second, "probes do not count");
+    assert_eq!(find("tally").scaling, ServiceScaling::Load { target: 64.0, min: 2, max: 12 });
     assert_eq!((flow.ballots.waiting, flow.dead_letters), (Some(120_000), Some(3)));
     let depths: Vec<_> = flow.queues.iter().map(|queue| (queue.name.as_str(), queue.figures.depth)).collect();
     assert_eq!(depths, [("marea.yaml-manager", Some(0)), ("marea.ballots.votes", Some(1_200))]);

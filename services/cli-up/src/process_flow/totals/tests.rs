@@ -20,6 +20,7 @@ messaging_deliveries_total{queue="marea.ballots.votes",outcome="retried"} 5
 tally_ballots_total{contest="bands",outcome="counted"} 300
 tally_ballots_total{contest="bands",outcome="duplicate"} 9
 tally_ballots_total{contest="olympics",outcome="counted"} 100
+tally_finished_ballots_total{outcome="counted"} 350
 messaging_handle_seconds_bucket{queue="marea.ballots.votes",le="0.1"} 48
 messaging_handle_seconds_bucket{queue="marea.ballots.votes",le="0.5"} 950
 messaging_handle_seconds_bucket{queue="marea.ballots.votes",le="+Inf"} 950
@@ -37,10 +38,10 @@ fn rates_and_percentiles_cover_only_the_time_between_two_samples() {
         (Measure::Requests, "ingest", 100.0),
         (Measure::Errors, "ingest", 2.0),
         (Measure::Requests, "console", 0.0),
-        (Measure::Handled, "marea.ballots.votes", 20.0),
+        (Measure::Handled, "marea.ballots.votes", 19.0),
         (Measure::Errors, "tally", 1.0),
-        (Measure::Counted, BALLOTS, 80.0),
-        (Measure::CountedTotal, BALLOTS, 400.0),
+        (Measure::Counted, BALLOTS, 70.0),
+        (Measure::CountedTotal, BALLOTS, 350.0),
     ];
     for (measure, part, value) in expected {
         assert_eq!(reading.get(measure, part), Some(value), "{measure:?} of {part}");

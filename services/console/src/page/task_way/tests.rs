@@ -1,20 +1,20 @@
 use serde_json::{Value, json};
 
-use super::{Stay::*, *};
+use super::{ServiceTime::*, *};
 
 fn at(millis: i64) -> Timestamp {
     Timestamp::from_millisecond(millis).expect("a time")
 }
 
-fn took(millis: i64) -> Stay {
+fn took(millis: i64) -> ServiceTime {
     Took(SignedDuration::from_millis(millis))
 }
 
-fn list(command: &str, transitions: &[&Value]) -> [Stay; 4] {
+fn list(command: &str, transitions: &[&Value]) -> [ServiceTime; 4] {
     let revision = json!({
         "revision": 1, "command": command, "state": "DONE", "transitions": transitions, "problems": [], "added": [], "files": 1,
     });
-    list_stays(&serde_json::from_value(revision).expect("a revision")).map(|(_, stay)| stay)
+    list_times(&serde_json::from_value(revision).expect("a revision")).map(|(_, time)| time)
 }
 
 #[test]
@@ -34,4 +34,12 @@ fn a_deletion_from_an_earlier_version_has_only_the_time_of_the_applier() {
     let requested = json!({ "event": "task.rollback_requested", "state": "ROLLING_BACK", "time": at(0) });
     let deleted = json!({ "event": "task.rolled_back", "state": "ROLLED_BACK", "time": at(40) });
     assert_eq!(list("roll_back", &[&requested, &deleted]), [Unknown, Skipped, took(40), Unknown]);
+}
+
+#[test]
+fn a_state_that_was_computed_from_the_records_has_no_times() {
+    let submitted = json!({ "event": "task.submitted", "state": "PENDING", "time": at(0) });
+    let validated = json!({ "event": "task.validated", "state": "PENDING", "time": at(0) });
+    let applied = json!({ "event": "task.applied", "state": "DONE", "time": at(510) });
+    assert_eq!(list("apply", &[&submitted, &validated, &applied]), [Unknown; 4]);
 }

@@ -1,6 +1,6 @@
 //! The page `/system` in a real browser, against `marea up` with a real MongoDB.
 
-use std::{process::Command, time::Duration};
+use std::{path::Path, process::Command, time::Duration};
 
 use serde_json::{Value, json};
 use testkit::{Folder, Mongo, Process, binary, free_port, http};
@@ -28,6 +28,9 @@ async fn check_windows(browser: &mut Browser, name: &str) {
         browser.resize(width).await;
         browser.assert_fits().await;
         browser.picture_on_request(width, &format!("{name}-{window}")).await;
+        if let Some(folder) = std::env::var_os("MAREA_SCREENSHOTS") {
+            browser.picture(width, true, &Path::new(&folder).join(format!("{name}-{window}-dark.png"))).await;
+        }
     }
 }
 
@@ -69,7 +72,7 @@ async fn the_figures_agree_with_the_ballots_that_were_sent_also_during_an_outage
     check_windows(&mut browser, "system-runbook").await;
     browser.go(&format!("{server}/standings/bands")).await;
     await_text(&mut browser, "dl.facts", "up to about 1,200").await;
-    browser.go(&server).await;
+    browser.go(&format!("{server}/")).await;
     await_text(&mut browser, "[data-key=system]", "1,200 waiting").await;
     check_windows(&mut browser, "system-overview").await;
 

@@ -76,19 +76,22 @@ pub async fn check_outage(user: &User) {
     for batch in 0..WAITING_BATCHES {
         cast(user, (0..BATCH_BALLOTS).map(|number| format!("outage-{batch}-{number}"))).await;
     }
-    let (page, depth) = await_ok("the page has the depth of RabbitMQ", async || {
+    let sent = (WAITING_BATCHES * BATCH_BALLOTS) as u64;
+    let (page, depth, ballots) = await_ok("the page has the depth of RabbitMQ", async || {
         let page = read_page(user).await?;
         let (shown, counted) = (find_number(&page, "queue-tally", "<strong>"), ask_broker(user).await);
-        let agrees = shown == Some(counted) && counted >= WAITING_BATCHES as u64 && page.contains("ballots behind");
-        agrees.then_some((page, counted)).ok_or(format!("page: {shown:?}, RabbitMQ: {counted}"))
+        let ballots = find_number(&page, "waiting", ">").unwrap_or_default();
+        let agrees = shown == Some(counted) && counted >= WAITING_BATCHES as u64 && ballots.abs_diff(sent) < sent / 20;
+        agrees
+            .then_some((page, counted, ballots))
+            .ok_or(format!("page: {shown:?} and {ballots} ballots, RabbitMQ: {counted}"))
     })
     .await;
     save_on_request(&page, "system-outage.html");
-    let ballots = find_number(&page, "waiting", ">").expect("a number of ballots");
-    println!("the page and RabbitMQ show {depth} messages; {ballots} of {} ballots", WAITING_BATCHES * BATCH_BALLOTS);
-    assert_says(&page, "tally is ");
+    println!("the page and RabbitMQ show {depth} messages; the page estimates {ballots} of {sent} ballots");
+    assert_says(&page, &format!("tally is {},{:03} ballots behind", ballots / 1_000, ballots % 1_000));
     user.kubectl("scale statefulset mongodb --replicas 1").await;
-    assert_eq!(count_ballots(user, "bands").await - before, (WAITING_BATCHES * BATCH_BALLOTS) as u64);
+    assert_eq!(count_ballots(user, "bands").await - before, sent);
 
     user.kubectl("scale statefulset redis --replicas 0").await;
     user.kubectl("wait pod --selector app.kubernetes.io/name=status-worker --for condition=Ready=false --timeout 3m")

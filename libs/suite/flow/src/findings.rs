@@ -78,7 +78,10 @@ fn find_backlog(service: &ServiceFlow, flow: &Flow, readings: &[Reading]) -> Opt
         Some(rate) if rate > 0.0 => {
             let seconds = depth as f64 / rate;
             let is_late = depth >= MIN_DEPTH && seconds >= MIN_DELAY_SECONDS;
-            is_late.then(|| warn(name, format!("{behind}, about {}", format_delay(seconds)), "queue-age"))
+            // The rate may be that from before an outage, which would promise too much.
+            let has_outage = flow.stores.iter().any(|store| store.answers == Some(false));
+            let text = if has_outage { behind } else { format!("{behind}, about {}", format_delay(seconds)) };
+            is_late.then(|| warn(name, text, "queue-age"))
         }
         _ if !has_waited(name, readings) => (depth >= MIN_DEPTH).then(|| warn(name, behind, "queue-age")),
         Some(_) => Some(alert(name, format!("{behind}, and handles none"), "queue-age")),

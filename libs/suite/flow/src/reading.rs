@@ -70,7 +70,7 @@ impl Measure {
 pub struct Reading {
     /// Time of the measurement.
     pub at: Timestamp,
-    /// Period before that time over which the rates are averaged.
+    /// Period before that time for which the rates of batches stand.
     pub window: Duration,
     values: BTreeMap<Measure, BTreeMap<String, f64>>,
 }

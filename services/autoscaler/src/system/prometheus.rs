@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use serde::Deserialize;
 use url::Url;
 
-use super::queries::{FlowQuery, RATE_WINDOW, list_queries};
+use super::queries::{FlowQuery, list_queries};
 
 /// Maximum number of concurrent queries. Prometheus runs 20 at a time, and the autoscalers need it too.
 const MAX_CONCURRENT_QUERIES: usize = 4;
@@ -66,7 +66,7 @@ impl Prometheus {
     pub async fn read_history(&self, end: i64) -> Result<Vec<Reading>, PrometheusError> {
         let start = end - HISTORY_LENGTH.as_secs().cast_signed();
         let times = (start..=end).step_by(HISTORY_STEP.as_secs() as usize);
-        let create = |second| Some((second, Reading::new(Timestamp::from_second(second).ok()?, RATE_WINDOW)));
+        let create = |second| Some((second, Reading::new(Timestamp::from_second(second).ok()?, HISTORY_STEP)));
         let mut readings: BTreeMap<i64, Reading> = times.filter_map(create).collect();
         let asking = stream::iter(list_queries()).map(|query| async move {
             let from = if query.measure.has_history() { start } else { end };

@@ -9,7 +9,7 @@ use flow::{
 };
 
 /// Period over which rates are averaged. It is that of the rule `marea:pod_http_requests:rate1m`.
-pub const RATE_WINDOW: Duration = Duration::from_mins(1);
+const RATE_WINDOW: Duration = Duration::from_mins(1);
 /// Zero for each replica that is scraped, so that a counter that has never counted is not unknown.
 const ZERO: &str = r#"(up{job="marea"} == 1) * 0"#;
 /// Matches the requests of users.
@@ -90,8 +90,9 @@ fn list_ballot_queries() -> Vec<(Measure, &'static str, String)> {
     vec![
         (Measure::Accepted, BALLOTS, sum("ingest_ballots_total", r#"outcome="accepted""#, "ingest")),
         (Measure::Counted, BALLOTS, sum("tally_finished_ballots_total", r#"outcome="counted""#, "tally")),
-        (Measure::Batches, BALLOTS, sum("ingest_batch_size_count", "", "ingest")),
-        (Measure::BatchedBallots, BALLOTS, sum("ingest_batch_size_sum", "", "ingest")),
+        // `irate` covers only the last two scrapes. A minute would mix the sizes of waiting and of counted batches.
+        (Measure::Batches, BALLOTS, format!("sum(i{})", rate("ingest_batch_size_count", ""))),
+        (Measure::BatchedBallots, BALLOTS, format!("sum(i{})", rate("ingest_batch_size_sum", ""))),
         (Measure::Depth, DEAD_LETTERS, dead_letters.to_owned()),
     ]
 }

@@ -59,6 +59,9 @@ fn an_outage_comes_before_the_queue_that_it_stops() {
         "2 dead letters wait for your decision",
     ];
     assert_eq!(describe(&[fill_queue(0, 3.0, 0.0), now]), expected);
+    let mut slowing = fill_queue(0, 120.0, 6.0);
+    slowing.set(Measure::Reachable, MONGODB, 0.0);
+    assert_eq!(describe(&[slowing])[1], "tally is 12,000 ballots behind");
 }
 
 #[test]

@@ -56,14 +56,15 @@ async fn viewers_share_one_set_of_queries() {
 
 /// Returns the metrics of a target. Its counters grow at a constant rate.
 fn render_target(name: &str) -> String {
-    let grow = |rate: f64| (rate * (Timestamp::now().as_duration().as_secs_f64() % 1e7)).round();
+    let seconds = Timestamp::now().as_duration().as_secs_f64() % 1e7;
+    let grow = |rate: f64| (rate * seconds).round();
     let lines: &[(&str, f64)] = match name {
         "ingest" => &[
             (r#"http_requests_total{path="/contests/{contest}/ballots",status="202"}"#, grow(900.0)),
             (r#"http_requests_total{path="/contests/{contest}/ballots",status="503"}"#, grow(100.0)),
             (r#"http_requests_total{path="/readyz",status="503"}"#, grow(5_000.0)),
             ("ingest_batch_size_count", grow(1_000.0)),
-            ("ingest_batch_size_sum", grow(100_000.0)),
+            ("ingest_batch_size_sum", 100.0 * grow(1_000.0)),
         ],
         "tally" => &[
             (r#"messaging_deliveries_total{queue="marea.ballots.votes",outcome="handled"}"#, grow(100.0)),

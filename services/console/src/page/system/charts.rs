@@ -95,7 +95,7 @@ fn render_service(service: &ServiceFlow, history: Option<&FlowHistory>, is_one_p
     let Some((times, values)) = history.and_then(|all| Some((&all.times, all.services.get(&service.name)?))) else {
         return html! {};
     };
-    let unit = if service.queue.is_some() { "queued messages" } else { "requests/s" };
+    let unit = if service.queue.is_some() { "queued" } else { "requests/s" };
     let (target, note) = match service.scaling {
         ServiceScaling::Load { target, min, max } => {
             (Some(target), format!("{min} to {}", format_count(max, "replica")))

@@ -91,7 +91,7 @@ fn render_queue(flow: &Flow, consumer: &ServiceFlow) -> Markup {
     html! {
         div #{ "queue-" (consumer.name) } class={ "queue " (tone.unwrap_or_default()) (if is_moving { " moving" } else { "" }) }
             role="group" aria-label={ "Queue of " (consumer.name) } {
-            p.depth { strong { (render_count(queue.depth)) } " queued" }
+            p.depth { strong { (render_count(queue.depth)) } (if consumer.name == "tally" { " batches queued" } else { " queued" }) }
             div.arrow {}
             dl {
                 dt { "in" } dd { (render_rate(queue.in_per_second)) }

@@ -8,6 +8,15 @@ from typing import Any
 
 import outcome
 
+# Advice by the HTTP or gRPC status of a failure.
+ADVICE = {
+    ("401", "UNAUTHENTICATED"): "set MAREA_TOKEN to a valid token",
+    ("403", "PERMISSION_DENIED"): "MAREA_TOKEN needs the scope `ballots`, and for --tasks also `read` and `write`",
+    ("404", "NOT_FOUND"): "check --contest and --kind; `marea contest list` shows the contests",
+    ("409", "FAILED_PRECONDITION"): "the contest is not open",
+    ("0", "UNAVAILABLE"): "nothing answers at this address; start Marea, for example with `make up`",
+}
+
 accepted = outcome.Accepted()
 
 
@@ -40,6 +49,16 @@ class Comparison:
         except OSError as error:
             self.before = error
 
+    def is_futile(self) -> bool:
+        """Return whether requests have failed, and nothing was accepted."""
+        return bool(self.environment.stats.errors) and not accepted.tasks and not accepted.ballots
+
+    def explain_failures(self) -> str:
+        """Return what to do about the most frequent failure."""
+        failure = max(self.environment.stats.errors.values(), key=lambda error: error.occurrences)
+        status = str(failure.error).split(" ")[0]
+        return next((advice for statuses, advice in ADVICE.items() if status in statuses), "see the errors above")
+
     def compare_ballots(self) -> tuple[bool, str]:
         """Return whether all ballots were counted, and a sentence."""
         if not isinstance(self.before, dict):
@@ -65,21 +84,25 @@ class Comparison:
                 text = f"{name}: {count:,} accepted, but could not be compared: {error}"
             print(text, file=sys.stderr)
             is_complete = is_complete and agrees
-        if not accepted.tasks and not accepted.ballots and self.before is not None:
-            print(f"nothing was accepted; does Marea run at {self.environment.host}?", file=sys.stderr)
+        if self.is_futile():
+            print(f"{self.environment.host} accepted nothing: {self.explain_failures()}", file=sys.stderr)
         if not is_complete:
             sys.exit(exit_code or self.environment.parsed_options.exit_code_on_error)
 
 
-def attach(environment: Any, has_ids: bool) -> None:
-    """Listen to Locust's events. `has_ids` says whether the ballots bring their own ids."""
+def attach(environment: Any, has_ids: bool) -> Comparison | None:
+    """Listen to Locust's events, and return the comparison if this process makes one.
+
+    `has_ids` says whether the ballots bring their own ids.
+    """
     events = environment.events
     if environment.parsed_options.worker:
         events.report_to_master.add_listener(lambda data, **_: data.update(accepted=accepted.take_all()))
-        return
+        return None
     events.worker_report.add_listener(lambda data, **_: accepted.add_taken(data["accepted"]))
     if environment.parsed_options.no_comparison:
-        return
+        return None
     comparison = Comparison(environment, has_ids)
     events.test_start.add_listener(comparison.read_start)
     events.quit.add_listener(comparison.report_outcome)
+    return comparison

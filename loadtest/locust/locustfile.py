@@ -8,13 +8,18 @@ use Locust's own `--users` and `--spawn-rate`. The ballots have no ids, so a fil
 
 import json
 import pathlib
+import signal
 import sys
 import time
 
+import gevent
 from locust import FastHttpUser, User, constant_throughput, events, task
 
 import ballots
 import comparison
+
+# Seconds after which a test ends if nothing was accepted. Further processes report every 3 s.
+FUTILE_SECONDS = 8
 
 _source = None
 
@@ -38,7 +43,32 @@ def load(environment, **_):
     if environment.parsed_options is not None:
         found = ballots.read(environment.parsed_options.ballots)
         _source = ballots.endless(found)
-        comparison.attach(environment, has_ids=any('"id"' in ballot for ballot in found))
+        compared = comparison.attach(environment, has_ids=any('"id"' in ballot for ballot in found))
+        if compared and environment.parsed_options.headless:
+            _end_early_if_needed(environment, compared)
+
+
+def _end_early_if_needed(environment, compared):
+    """End the test in order after Ctrl-C, or if it is futile. Otherwise, Ctrl-C may only interrupt one of its users."""
+
+    def end_test():
+        if environment.shape_class:
+            # The steps end the test themselves. A second way would stop each user twice.
+            environment.shape_class.tick = lambda: None
+        else:
+            environment.runner.quit()
+
+    interrupt = gevent.signal_handler(signal.SIGINT, end_test)
+
+    @environment.events.quitting.add_listener
+    def allow_interrupts(**_):
+        interrupt.cancel()
+        signal.signal(signal.SIGINT, signal.SIG_DFL)
+
+    @environment.events.test_start.add_listener
+    def watch(**_):
+        print(f"follow the load at {environment.host}/system", file=sys.stderr)
+        gevent.spawn_later(FUTILE_SECONDS, lambda: compared.is_futile() and end_test())
 
 
 class Paced:

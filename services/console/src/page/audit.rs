@@ -46,7 +46,7 @@ pub fn audit_live(audit: &Audit, waiting: Option<u64>, number: usize, now: Times
             @if audit.settled {
                 span.badge.good { "settled" } " Every accepted ballot was received or is a dead letter."
             } @else {
-                span.badge.busy { "not settled" } " The audit cannot prove yet that nothing is in flight."
+                span.badge.busy { "not settled" } " The audit cannot prove yet that nothing is in flight. That needs a pause in the voting."
             }
         }
         (render_totals(audit, waiting))

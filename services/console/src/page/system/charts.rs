@@ -58,7 +58,7 @@ fn render_rule(rule: &RuleFlow, times: &[i64], values: &ScalingHistory) -> Marku
         figure.chart data-key=(rule.name) {
             figcaption {
                 strong { a href=(rule_path(&rule.name)) { (rule.name) } }
-                @if rule.simulated { span { span.badge.soft { "simulated" } " These replicas run no containers." } }
+                @if rule.simulated { span { span.badge.soft { "simulated" } " These replicas run no containers. Marea's own services get replicas only on a cluster." } }
             }
             (render_scaling(unit, rule.target, times, values))
         }

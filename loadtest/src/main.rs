@@ -95,8 +95,6 @@ enum Scenario {
     Tally,
     /// Time from casting a vote until the standings show it, in `marea up`.
     Visible,
-    /// Rate of votes in `marea up` with ten open pages `/system`, compared with none.
-    SystemPage,
     /// 10,000 phones load the form and vote within 10 s, in `marea up` and with real servers.
     Audience,
     /// `marea run` with 5,000 short pieces on this computer, compared with xargs and GNU parallel.
@@ -114,6 +112,8 @@ enum Scenario {
     PiecesScale,
     /// Only if named: votes through `front` into MongoDB, after k8s/install on a real node; 5 minutes. Needs root.
     Installation,
+    /// Only if named: the rate of votes in `marea up` with ten open pages `/system`, compared with none; 5 minutes.
+    SystemPage,
     /// Only if named: a computation of 10,000 chunks on 10 workers, compared with the same processes started by hand.
     Computation,
     /// Only if named: `marea up` with a tenth of `--ballots` and `--growth-tasks`, compared with all of them.
@@ -138,6 +138,7 @@ impl Scenario {
             self,
             Self::PiecesScale
                 | Self::Installation
+                | Self::SystemPage
                 | Self::Computation
                 | Self::Growth
                 | Self::Scaling

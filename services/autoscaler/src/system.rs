@@ -37,9 +37,7 @@ pub trait FlowSource: Send + Sync {
     async fn read_flow(&self) -> Arc<Flow>;
 
     /// Returns the latest figures about ballots.
-    async fn read_ballots(&self) -> BallotFlow {
-        self.read_flow().await.ballots
-    }
+    async fn read_ballots(&self) -> BallotFlow;
 }
 
 /// Returns the routes. Every replica answers them itself.

@@ -270,10 +270,15 @@ async fn read_depths(bus: Arc<dyn Bus>, is_embedded: bool) -> Depths {
         let own = queues.iter().filter(|(queue, _)| find_consumer(queue) == Some(consumer));
         (consumer, own.map(|(_, depth)| *depth).sum())
     });
-    let groups = ballot_groups().filter(|_| is_embedded).map(|group| bus.count_waiting(group));
-    let batches = try_join_all(groups).await.ok().filter(|_| is_embedded).map(|all| all.iter().sum::<u64>() as f64);
+    let batches = if is_embedded { count_batches(&*bus).await } else { None };
     let all = queues.into_iter().chain(sums).chain([(DEAD_LETTERS, dead_letters), (BALLOTS, batches)]);
     all.filter_map(|(part, depth)| Some((part, depth?))).collect()
+}
+
+/// Counts the batches of ballots in all queues, including the delayed ones.
+async fn count_batches(bus: &dyn Bus) -> Option<f64> {
+    let groups = try_join_all(ballot_groups().map(|group| bus.count_waiting(group))).await.ok()?;
+    Some(groups.iter().sum::<u64>() as f64)
 }
 
 fn list_replaced_stores(settings: &Settings) -> Vec<&'static str> {

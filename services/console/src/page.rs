@@ -17,6 +17,7 @@ mod message;
 mod objects;
 pub mod organize;
 mod overview;
+mod plot;
 mod pods;
 mod reason;
 mod releases;

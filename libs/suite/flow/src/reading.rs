@@ -70,7 +70,7 @@ impl Measure {
 pub struct Reading {
     /// Time of the measurement.
     pub at: Timestamp,
-    /// Period before that time for which the rates of batches stand.
+    /// Length of the period that the rates of batches cover. It ends at that time.
     pub window: Duration,
     values: BTreeMap<Measure, BTreeMap<String, f64>>,
 }

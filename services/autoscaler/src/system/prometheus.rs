@@ -9,7 +9,7 @@ use jiff::Timestamp;
 use serde::Deserialize;
 use url::Url;
 
-use super::queries::{FlowQuery, list_queries};
+use super::queries::{MeasureQuery, list_queries};
 
 /// Maximum number of concurrent queries. Prometheus runs 20 at a time, and the autoscalers need it too.
 const MAX_CONCURRENT_QUERIES: usize = 4;
@@ -98,7 +98,7 @@ impl Prometheus {
     }
 }
 
-fn add_series(readings: &mut BTreeMap<i64, Reading>, query: &FlowQuery, series: &Series) {
+fn add_series(readings: &mut BTreeMap<i64, Reading>, query: &MeasureQuery, series: &Series) {
     let Some(part) = query.part.or_else(|| series.metric.values().next().map(String::as_str)) else { return };
     for (second, value) in &series.values {
         if let (Some(reading), Ok(value)) = (readings.get_mut(&(*second as i64)), value.parse()) {

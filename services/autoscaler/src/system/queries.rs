@@ -16,7 +16,7 @@ const ZERO: &str = r#"(up{job="marea"} == 1) * 0"#;
 const WITHOUT_PROBES: &str = r#"path!~"/livez|/readyz|/metrics""#;
 
 /// A query for one measure.
-pub struct FlowQuery {
+pub struct MeasureQuery {
     pub measure: Measure,
     /// Part that the only series describes. If `None`, each series has one label, which names its part.
     pub part: Option<&'static str>,
@@ -24,16 +24,22 @@ pub struct FlowQuery {
 }
 
 /// Returns all queries.
-pub fn list_queries() -> Vec<FlowQuery> {
+pub fn list_queries() -> Vec<MeasureQuery> {
     let by_label = list_service_queries().into_iter().chain(list_queue_queries()).chain(list_autoscaler_queries());
-    let by_label = by_label.map(|(measure, promql)| FlowQuery { measure, part: None, promql });
+    let by_label = by_label.map(|(measure, promql)| MeasureQuery { measure, part: None, promql });
     let of_one_part = list_ballot_queries().into_iter().chain(list_store_queries());
-    by_label.chain(of_one_part.map(|(measure, part, promql)| FlowQuery { measure, part: Some(part), promql })).collect()
+    by_label
+        .chain(of_one_part.map(|(measure, part, promql)| MeasureQuery { measure, part: Some(part), promql }))
+        .collect()
 }
 
 /// Returns the rates of a metric of the services. `labels` may be empty.
 fn rate(metric: &str, labels: &str) -> String {
-    format!(r#"rate({metric}{{job="marea", {labels}}}[{}s])"#, RATE_WINDOW.as_secs())
+    format!("rate({})", select_window(metric, labels))
+}
+
+fn select_window(metric: &str, labels: &str) -> String {
+    format!(r#"{metric}{{job="marea", {labels}}}[{}s]"#, RATE_WINDOW.as_secs())
 }
 
 fn p99(histogram: &str, labels: &str, by: &str) -> String {
@@ -91,8 +97,8 @@ fn list_ballot_queries() -> Vec<(Measure, &'static str, String)> {
         (Measure::Accepted, BALLOTS, sum("ingest_ballots_total", r#"outcome="accepted""#, "ingest")),
         (Measure::Counted, BALLOTS, sum("tally_finished_ballots_total", r#"outcome="counted""#, "tally")),
         // `irate` covers only the last two scrapes. A minute would mix the sizes of waiting and of counted batches.
-        (Measure::Batches, BALLOTS, format!("sum(i{})", rate("ingest_batch_size_count", ""))),
-        (Measure::BatchedBallots, BALLOTS, format!("sum(i{})", rate("ingest_batch_size_sum", ""))),
+        (Measure::Batches, BALLOTS, format!("sum(irate({}))", select_window("ingest_batch_size_count", ""))),
+        (Measure::BatchedBallots, BALLOTS, format!("sum(irate({}))", select_window("ingest_batch_size_sum", ""))),
         (Measure::Depth, DEAD_LETTERS, dead_letters.to_owned()),
     ]
 }

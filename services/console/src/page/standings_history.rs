@@ -9,6 +9,7 @@ use maud::{Markup, html};
 
 use super::{
     format_number,
+    plot::{HEIGHT, VIEW, WIDTH},
     standings::{TitledTally, row_label},
 };
 
@@ -17,11 +18,6 @@ mod tests;
 
 /// Maximum number of lines. Each has its own color and dashes.
 const MAX_LINES: usize = 6;
-/// Size of a chart in its own units. The page stretches it.
-const WIDTH: f64 = 1_000.0;
-const HEIGHT: f64 = 100.0;
-/// Area of the drawing, with a margin for lines at the top and the bottom.
-const VIEW: &str = "0 -3 1000 106";
 /// Seconds of a day. Longer charts show dates.
 const DAY: i64 = 86_400;
 /// Seconds of ten minutes. Shorter charts show seconds.

@@ -12,13 +12,10 @@ use scaling::{
 };
 
 use super::RuleDetails;
-use crate::time::render_age;
-
-/// Size of a chart in its own units. The page stretches it.
-const WIDTH: f64 = 1_000.0;
-const HEIGHT: f64 = 100.0;
-/// Area of the drawing, with a margin for lines at the top and the bottom.
-const VIEW: &str = "0 -3 1000 106";
+use crate::{
+    page::plot::{HEIGHT, Plot, WIDTH},
+    time::render_age,
+};
 
 /// Converts times and values to places in a chart.
 struct Scale {
@@ -142,18 +139,16 @@ impl Figure<'_> {
     fn render(&self, details: &RuleDetails, paths: &Markup) -> Markup {
         let Self { key, title, note, summary, scale } = self;
         let is_whole = scale.start == details.now - details.period.length();
+        let plot = Plot {
+            high: &format_number(scale.high),
+            low: &format_number(scale.low),
+            start: html! { @if is_whole { (details.period.as_str()) " ago" } @else { (render_age(scale.start, details.now)) } },
+            summary: &format!("{title}: {summary}"),
+        };
         html! {
             figure.chart data-key=(key) {
                 figcaption { strong { (title) } @if !note.is_empty() { " " span.soft { (note) } } }
-                div.plot {
-                    span.high { (format_number(scale.high)) }
-                    span.low { (format_number(scale.low)) }
-                    svg viewBox=(VIEW) preserveAspectRatio="none" role="img" aria-label={ (title) ": " (summary) } { (paths) }
-                    div.times {
-                        span { @if is_whole { (details.period.as_str()) " ago" } @else { (render_age(scale.start, details.now)) } }
-                        span { "now" }
-                    }
-                }
+                (plot.render(paths))
             }
         }
     }

@@ -5,15 +5,10 @@ use std::fmt::Write as _;
 use maud::{Markup, html};
 
 use super::figures::format_value;
+use crate::page::plot::{HEIGHT, Plot, WIDTH};
 
 #[cfg(test)]
 mod tests;
-
-/// Size of a chart in its own units. The page stretches it.
-const WIDTH: f64 = 1_000.0;
-const HEIGHT: f64 = 100.0;
-/// Area of the drawing, with a margin for lines at the top and the bottom.
-const VIEW: &str = "0 -3 1000 106";
 
 /// Meaning of a line, which decides its look.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -52,19 +47,15 @@ impl Chart<'_> {
             (WIDTH - (end - time) as f64 / (minutes * 60) as f64 * WIDTH, HEIGHT - value / high * HEIGHT)
         };
         let summary = format!("{}: at most {}", self.title, format_value(find_highest(&self.lines[..1])));
-        html! {
-            div.plot {
-                span.high { (format_value(high)) }
-                span.low { "0" }
-                svg viewBox=(VIEW) preserveAspectRatio="none" role="img" aria-label=(summary) {
-                    @for (kind, values) in self.lines.iter().rev() {
-                        @let points = self.times.iter().zip(*values).map(|(time, value)| value.map(|value| place(*time, value)));
-                        path.limit[*kind == LineKind::Target].second[*kind == LineKind::Second] d=(draw_line(points, matches!(kind, LineKind::Steps | LineKind::Target))) {}
-                    }
-                }
-                div.times { span { (minutes) " min ago" } span { "now" } }
+        let plot =
+            Plot { high: &format_value(high), low: "0", start: html! { (minutes) " min ago" }, summary: &summary };
+        plot.render(&html! {
+            @for (kind, values) in self.lines.iter().rev() {
+                @let points = self.times.iter().zip(*values).map(|(time, value)| value.map(|value| place(*time, value)));
+                @let line = draw_line(points, matches!(kind, LineKind::Steps | LineKind::Target));
+                path.limit[*kind == LineKind::Target].second[*kind == LineKind::Second] d=(line) {}
             }
-        }
+        })
     }
 }
 

@@ -37,7 +37,7 @@ async fn add_queued_facts(mut queued: mpsc::Receiver<QueuedFact>, states: Arc<dy
         metrics::histogram!("status_worker_batch_size").record(batch.len() as f64);
         let (mut facts, senders): (Vec<_>, Vec<_>) = batch.drain(..).map(|queued| (queued.fact, queued.result)).unzip();
         let now = Timestamp::now();
-        facts.iter_mut().filter(|fact| fact.body.ends_revision()).for_each(|fact| fact.stamps.stored = Some(now));
+        facts.iter_mut().for_each(|fact| fact.stamps.stored = Some(now));
         let result = states.add_facts(&facts).await;
         for sender in senders {
             // If the receiver is gone, its consumer was cancelled and the message is delivered again.

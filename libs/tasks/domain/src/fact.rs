@@ -24,7 +24,7 @@ pub struct Fact {
     pub revision: Revision,
     /// Time of the event by the publisher's clock, for display and for [`Fact::precedence`].
     pub time: Timestamp,
-    /// Times at which services handled the fact, for display only.
+    /// Times at which services handled the fact, for display and for [`Fact::precedence`].
     #[serde(flatten)]
     pub stamps: FactStamps,
     /// The event itself.
@@ -40,7 +40,7 @@ pub struct FactStamps {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, format = DateTime, nullable = false))]
     pub published: Option<Timestamp>,
-    /// For the fact that ends a revision, the time at which `status-worker` passed it to the store of states.
+    /// Time at which `status-worker` passed the fact from its message to the store of states.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, format = DateTime, nullable = false))]
     pub stored: Option<Timestamp>,
@@ -209,11 +209,6 @@ impl FactBody {
         matches!(self, Self::Submitted { .. } | Self::RollbackRequested { .. })
     }
 
-    /// Returns true if a revision has a final state after this fact.
-    pub fn ends_revision(&self) -> bool {
-        matches!(self, Self::Applied { .. } | Self::Rejected { .. } | Self::Failed { .. } | Self::RolledBack { .. })
-    }
-
     /// Returns true if a revision with this fact supersedes earlier revisions. A revision that is only submitted, or
     /// that was rejected, does not.
     pub fn supersedes_earlier_revisions(&self) -> bool {
@@ -252,13 +247,13 @@ impl Fact {
     }
 
     /// Decides between two facts with the same [`Fact::set_member`]: the higher value replaces the lower, and the first
-    /// of equals stays. Returns the observed version for `task.progress`, the time in milliseconds for
-    /// `task.rollback_blocked`, and 0 otherwise.
+    /// of equals stays. Returns the observed version for `task.progress`, and the time in milliseconds for
+    /// `task.rollback_blocked`. Of other facts, one from a message replaces one from the records, which lack its times.
     pub fn precedence(&self) -> u64 {
         match self.body {
             FactBody::Progress { observed_version, .. } => observed_version,
             FactBody::RollbackBlocked { .. } => self.time.as_millisecond().max(0).cast_unsigned(),
-            _ => 0,
+            _ => u64::from(self.stamps.stored.is_some()),
         }
     }
 

@@ -45,11 +45,13 @@ async fn the_page_of_a_task_has_a_time_for_each_service() {
     let up = Up::start(&dir.path().join("marea"), &["--ephemeral"]);
     let sent = http().post(format!("{}/yaml?name=shop", up.server)).header("content-type", "application/yaml");
     assert_eq!(sent.body(CONFIG).send().await.expect("an answer").status(), 202);
-    // The list, because an early request for the status could compute it from the records, which lack the times.
-    let is_done = || async { Some(ok(up.run(&["list"]))).filter(|list| list.contains("DONE")).ok_or("not yet") };
-    until("the task is done", Duration::from_mins(1), is_done).await.expect("done");
-    let page =
-        http().get(format!("{}/tasks/shop", up.server)).send().await.expect("an answer").text().await.expect("text");
+    // An early request computes the state from the records, which lack the times. The messages bring them.
+    let has_times = || async {
+        let page = http().get(format!("{}/tasks/shop", up.server)).send().await.expect("an answer");
+        let page = page.text().await.expect("text");
+        if page.contains(">DONE<") && !page.contains("time unknown") { Ok(page) } else { Err(page) }
+    };
+    let page = until("the task is done, with all its times", Duration::from_mins(1), has_times).await.expect("done");
     for service in ["entrypoint", "yaml-manager", "cluster-applier", "status-worker"] {
         let time =
             page.split_once(&format!("<strong>{service}</strong><span>")).and_then(|(_, rest)| rest.split_once('<'));

@@ -115,3 +115,10 @@ fn a_fact_that_lacks_a_field_is_rejected_with_the_fields_name() {
     let refused = parse_fact(r#""type":"task.painted""#).unwrap_err();
     assert!(refused.contains("unknown variant `task.painted`"), "{refused}");
 }
+
+#[test]
+fn a_fact_from_a_message_replaces_one_from_the_records() {
+    let computed = fact(FactBody::ApplyStarted { objects: 1 });
+    let received = Fact { stamps: FactStamps { published: None, stored: Some(computed.time) }, ..computed.clone() };
+    assert!(received.precedence() > computed.precedence());
+}

@@ -141,6 +141,7 @@ impl EntrypointService {
                 ..RunStatus::default()
             },
         };
+        status.origin.clone_from(&spec.run.options.origin);
         if found.is_repetition && status.phase == Phase::Done {
             return Ok(status.into_repeated());
         }

@@ -15,8 +15,8 @@ use cli_platform::options::{
     VersionsOptions,
 };
 use cli_runs::options::{
-    ComputationOptions, DeleteOptions, ListOptions, LoginOptions, LogsOptions, QueueOptions, ResultOptions,
-    StatusOptions, StopOptions, UsageOptions,
+    ComputationOptions, DeleteOptions, ExplainOptions, ListOptions, LoginOptions, LogsOptions, QueueOptions,
+    ResultOptions, StatusOptions, StopOptions, UsageOptions,
 };
 #[cfg(feature = "full")]
 use cli_up::options::{FractalOptions, UpOptions};
@@ -90,6 +90,8 @@ pub enum Command {
     Promote(PromoteOptions),
     /// Print the logs of a task's pods, or of the pieces of a run.
     Logs(LogsOptions),
+    /// List what a piece of a local run has read and written, and what has changed since.
+    Explain(ExplainOptions),
     /// Show the tasks whose pods run or wait on the cluster, and what they wait for.
     ///
     /// An administrator sees all tenants.

@@ -27,6 +27,9 @@ use crate::cli::{Cli, build_parser};
 
 /// Parses the arguments, runs the command, and reports a failure.
 pub fn main() -> ExitCode {
+    if let Some(code) = observer::run_helper() {
+        return code;
+    }
     // Otherwise, usage lines would show the name of the file, which is `program` in container images.
     let parsed = build_parser().bin_name("marea").try_get_matches();
     #[cfg(not(feature = "full"))]

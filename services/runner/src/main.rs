@@ -22,6 +22,9 @@ use piece_store::{STORAGE_FULL_MARK, is_storage_full};
 use crate::task::{TERMINATION_LOG, Task};
 
 fn main() -> ExitCode {
+    if let Some(code) = observer::run_helper() {
+        return code;
+    }
     run().unwrap_or_else(|error| {
         eprintln!("error: {error:#}");
         if error.chain().filter_map(|cause| cause.downcast_ref()).any(is_storage_full) {

@@ -1,6 +1,7 @@
 //! Takes pieces from the queue and runs one after the other. A message is acknowledged after its result is stored.
 
 mod environment;
+mod findings;
 mod marks;
 mod memory;
 mod outbox;

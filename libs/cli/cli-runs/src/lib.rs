@@ -5,6 +5,7 @@
 mod bucket;
 pub mod delete;
 mod download;
+pub mod explain;
 pub mod find;
 mod kept_claims;
 pub mod list;

@@ -4,7 +4,9 @@ mod computation;
 mod tasks;
 mod teams;
 
-pub use computation::{COMMON_RUN_OPTIONS, ComputationOptions, PieceOptions, ResultOptions, SaveOptions, StopOptions};
+pub use computation::{
+    COMMON_RUN_OPTIONS, ComputationOptions, ExplainOptions, PieceOptions, ResultOptions, SaveOptions, StopOptions,
+};
 pub use tasks::{
     DEFAULT_TIMEOUT, DeleteOptions, FailureReaction, ListOptions, LogsOptions, RevisionOptions, StatusOptions,
     WaitOptions,

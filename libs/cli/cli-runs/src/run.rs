@@ -5,6 +5,7 @@ mod description;
 mod dry_run;
 mod local;
 mod machine;
+mod origin;
 mod plain_text;
 mod programs;
 mod requirements;
@@ -95,10 +96,11 @@ fn check_commands(
         warn("{out} is the column of that name; for a folder of files, rename the column".to_owned());
     } else if options.pieces.saving.save.is_some()
         && !template.uses_out()
+        && run.options.collect.is_empty()
         && !matches!(run.work, Work::Call(_))
         && !run.check_join()?.is_some_and(|join| join.uses_out())
     {
-        warn("--save has no files to write, because the command does not use {out}; it prints its result".to_owned());
+        warn("--save has no files to write, because the command does not use {out}; it prints its result, or needs --collect".to_owned());
     }
     Ok(commands)
 }

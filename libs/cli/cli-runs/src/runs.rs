@@ -1,5 +1,6 @@
 //! What several commands do with a run of pieces, whether it is on this computer or on a server.
 
+mod file_warnings;
 mod follow;
 mod local;
 mod progress;

@@ -5,6 +5,7 @@ mod fields;
 mod manifests;
 #[cfg(feature = "openapi")]
 mod openapi;
+mod piece_files;
 mod placement;
 mod problems;
 mod resources;
@@ -25,8 +26,9 @@ pub use self::{
         PROGRAM_FOLDER, QUEUE_VARIABLE, RUNNER_FOLDER, SIZE_VARIABLE, SPEC_VARIABLE, find_run_spec, is_repetition,
         read_pod_spec, read_run_spec,
     },
+    piece_files::{PieceFiles, PiecePath, PiecePathFinder, list_seen_paths},
     resources::list_memories,
-    reuse::{UploadedFiles, list_seen_paths},
+    reuse::UploadedFiles,
     secrets::{INDEX_VARIABLE, SECRET_PREFIX, SecretValues, looks_secret},
 };
 
@@ -93,6 +95,12 @@ impl CommandRun {
         let has_other_input =
             self.options.split.is_some() || self.options.from.is_some() || self.options.each.is_some();
         !(has_other_input || self.options.again || self.options.save.is_some() || !self.options.mount.is_empty())
+    }
+
+    /// Returns true if two computations differ at most in how they were started.
+    pub fn is_like(&self, other: &Self) -> bool {
+        let options = RunOptions { origin: other.options.origin.clone(), ..self.options.clone() };
+        self.name == other.name && self.image == other.image && options == other.options
     }
 
     /// Returns the number of cores that a worker asks for, rounded up.

@@ -25,16 +25,17 @@ use serde::{Deserialize, Serialize};
 pub use check::{MAX_INPUT_BYTES, find_variable_problem};
 pub use command_run::{
     CommandRun, DEFAULT_MAX_WORKERS, INDEX_VARIABLE, Installation, MAX_CLUSTER_PIECES, MAX_RETRIES, PROGRAM_FOLDER,
-    QUEUE_VARIABLE, RUN_FAILED, RUN_STOPPED, RUNNER_FOLDER, RunSpec, SECRET_PREFIX, SIZE_VARIABLE, SPEC_VARIABLE,
-    SecretValues, UploadedFiles, find_run_spec, is_repetition, list_memories, list_seen_paths, looks_secret,
-    read_pod_spec, read_run_spec,
+    PieceFiles, PiecePath, PiecePathFinder, QUEUE_VARIABLE, RUN_FAILED, RUN_STOPPED, RUNNER_FOLDER, RunSpec,
+    SECRET_PREFIX, SIZE_VARIABLE, SPEC_VARIABLE, SecretValues, UploadedFiles, find_run_spec, is_repetition,
+    list_memories, list_seen_paths, looks_secret, read_pod_spec, read_run_spec,
 };
 pub use manifest_reader::{is_computation, read_manifests};
 pub use part::{Part, PartContainer, join_arguments, split_arguments};
 pub use pieces::options::{InvalidWorkers, Workers};
 pub use scaling_rule::{IDLE_QUEUE, QUEUE, name_demand_queue, name_work_queue};
 pub use upload::{
-    FileRole, FileUpload, MAX_UPLOAD_FILES, PART_BYTES, UploadFile, UploadState, digest_bytes, is_digest,
+    FileRole, FileUpload, MAX_PARENT_STEPS, MAX_UPLOAD_FILES, PART_BYTES, UploadFile, UploadState, digest_bytes,
+    is_digest,
 };
 pub use warnings::{SERVER_VARIABLES, find_argument_warnings, find_setting_warnings};
 

@@ -43,6 +43,8 @@ pub enum FileRole {
     Tool,
     /// Python packages for all commands, as in `requirements.txt`.
     Requirements,
+    /// Needed by the pieces that name it, in a value or with a filled placeholder. If it changes, only they run again.
+    Named,
 }
 
 impl FileRole {

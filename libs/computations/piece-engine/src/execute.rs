@@ -1,16 +1,18 @@
 //! Runs the command of a piece, and collects its outputs in a bundle.
 
+mod collect;
 mod open_files;
 mod process;
 mod program;
 mod relatives;
 mod request;
 mod resident;
+mod watch;
 
 use std::{
     ffi::OsString,
     fs,
-    io::Write,
+    io::{self, Write},
     os::unix::process::CommandExt as _,
     path::{Path, PathBuf},
     process::{Command, Stdio},
@@ -18,19 +20,22 @@ use std::{
     time::{Duration, Instant},
 };
 
+use observer::{Child, Tracer};
 use parking_lot::Mutex;
 use pieces::{
-    Attempts, BundleWriter, Ending, Extent, Folders, Invocation, IoContext as _, ListedPiece, Masker, Record, Result,
-    Template, find_last_lines, remove_folder,
+    Attempts, BundleWriter, Ending, Extent, Folders, Invocation, IoContext as _, ListedPiece, Masker, PieceId, Record,
+    Result, Template, find_last_lines, remove_folder,
 };
 
 use self::{process::Watched, relatives::Relatives};
 use crate::LiveLog;
 
+pub use self::watch::{CommandWatch, PieceTrace, WatchPolicy, WatchSubject};
 pub(crate) use self::{
     process::Finished,
     request::{Protocol, RequestWriter},
     resident::{Resident, ResidentJob},
+    watch::Obstacles,
 };
 
 /// Kept end of the standard output of a failed piece, where some programs print their errors.
@@ -72,18 +77,29 @@ pub struct Job<'j> {
     pub variables: &'j [(String, OsString)],
     /// Gets a copy of the outputs.
     pub live: Option<&'j LiveLog>,
+    /// Observes the command.
+    pub watch: Option<&'j CommandWatch>,
 }
 
 impl<'j> Job<'j> {
     /// Creates the job of `--split` or `--join`: it has no values and no time limit.
     pub fn once(template: &'j Template, folders: Folders<'j>) -> Self {
         let pieces = std::slice::from_ref(&NO_PIECE);
-        Self { template, pieces, folders, attempts: Attempts::default(), input: None, variables: &[], live: None }
+        Self {
+            template,
+            pieces,
+            folders,
+            attempts: Attempts::default(),
+            input: None,
+            variables: &[],
+            live: None,
+            watch: None,
+        }
     }
 }
 
 static NO_PIECE: ListedPiece =
-    ListedPiece { index: 0, id: pieces::PieceId::JOIN, piece: pieces::Piece(Vec::new()), input: None };
+    ListedPiece { index: 0, id: PieceId::JOIN, piece: pieces::Piece(Vec::new()), input: None };
 
 /// Runs commands as children of this process, each in a process group of its own. Threads may share it.
 pub struct Executor {
@@ -203,10 +219,10 @@ impl Executor {
             return Ok(None);
         }
         let begin = bundle.end();
-        let ran = self.run_attempt(job, bundle);
-        if job.template.uses_out() {
-            remove_folder(job.folders.out);
-        }
+        let out =
+            Some(job.folders.out).filter(|_| job.template.uses_out() || job.watch.is_some_and(CommandWatch::collects));
+        let ran = self.run_attempt(job, out, bundle);
+        out.into_iter().for_each(remove_folder);
         if !matches!(ran, Ok(Some(_))) {
             // Frees the disk. The first error is the one to report.
             let _ = bundle.truncate(begin.offset);
@@ -214,15 +230,39 @@ impl Executor {
         ran
     }
 
-    fn run_attempt(&self, job: Job<'_>, bundle: &mut BundleWriter) -> Result<Option<Record>> {
+    /// Runs a job that is no piece, observed if possible. The watch has its trace afterwards.
+    pub fn run_watched(
+        &self,
+        job: Job<'_>,
+        watch: &mut CommandWatch,
+        owner: PieceId,
+        bundle: &mut BundleWriter,
+    ) -> Result<Option<Record>> {
+        let programs = Vec::from_iter(self.locate_program(job.template));
+        let subject = WatchSubject { owner: Some(owner), programs: &programs };
         let begin = bundle.end();
-        let out = Some(job.folders.out).filter(|_| job.template.uses_out());
+        watch.choose(self, subject);
+        loop {
+            let record = self.run(Job { watch: Some(watch), ..job }, bundle)?;
+            if !record.as_ref().is_some_and(|record| watch.must_repeat(subject, !record.is_success())) {
+                return Ok(record);
+            }
+            bundle.truncate(begin.offset)?;
+        }
+    }
+
+    fn run_attempt(&self, job: Job<'_>, out: Option<&Path>, bundle: &mut BundleWriter) -> Result<Option<Record>> {
+        let begin = bundle.end();
         out.map_or(Ok(()), |out| fs::create_dir(out).on_path("create", out))?;
         let finished = match job.template.fill(job.pieces, job.folders).and_then(create_folders) {
             Ok(mut invocation) => {
                 invocation.variables.extend_from_slice(job.variables);
-                let finished = self.run_process(job, &invocation, bundle)?;
+                let attempt = job.watch.map(CommandWatch::begin_attempt);
+                let mut finished = self.run_process(job, &invocation, bundle)?;
                 remove_unused_folders(&invocation, job.folders.out);
+                if let Some((attempt, finished)) = attempt.zip(finished.as_mut()) {
+                    attempt.end(finished, job.folders.out, &self.masker, false);
+                }
                 finished
             }
             Err(reason) => Some(Finished::without_process(reason)),
@@ -236,10 +276,7 @@ impl Executor {
         invocation: &Invocation,
         bundle: &mut BundleWriter,
     ) -> Result<Option<Finished>> {
-        let mut command = self.create_command(invocation);
-        command.stdin(if job.input.is_some() { Stdio::piped() } else { Stdio::null() });
-        command.stdout(Stdio::piped()).stderr(Stdio::piped());
-        let mut child = match self.relatives.spawn(&mut command) {
+        let mut child = match self.spawn(invocation, job.input.is_some(), job.watch.and_then(CommandWatch::tracer)) {
             Ok(child) => child,
             Err(error) => {
                 return self
@@ -261,6 +298,21 @@ impl Executor {
                 // A command need not read all of its input.
                 Err(error) if !error.is_broken_pipe() => Err(error),
                 _ => finished,
+            }
+        })
+    }
+
+    /// Starts a command with pipes for its outputs.
+    fn spawn(&self, invocation: &Invocation, has_input: bool, tracer: Option<&Tracer>) -> io::Result<Child> {
+        let mut command = self.create_command(invocation);
+        self.relatives.spawn(|| match tracer {
+            Some(tracer) => {
+                let name = if self.open_files.is_none() { &invocation.words[0] } else { command.get_program() };
+                tracer.spawn(&command, name, has_input)
+            }
+            None => {
+                command.stdin(if has_input { Stdio::piped() } else { Stdio::null() });
+                command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().map(Child::from)
             }
         })
     }

@@ -1,7 +1,9 @@
-//! Follows the files on this computer that a command names, so that a change repeats the pieces that it concerns.
+//! Follows the files on this computer that a command names. That decides for the pieces that cannot be
+//! [observed](crate::observe), and which programs and scripts make an edition. It gets no further guesses.
 
 mod code;
-mod fingerprint;
+mod expectations;
+pub(crate) mod fingerprint;
 mod folders;
 mod format1;
 mod imports;
@@ -9,16 +11,16 @@ mod named_files;
 mod reader;
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, HashMap, HashSet},
     path::{Path, PathBuf},
 };
 
 use pieces::{
     Fingerprint, ListedPiece, Piece, PieceCommands, PieceId, PieceKind, RawText, Record, Result, RunDescription,
     SeenPath, Signature, Start, Template, Usage, find_seen,
-    plan::{Basis, Cause, History, Observer},
+    plan::{Basis, Cause, History},
     results::RunData,
-    template::names::{Name, NameKind, Names},
+    template::names::{Name, NameKind, Names, remove_dots},
 };
 use serde::{Deserialize, Serialize};
 
@@ -28,11 +30,17 @@ use self::{
 };
 use crate::sources::{FoundFiles, OwnOutputs};
 
+pub(crate) use self::{
+    code::{PROGRAM_PREFIX, search_program},
+    folders::FolderListing,
+};
 pub use self::{
-    code::is_executable,
+    code::{is_executable, list_matches},
     named_files::{NamedFile, NamedFiles},
 };
-pub(crate) use self::{code::search_program, folders::FolderListing};
+
+/// Beginning of the name of an `--input` in the signature.
+const INPUT_PREFIX: &str = "--input ";
 
 /// An argument of `--input`, with its files.
 pub type InputFiles = (PathBuf, FoundFiles);
@@ -44,6 +52,14 @@ pub(crate) struct SharedFiles {
     /// States of code and inputs by their names in the signature, so that unchanged files are not read again.
     states: BTreeMap<String, Fingerprint>,
     folders: BTreeMap<RawText, FolderListing>,
+}
+
+impl SharedFiles {
+    /// Returns the scripts in the signature, and the programs that the command names by their paths.
+    pub fn list_code(&self) -> impl Iterator<Item = (RawText, Fingerprint)> {
+        let is_path = |name: &str| !name.starts_with(INPUT_PREFIX) && !name.as_bytes().starts_with(PROGRAM_PREFIX);
+        self.states.iter().filter(move |(name, _)| is_path(name)).map(|(name, state)| (name.as_str().into(), *state))
+    }
 }
 
 /// Follows the files of one start. Threads may share it.
@@ -59,6 +75,8 @@ pub(crate) struct Follower<'f> {
     code: Vec<(CodeFile, Option<Fingerprint>)>,
     /// Versions of the shared folders at the start.
     versions: HashMap<RawText, u64>,
+    /// The files of `--input`.
+    inputs: HashSet<PathBuf>,
     lost_outputs: HashMap<(PieceId, Start), Cause>,
 }
 
@@ -79,6 +97,7 @@ impl<'f> Follower<'f> {
             finder,
             code: vec![],
             versions: HashMap::new(),
+            inputs: HashSet::new(),
             lost_outputs: HashMap::new(),
         };
         follower.names = commands.shared().map(|template| follower.list_names(template)).unwrap_or_default();
@@ -103,22 +122,25 @@ impl<'f> Follower<'f> {
         let variables = self.names.variables.iter().filter(|(name, _)| !given.contains_key(*name));
         variables.for_each(|(name, value)| signature.add(&format!("the variable {name}"), value));
         let known = std::mem::take(&mut shared.states);
-        let mut add = |name: String, read: &dyn Fn(Option<Fingerprint>) -> Option<Fingerprint>| {
-            let state = read(known.get(&name).copied());
-            state.iter().for_each(|state| signature.add(&name, &state.identify()));
-            shared.states.extend(state.map(|state| (name, state)));
-            state
-        };
+        let mut add =
+            |signature: &mut Signature, name: String, read: &dyn Fn(Option<Fingerprint>) -> Option<Fingerprint>| {
+                let state = read(known.get(&name).copied());
+                state.iter().for_each(|state| signature.add(&name, &state.identify()));
+                shared.states.extend(state.map(|state| (name, state)));
+                state
+            };
         for (argument, files) in inputs {
-            let name = format!("--input {}", RawText::from(&**argument));
-            add(name, &|known| Some(fingerprint::read_files(files.paths(), Path::new(""), known)));
+            let name = format!("{INPUT_PREFIX}{}", RawText::from(&**argument));
+            add(&mut signature, name, &|known| Some(fingerprint::read_files(files.paths(), Path::new(""), known)));
+            self.inputs.extend(files.paths().map(remove_dots));
         }
+        let settings = Some(pieces::hash_value(&signature));
         for file in self.list_shared_code(history) {
-            let state = add(file.name.to_string(), &|known| fingerprint::read_path(&file.path, known));
+            let state = add(&mut signature, file.name.to_string(), &|known| fingerprint::read_path(&file.path, known));
             self.code.push((file, state));
         }
         self.read_folders(shared);
-        Ok(Basis { signature, format1 })
+        Ok(Basis { signature, format1, settings })
     }
 
     fn list_shared_code(&self, history: &History) -> Vec<CodeFile> {
@@ -273,18 +295,25 @@ impl<'f> Follower<'f> {
         };
         sights.into_iter().map(read).collect()
     }
-}
 
-impl Observer for Follower<'_> {
-    fn observe(&self, listed: &ListedPiece, earlier: &[SeenPath]) -> Vec<SeenPath> {
-        self.read_paths(listed, earlier, &|_| false)
-    }
-
-    fn stamp_format1(&self, listed: &ListedPiece) -> u64 {
+    /// Returns the stamp that a record of format 1 has if the input of its piece is unchanged.
+    pub fn stamp_format1(&self, listed: &ListedPiece) -> u64 {
         format1::stamp_piece(&self.kind, &listed.piece)
     }
 
-    fn find_lost_output(&self, record: &Record) -> Option<Cause> {
+    /// Finds an output of a piece in a shared folder that is gone or changed.
+    pub fn find_lost_output(&self, record: &Record) -> Option<Cause> {
         self.lost_outputs.get(&(record.id, record.start)).cloned()
+    }
+
+    pub fn own_outputs(&self) -> &OwnOutputs {
+        self.reader.own_outputs()
+    }
+
+    /// Returns true for a file that all pieces depend on or name, such as a script or a log.
+    pub fn is_shared(&self, path: &Path) -> bool {
+        self.inputs.contains(path)
+            || self.code.iter().any(|(file, _)| file.path == path)
+            || self.list_shared_data().any(|name| name.fill_path(&[]) == path)
     }
 }

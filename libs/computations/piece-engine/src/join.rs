@@ -3,11 +3,11 @@
 use std::{io::Write, path::Path};
 
 use pieces::{
-    BundleWriter, Ending, Folders, RawText, Record, Result, Saver, Template, remove_folder,
+    BundleWriter, Ending, Folders, PieceId, RawText, Record, Result, Saver, Template, remove_folder,
     results::{RunData, save_files, write_output},
 };
 
-use crate::{Executor, Job};
+use crate::{CommandWatch, Executor, Job};
 
 /// Runs the command of `--join` with the outputs of the pieces. Its folders are created below `scratch`. Returns `None`
 /// if the executor was stopped.
@@ -16,6 +16,7 @@ pub fn run_join(
     template: &Template,
     data: &dyn RunData,
     scratch: &Path,
+    watch: &mut CommandWatch,
     bundle: &mut BundleWriter,
 ) -> Result<Option<Record>> {
     let out = scratch.join("joined");
@@ -36,7 +37,7 @@ pub fn run_join(
     }
     let input = |pipe: &mut dyn Write| write_output(data, pipe);
     let job = Job { input: Some(&input), ..Job::once(template, Folders { out: &out, results: &results }) };
-    let record = executor.run(job, bundle);
+    let record = executor.run_watched(job, watch, PieceId::JOIN, bundle);
     remove_folder(&results);
     record
 }

@@ -1,7 +1,7 @@
 //! Runs one command over many inputs. `marea run` and the runner in pods use the same code, and no other service does.
 //!
-//! [`sources`] lists the pieces of a [run](pieces::RunDescription), [`follow`] finds their files, and the [`planner`]
-//! decides which of them run. A [`PieceWorker`] runs each with an [`Executor`]. [`local`] does all of that on this computer.
+//! [`sources`] lists the pieces of a [run](pieces::RunDescription), `observe` and [`follow`] find their files, and the
+//! [`planner`] decides which of them run. A [`PieceWorker`] runs each with an [`Executor`]. [`local`] does all of that on this computer.
 //!
 //! Everything here blocks. Queues and object storage belong to `runner` and `piece-store`, and stored formats to `pieces`.
 
@@ -12,6 +12,7 @@ mod join;
 mod live_log;
 pub mod local;
 mod object_copy;
+mod observe;
 mod pacer;
 mod packages;
 pub mod planner;
@@ -20,11 +21,11 @@ mod tracker;
 mod worker;
 
 pub use batch::Batcher;
-pub use execute::{Executor, InputWriter, Job, share_threads};
+pub use execute::{CommandWatch, Executor, InputWriter, Job, PieceTrace, WatchPolicy, WatchSubject, share_threads};
 pub use join::run_join;
 pub use live_log::LiveLog;
 pub use object_copy::ObjectSource;
 pub use pacer::Pacer;
 pub use packages::PythonEnvironment;
-pub use tracker::{MAX_REPORTED_RUNNING, Tracker};
+pub use tracker::{MAX_REPORTED_RUNNING, MAX_SOUGHT_FILES, MAX_STRAY_FILES, Tracker};
 pub use worker::{MemoryLimit, Outcome, PieceWorker, WorkContext};

@@ -1,6 +1,9 @@
 //! Runs the pieces on this computer, and keeps them in a [folder](pieces::local).
 
+mod explain;
 mod feed;
+mod files;
+mod join;
 mod memory;
 mod packages;
 mod pool;
@@ -10,5 +13,6 @@ mod stream;
 mod tails;
 mod work;
 
+pub use explain::{ExplainedPath, PathUse, RunInspector};
 pub use packages::LocalPackages;
-pub use run::{LocalPieces, LocalRun, MAX_WORKERS, Stop};
+pub use run::{LocalPaths, LocalPieces, LocalRun, MAX_WORKERS, Stop};

@@ -7,12 +7,12 @@ mod tests;
 use std::collections::HashSet;
 
 use pieces::{
-    ExitCodes, ListedPiece, PieceInput, Record, Reuse, SeenPath, Start, Usage,
+    ExitCodes, ListedPiece, PieceInput, Record, Reuse, RunOptions, SeenPath, Start,
     format::format_count,
-    plan::{Basis, Cause, CauseKind, EditionId, History, Observer, Writers},
+    plan::{Basis, Cause, CauseKind, EditionId, FileView, History, ObservationCheck, Writers},
 };
 
-use self::causes::{Causes, compare_paths};
+use self::causes::{Causes, compare_paths, has_unknown_output, refresh_paths};
 
 const UNKNOWN_OUTPUTS: &str = "the reused pieces have printed nothing, and written no file that the command names; \
     if files that they wrote are gone, use --again";
@@ -46,6 +46,13 @@ pub struct Planner {
     /// True while no reused piece has shown a result; `None` before the first.
     lacks_outputs: Option<bool>,
     ok_exits: ExitCodes,
+    pipefail: bool,
+    /// Hash of the signature without programs and scripts.
+    settings: Option<u64>,
+    /// True if the chosen edition has other programs or settings than this start, and counts for `--keep-results`.
+    keeps_edition: bool,
+    /// Number of reused results that `--keep-results` has kept before, and the most changes that one has outlived.
+    kept_earlier: (u32, u32),
     /// The first pieces of an earlier batch. Their results count only if all others follow.
     open_batch: Vec<(ListedPiece, Decision)>,
 }
@@ -78,6 +85,7 @@ impl Planner {
             history.find_nearest(with_results, basis).filter(|_| reuse == Reuse::DespiteChanges && !is_complete);
         let other = other.and_then(|other| Some((other.id, other.explain_change(basis)?)));
         let donor = other.as_ref().map(|(id, _)| *id);
+        let has_own_results = matching.is_some_and(|id| with_results.contains(&id));
         let (chosen, opening) = match (reuse, matching, other, latest) {
             (_, _, _, None) => (None, None),
             (Reuse::Nothing, ..) => (None, Some("everything runs again, because of --again".to_owned())),
@@ -95,7 +103,7 @@ impl Planner {
         };
         let edition = history.begin_start(chosen, with_results, basis, start);
         if reuse == Reuse::Nothing {
-            history.forget_logs(edition);
+            history.begin_again(edition, start);
         }
         let writers = history.open_writers(edition);
         let is_explained = chosen.is_none();
@@ -111,14 +119,18 @@ impl Planner {
             kept: None,
             lacks_outputs: None,
             ok_exits: ExitCodes::default(),
+            pipefail: false,
+            settings: basis.settings,
+            keeps_edition: donor.is_some() && !has_own_results,
+            kept_earlier: (0, 0),
             open_batch: vec![],
         }
     }
 
-    /// Sets the exit codes with which an earlier result counts.
+    /// Sets the exit codes with which an earlier result counts, within pipes and at their end.
     #[must_use]
-    pub fn with_ok_exits(self, ok_exits: ExitCodes) -> Self {
-        Self { ok_exits, ..self }
+    pub fn with_options(self, options: &RunOptions) -> Self {
+        Self { ok_exits: ExitCodes::new(&options.ok_exit), pipefail: options.pipefail, ..self }
     }
 
     /// Decides about the next piece of the list. `earlier` has its records of all editions, the newest first. Returns
@@ -127,7 +139,20 @@ impl Planner {
         &mut self,
         listed: ListedPiece,
         earlier: Vec<Record>,
-        observer: &dyn Observer,
+        files: &dyn FileView,
+    ) -> Vec<(ListedPiece, Decision)> {
+        let decisions = self.decide_with_batch(listed, earlier, files);
+        for record in decisions.iter().filter_map(|(_, decision)| decision.record()) {
+            files.note_reuse(record);
+        }
+        decisions
+    }
+
+    fn decide_with_batch(
+        &mut self,
+        listed: ListedPiece,
+        earlier: Vec<Record>,
+        files: &dyn FileView,
     ) -> Vec<(ListedPiece, Decision)> {
         let newest = earlier.iter().find(|record| record.edition == self.edition && record.is_success());
         let decision = match newest.is_some_and(|record| self.history.is_discredited(record.start)) {
@@ -135,7 +160,7 @@ impl Planner {
                 self.causes.add(Cause::without_path(CauseKind::Failed));
                 Decision::Run
             }
-            false => self.decide(&listed, earlier, observer),
+            false => self.decide(&listed, earlier, files),
         };
         let locate = |decision: &Decision| decision.record().and_then(|record| Some((record.start, record.batch?)));
         let Some((start, place)) = locate(&decision) else {
@@ -166,12 +191,12 @@ impl Planner {
     pub fn decide_all(
         &mut self,
         pieces: impl Iterator<Item = pieces::Result<(ListedPiece, Vec<Record>)>>,
-        observer: &dyn Observer,
+        files: &dyn FileView,
         mut visit: impl FnMut(ListedPiece, Decision) -> pieces::Result<()>,
     ) -> pieces::Result<()> {
         for piece in pieces {
             let (listed, earlier) = piece?;
-            self.add_piece(listed, earlier, observer)
+            self.add_piece(listed, earlier, files)
                 .into_iter()
                 .try_for_each(|(listed, decision)| visit(listed, decision))?;
         }
@@ -193,60 +218,100 @@ impl Planner {
         &self.history
     }
 
-    fn decide(&mut self, listed: &ListedPiece, earlier: Vec<Record>, observer: &dyn Observer) -> Decision {
+    fn decide(&mut self, listed: &ListedPiece, earlier: Vec<Record>, files: &dyn FileView) -> Decision {
         earlier.first().iter().for_each(|record| self.writers.remember(record));
-        let donated = earlier
-            .iter()
-            .find(|record| Some(record.edition) == self.donor && record.is_success())
-            .filter(|record| !self.history.is_discredited(record.start))
-            .cloned();
-        let mut own = earlier.into_iter().filter(|record| record.edition == self.edition).peekable();
-        let without_result = Cause::without_path(if own.peek().is_some() { CauseKind::Failed } else { CauseKind::New });
-        let has_failed = own.peek().is_some_and(|newest| !newest.is_success());
-        let checked = match own.find(Record::is_success).or(donated) {
-            Some(record) => self.check_record(listed, record, observer),
-            None => Err(without_result.clone()),
-        };
-        checked.unwrap_or_else(|cause| {
-            self.causes.add(if has_failed { without_result } else { cause });
-            Decision::Run
-        })
+        let newest = earlier.iter().find(|record| record.edition == self.edition);
+        let has_failed = newest.is_some_and(|newest| !newest.is_success());
+        let mut cause = has_failed.then(|| Cause::without_path(CauseKind::Failed));
+        let mut successes: Vec<Record> = earlier.into_iter().filter(Record::is_success).collect();
+        let is_donated =
+            |record: &Record| Some(record.edition) == self.donor && !self.history.is_discredited(record.start);
+        let own = successes.iter().position(|record| record.edition == self.edition);
+        let first = own.or_else(|| successes.iter().position(is_donated)).map(|position| successes.remove(position));
+        // An observed result does not depend on the scripts that it has not used.
+        successes.retain(|record| record.edition != self.edition && self.history.may_adopt(record, self.settings));
+        let first = first.map(|record| (record.edition != self.edition || self.keeps_edition, record));
+        for (is_kept, record) in first.into_iter().chain(successes.into_iter().map(|record| (false, record))) {
+            match self.check_record(listed, record, is_kept, files) {
+                Ok(decision) => {
+                    self.opening.take_if(|_| std::mem::take(&mut self.is_explained));
+                    return decision;
+                }
+                Err(found) => _ = cause.get_or_insert(found),
+            }
+        }
+        self.causes.add(cause.unwrap_or(Cause::without_path(CauseKind::New)));
+        Decision::Run
     }
 
+    /// With `is_of_kept_edition`, the record is a candidate only because of `--keep-results`.
     fn check_record(
         &mut self,
         listed: &ListedPiece,
         record: Record,
-        observer: &dyn Observer,
+        is_of_kept_edition: bool,
+        files: &dyn FileView,
     ) -> Result<Decision, Cause> {
-        if record.is_format1 && record.stamp != observer.stamp_format1(listed) {
+        if record.is_format1 && record.stamp != files.stamp_format1(listed) {
             return Err(Cause { kind: CauseKind::Format1, path: listed.piece.value().clone() });
-        }
-        if record.input_version != listed.input.as_ref().map_or(0, PieceInput::version) {
+        } else if record.input_version != listed.input.as_ref().map_or(0, PieceInput::version) {
             return Err(Cause::without_path(CauseKind::InputChanged));
-        }
-        if !self.ok_exits.contains(record.exit_code) {
+        } else if !self.ok_exits.contains(record.exit_code) {
             return Err(Cause::without_path(CauseKind::ExitCode));
+        } else if self.pipefail && record.pipe_error.is_some() {
+            return Err(Cause::without_path(CauseKind::PipeError));
         }
-        let now = observer.observe(listed, &record.seen);
-        let mut is_kept = false;
+        let keeps_shared = self.reuse == Reuse::DespiteChanges;
+        let observed = record.observed.as_ref().map(|observed| files.check_observed(listed, observed, keeps_shared));
+        let ObservationCheck { renewed, mut kept } = observed.transpose()?.unwrap_or_default();
+        let seen = match record.is_fully_observed() {
+            true => vec![],
+            false => self.check_named(listed, &record, &mut kept, files)?,
+        };
+        let is_kept = kept.is_some() || is_of_kept_edition;
+        if let Some(cause) = kept.filter(|_| !is_of_kept_edition) {
+            self.kept.get_or_insert((0, cause)).0 += 1;
+        }
+        let kept_changes = record.kept_changes + u32::from(is_kept);
+        if record.kept_changes > 0 {
+            self.kept_earlier = (self.kept_earlier.0 + 1, self.kept_earlier.1.max(kept_changes));
+        }
+        let is_current = seen == record.seen && renewed.is_none() && !is_kept;
+        Ok(match is_current && !record.is_format1 && record.edition == self.edition {
+            true => Decision::Reuse(record),
+            false => Decision::Refresh(Record {
+                seen,
+                observed: renewed.map(Box::new).or(record.observed),
+                kept_changes,
+                edition: self.edition,
+                is_format1: false,
+                stamp: 0,
+                ..record
+            }),
+        })
+    }
+
+    /// Compares the paths that the command names, and returns them with their states of now. `kept` gets a change that
+    /// `--keep-results` passes over.
+    fn check_named(
+        &mut self,
+        listed: &ListedPiece,
+        record: &Record,
+        kept: &mut Option<Cause>,
+        files: &dyn FileView,
+    ) -> Result<Vec<SeenPath>, Cause> {
+        let now = files.read_named(listed, &record.seen);
         if !record.is_format1 {
-            observer.find_lost_output(&record).map_or(Ok(()), Err)?;
-            let changes = compare_paths(&record.seen, &now, &self.writers);
-            for (cause, is_shared) in changes {
+            files.find_lost_output(record).map_or(Ok(()), Err)?;
+            for (cause, is_shared) in compare_paths(&record.seen, &now, &self.writers) {
                 if self.reuse != Reuse::DespiteChanges || !is_shared || cause.is_about_output() {
                     return Err(cause);
                 }
-                self.kept.get_or_insert((0, cause)).0 += u32::from(!is_kept);
-                is_kept = true;
+                kept.get_or_insert(cause);
             }
         }
-        self.lacks_outputs = Some(self.lacks_outputs != Some(false) && has_unknown_output(&record, &now));
-        let seen = refresh_paths(&record, now, is_kept, &self.writers);
-        Ok(match seen == record.seen && !record.is_format1 && record.edition == self.edition {
-            true => Decision::Reuse(record),
-            false => Decision::Refresh(Record { seen, edition: self.edition, is_format1: false, stamp: 0, ..record }),
-        })
+        self.lacks_outputs = Some(self.lacks_outputs != Some(false) && has_unknown_output(record, &now));
+        Ok(refresh_paths(record, now, kept.is_some(), &self.writers))
     }
 
     /// Returns what is known about writers, and why pieces run.
@@ -255,6 +320,13 @@ impl Planner {
         notes.extend(self.kept.map(|(count, cause)| {
             format!("--keep-results keeps {}, although {}", format_count(count, "result"), cause.describe(false))
         }));
+        if let ((results @ 1.., changes), Reuse::DespiteChanges) = (self.kept_earlier, self.reuse) {
+            notes.push(format!(
+                "warning: --keep-results has now kept {} despite {}; if it is part of a script, remove it there, and add --again once",
+                format_count(results, "result"),
+                format_count(changes, "edit")
+            ));
+        }
         if self.lacks_outputs == Some(true) && self.writers.logs.is_empty() {
             notes.push(UNKNOWN_OUTPUTS.to_owned());
         }
@@ -265,29 +337,20 @@ impl Planner {
     }
 }
 
-/// Returns true for a piece that has read a file without any visible result, as `gzip -k {}` does.
-fn has_unknown_output(record: &Record, now: &[SeenPath]) -> bool {
-    let is_silent = record.stdout.bytes == 0 && record.files.is_empty() && !record.is_format1;
-    is_silent
-        && record.seen.iter().all(|seen| seen.change == pieces::Change::None)
-        && now.iter().all(|seen| seen.usage != Usage::SharedFolder)
-        && now.iter().any(|seen| seen.usage == Usage::Input)
-}
-
-/// Returns the paths of a record that counts, with their states of now.
-fn refresh_paths(record: &Record, now: Vec<SeenPath>, is_kept: bool, writers: &Writers) -> Vec<SeenPath> {
-    let refresh = |now: SeenPath| match pieces::find_seen(&record.seen, &now.path) {
-        Some(old) if !now.usage.has_content() || writers.is_log(old) => Some(old.clone()),
-        Some(old) if is_kept && old.change == pieces::Change::Unexplained => now.state.map(|_| now),
-        Some(old) => Some(SeenPath { change: old.change, ..now }),
-        None if writers.is_log(&now) || now.usage == Usage::Unfollowed => None,
-        None => now.state.filter(|_| now.usage.has_content() || (record.is_format1 && !now.is_shared)).map(|_| now),
-    };
-    now.into_iter().filter_map(refresh).collect()
-}
-
 /// Finds a result of `--join` that still counts. `earlier` has its records, and `stamp` is that of a new one.
-pub fn find_joined(earlier: Vec<Record>, stamp: u64, observe: impl Fn(&[SeenPath]) -> Vec<SeenPath>) -> Option<Record> {
+pub fn find_joined(
+    earlier: Vec<Record>,
+    stamp: u64,
+    options: &RunOptions,
+    read_named: impl Fn(&[SeenPath]) -> Vec<SeenPath>,
+    files: &dyn FileView,
+) -> Option<Record> {
     let record = earlier.into_iter().find(|record| record.is_success() && record.stamp == stamp)?;
-    compare_paths(&record.seen, &observe(&record.seen), &Writers::default()).is_empty().then_some(record)
+    let is_observed_current =
+        record.observed.iter().all(|observed| files.check_observed(&ListedPiece::default(), observed, false).is_ok());
+    let is_named_current = || compare_paths(&record.seen, &read_named(&record.seen), &Writers::default()).is_empty();
+    let counts = !(options.pipefail && record.pipe_error.is_some())
+        && is_observed_current
+        && (record.is_fully_observed() || is_named_current());
+    counts.then_some(record)
 }

@@ -7,8 +7,8 @@ use std::{
 
 use jiff::Timestamp;
 use pieces::{
-    FailedPiece, LargePieces, ListedPiece, Phase, Record, Result, ResultFile, RunStatus, RunningPiece, Start, Step,
-    WorkerSample,
+    FailedPiece, LargePieces, ListedPiece, Phase, PipeErrors, RawText, Record, Result, ResultFile, RunStatus,
+    RunningPiece, Start, Step, WorkerSample,
     format::{format_count, format_number},
     hash_value,
     results::{RunData, visit_files},
@@ -22,6 +22,10 @@ pub const MAX_REPORTED_RUNNING: usize = 20;
 const MAX_EARLY_FAILURES: u32 = 20;
 /// Maximum number of files in a status.
 const MAX_REPORTED_FILES: usize = 100;
+/// Maximum number of files in a status that pieces have left outside `{out}`.
+pub const MAX_STRAY_FILES: usize = 5;
+/// Maximum number of paths in a status that pieces have looked for in vain.
+pub const MAX_SOUGHT_FILES: usize = 200;
 /// Maximum number of characters of the map.
 const MAX_CELLS: u32 = 400;
 /// Maximum number of samples of the workers. Every other one is dropped then.
@@ -43,6 +47,8 @@ pub struct Tracker {
     progress: VecDeque<(f64, u32)>,
     /// Hash of the successful pieces, with their indexes and the starts in which they ran.
     results: u64,
+    /// The latest start in which one of them ran.
+    pub newest_start: Start,
 }
 
 impl Tracker {
@@ -56,6 +62,7 @@ impl Tracker {
             ended: BTreeMap::new(),
             progress: VecDeque::new(),
             results: 0,
+            newest_start: 0,
         }
     }
 
@@ -93,6 +100,7 @@ impl Tracker {
         let cell = (listed.index / self.pieces_per_cell) as usize;
         self.mark_ended(listed.index);
         self.add_usage(record);
+        self.add_findings(Step::Piece(listed.index), || listed.piece.label(), record);
         self.status.memory_bytes = self.status.memory_bytes.max(record.memory_kib << 10);
         if !record.is_success() {
             self.status.failed += 1;
@@ -128,6 +136,35 @@ impl Tracker {
             output.label = label();
             output.line.clone_from(line);
         }
+    }
+
+    /// Adds when a result was computed, and what observing it has found.
+    fn add_findings(&mut self, step: Step, label: impl FnOnce() -> String, record: &Record) {
+        let status = &mut self.status;
+        add_new(&mut status.sought_files, &record.sought_files, MAX_SOUGHT_FILES);
+        if !record.is_success() {
+            return;
+        }
+        add_new(&mut status.stray_files, &record.stray_files, MAX_STRAY_FILES);
+        // A reused record of `--join` has the start that reuses it.
+        if step != Step::Join {
+            let time = record.find_computed();
+            status.computed =
+                Some(status.computed.map_or([time; 2], |[first, last]| [first.min(time), last.max(time)]));
+            self.newest_start = self.newest_start.max(record.start);
+        }
+        let unchecked = record
+            .unchecked_pipes
+            .iter()
+            .map(|reason| format!("warning: --pipefail has no effect in the pods, because {reason}"));
+        let unchecked: Vec<String> = unchecked.filter(|note| !status.notes.contains(note)).collect();
+        status.notes.extend(unchecked);
+        let Some(error) = record.pipe_error.clone() else { return };
+        let index = u32::from(step);
+        let pieces = status.pipe_errors.as_ref().map_or(0, |errors| errors.pieces) + 1;
+        let first = status.pipe_errors.take().filter(|first| first.index < index);
+        let first = first.unwrap_or_else(|| PipeErrors { pieces, index, label: label(), error });
+        status.pipe_errors = Some(PipeErrors { pieces, ..first });
     }
 
     fn add_size(&mut self, label: impl FnOnce() -> String, record: &Record) {
@@ -184,6 +221,7 @@ impl Tracker {
     /// Ends the run with the record of `--join`.
     pub fn add_join(&mut self, record: &Record) {
         self.add_usage(record);
+        self.add_findings(Step::Join, || Step::Join.to_string(), record);
         if !record.is_success() {
             return self.fail_command(Step::Join, record);
         }
@@ -319,5 +357,14 @@ impl Tracker {
         let (since, before) = self.progress[0];
         status.rate = (ended > before && seconds > since).then(|| f64::from(ended - before) / (seconds - since));
         status.seconds_left = status.rate.map(|rate| f64::from(status.count_unfinished()) / rate);
+    }
+}
+
+/// Adds the paths that a list lacks, up to a limit.
+fn add_new(known: &mut Vec<RawText>, paths: &[RawText], limit: usize) {
+    for path in paths {
+        if known.len() < limit && !known.contains(path) {
+            known.push(path.clone());
+        }
     }
 }

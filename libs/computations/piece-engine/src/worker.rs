@@ -1,10 +1,13 @@
 //! Runs pieces one after the other, with their retries: on a thread of `marea run`, or in a pod.
 
+mod heading;
+mod resident_pieces;
+
 use std::{
     borrow::Cow,
     ffi::OsString,
-    fs::{self, File},
-    io::{self, BufRead as _, BufReader, Read as _, Write},
+    fs::File,
+    io::{self, Write},
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
@@ -12,16 +15,16 @@ use std::{
 
 use back_off::Backoff;
 use pieces::{
-    Attempts, BatchPlace, BundleWriter, Bundles, Ending, Error, Extent, FileCursor, Folders, IoContext as _,
-    ListedPiece, OutputJoiner, PieceCommands, PieceInput, PieceKind, Record, Result, RunDescription, Source, Template,
-    WORKER_VARIABLE, Work, hash_value, locate_copy, remove_folder,
+    Attempts, BatchPlace, BundleWriter, Bundles, Ending, Error, Extent, Folders, ListedPiece, OutputJoiner,
+    PieceCommands, PieceInput, PieceKind, Record, Result, RunDescription, Source, Template, WORKER_VARIABLE, Work,
+    hash_value, locate_copy, remove_folder,
 };
 
+use self::heading::measure_heading;
 use crate::{
-    Executor, Job, LiveLog, ObjectSource, Pacer,
+    CommandWatch, Executor, Job, LiveLog, ObjectSource, Pacer, WatchSubject,
     execute::{Finished, InputWriter, RequestWriter, Resident, ResidentJob},
     object_copy::ObjectCopy,
-    sources::MAX_HEADING_BYTES,
 };
 
 /// Pauses before the retries of a piece.
@@ -77,11 +80,20 @@ pub struct PieceWorker {
     remark: Option<String>,
     /// Number of pieces since the bucket last answered.
     unreached_pieces: u32,
+    /// Observes its commands.
+    pub watch: CommandWatch,
 }
 
 impl PieceWorker {
     /// Creates the worker with this number. `scratch` is a folder that only workers use.
-    pub fn new(number: u32, scratch: &Path, run: &RunDescription, kind: &PieceKind, live: Arc<LiveLog>) -> Self {
+    pub fn new(
+        number: u32,
+        scratch: &Path,
+        run: &RunDescription,
+        kind: &PieceKind,
+        live: Arc<LiveLog>,
+        watch: CommandWatch,
+    ) -> Self {
         Self {
             out: scratch.join(format!("out-{number}")),
             inputs: scratch.join(format!("in-{number}")),
@@ -91,6 +103,7 @@ impl PieceWorker {
             resident: None,
             remark: None,
             unreached_pieces: 0,
+            watch,
         }
     }
 
@@ -141,7 +154,7 @@ impl PieceWorker {
         self.remark.take()
     }
 
-    /// Runs a piece or a batch.
+    /// Runs a piece or a batch. The watch has its trace afterwards.
     ///
     /// # Errors
     /// If the outputs cannot be stored, or no piece can run.
@@ -149,6 +162,7 @@ impl PieceWorker {
         &mut self,
         context: WorkContext<'_>,
         pieces: &[ListedPiece],
+        subject: WatchSubject<'_>,
         bundle: &mut BundleWriter,
     ) -> Result<Outcome> {
         let begin = bundle.end();
@@ -159,11 +173,17 @@ impl PieceWorker {
         let record = loop {
             context.pacer.into_iter().for_each(|pacer| pacer.await_turn(context.executor));
             attempts += 1;
-            let ran = self.run_attempt(context, pieces, attempts, bundle);
+            let ran = self.run_attempt(context, pieces, subject, attempts, bundle);
             let Some(mut record) = ran.map_err(|error| context.executor.masker.mask_error(error))? else {
                 return Ok(Outcome::Stopped);
             };
             cpu_micros += record.cpu_micros;
+            if self.watch.must_repeat(subject, !record.is_success()) {
+                attempts -= 1;
+                bundle.truncate(begin.offset)?;
+                self.resident.take().map_or(Ok(()), |mut resident| resident.kill(describe_job(context, &self.live)))?;
+                continue;
+            }
             // A shell may report success although a program in its pipe was killed. A resident process has answered.
             let limit = context.memory_limit.filter(|_| !(record.is_success() && context.run.work.is_resident()));
             if let Some(reason) = limit.and_then(MemoryLimit::take_excess) {
@@ -178,6 +198,7 @@ impl PieceWorker {
         };
         self.live.end();
         if !record.is_success() && pieces.len() > 1 {
+            self.watch.discard_trace();
             return bundle.truncate(begin.offset).map(|()| Outcome::Halved(pieces.len().div_ceil(2)));
         }
         let heading_bytes =
@@ -189,6 +210,7 @@ impl PieceWorker {
         &mut self,
         context: WorkContext<'_>,
         pieces: &[ListedPiece],
+        subject: WatchSubject<'_>,
         attempt: u32,
         bundle: &mut BundleWriter,
     ) -> Result<Option<Record>> {
@@ -214,8 +236,13 @@ impl PieceWorker {
             PieceCommands::Same(_) => Ok(template),
         });
         let ran = match template {
-            Ok(template) if context.run.work.is_resident() => self.ask_resident(context, &template, &pieces[0], bundle),
-            Ok(template) => self.run_command(context, &template, pieces, bundle),
+            Ok(template) if context.run.work.is_resident() => {
+                self.ask_resident(context, &template, &pieces[0], subject, bundle)
+            }
+            Ok(template) => {
+                self.watch.choose(executor, subject);
+                self.run_command(context, &template, pieces, bundle)
+            }
             Err(error) => executor
                 .store_outputs(Finished::without_process(error.describe()), bundle.end(), None, bundle)
                 .map(Some),
@@ -265,80 +292,9 @@ impl PieceWorker {
             input: context.inputs.map(|_| &write_input as InputWriter<'_>),
             variables: &self.variables,
             live: Some(&self.live),
+            watch: Some(&self.watch),
         };
         context.executor.run(job, bundle)
-    }
-
-    fn ask_resident(
-        &mut self,
-        context: WorkContext<'_>,
-        template: &Template,
-        listed: &ListedPiece,
-        bundle: &mut BundleWriter,
-    ) -> Result<Option<Record>> {
-        let begin = bundle.end();
-        let line = match self.write_request(context, listed)? {
-            Ok(line) => self.start_resident(context, template, listed, &line)?.map(|()| line),
-            Err(reason) => Err(reason),
-        };
-        let (resident, line) = match (&mut self.resident, line) {
-            (Some(resident), Ok(line)) => (resident, line),
-            (_, line) => {
-                let failure = Finished::without_process(line.err().unwrap_or_default());
-                return context.executor.store_outputs(failure, begin, None, bundle).map(Some);
-            }
-        };
-        let job = describe_job(context, &self.live);
-        let asked = resident.ask(job, &line).or_else(|error| resident.kill(job).and(Err(error)));
-        let Some((finished, output)) = asked? else { return Ok(None) };
-        bundle.append(&output)?;
-        let out = Some(&*self.out).filter(|_| template.uses_out() || resident.takes_out);
-        let record = context.executor.store_outputs(finished, begin, out, bundle)?;
-        // The folder itself stays, because the process may have opened it.
-        let entries = out.into_iter().flat_map(fs::read_dir).flatten().flatten();
-        entries.for_each(|entry| remove_folder(&entry.path()));
-        out.map_or(Ok(()), |out| fs::create_dir_all(out).on_path("create", out))?;
-        Ok(Some(record))
-    }
-
-    /// Returns the line for a piece, after saving its input. The inner error is the failure of the piece.
-    fn write_request(&self, context: WorkContext<'_>, listed: &ListedPiece) -> Result<Result<Vec<u8>, String>> {
-        let Some((input, data)) = listed.input.as_ref().zip(context.inputs) else {
-            return Ok(self.requests.write(listed, None));
-        };
-        let folder = self.folders().locate_inputs(listed);
-        let path = self.inputs.join("input");
-        input.save_files(data, &folder)?;
-        input.write(data, &mut OutputJoiner::default(), &mut File::create(&path).on_path("write", &path)?)?;
-        Ok(self.requests.write(listed, Some((&folder, &path))))
-    }
-
-    /// Starts the process unless it runs and can take this line. The inner error is the failure of the piece.
-    fn start_resident(
-        &mut self,
-        context: WorkContext<'_>,
-        template: &Template,
-        listed: &ListedPiece,
-        line: &[u8],
-    ) -> Result<Result<(), String>> {
-        if let Some(mut unfit) = self.resident.take_if(|resident| !resident.accepts(line.first())) {
-            unfit.kill(describe_job(context, &self.live))?;
-        }
-        if self.resident.is_some() {
-            return Ok(Ok(()));
-        }
-        remove_folder(&self.out);
-        fs::create_dir(&self.out).on_path("create", &self.out)?;
-        let mut invocation = match template.fill(std::slice::from_ref(listed), self.folders()) {
-            Ok(invocation) => invocation,
-            Err(reason) => return Ok(Err(reason)),
-        };
-        invocation.variables.extend_from_slice(&self.variables);
-        if let Work::Call(function) = &context.run.work {
-            self.requests.insert_caller(&mut invocation, function, context.run, &self.out);
-        }
-        let started = Resident::start(context.executor, template, invocation, self.requests.protocol)?;
-        Ok(started.map(|resident| self.resident = Some(resident)))
     }
 }
 
@@ -365,40 +321,6 @@ fn fetch_objects<'p>(
 
 fn describe_job<'j>(context: WorkContext<'j>, live: &'j LiveLog) -> ResidentJob<'j> {
     ResidentJob { executor: context.executor, live, time_limit: context.run.attempts.time_limit }
-}
-
-/// Returns the length of the first line of an output if that is a heading, or 0.
-fn measure_heading(
-    context: WorkContext<'_>,
-    pieces: &[ListedPiece],
-    stdout: Extent,
-    bundle: &BundleWriter,
-) -> Result<u64> {
-    let mut expected = vec![];
-    let inputs = pieces.iter().filter_map(|listed| listed.input.as_ref().zip(context.inputs));
-    for (input, data) in inputs.filter(|_| !context.run.options.output_heading && stdout.bytes > 0) {
-        expected = input.read_heading(data)?;
-        if !expected.is_empty() {
-            break;
-        }
-    }
-    if expected.is_empty() && !context.run.options.output_heading {
-        return Ok(0);
-    }
-    let output = FileCursor { file: bundle.file(), offset: stdout.offset };
-    let mut output = BufReader::new(output.take(stdout.bytes.min(2 * MAX_HEADING_BYTES as u64)));
-    let mut heading = vec![];
-    // A quoted cell of a heading may have line breaks.
-    for _ in 0..expected.split_inclusive(|byte| *byte == b'\n').count().max(1) {
-        output.read_until(b'\n', &mut heading).during("read the output of a piece")?;
-    }
-    // Programs drop or add a byte-order mark, and change the ends of lines.
-    let normalize = |text: &[u8]| -> Vec<u8> {
-        let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
-        text.iter().copied().filter(|byte| *byte != b'\r').collect()
-    };
-    let is_heading = heading.ends_with(b"\n") && (expected.is_empty() || normalize(&heading) == normalize(&expected));
-    Ok(if is_heading { heading.len() as u64 } else { 0 })
 }
 
 /// Returns the record of each piece of a command. The first has the outputs.

@@ -313,6 +313,9 @@ impl RunDescription {
         if self.options.output_heading {
             signature.add("--output-heading", &());
         }
+        if !self.options.collect.is_empty() {
+            signature.add("--collect", &self.options.collect.iter().map(Parsed::text).collect::<Vec<_>>());
+        }
         signature.add("a value of --set", &self.options.collect_variables());
         match kind {
             PieceKind::Rows(columns) if self.source == Source::Rows => {

@@ -13,6 +13,11 @@ pub fn format_seconds(seconds: f64) -> String {
     }
 }
 
+/// Returns a time in milliseconds since 1970 as `2026-03-01 14:05:09`, in UTC.
+pub fn format_time(millis: u64) -> String {
+    jiff::Timestamp::from_millisecond(millis as i64).unwrap_or_default().strftime("%Y-%m-%d %H:%M:%S").to_string()
+}
+
 /// Returns a number of pieces per second in a unit that fits: `1,450/s`, `2.5/s`, `12/min`, `3.0/h`.
 pub fn format_rate(per_second: f64) -> String {
     let units = [(per_second, "s"), (per_second * 60.0, "min")];

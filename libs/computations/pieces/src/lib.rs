@@ -22,7 +22,9 @@ mod live;
 pub mod local;
 mod merge;
 mod object;
+pub mod observed;
 pub mod options;
+mod origin;
 pub mod packages;
 pub mod pattern;
 pub mod plan;
@@ -51,8 +53,9 @@ pub use kind::PieceKind;
 pub use list::{ListedPiece, MAX_PIECES, MAX_VALUE_BYTES, Piece, PieceCounter, PieceId, PieceList, check_count};
 pub use live::{PieceTail, RunningPiece, StreamTail};
 pub use merge::{Conflict, FileMerger};
-pub use object::{ObjectVersion, locate_copy};
+pub use object::{OBJECT_FOLDER, ObjectVersion, locate_copy};
 pub use options::{Parsed, RunOptions};
+pub use origin::Origin;
 pub use record::{BatchPlace, Ending, Extent, OutputFile, OutputFolder, Record, Start};
 pub use remove::remove_folder;
 pub use save::{FileSink, Permissions, SaveReport, Saver};
@@ -60,10 +63,11 @@ pub use secrets::{MIN_MASKED_BYTES, Masker};
 pub use seen::{Change, Fingerprint, SeenPath, Usage, WRITE_BITS, find_seen};
 pub use signature::{Signature, hash_value};
 pub use status::{
-    EarlierResult, ErrorOutput, FailedPiece, LargePieces, Phase, ResultFile, RunStatus, STOPPED, WorkerSample,
+    EarlierResult, ErrorOutput, FailedPiece, LargePieces, Phase, PipeErrors, ResultFile, RunStatus, STOPPED,
+    WorkerSample,
 };
 pub use template::{
     CommandLine, Folders, Invocation, Template,
     names::{GPU_VARIABLE, WORKER_VARIABLE},
 };
-pub use text::{RawText, find_last_lines};
+pub use text::{RawText, find_last_lines, list_texts};

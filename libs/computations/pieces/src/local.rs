@@ -8,6 +8,7 @@
 //!     status.json   progress, for other processes
 //!     plan          the pieces of the latest start
 //!     journal       the records of all starts
+//!     observed      the paths that several pieces were seen to use
 //!     bundles/      the outputs
 //!     live/         the latest outputs of the pieces that run or were interrupted
 //!     packages/     the environment for Python, and the versions that were chosen for each list of requirements
@@ -19,6 +20,7 @@
 mod data;
 mod folder;
 mod moves;
+mod path_sets;
 mod prepare;
 
 use std::{
@@ -31,6 +33,7 @@ use std::{
 pub use data::{LocalBundles, LocalData, Plan, PlanHead, PlannedPiece};
 pub use folder::{Description, RunFolder, STOP_FILE, sync_folder};
 pub use moves::list_landmarks;
+pub use path_sets::PathSets;
 pub use prepare::PlanWriter;
 
 use crate::{IoContext as _, RawText, Result, Saver, hash_value};

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::RawText;
 
 /// Folder in the working folder, with one folder per bucket.
-const OBJECT_FOLDER: &str = ".marea-s3";
+pub const OBJECT_FOLDER: &str = ".marea-s3";
 
 /// State of an object when its piece was listed.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]

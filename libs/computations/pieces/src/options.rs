@@ -20,7 +20,8 @@ pub use self::{
     workers::{InvalidWorkers, Workers, WorkersForm},
 };
 use crate::{
-    Attempts, ExitCodes, PythonFunction, Rate, Reuse,
+    Attempts, ExitCodes, Origin, PythonFunction, Rate, Reuse,
+    pattern::CollectPattern,
     sources::{ChunkRules, DEFAULT_CHUNK_BYTES, GridAxis, NumberRange, Separator},
     stored::is_default,
 };
@@ -280,6 +281,27 @@ pub struct RunOptions {
     #[arg(long, conflicts_with = "again", help_heading = FAILURES)]
     #[serde(default, skip_serializing_if = "is_default")]
     pub keep_results: bool,
+    /// Also fail a piece if a program within a pipe exits with an error and a message.
+    ///
+    /// Unlike with the shell's pipefail, `grep x | wc -l` and `yes | head` still succeed.
+    #[arg(long, help_heading = FAILURES)]
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub pipefail: bool,
+    /// Make the files that a piece writes below the working folder part of the result, if they match; may be repeated.
+    ///
+    /// For example results or 'plots/*.png'.
+    #[arg(long, value_name = "PATTERN", help_heading = RESULT)]
+    #[serde(default, skip_serializing_if = "is_default")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<String>, example = json!(["results/*.csv"])))]
+    pub collect: Vec<Parsed<CollectPattern>>,
+    /// Do not observe which files the pieces use; follow only those that the command names.
+    #[arg(long, conflicts_with = "pipefail", help_heading = FAILURES)]
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub no_observe: bool,
+    /// How the run was started, for `marea status`. It repeats nothing.
+    #[arg(skip)]
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub origin: Option<Origin>,
 }
 
 impl RunOptions {
@@ -291,6 +313,7 @@ impl RunOptions {
             Parsed::list_errors("call", &self.call),
             Parsed::list_errors("from", &self.from),
             Parsed::list_errors("range", &self.range),
+            Parsed::list_errors("collect", &self.collect),
         ]
         .concat()
     }

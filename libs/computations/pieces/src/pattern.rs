@@ -1,5 +1,6 @@
 //! Expands patterns as bash does with its option `globstar`, and names what they leave out.
 
+mod path_pattern;
 #[cfg(test)]
 mod tests;
 
@@ -8,6 +9,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+pub use self::path_pattern::{CollectPattern, PathPattern, matches_part};
 use crate::{Error, IoContext as _, RawText, Result, format::format_number};
 
 /// Maximum number of words that the braces of one pattern stand for.

@@ -1,7 +1,8 @@
 //! What the planner of `piece-engine` compares, and what it remembers between the starts of a run.
 //!
 //! What all pieces depend on is the run's [`Signature`]. The results of one signature form an *edition*, and the
-//! [`History`] keeps a few editions. Within an edition, a piece is reused if the paths in its record are unchanged.
+//! [`History`] keeps a few editions. Within an edition, a piece is reused if the paths in its record are unchanged:
+//! those that it was [observed](crate::observed) to use, or else those that its command names.
 
 mod cause;
 mod history;
@@ -12,7 +13,7 @@ pub use self::{
     history::{Edition, EditionId, History},
     writers::Writers,
 };
-use crate::{ListedPiece, Record, SeenPath, Signature};
+use crate::{ListedPiece, Record, SeenPath, Signature, observed::Observation};
 
 /// What all pieces depend on now.
 #[derive(Debug, Clone, Default)]
@@ -21,12 +22,15 @@ pub struct Basis {
     pub signature: Signature,
     /// The signature as format 1 would have computed it, if the history has such an edition.
     pub format1: Option<Signature>,
+    /// Hash of the signature without programs and scripts. An observed result lists those that it has used, so it counts in
+    /// every edition with the same settings. `None` on a cluster.
+    pub settings: Option<u64>,
 }
 
 /// Shows the planner the files of the pieces: on a disk, or in an upload.
-pub trait Observer {
+pub trait FileView {
     /// Returns the paths that a piece names now, sorted. `earlier` may save the reading of unchanged files.
-    fn observe(&self, listed: &ListedPiece, earlier: &[SeenPath]) -> Vec<SeenPath>;
+    fn read_named(&self, listed: &ListedPiece, earlier: &[SeenPath]) -> Vec<SeenPath>;
 
     /// Returns the stamp that a record of format 1 has if the input of its piece is unchanged.
     fn stamp_format1(&self, listed: &ListedPiece) -> u64;
@@ -35,4 +39,22 @@ pub trait Observer {
     fn find_lost_output(&self, _record: &Record) -> Option<Cause> {
         None
     }
+
+    /// Compares what a piece was observed to use with the files of now. With `keeps_shared`, a change counts only if it
+    /// concerns this piece alone.
+    fn check_observed(&self, _: &ListedPiece, _: &Observation, _keeps_shared: bool) -> Result<ObservationCheck, Cause> {
+        Err(Cause::without_path(CauseKind::Unrecorded))
+    }
+
+    /// Notes that a record counts.
+    fn note_reuse(&self, _record: &Record) {}
+}
+
+/// An observation that still holds.
+#[derive(Debug, Clone, Default)]
+pub struct ObservationCheck {
+    /// The observation with the states of now, if those differ.
+    pub renewed: Option<Observation>,
+    /// A change that was passed over.
+    pub kept: Option<Cause>,
 }

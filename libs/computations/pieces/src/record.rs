@@ -4,7 +4,10 @@ use std::{fmt, time::Duration};
 
 use serde::{Deserialize, Serialize};
 
-use crate::{Permissions, PieceId, RawText, SeenPath, format::format_seconds, plan::EditionId, stored::is_default};
+use crate::{
+    Permissions, PieceId, RawText, SeenPath, format::format_seconds, observed::Observation, plan::EditionId,
+    stored::is_default,
+};
 
 /// Identifies one start of a run: its time in milliseconds since 1970.
 pub type Start = u64;
@@ -117,7 +120,7 @@ pub struct Record {
     /// For `--join`, a hash of its command and of the results that it has joined. In format 1, a hash of the input.
     #[serde(skip_serializing_if = "is_default")]
     pub stamp: u64,
-    /// Paths that the command names and that exist or have changed, sorted.
+    /// Paths that the command names and that exist or have changed, sorted; none if it was fully observed.
     #[serde(skip_serializing_if = "is_default")]
     pub seen: Vec<SeenPath>,
     /// Time at which the first attempt began, in microseconds since 1970; 0 on a cluster.
@@ -168,12 +171,40 @@ pub struct Record {
     /// Memory of its worker, if the first size was too small for it.
     #[serde(skip_serializing_if = "is_default")]
     pub worker_memory: Option<String>,
+    /// What its processes have done with files, if it ran on this computer and was observed.
+    #[serde(skip_serializing_if = "is_default")]
+    pub observed: Option<Box<Observation>>,
+    /// Describes a program within a pipe that has ended with an error and a message, although the piece has succeeded.
+    #[serde(skip_serializing_if = "is_default")]
+    pub pipe_error: Option<String>,
+    /// On a cluster, why its pod could not observe its pipes for `--pipefail`.
+    #[serde(skip_serializing_if = "is_default")]
+    pub unchecked_pipes: Option<String>,
+    /// Number of starts at which `--keep-results` has kept it despite a change.
+    #[serde(skip_serializing_if = "is_default")]
+    pub kept_changes: u32,
+    /// On a cluster, some files that it has left outside `{out}`, and that end with its pod.
+    #[serde(skip_serializing_if = "is_default")]
+    pub stray_files: Vec<RawText>,
+    /// On a cluster, some paths below the working folder that it has looked for in vain.
+    #[serde(skip_serializing_if = "is_default")]
+    pub sought_files: Vec<RawText>,
 }
 
 impl Record {
     /// Returns true if the outputs count.
     pub fn is_success(&self) -> bool {
         self.ending == Ending::Success
+    }
+
+    /// Returns true if all its work was observed, so that the paths that its command names do not matter.
+    pub fn is_fully_observed(&self) -> bool {
+        self.observed.as_ref().is_some_and(|observed| observed.blind_spot.is_none())
+    }
+
+    /// Returns the time at which it was computed, in milliseconds since 1970; on a cluster, that of its start.
+    pub fn find_computed(&self) -> u64 {
+        self.start.max(self.ended / 1_000)
     }
 
     /// Returns true if the first piece of its batch has the outputs.
@@ -207,7 +238,9 @@ impl Record {
 
     /// Returns a remark if this successful command of `--split` has written to standard error. Its list may be short.
     pub fn describe_split_errors(&self) -> Option<String> {
-        self.last_lines.last().map(|line| format!("--split wrote to standard error: {line}"))
+        let line = self.last_lines.last().map(|line| format!("--split wrote to standard error: {line}"));
+        let error = self.pipe_error.as_ref().map(|error| format!("warning: in the command of --split, {error}"));
+        line.map(|line| error.into_iter().chain([line]).collect::<Vec<_>>().join("; "))
     }
 
     /// Returns the size of all outputs.

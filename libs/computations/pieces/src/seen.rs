@@ -8,7 +8,7 @@ use crate::{RawText, stored::is_default};
 pub const WRITE_BITS: u64 = u64::MAX << 32;
 
 /// State of a file, a folder or the matches of a pattern.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Fingerprint {
     /// Hash of the content; of samples only, if it is too large.

@@ -4,8 +4,8 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Extent, RunCost, RunningPiece, Start,
-    format::{format_bytes, format_count, format_number, format_seconds},
+    Extent, Origin, RawText, RunCost, RunningPiece, Start,
+    format::{format_bytes, format_count, format_number, format_seconds, format_time},
 };
 
 /// Why a run has ended that somebody has stopped.
@@ -97,6 +97,34 @@ impl ErrorOutput {
         let writers: Vec<String> = pieces.into_iter().chain(self.has_join.then(|| "--join".to_owned())).collect();
         let example = if self.line.is_empty() { String::new() } else { format!("; {}: {}", self.label, self.line) };
         format!("{} wrote to standard error{example}", writers.join(" and "))
+    }
+}
+
+/// Commands that succeeded although a program within one of their pipes has ended with an error and a message.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct PipeErrors {
+    /// Number of such pieces; `--join` counts as one.
+    pub pieces: u32,
+    /// Position of the first.
+    pub index: u32,
+    /// Its value, or `--join`.
+    pub label: String,
+    /// Its program, exit code and message.
+    pub error: String,
+}
+
+impl PipeErrors {
+    /// Returns the warning.
+    pub fn describe(&self) -> String {
+        let Self { label, error, .. } = self;
+        let others = match self.pieces.saturating_sub(1) {
+            0 => String::new(),
+            others => format!(", as did programs in {}", format_count(others, "other piece")),
+        };
+        format!(
+            "warning: {label} counts as done, but a program in its pipe failed{others}: {error}; --pipefail makes that a failure"
+        )
     }
 }
 
@@ -235,6 +263,24 @@ pub struct RunStatus {
     /// What the pods have reserved, when a run on a cluster has ended.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cost: Option<RunCost>,
+    /// How the run was started. Locally, the commit is that of the latest start that has computed a result.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub origin: Option<Origin>,
+    /// Times at which the oldest and the newest result were computed, in milliseconds since 1970.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<Vec<u64>>))]
+    pub computed: Option<[u64; 2]>,
+    /// Errors within the pipes of commands that have succeeded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub pipe_errors: Option<PipeErrors>,
+    /// Up to 5 files that pieces on a cluster have left outside `{out}`, and that are not part of the result.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<Value>))]
+    pub stray_files: Vec<RawText>,
+    /// Up to 200 paths below the working folder that the first pieces on a cluster have looked for in vain.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Vec<Value>))]
+    pub sought_files: Vec<RawText>,
 }
 
 impl RunStatus {
@@ -302,6 +348,28 @@ impl RunStatus {
         let done = format!("{} of {} done", format_number(self.done), format_count(self.total, "piece"));
         let failed = if self.failed > 0 { format!(", {} failed", format_number(self.failed)) } else { String::new() };
         format!("{done}{failed}, {} reused", format_number(self.reused))
+    }
+
+    /// Returns the warning about the files that pieces have left outside `{out}`.
+    pub fn describe_stray_files(&self) -> Option<String> {
+        let first = self.stray_files.first()?;
+        let names: Vec<String> = self.stray_files.iter().map(RawText::to_string).collect();
+        let pattern = match (first.as_path().iter().count(), first.as_path().extension()) {
+            (1, Some(extension)) => RawText([b"*.", extension.as_encoded_bytes()].concat()),
+            _ => RawText::from(first.as_path().iter().next().unwrap_or_default().to_owned()),
+        };
+        Some(format!(
+            "warning: files outside {{out}} end with their pod, and are not part of the result: {}; add --collect {}, or \
+             write them to {{out}}",
+            names.join(", "),
+            pattern.quote()
+        ))
+    }
+
+    /// Returns when the results were computed.
+    pub fn describe_computed(&self) -> Option<String> {
+        let [first, last] = self.computed?.map(format_time);
+        Some(if first == last { format!("{first} UTC") } else { format!("{first} to {last} UTC") })
     }
 
     /// Returns duration, CPU time and memory.

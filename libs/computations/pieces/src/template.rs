@@ -268,6 +268,11 @@ impl Template {
         to_literal(&first.words.first().filter(|_| !may_define)?.atoms).map(RawText)
     }
 
+    /// Returns the first program if Marea looks it up in `PATH` itself, and no shell does.
+    pub fn find_searched_program(&self) -> Option<RawText> {
+        self.program().filter(|name| !self.is_shell() && !name.0.contains(&b'/'))
+    }
+
     /// Returns the paths, programs and variables that the command names.
     pub fn list_names(&self, environment: Environment<'_>) -> Names {
         Names::collect(&self.parsed, environment)

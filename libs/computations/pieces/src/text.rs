@@ -9,6 +9,7 @@ use std::{
 
 use domain::text::{escape_invisible, find_disguise};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde_json::Value;
 
 /// Maximum characters of a line in a report.
 const MAX_LINE_CHARACTERS: usize = 300;
@@ -86,6 +87,20 @@ impl<'de> Deserialize<'de> for RawText {
             Readable::Bytes(bytes) => Self(bytes),
         })
     }
+}
+
+/// Returns the texts and numbers in a value that is JSON, and otherwise the value itself. Any of them may be a path.
+pub fn list_texts(value: &RawText) -> Vec<RawText> {
+    fn flatten(json: Value) -> Vec<RawText> {
+        match json {
+            Value::Array(items) => items.into_iter().flat_map(flatten).collect(),
+            Value::Object(fields) => fields.into_iter().flat_map(|(_, item)| flatten(item)).collect(),
+            Value::String(text) => vec![RawText(text.into_bytes())],
+            other => vec![other.to_string().as_str().into()],
+        }
+    }
+    let may_be_json = matches!(value.0.first(), Some(b'[' | b'{' | b'"'));
+    may_be_json.then(|| serde_json::from_slice(&value.0).ok()).flatten().map_or_else(|| vec![value.clone()], flatten)
 }
 
 /// Returns the last lines that are not blank. Of a line that redraws itself with `\r`, only its last state counts.

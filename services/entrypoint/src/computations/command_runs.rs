@@ -102,7 +102,7 @@ impl EntrypointService {
         self.check_runnable(&state, is_dry_run)?;
         run.options.upload = Some(state.id);
         let earlier = last.and_then(|(_, files)| read_run_spec(files));
-        let is_unchanged = earlier.as_ref().is_some_and(|earlier| earlier.run == run && run.is_repeatable());
+        let is_unchanged = earlier.as_ref().is_some_and(|earlier| earlier.run.is_like(&run) && run.is_repeatable());
         if let Some((key, files)) = last.filter(|_| is_unchanged)
             && self.has_completed(key).await?
         {

@@ -7,7 +7,7 @@ use std::{
 };
 
 use anyhow::Result;
-use computation::{FileRole, FileUpload, MAX_CLUSTER_PIECES, UploadedFiles};
+use computation::{FileRole, FileUpload, MAX_CLUSTER_PIECES, PiecePathFinder, UploadedFiles};
 use piece_engine::{
     Tracker,
     planner::{Planner, find_joined},
@@ -61,12 +61,12 @@ impl<B: Broker> Coordinator<'_, B> {
             return Err(pieces::Error::invalid("there are no pieces", "the list of lines or rows is empty").into());
         }
         let commands = run.check_commands(&list.kind)?;
-        let files = UploadedFiles::new(&upload);
+        let files = UploadedFiles::new(&upload, PiecePathFinder::new(&run, &commands, &list.kind));
         let basis = files.sign(&run, &commands, &list.kind, &spec.run);
         let journal = JournalIndex::read(store.copy_records(earlier.as_ref()).await?)?;
         let history = earlier.map(|earlier| earlier.history).unwrap_or_default();
         let mut planner = Planner::new(history, &journal.list_editions(), &basis, run.options.reuse(), spec.start)
-            .with_ok_exits(run.attempts.ok_exits);
+            .with_options(&run.options);
         let mut state =
             RunState::new(spec.start, planner.history().clone(), planner.edition(), list.kind.clone(), list.count());
         let mut reused = Tracker::new(&run.name, String::new(), spec.start);
@@ -99,7 +99,13 @@ impl<B: Broker> Coordinator<'_, B> {
         }
         state.join_stamp = files.sign_join(&run);
         if run.options.join.is_some() && reused.status.count_unfinished() == 0 {
-            let joined = find_joined(journal.find_all(PieceId::JOIN)?, reused.stamp_join(state.join_stamp), |_| vec![]);
+            let joined = find_joined(
+                journal.find_all(PieceId::JOIN)?,
+                reused.stamp_join(state.join_stamp),
+                &run.options,
+                |_| vec![],
+                &files,
+            );
             state.joined = joined.map(|record| Record { edition: state.edition, ..record });
             used.add(state.joined.as_ref());
         }

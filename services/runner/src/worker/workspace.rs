@@ -1,7 +1,9 @@
 //! The folders of a worker, the files that it has fetched, and its commands.
 
+mod packages;
+
 use std::{
-    collections::{HashMap, HashSet},
+    collections::HashSet,
     fs::{self, File},
     io::Write as _,
     os::unix::fs::OpenOptionsExt as _,
@@ -11,22 +13,28 @@ use std::{
 
 use anyhow::{Context as _, Result};
 use buckets::Bucket;
-use computation::{FileRole, FileUpload, RUNNER_FOLDER, UploadFile, list_seen_paths};
+use computation::{FileRole, FileUpload, PieceFiles, PiecePathFinder, RUNNER_FOLDER, UploadFile, list_seen_paths};
 use piece_engine::{
-    Executor, Job, LiveLog, MemoryLimit as _, ObjectSource, Outcome, Pacer, PieceWorker, WorkContext, run_join,
+    CommandWatch, Executor, Job, LiveLog, MemoryLimit as _, ObjectSource, Outcome, Pacer, PieceTrace, PieceWorker,
+    WatchPolicy, WatchSubject, WorkContext, run_join,
 };
 use piece_store::UploadError;
 use pieces::{
-    BundleWriter, Bundles, Ending, Folders, IoContext as _, ListedPiece, PieceCommands, RawText, Record,
+    BundleWriter, Bundles, Ending, Folders, IoContext as _, ListedPiece, PieceCommands, PieceId, RawText, Record,
     RunDescription, Source, Step, Template, remove_folder,
 };
 use tokio::runtime::Handle;
 
 use super::{
-    environment::{describe_python, list_variables},
+    environment::list_variables,
+    findings::{StraySearch, list_sought_files},
     memory::{MemoryWatch, clear_shared_memory},
 };
 use crate::{pace::QueuePacer, task::Task};
+
+/// Number of pieces that a worker observes to find the files that they miss. Commands for a shell stay observed, because of
+/// their pipes.
+const OBSERVED_PIECES: u32 = 10;
 
 pub struct Workspace {
     pub executor: Executor,
@@ -36,10 +44,9 @@ pub struct Workspace {
     pub memory: MemoryWatch,
     task: Task,
     run: RunDescription,
-    /// Files of all pieces, by their paths.
-    each: HashMap<RawText, UploadFile>,
-    /// All other files.
-    shared: FileUpload,
+    upload: FileUpload,
+    working_folder: PathBuf,
+    policy: Arc<WatchPolicy>,
     /// The file of `--chunks`, or the outputs of the run of `--from`.
     inputs: Option<Box<dyn Bundles + Send>>,
     bucket: Option<Bucket>,
@@ -52,11 +59,22 @@ pub struct Workspace {
 
 struct WorkState {
     bundle: BundleWriter,
-    /// Command of the pieces and its worker, after the first piece.
-    prepared: Option<(PieceCommands, PieceWorker)>,
+    prepared: Option<PreparedWork>,
     /// Paths of the fetched files that stay.
     fetched: HashSet<RawText>,
+    /// Paths of the files that were fetched for one piece, and that others may name, too.
+    fetched_once: HashSet<RawText>,
     has_packages: bool,
+    strays: StraySearch,
+}
+
+/// What a worker has from its first piece on.
+struct PreparedWork {
+    commands: PieceCommands,
+    worker: PieceWorker,
+    files: PieceFiles,
+    /// Number of commands that it has run.
+    count: u32,
 }
 
 fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -72,9 +90,8 @@ impl Workspace {
     pub async fn create(task: &Task) -> Result<Self> {
         let upload = task.read_upload().await?;
         let run = task.describe(&upload);
-        let (each, files) = upload.files.into_iter().partition::<Vec<_>, _>(|file| file.role == FileRole::Each);
         // Deep enough that paths which begin with `..` stay in the volume.
-        let depth = each.iter().chain(&files).map(UploadFile::count_parent_steps).max().unwrap_or_default();
+        let depth = upload.files.iter().map(UploadFile::count_parent_steps).max().unwrap_or_default();
         let working_folder = (0..depth).fold(locate("work"), |path, _| path.join("work"));
         ["work", "home", "scratch"].into_iter().for_each(|name| remove_folder(&locate(name)));
         for folder in [&working_folder, &locate("home"), &locate("scratch")] {
@@ -83,10 +100,18 @@ impl Workspace {
         std::env::set_current_dir(&working_folder)?;
         let bundle = BundleWriter::create(&locate("outputs"), 0)?;
         clear_shared_memory();
-        let executor = Executor::new(list_variables(task, locate("home"), working_folder)).hiding(&run.options.secret);
+        let executor =
+            Executor::new(list_variables(task, locate("home"), working_folder.clone())).hiding(&run.options.secret);
         let outputs = bundle.file().try_clone()?;
-        let state = Mutex::new(WorkState { bundle, prepared: None, fetched: HashSet::new(), has_packages: false });
-        let chunks = files.iter().find(|file| file.role == FileRole::Chunks);
+        let state = Mutex::new(WorkState {
+            bundle,
+            prepared: None,
+            fetched: HashSet::new(),
+            fetched_once: HashSet::new(),
+            has_packages: false,
+            strays: StraySearch::default(),
+        });
+        let chunks = upload.select(FileRole::Chunks).next();
         let inputs: Option<Box<dyn Bundles + Send>> = match (chunks, &task.earlier) {
             (Some(file), _) => Some(Box::new(task.uploads.open_file(file))),
             (None, Some(earlier)) => Some(Box::new(earlier.open_data(None))),
@@ -105,9 +130,10 @@ impl Workspace {
             pacer: run.options.rate.as_ref().map(|_| QueuePacer::new(task)),
             fault: Mutex::default(),
             task: task.clone(),
+            policy: WatchPolicy::new(&run.options, true),
             run,
-            each: each.into_iter().map(|file| (file.path.clone(), file)).collect(),
-            shared: FileUpload { files },
+            upload,
+            working_folder,
             runtime: Handle::current(),
             state,
         })
@@ -127,7 +153,7 @@ impl Workspace {
 
     /// Looks for a second line after the last answer of a persistent command.
     pub fn check_last_answer(&self) -> Result<()> {
-        if let Some((commands, worker)) = &mut lock(&self.state).prepared {
+        if let Some(PreparedWork { commands, worker, .. }) = &mut lock(&self.state).prepared {
             *lock(&self.fault) = worker.check_last_answer(self.describe_work(commands), None)?;
         }
         Ok(())
@@ -140,7 +166,7 @@ impl Workspace {
 
     /// Ends the process of `--persistent` or `--call`.
     pub fn close(&self) -> Result<()> {
-        if let Some((commands, worker)) = &mut lock(&self.state).prepared {
+        if let Some(PreparedWork { commands, worker, .. }) = &mut lock(&self.state).prepared {
             worker.close(self.describe_work(commands))?;
             worker.take_remark().iter().for_each(|remark| eprintln!("{remark}"));
         }
@@ -181,52 +207,96 @@ impl Workspace {
         }
     }
 
+    fn prepare_work(&self, state: &mut WorkState) -> Result<PreparedWork> {
+        self.fetch_shared(&[FileRole::Input, FileRole::Source], state)?;
+        let plan = self.runtime.block_on(self.task.store.read_state())?.context("the plan is missing")?;
+        let commands = self.run.check_commands(&plan.kind)?;
+        commands.shared().map_or(Ok(()), |template| self.check_program(template))?;
+        let watch = CommandWatch::new(&self.policy);
+        // Each pod has one worker.
+        let worker = PieceWorker::new(0, &locate("scratch"), &self.run, &plan.kind, Arc::clone(&self.live), watch);
+        let files = PieceFiles::new(&self.upload, PiecePathFinder::new(&self.run, &commands, &plan.kind));
+        Ok(PreparedWork { commands, worker, files, count: 0 })
+    }
+
     fn run_pieces(&self, pieces: &[ListedPiece], state: &mut WorkState) -> Result<Outcome> {
         if state.prepared.is_none() {
-            self.fetch_shared(&[FileRole::Input, FileRole::Source], state)?;
-            let plan = self.runtime.block_on(self.task.store.read_state())?.context("the plan is missing")?;
-            let commands = self.run.check_commands(&plan.kind)?;
-            commands.shared().map_or(Ok(()), |template| self.check_program(template))?;
-            // Each pod has one worker.
-            let worker = PieceWorker::new(0, &locate("scratch"), &self.run, &plan.kind, Arc::clone(&self.live));
-            state.prepared = Some((commands, worker));
+            state.prepared = Some(self.prepare_work(state)?);
         }
-        let WorkState { prepared, bundle, fetched, .. } = state;
-        let (commands, worker) = prepared.as_mut().expect("it was set above");
-        let files: Vec<_> = pieces.iter().map(|listed| self.each.get(listed.piece.value())).collect();
-        let own_files = || files.iter().flatten().filter(|file| !fetched.contains(&file.path));
-        let ran = own_files().try_for_each(|file| self.fetch_file(file)).and_then(|()| {
+        let WorkState { prepared, bundle, fetched, fetched_once, strays, .. } = state;
+        let PreparedWork { commands, worker, files, count } = prepared.as_mut().expect("it was set above");
+        let files: Vec<Vec<&UploadFile>> = pieces.iter().map(|listed| files.select(listed)).collect();
+        let mut own_files: Vec<&UploadFile> =
+            files.iter().flatten().copied().filter(|file| !fetched.contains(&file.path)).collect();
+        own_files.sort_by_key(|file| &file.path);
+        own_files.dedup_by_key(|file| &file.path);
+        *count = count.saturating_add(1);
+        let has_pipes = self.run.options.pipefail || commands.shared().is_none_or(Template::is_shell);
+        if *count > OBSERVED_PIECES && !has_pipes {
+            worker.watch.end_observing();
+        }
+        let ran = own_files.iter().try_for_each(|file| self.fetch_file(file)).and_then(|()| {
             let context = self.describe_work(commands);
             *lock(&self.fault) = worker.check_last_answer(context, pieces.first())?;
-            Ok(worker.run(context, pieces, bundle)?)
+            let owner = pieces.first().map(|listed| listed.id).filter(|_| commands.shared().is_none());
+            Ok(worker.run(context, pieces, WatchSubject { owner, programs: &[] }, bundle)?)
         });
-        // The piece may have removed it.
-        own_files().for_each(|file| drop(fs::remove_file(file.path.as_path())));
-        Ok(match ran? {
-            Outcome::Ended(records) => {
-                let add_seen = |(record, file): (Record, &Option<_>)| Record { seen: list_seen_paths(*file), ..record };
-                Outcome::Ended(records.into_iter().zip(&files).map(add_seen).collect())
+        for file in own_files {
+            // A file that a second piece names stays for further ones, as the index of a genome may.
+            if ran.is_ok() && file.role == FileRole::Named && !fetched_once.insert(file.path.clone()) {
+                fetched.insert(file.path.clone());
+            } else {
+                // The piece may have removed it.
+                let _ = fs::remove_file(file.path.as_path());
             }
-            outcome => outcome,
-        })
+        }
+        let mut outcome = ran?;
+        if let Outcome::Ended(records) = &mut outcome {
+            records.iter_mut().zip(files).for_each(|(record, files)| record.seen = list_seen_paths(files));
+            let trace = worker.watch.take_trace().filter(|_| *count <= OBSERVED_PIECES);
+            self.add_findings(&mut records[0], trace, strays, fetched);
+        }
+        Ok(outcome)
+    }
+
+    /// Notes in a record which files its command has missed, and which it has left outside `{out}`.
+    fn add_findings(
+        &self,
+        record: &mut Record,
+        trace: Option<PieceTrace>,
+        strays: &mut StraySearch,
+        fetched: &HashSet<RawText>,
+    ) {
+        record.sought_files = trace.map(|trace| list_sought_files(&trace, &self.working_folder)).unwrap_or_default();
+        record.unchecked_pipes = self.policy.find_refusal().filter(|_| self.run.options.pipefail);
+        if record.is_success() {
+            record.stray_files = strays.find_files(|path| fetched.contains(&path.into()) || self.policy.collects(path));
+        }
     }
 
     fn run_split(&self, state: &mut WorkState) -> Result<Option<Record>> {
         let template = self.prepare_tool(self.run.check_split()?, state)?;
         let scratch = locate("scratch");
-        Ok(self.executor.run(Job::once(&template, Folders { out: &scratch, results: &scratch }), &mut state.bundle)?)
+        let job = Job::once(&template, Folders { out: &scratch, results: &scratch });
+        let mut watch = CommandWatch::without_collecting(&self.policy);
+        Ok(self.executor.run_watched(job, &mut watch, PieceId::JOIN, &mut state.bundle)?)
     }
 
     fn run_join(&self, state: &mut WorkState) -> Result<Option<Record>> {
         // The memory of a model is free for the joiner then.
-        if let Some((commands, worker)) = &mut state.prepared {
+        if let Some(PreparedWork { commands, worker, .. }) = &mut state.prepared {
             worker.close(self.describe_work(commands))?;
         }
         let template = self.prepare_tool(self.run.check_join()?, state)?;
         let mut plan = self.runtime.block_on(self.task.store.read_state())?.context("the plan is missing")?;
         plan.joined = None;
         let data = self.task.store.open_data(Some(plan));
-        Ok(run_join(&self.executor, &template, &data, &locate("scratch"), &mut state.bundle)?)
+        let mut watch = CommandWatch::new(&self.policy);
+        let mut record = run_join(&self.executor, &template, &data, &locate("scratch"), &mut watch, &mut state.bundle)?;
+        record
+            .iter_mut()
+            .for_each(|record| self.add_findings(record, watch.take_trace(), &mut state.strays, &state.fetched));
+        Ok(record)
     }
 
     /// Fetches the files for the command of `--split` or `--join`, and checks its program.
@@ -253,45 +323,8 @@ impl Workspace {
         })
     }
 
-    /// Installs the newest packages that fit. The output of the record has their versions.
-    fn choose_packages(&self, state: &mut WorkState) -> Result<Option<Record>> {
-        let Some(pins) = self.install_packages(None, state)? else { return Ok(None) };
-        let stdout = pieces::Extent { bytes: pins.len() as u64, ..state.bundle.end() };
-        state.bundle.append(pins.as_bytes())?;
-        Ok(Some(Record { stdout, attempts: 1, ..Record::default() }))
-    }
-
-    /// Installs the packages in the chosen versions, unless they are. Returns false if the worker has to end.
-    fn provide_packages(&self, state: &mut WorkState) -> Result<bool> {
-        let Some(key) = self.task.identify_packages(&self.shared).filter(|_| !state.has_packages) else {
-            return Ok(true);
-        };
-        let pins = self.runtime.block_on(self.task.store.read_pins(key))?.context("the versions are missing")?;
-        state.has_packages = self.install_packages(Some(&pins), state)?.is_some();
-        Ok(state.has_packages)
-    }
-
-    fn install_packages(&self, pins: Option<&str>, state: &mut WorkState) -> Result<Option<String>> {
-        // The requirements may name a wheel among them.
-        self.fetch_shared(&[FileRole::Input], state)?;
-        let mut text = vec![];
-        for part in self.shared.find_requirements().iter().flat_map(|file| &file.parts) {
-            text.extend(self.runtime.block_on(self.task.uploads.read_part(part))?);
-        }
-        let python = describe_python();
-        if !python.uv.exists() {
-            let hint = "ask an administrator for the image that docker/Dockerfile builds";
-            return Err(pieces::Error::invalid("the runner's image has no /bin/uv to install packages", hint).into());
-        }
-        let installed = python.install(&self.executor, &String::from_utf8_lossy(&text), pins);
-        Ok(installed.map_err(|error| match self.memory.take_excess() {
-            Some(reason) => pieces::Error::invalid(format!("the packages cannot be installed: {reason}"), ""),
-            None => error,
-        })?)
-    }
-
     fn fetch_shared(&self, roles: &[FileRole], state: &mut WorkState) -> Result<()> {
-        for file in self.shared.files.iter().filter(|file| roles.contains(&file.role)) {
+        for file in self.upload.files.iter().filter(|file| roles.contains(&file.role)) {
             if !state.fetched.contains(&file.path) {
                 self.fetch_file(file)?;
                 state.fetched.insert(file.path.clone());

@@ -1,10 +1,15 @@
 //! Options of the commands for computations.
 
-use std::{ffi::OsString, path::PathBuf, sync::LazyLock, time::Duration};
+use std::{
+    ffi::OsString,
+    path::{Path, PathBuf},
+    sync::LazyLock,
+    time::Duration,
+};
 
 use clap::{
     Args,
-    builder::{PathBufValueParser, PossibleValuesParser, TypedValueParser as _},
+    builder::{OsStringValueParser, PathBufValueParser, PossibleValuesParser, TypedValueParser as _},
 };
 use cli_base::{
     options::{OutputTarget, parse_encoding},
@@ -13,8 +18,9 @@ use cli_base::{
 use domain::{RunName, TaskServer};
 use encoding_rs::Encoding;
 use pieces::{
-    RunOptions,
-    options::{CLUSTER, PIECES, RESULT, WORK},
+    RawText, RunOptions,
+    options::{CLUSTER, FAILURES, PIECES, RESULT, WORK},
+    pattern::PathPattern,
     results::TableFormat,
 };
 
@@ -162,6 +168,12 @@ pub struct PieceOptions {
     /// On this computer, pieces also start while --lines - is still reading.
     #[arg(long, conflicts_with_all = ["join", "detach"], help_heading = RESULT)]
     pub stream: bool,
+    /// Let changes of these files repeat nothing; may be repeated.
+    ///
+    /// A pattern without a slash, such as '*.log', matches a name in any folder. A folder includes everything in it. Only on
+    /// this computer.
+    #[arg(long, value_name = "PATTERN", value_parser = OsStringValueParser::new().try_map(parse_ignored), help_heading = FAILURES)]
+    pub ignore: Vec<RawText>,
     /// Return when the task is accepted, without waiting.
     #[arg(long, help_heading = CLUSTER)]
     pub detach: bool,
@@ -171,6 +183,26 @@ pub struct PieceOptions {
     /// Keep the workers off spot nodes.
     #[arg(long, overrides_with = "spot", help_heading = CLUSTER)]
     pub no_spot: bool,
+}
+
+/// Checks a pattern of `--ignore`. A shell leaves `~` in quotes as it is.
+fn parse_ignored(text: OsString) -> Result<RawText, &'static str> {
+    let below_home = Path::new(&text).strip_prefix("~").ok().zip(std::env::home_dir());
+    let text = below_home.map_or_else(|| RawText::from(text.clone()), |(rest, home)| home.join(rest).as_path().into());
+    PathPattern::parse(&text.0, true).map(|_| text).ok_or("expected a name, a folder or a pattern, such as '*.log'")
+}
+
+/// Options of `explain`.
+#[derive(Debug, Args)]
+pub struct ExplainOptions {
+    /// Name of a run in this folder.
+    pub name: String,
+    /// The piece: its value, its index from 0 such as '#3', or `join`.
+    #[arg(long, value_name = "PIECE", default_value = "#0", allow_hyphen_values = true)]
+    pub piece: String,
+    /// Accepted as by the other commands; only runs on this computer are observed.
+    #[arg(long, hide = true)]
+    pub local: bool,
 }
 
 /// Options for saving the files of a result.

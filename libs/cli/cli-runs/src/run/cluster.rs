@@ -12,11 +12,13 @@ use cli_base::{
     ui::Ui,
 };
 use client::{Client, SentRun};
-use computation::{CommandRun, FileUpload, MAX_CLUSTER_PIECES, MAX_UPLOAD_FILES, SecretValues, UploadedFiles};
+use computation::{
+    CommandRun, FileUpload, MAX_CLUSTER_PIECES, MAX_UPLOAD_FILES, PiecePathFinder, SecretValues, UploadedFiles,
+};
 use domain::{RunName, State};
 use piece_engine::planner::{Decision, Planner};
 use pieces::{
-    IoContext as _, JournalIndex, PieceCommands, PieceKind, PieceList, RunDescription, Source, Work,
+    IoContext as _, JournalIndex, PieceCommands, PieceKind, PieceList, RunDescription, Source,
     earlier_starts::read_earlier_starts, plan::History,
 };
 
@@ -54,6 +56,10 @@ pub async fn run(
         ("--join-image", options.join_image.is_some()),
     ];
     warn_about_options(unused, "without --work");
+    warn_about_options(
+        [("--ignore", !options.pieces.ignore.is_empty())],
+        "on a cluster, where only the files that are sent count",
+    );
     let mut run = create_run(image, description, options)?;
     let saves_here = options.pieces.saving.save.is_some() && run.options.save.is_none();
     warn_about_options([("--save", options.pieces.detach && saves_here)], "with --detach");
@@ -66,11 +72,7 @@ pub async fn run(
         Source::Earlier(_) => description.check_commands(kind.without_grid())?,
         _ => check_commands(description, &kind, options)?,
     };
-    let has_values = matches!(source, OpenSource::Lines(..) | OpenSource::Rows(..)) && description.work != Work::Listed;
-    if let Some(list) = list.as_mut().filter(|_| has_values) {
-        warn_about_unsent_file(list, options)?;
-    }
-    let mut files = LocalFiles::collect(&source, list.as_mut(), description, &commands, options)?;
+    let mut files = LocalFiles::collect(&source, list.as_mut(), description, (&commands, &kind), options)?;
     if let Some(requirements) = find_requirements(description, Some(&commands), options)? {
         files.add_requirements(&requirements.text)?;
     }
@@ -99,9 +101,18 @@ pub async fn run(
     run.options.upload = Some(upload_files(&client, &files).await?);
     let id = found.filter(|task| task.state != State::RolledBack).map(|task| task.id.to_string());
     let revision_options = options.revision_options.clone().into();
-    let sent = SentRun { run: &run, files: &[], secrets };
-    let accepted =
-        client.start_command_run(id.as_deref(), sent, &revision_options, None).await.map_err(name_options)?;
+    let start = async |run: &CommandRun| {
+        client.start_command_run(id.as_deref(), SentRun { run, files: &[], secrets }, &revision_options, None).await
+    };
+    let accepted = match start(&run).await {
+        // An earlier version of the server.
+        Err(client::Error::Refused(refusal)) if format!("{:?}", refusal.body).contains("unknown field `origin`") => {
+            run.options.origin = None;
+            start(&run).await
+        }
+        accepted => accepted,
+    };
+    let accepted = accepted.map_err(name_options)?;
     if options.pieces.detach {
         return wait::print_accepted(&accepted, ui);
     }
@@ -120,17 +131,6 @@ fn guess_kind(source: &Source, list: Option<&PieceList>) -> Option<PieceKind> {
         Source::Earlier(_) => Some(PieceKind::Earlier { values: Box::new(PieceKind::Lines), has_only_files: false }),
         _ => Some(list.map_or(PieceKind::Lines, |list| list.kind.clone())),
     }
-}
-
-/// Warns if the first line or row names a file of this computer, which the workers will not have.
-fn warn_about_unsent_file(list: &mut PieceList, options: &ComputationOptions) -> CommandResult {
-    let Some(first) = list.read_pieces(false)?.next().transpose()? else { return Ok(()) };
-    if let Some(file) = first.piece.0.iter().find(|value| value.as_path().is_file() && options.input.is_empty()) {
-        warn(format!(
-            "files that lines or rows name, such as {file}, are not sent; use --each, or add them with --input"
-        ));
-    }
-    Ok(())
 }
 
 /// Sends the files, and returns the id of their upload.
@@ -185,10 +185,10 @@ impl DryRun<'_> {
             }
         };
         let upload = if history == History::default() { FileUpload::default() } else { read_parts(&self.files)? };
-        let files = UploadedFiles::new(&upload);
+        let files = UploadedFiles::new(&upload, PiecePathFinder::new(self.description, &self.commands, &list.kind));
         let basis = files.sign(self.description, &self.commands, &list.kind, self.run);
         let mut planner = Planner::new(history, &journal.list_editions(), &basis, self.description.options.reuse(), 0)
-            .with_ok_exits(self.description.attempts.ok_exits);
+            .with_options(&self.description.options);
         let preview = |visit: PieceVisitor<'_>| {
             let pieces = list.read_pieces(self.commands.uses_index())?.map(|listed| journal.add_records(listed?));
             planner.decide_all(pieces, &files, |listed, decision| visit(listed, decision != Decision::Run))?;

@@ -16,6 +16,7 @@ pub fn describe_run(options: &ComputationOptions) -> Result<RunDescription, Fail
     let run = RunOptions {
         each: read_bucket(options)?,
         spot: (pieces.spot || pieces.no_spot).then_some(pieces.spot),
+        origin: Some(super::origin::read_origin()),
         ..options.run.clone()
     };
     let files = [

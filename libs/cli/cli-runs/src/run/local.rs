@@ -12,11 +12,11 @@ use cli_base::{
     failure::{Exit, Failure},
     options::{GlobalOptions, is_default_server},
     report,
-    ui::{Ui, escape_controls},
+    ui::{Ui, called_program, escape_controls},
 };
 use piece_engine::{
     follow::is_executable,
-    local::{LocalPackages, LocalPieces, LocalRun, Stop},
+    local::{LocalPackages, LocalPaths, LocalPieces, LocalRun, Stop},
     sources::list_earlier,
 };
 use pieces::{
@@ -36,6 +36,7 @@ use super::{
 };
 use crate::{
     bucket::open_bucket,
+    explain::describe_outdated,
     options::ComputationOptions,
     runs::{Run, RunProgress, TerminalText, find_local_run, finish_run, open_local_runs},
 };
@@ -60,8 +61,15 @@ pub async fn run(
     let (folder, moved) = open_local_runs()?.locate_for_start(&here, &description.name, !options.pieces.dry_run)?;
     moved.iter().for_each(|note| report!("{note}"));
     let packages = find_packages(&description, listed.as_ref(), &folder, options)?;
+    let given = &options.pieces;
+    let paths = LocalPaths {
+        ignored: given.ignore.clone(),
+        each: if description.source == Source::Files { given.each.clone() } else { vec![] },
+        list: given.lines.clone().or(given.rows.clone()).or(given.chunks.clone()),
+        save: given.saving.save.clone().filter(|_| saved.is_none()),
+    };
     let run = LocalRun::new(description.clone(), inputs, find_own_outputs(options), workers, packages);
-    let run = Arc::new(run.with_gpus(gpus));
+    let run = Arc::new(run.with_gpus(gpus).with_paths(paths));
     // Only from here on, so that Ctrl-C also ends the reading of a list from the terminal.
     forward_signals(&run)?;
     limit_time(&run, &description);
@@ -123,6 +131,8 @@ async fn list_pieces(run: &RunDescription, options: &ComputationOptions) -> Resu
             let missing = |_| Failure::usage(format!("--from: there is no run `{name}` in this folder")).hint(hint);
             let earlier = find_local_run(name).map_err(missing)?;
             check_earlier_run(name, &earlier.read_status()?)?;
+            let outdated = describe_outdated(name, &earlier, &find_own_outputs(options))?;
+            outdated.into_iter().for_each(|text| warn(escape_controls(&text.replace("{marea}", &called_program()))));
             let data = earlier.open_data()?;
             let list = list_earlier(name, &data, MAX_PIECES)?;
             pieces.inputs = Some(Box::new(data));

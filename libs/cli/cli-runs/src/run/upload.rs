@@ -1,34 +1,35 @@
-//! Chooses the files that a cluster needs, and sends the parts that the server lacks.
+//! Chooses the files that a cluster needs.
+
+mod piece_files;
+mod transfer;
 
 use std::{
-    collections::{BTreeMap, HashMap, HashSet},
-    fs::{self, File},
+    collections::{HashMap, HashSet},
+    fs,
     io::{BufWriter, Write as _},
-    os::unix::fs::FileExt as _,
     path::{Component, Path, PathBuf},
 };
 
 use cli_base::failure::Failure;
-use client::Client;
-use computation::{FileRole, FileUpload, MAX_CLUSTER_PIECES, MAX_UPLOAD_FILES, PART_BYTES, UploadFile, digest_bytes};
-use domain::limits::MAX_BODY_BYTES;
-use futures::{StreamExt as _, TryStreamExt as _, stream};
+use computation::{FileRole, MAX_CLUSTER_PIECES, MAX_UPLOAD_FILES, PiecePathFinder, UploadFile};
 use piece_engine::{
     follow::{NamedFile, NamedFiles, is_executable},
     sources::FoundFiles,
 };
 use pieces::{
-    IoContext as _, Piece, PieceCommands, PieceKind, PieceList, RawText, RunDescription,
+    IoContext as _, ListedPiece, Piece, PieceCommands, PieceKind, PieceList, RawText, RunDescription, Source,
     format::{format_bytes, format_count},
     sources::Separator,
 };
 use tempfile::NamedTempFile;
 
+use self::piece_files::PieceFileSearch;
+pub use self::transfer::{read_parts, send_files};
 use super::{find_inputs, source::OpenSource, warn};
-use crate::{options::ComputationOptions, runs::StatusLine};
+use crate::options::ComputationOptions;
 
-/// Number of parts that are sent at the same time.
-const CONCURRENT_PARTS: usize = 6;
+/// Maximum number of the files that pieces name which the list of the sent files shows.
+const MAX_LISTED_FILES: usize = 5;
 /// Folders of programs that an image has itself.
 const SYSTEM_FOLDERS: [&str; 4] = ["/bin", "/opt", "/sbin", "/usr"];
 
@@ -56,7 +57,7 @@ impl LocalFiles {
         source: &OpenSource<'_>,
         mut list: Option<&mut PieceList>,
         run: &RunDescription,
-        commands: &PieceCommands,
+        (commands, kind): (&PieceCommands, &PieceKind),
         options: &ComputationOptions,
     ) -> Result<Self, Failure> {
         let here = fs::canonicalize(".").during("read the working folder")?;
@@ -79,7 +80,8 @@ impl LocalFiles {
             files.add_found(&format!("--input {}", RawText::from(&*path)), &[path], &found, FileRole::Input)?;
         }
         let search = NamedFiles::new(run.list_followed_variables());
-        files.add_named(find_piece_files(&search, commands, list)?, None)?;
+        files.add_named(find_piece_files(&search, commands, list.as_deref_mut())?, None)?;
+        files.add_piece_files(list, run, &PiecePathFinder::new(run, commands, kind))?;
         for tool in run.check_split()?.into_iter().chain(run.check_join()?) {
             files.add_named(search.find_shared(&tool), Some(FileRole::Tool))?;
         }
@@ -88,6 +90,46 @@ impl LocalFiles {
         let mut seen = HashSet::new();
         files.files.retain(|file| seen.insert((file.sent.path.clone(), file.sent.role)));
         Ok(files)
+    }
+
+    /// Adds the files that only some pieces name.
+    fn add_piece_files(
+        &mut self,
+        list: Option<&mut PieceList>,
+        run: &RunDescription,
+        finder: &PiecePathFinder,
+    ) -> Result<(), Failure> {
+        let shared = self.files.iter().filter(|file| matches!(file.sent.role, FileRole::Input | FileRole::Source));
+        let shared: HashSet<PathBuf> =
+            shared.flat_map(|file| file.sent.path.as_path().ancestors()).map(Path::to_owned).collect();
+        // The folders of the files of `--each` exist there, too.
+        let each = self.files.iter().filter(|file| file.sent.role == FileRole::Each);
+        let folders: HashSet<&Path> = each.flat_map(|file| file.sent.path.as_path().ancestors().skip(1)).collect();
+        let is_sent = |path: &Path| shared.contains(&self.relocate(path)) || folders.contains(path);
+        let mut search = PieceFileSearch::default();
+        let mut index = 0;
+        let mut add = |base: Piece| {
+            for piece in run.grid.combine(base) {
+                search.add_piece(finder, &ListedPiece { index, piece, ..ListedPiece::default() }, &self.here, &is_sent);
+                index += 1;
+            }
+        };
+        match self.list_pieces()?.as_mut().or(list) {
+            Some(list) => list.read_pieces(false)?.try_for_each(|listed| listed.map(|listed| add(listed.piece)))?,
+            None if run.source == Source::Grid => add(Piece::default()),
+            // Only the cluster knows these pieces.
+            None => {}
+        }
+        search.list_warnings().for_each(warn);
+        let bytes: u64 =
+            search.files.iter().map(|path| self.add_file(path, path, FileRole::Named)).sum::<Result<_, _>>()?;
+        let names: Vec<String> =
+            search.files.iter().take(MAX_LISTED_FILES).map(|path| RawText::from(&**path).to_string()).collect();
+        let more = if search.files.len() > names.len() { ", …" } else { "" };
+        let count = format_count(search.files.len() as u64, "file");
+        let group = format!("{count} that pieces name ({}{more}; {})", names.join(", "), format_bytes(bytes));
+        self.groups.extend((!names.is_empty()).then_some(group));
+        Ok(())
     }
 
     /// Adds the Python packages.
@@ -269,7 +311,7 @@ fn find_piece_files(
         // A line that is no valid command fails as a piece.
         None => pieces
             .filter_map(|listed| commands.select(&listed.piece).ok())
-            .for_each(|line| files.extend(search.find_shared(&line))),
+            .for_each(|line| files.extend(search.find_line_code(&line))),
     }
     failure.map_or(Ok(files), |error| Err(error.into()))
 }
@@ -284,76 +326,4 @@ fn write_lines(list: &mut PieceList, separator: Separator) -> Result<NamedTempFi
     }
     writer.into_inner().map_err(std::io::IntoInnerError::into_error).during(action)?;
     Ok(copy)
-}
-
-impl LocalFile {
-    fn read_part(&self, number: usize) -> Result<Vec<u8>, Failure> {
-        let offset = number as u64 * PART_BYTES;
-        let mut content = vec![0; PART_BYTES.min(self.sent.bytes - offset) as usize];
-        File::open(&self.path).and_then(|file| file.read_exact_at(&mut content, offset)).on_path("read", &self.path)?;
-        Ok(content)
-    }
-}
-
-/// Reads the files, and returns their list with the names of their parts.
-pub fn read_parts(files: &LocalFiles) -> Result<FileUpload, Failure> {
-    let mut line = StatusLine::new();
-    let mut upload = FileUpload::default();
-    let total = files.files.iter().map(|file| file.sent.bytes).sum();
-    let mut done = 0;
-    for file in &files.files {
-        let mut sent = file.sent.clone();
-        for number in 0..sent.bytes.div_ceil(PART_BYTES) as usize {
-            let content = file.read_part(number)?;
-            done += content.len() as u64;
-            line.show_bar(done, total, || format!("reading {} of {}", format_bytes(done), format_bytes(total)));
-            sent.parts.push(digest_bytes(&content));
-        }
-        upload.files.push(sent);
-    }
-    Ok(upload)
-}
-
-/// Sends the files, and returns the id of their upload.
-pub async fn send_files(client: &Client, files: &LocalFiles) -> Result<String, Failure> {
-    let upload = read_parts(files)?;
-    let total: u64 = upload.files.iter().map(|file| file.bytes).sum();
-    let mut places = BTreeMap::new();
-    for (file, sent) in files.files.iter().zip(&upload.files) {
-        let sizes = (0..).map(|number| PART_BYTES.min(sent.bytes - number * PART_BYTES));
-        places.extend(
-            sent.parts
-                .iter()
-                .zip(sizes)
-                .enumerate()
-                .map(|(number, (name, bytes))| (name.clone(), (file, number, bytes))),
-        );
-    }
-    let mut line = StatusLine::new();
-    let is_too_long = || serde_json::to_vec(&upload).is_ok_and(|list| list.len() > MAX_BODY_BYTES);
-    let too_long =
-        || is_too_long().then(|| "the list of their names exceeds 8 MiB; pack them into archives".to_owned());
-    if let Some(fault) = upload.find_fault().or_else(too_long) {
-        return Err(Failure::usage(format!("the files cannot be sent: {fault}")));
-    }
-    let state = client.announce_upload(&upload).await?;
-    let missing: Vec<_> = state.missing.iter().filter_map(|name| places.get_key_value(name)).collect();
-    let (needed, mut done) = (missing.iter().map(|(_, (.., bytes))| bytes).sum(), 0);
-    let send = async |(name, (file, number, bytes)): (&String, &(&LocalFile, usize, u64))| {
-        client.send_part(&state.id, name, file.read_part(*number)?.into()).await?;
-        Ok::<_, Failure>(*bytes)
-    };
-    let mut sent = std::pin::pin!(stream::iter(missing).map(send).buffer_unordered(CONCURRENT_PARTS));
-    while let Some(bytes) = sent.try_next().await? {
-        done += bytes;
-        line.show_bar(done, needed, || format!("sent {} of {}", format_bytes(done), format_bytes(needed)));
-    }
-    if total > needed {
-        line.print(&format!(
-            "sent {}; the server had the other {}",
-            format_bytes(needed),
-            format_bytes(total - needed)
-        ));
-    }
-    Ok(state.id.clone())
 }

@@ -62,12 +62,16 @@ async fn await_end(
     let mut progress = if stream.is_some() { progress.beside_output(false) } else { progress };
     let mut is_silent = false;
     let mut printed = 0;
+    let mut warnings = super::file_warnings::FileWarnings::default();
     loop {
         // In this order, because the progress is final when the task has ended.
         match async { Ok::<_, client::Error>((client.get_status(id).await?, client.get_progress(id).await?)) }.await {
             Ok((task, status)) => {
                 is_silent = false;
                 status.iter().for_each(|status| progress.show(status));
+                // Only `marea run` is in the folder from which the files were sent.
+                let own = status.iter().filter(|_| ends_with_run && task.desired_revision == revision);
+                own.flat_map(|status| warnings.list_new(status)).for_each(|text| progress.line.print(&text));
                 let ended = status
                     .as_ref()
                     .filter(|_| task.desired_revision == revision)

@@ -124,6 +124,14 @@ pub async fn show_local_run(run: &RunFolder, watches: bool, ui: &mut Ui) -> Comm
 /// Prints the command, the progress and the failures of a run.
 pub fn print_run(status: &RunStatus, ui: &mut Ui) -> CommandResult {
     ui.print_line(format_args!("command   {}", escape_controls(&status.command)))?;
+    if let Some(origin) = &status.origin {
+        ui.print_line(format_args!("started   {}", escape_controls(&origin.command_line)))?;
+        origin
+            .commit
+            .iter()
+            .try_for_each(|commit| ui.print_line(format_args!("commit    {}", escape_controls(commit))))?;
+    }
+    status.describe_computed().iter().try_for_each(|time| ui.print_line(format_args!("computed  {time}")))?;
     match &status.error {
         Some(error) => ui.print_line(format_args!("error     {}", escape_controls(error)))?,
         None if !status.phase.has_ended() => ui.print_line(format_args!("progress  {}", describe_progress(status)))?,
@@ -136,7 +144,8 @@ pub fn print_run(status: &RunStatus, ui: &mut Ui) -> CommandResult {
         .try_for_each(|piece| ui.print_line(format_args!("running   {}", escape_controls(&describe_running(piece)))))?;
     let (output, files) = (format_bytes(status.output_bytes), format_count(status.file_count, "file"));
     ui.print_line(format_args!("result    {output} of output, {files}"))?;
-    let lines = describe_run(status);
+    let mut lines = describe_run(status);
+    lines.extend(status.describe_stray_files().as_deref().map(escape_controls));
     Ok(lines
         .first()
         .map(|_| "")

@@ -1,7 +1,7 @@
 //! Describes the outcome of a run.
 
 use cli_base::ui::escape_controls;
-use pieces::{ErrorOutput, FailedPiece, LargePieces, RunStatus, format::format_number};
+use pieces::{ErrorOutput, FailedPiece, LargePieces, PipeErrors, RunStatus, format::format_number};
 
 /// Returns the failed pieces, the conflicts and the totals, line by line. Pieces that failed alike share their lines.
 pub fn describe_run(status: &RunStatus) -> Vec<String> {
@@ -33,5 +33,6 @@ pub fn describe_run(status: &RunStatus) -> Vec<String> {
     }
     lines.extend(status.large_pieces.iter().map(LargePieces::describe));
     lines.extend(status.error_output.as_ref().map(ErrorOutput::describe));
+    lines.extend(status.pipe_errors.as_ref().map(PipeErrors::describe));
     lines.iter().map(|line| escape_controls(line)).collect()
 }

@@ -1,10 +1,13 @@
 //! Checks the fields of a computation that consists of one command.
 
 use domain::Problem;
-use pieces::{CommandLine, Parsed, PieceKind, RawText, Source, Template, sources::BucketAddress};
+use pieces::{CommandLine, Origin, Parsed, PieceKind, RawText, Source, Template, sources::BucketAddress};
 
 use super::{CommandRun, MAX_CLUSTER_PIECES, MAX_RETRIES};
 use crate::{FileRole, check, upload::is_digest};
+
+/// Maximum number of patterns of `collect`. The runner gets them in an environment variable.
+const MAX_COLLECT_PATTERNS: usize = 20;
 
 impl CommandRun {
     /// Returns every problem, each with its field. `source` is the role of the uploaded files that give the pieces.
@@ -49,6 +52,15 @@ impl CommandRun {
         }
         if options.again && options.keep_results {
             add("keep_results", "command", "expected either `again` or `keep_results`".to_owned());
+        }
+        if options.pipefail && options.no_observe {
+            add("pipefail", "command", "expected either `pipefail` or `no_observe`".to_owned());
+        }
+        if options.collect.len() > MAX_COLLECT_PATTERNS {
+            add("collect", "out_of_range", format!("expected at most {MAX_COLLECT_PATTERNS} patterns"));
+        }
+        if options.origin.as_ref().is_some_and(|origin| origin.clone().shorten() != *origin) {
+            add("origin", "out_of_range", format!("expected texts of at most {} bytes", Origin::MAX_BYTES));
         }
         for (field, message) in self.find_command_problems(source) {
             add(field, "command", message);

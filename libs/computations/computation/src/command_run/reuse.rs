@@ -1,29 +1,17 @@
 //! Shows the planner the files of an upload. The coordinator and `--dry-run` use the same code.
 
-use std::collections::HashMap;
-
 use pieces::{
-    Fingerprint, ListedPiece, PieceCommands, PieceKind, RawText, RunDescription, SeenPath, Usage, hash_value,
+    ListedPiece, PieceCommands, PieceKind, RawText, RunDescription, SeenPath, hash_value,
     packages::PACKAGES_PART,
-    plan::{Basis, Observer},
+    plan::{Basis, FileView},
 };
 
-use crate::{CommandRun, FileRole, FileUpload, UploadFile};
+use crate::{CommandRun, FileRole, FileUpload, PieceFiles, PiecePathFinder, UploadFile, list_seen_paths};
 
 /// The files of a computation on a cluster.
 pub struct UploadedFiles<'u> {
     upload: &'u FileUpload,
-    /// Files of the pieces, by their paths.
-    each: HashMap<&'u RawText, &'u UploadFile>,
-}
-
-/// Returns what a piece sees of its own file.
-pub fn list_seen_paths(file: Option<&UploadFile>) -> Vec<SeenPath> {
-    let describe = |file: &UploadFile| {
-        let state = Fingerprint { content: hash_value(&file.parts), bytes: file.bytes, ..Fingerprint::default() };
-        SeenPath { path: file.path.clone(), usage: Usage::Input, state: Some(state), ..SeenPath::default() }
-    };
-    file.map(describe).into_iter().collect()
+    pieces: PieceFiles,
 }
 
 /// Returns the hash that format 1 has of a file.
@@ -39,8 +27,8 @@ fn name_group(file: &UploadFile) -> String {
 
 impl<'u> UploadedFiles<'u> {
     /// Opens an upload.
-    pub fn new(upload: &'u FileUpload) -> Self {
-        Self { upload, each: upload.select(FileRole::Each).map(|file| (&file.path, file)).collect() }
+    pub fn new(upload: &'u FileUpload, finder: PiecePathFinder) -> Self {
+        Self { upload, pieces: PieceFiles::new(upload, finder) }
     }
 
     /// Returns what all pieces depend on.
@@ -59,7 +47,7 @@ impl<'u> UploadedFiles<'u> {
         for file in self.upload.select(FileRole::Source) {
             signature.add(&file.path.to_string(), &file.parts);
         }
-        Basis { signature, format1: Some(format1) }
+        Basis { signature, format1: Some(format1), settings: None }
     }
 
     /// Returns a hash of the command of `--join` and its files.
@@ -69,12 +57,12 @@ impl<'u> UploadedFiles<'u> {
     }
 }
 
-impl Observer for UploadedFiles<'_> {
-    fn observe(&self, listed: &ListedPiece, _: &[SeenPath]) -> Vec<SeenPath> {
-        list_seen_paths(self.each.get(listed.piece.value()).copied())
+impl FileView for UploadedFiles<'_> {
+    fn read_named(&self, listed: &ListedPiece, _: &[SeenPath]) -> Vec<SeenPath> {
+        list_seen_paths(self.pieces.select(listed))
     }
 
     fn stamp_format1(&self, listed: &ListedPiece) -> u64 {
-        self.each.get(listed.piece.value()).map_or(0, |file| stamp_format1(file))
+        self.pieces.find_own(listed).map_or(0, stamp_format1)
     }
 }

@@ -4,8 +4,9 @@ use std::{ffi::OsStr, process::Command};
 
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Files that one worker has open at most: its bundle, the pipes of a process that starts, and files that it reads.
-const FILES_PER_WORKER: u64 = 8;
+/// Files that one worker has open at most: its bundle, its observer, the pipes of a process that starts, and files that
+/// it reads.
+const FILES_PER_WORKER: u64 = 11;
 /// Files that a run has open besides.
 const OTHER_FILES: u64 = 100;
 

@@ -3,11 +3,11 @@
 use std::{
     io::{self, Read as _},
     os::{fd::OwnedFd, unix::process::ExitStatusExt as _},
-    process::Child,
     time::{Duration, Instant},
 };
 
 use back_off::Backoff;
+use observer::{Child, ChildUsage};
 use pieces::{Attempts, Ending, IoContext as _, Masker, RawText, Record, Result, format::format_bytes};
 use rustix::{
     event::{PollFd, PollFlags, Timespec, poll},
@@ -16,7 +16,6 @@ use rustix::{
         Pid, Signal, WaitId, WaitIdOptions, WaitOptions, kill_process_group, test_kill_process_group, waitid, waitpgid,
     },
 };
-use wait4::Wait4 as _;
 
 use super::{
     CHECK_INTERVAL, Executor,
@@ -118,7 +117,7 @@ pub(super) struct Watched<'e> {
 
 impl<'e> Watched<'e> {
     pub fn new(mut child: Child, executor: &'e Executor, live: Option<&'e LiveLog>) -> Self {
-        let pid = Pid::from_child(&child);
+        let pid = child.pid;
         let pipes = [child.stdout.take().map(OwnedFd::from), child.stderr.take().map(OwnedFd::from)];
         let pipes = pipes.map(|pipe| pipe.map(io::PipeReader::from));
         let began = Instant::now();
@@ -151,13 +150,13 @@ impl<'e> Watched<'e> {
             descendants.signal(Signal::KILL);
         }
         let stderr = self.stderr.take(&self.executor.masker);
-        let used = self.child.take().expect("it is taken only here").wait4();
+        let used = self.child.take().expect("it is taken only here").wait();
         let exit_code = used.as_ref().ok().and_then(|used| u8::try_from(used.status.code()?).ok());
         let exit_code = exit_code.filter(|code| attempts.ok_exits.contains(*code));
         let has_succeeded = exit_code.is_some();
         let leftover = has_ended_by_itself.then(|| self.end_leftovers(has_succeeded)).flatten();
         self.executor.relatives.forget(self.pid);
-        let wait4::ResUse { status, rusage } = followed.and(used.during(WATCH))?;
+        let ChildUsage { status, cpu_micros, memory_kib } = followed.and(used.during(WATCH))?;
         let ending = match (self.interrupted, status.code()) {
             (Some((Interruption::Stopped, ..)), _) => return Ok(None),
             (Some((Interruption::Failed(ending), ..)), _) => ending,
@@ -166,8 +165,7 @@ impl<'e> Watched<'e> {
             (None, None) => Ending::Signal(status.signal().unwrap_or_default()),
         };
         let micros = self.ended.unwrap_or_else(Instant::now).duration_since(self.began).as_micros() as u64;
-        let cpu_micros = (rusage.utime + rusage.stime).as_micros() as u64;
-        let memory_kib = self.memory_kib.max(rusage.maxrss >> 10);
+        let memory_kib = self.memory_kib.max(memory_kib);
         let exit_code = exit_code.unwrap_or_default();
         let record = Record { ending, exit_code, micros, cpu_micros, memory_kib, ..Record::default() };
         Ok(Some(Finished { record, stderr }))
@@ -222,7 +220,7 @@ impl<'e> Watched<'e> {
                 self.copy_output(pipe, &mut buffer, output)?;
             }
             if self.ended.is_none() && (ready[2] || self.end_signal.is_none() || ready == [false; 3]) {
-                self.read_state().during(WATCH)?;
+                self.read_state(ready[2]).during(WATCH)?;
             }
             if self.ended.is_none() && self.check_limits(time_limit) {
                 return Ok(());
@@ -269,9 +267,11 @@ impl<'e> Watched<'e> {
     }
 
     /// Notices that the process has ended, or that it waits for the terminal, which only the foreground may use.
-    fn read_state(&mut self) -> io::Result<()> {
-        let options = WaitIdOptions::EXITED | WaitIdOptions::STOPPED | WaitIdOptions::NOHANG | WaitIdOptions::NOWAIT;
-        let Some(state) = waitid(WaitId::Pid(self.pid), options)? else { return Ok(()) };
+    fn read_state(&mut self, has_ended: bool) -> io::Result<()> {
+        // The parent of an observed process learns of its end a moment later, after the tracer.
+        let options = if has_ended { WaitIdOptions::empty() } else { WaitIdOptions::STOPPED | WaitIdOptions::NOHANG };
+        let wait = || waitid(WaitId::Pid(self.pid), options | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT);
+        let Some(state) = rustix::io::retry_on_intr(wait)? else { return Ok(()) };
         match state.stopping_signal().map(Signal::from_named_raw) {
             None => self.ended = Some(Instant::now()),
             Some(Some(Signal::TTIN | Signal::TTOU)) => {

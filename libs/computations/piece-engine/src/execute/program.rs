@@ -27,6 +27,12 @@ impl Executor {
         Ok(())
     }
 
+    /// Returns the first program of a command that has been checked.
+    pub(crate) fn locate_program(&self, template: &Template) -> Option<PathBuf> {
+        let name = template.program()?;
+        self.programs.lock().iter().find(|(known, _)| known == name.as_path()).map(|(_, path)| path.clone())
+    }
+
     /// Checks that bash exists, if the command has its syntax.
     pub(crate) fn check_shell(&self, template: &Template) -> Result<()> {
         match template.bash_syntax().filter(|_| self.search_path(&BASH.into()).is_none()) {
@@ -83,6 +89,8 @@ impl Executor {
             Some(Errno::NOEXEC) => {
                 ("it is no program for this system", "a script needs a first line such as #!/bin/sh")
             }
+            // The observer has been killed, so the attempt runs again without it.
+            None if error.kind() == io::ErrorKind::Other => return Ok(error.to_string()),
             _ => return Err(error).during(&format!("start `{program}`")),
         };
         Err(Error::invalid(format!("`{program}` cannot start: {fault}"), hint))

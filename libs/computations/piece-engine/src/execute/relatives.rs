@@ -5,9 +5,10 @@ use std::{
     collections::HashSet,
     fs, io,
     path::{Path, PathBuf},
-    process::{Child, Command},
+    process::{self, Command},
 };
 
+use observer::Child;
 use parking_lot::{Mutex, RwLock};
 use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, kill_process_group, waitpid};
 
@@ -38,12 +39,18 @@ impl Relatives {
     }
 
     /// Starts a child. Call [`Relatives::forget`] after waiting for it.
-    pub fn spawn(&self, command: &mut Command) -> io::Result<Child> {
+    pub fn spawn(&self, start: impl FnOnce() -> io::Result<Child>) -> io::Result<Child> {
         let _starting = self.starting.read();
-        let child = command.spawn()?;
-        self.known.lock().insert(Pid::from_child(&child));
-        self.running.lock().insert(Pid::from_child(&child));
+        let child = start()?;
+        self.known.lock().insert(child.pid);
+        self.running.lock().insert(child.pid);
         Ok(child)
+    }
+
+    /// Starts a helper process of the observer, which is neither paused nor killed.
+    pub fn spawn_helper(&self, command: &mut Command) -> io::Result<process::Child> {
+        let _starting = self.starting.read();
+        command.spawn().inspect(|child| _ = self.known.lock().insert(Pid::from_child(child)))
     }
 
     pub fn forget(&self, pid: Pid) {
@@ -79,10 +86,11 @@ impl Relatives {
 
     /// Runs a short command, and returns true if it succeeds.
     pub fn run_to_end(&self, command: &mut Command) -> io::Result<bool> {
-        let mut child = self.spawn(command)?;
-        let status = child.wait();
-        self.forget(Pid::from_child(&child));
-        Ok(status?.success())
+        let child = self.spawn(|| command.spawn().map(Child::from))?;
+        let pid = child.pid;
+        let used = child.wait();
+        self.forget(pid);
+        Ok(used?.status.success())
     }
 
     pub fn reap_orphans(&self) {
@@ -203,7 +211,7 @@ pub(super) fn read_activity(root: Pid) -> Activity {
         // The fourth argument of futex(2) and epoll_wait(2) is the time limit.
         let read_limit = || read(thread.join("syscall")).split(' ').nth(4).map(str::to_owned);
         match read(thread.join("wchan")).as_str() {
-            "0" => return Activity::Running,
+            "0" | "ptrace_stop" => return Activity::Running,
             place if place.ends_with("pipe_read") || place == "pipe_wait" => readers += 1,
             place if place == "do_wait" || place.contains("sigsuspend") => {}
             place if place.contains("futex") && read_limit().is_none_or(|limit| limit == "0x0") => {

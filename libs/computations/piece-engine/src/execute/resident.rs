@@ -5,10 +5,10 @@ mod silence;
 
 use std::{
     ffi::OsString,
-    process::Stdio,
     time::{Duration, Instant},
 };
 
+use observer::Tracer;
 use pieces::{
     Attempts, Ending, Error, Invocation, RawText, Record, Result, Template, find_last_lines, format::format_bytes,
 };
@@ -76,11 +76,10 @@ impl Resident {
         template: &Template,
         mut invocation: Invocation,
         protocol: Protocol,
+        tracer: Option<&Tracer>,
     ) -> Result<Result<Self, String>> {
         invocation.variables.push(("PYTHONUNBUFFERED".to_owned(), OsString::from("1")));
-        let mut command = executor.create_command(&invocation);
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
-        let child = match executor.relatives.spawn(&mut command) {
+        let child = match executor.spawn(&invocation, true, tracer) {
             Ok(child) => child,
             Err(error) => return executor.explain_start(template, &invocation, error).map(Err),
         };
@@ -107,12 +106,15 @@ impl Resident {
         self.pipes.as_mut().map_or(Ok(Waited::Ended), |pipes| pipes.wait(job, input, goal, limit))
     }
 
-    /// Sends the line of a piece, and waits for the answer. Returns `None` if the executor was stopped.
-    pub fn ask(&mut self, job: ResidentJob<'_>, line: &[u8]) -> Result<Option<Answer>> {
-        if self.answers == 0
-            && let Some(failure) = self.await_start(job, line)?
-        {
-            return self.fail(job, failure, Instant::now());
+    /// Sends the line of a piece, and waits for the answer. Returns `None` if the executor was stopped. `note_start` is
+    /// called when a new process is ready.
+    pub fn ask(&mut self, job: ResidentJob<'_>, line: &[u8], note_start: impl FnOnce()) -> Result<Option<Answer>> {
+        if self.answers == 0 {
+            let failure = self.await_start(job, line)?;
+            note_start();
+            if let Some(failure) = failure {
+                return self.fail(job, failure, Instant::now());
+            }
         }
         self.refuse_waiting_line(job)?;
         let began = Instant::now();

@@ -19,6 +19,8 @@ use pieces::{
 
 use super::imports::{find_module, find_python_imports, find_r_sources};
 
+/// Beginning of the name of a program that was found in `PATH`.
+pub(crate) const PROGRAM_PREFIX: &[u8] = b"the program ";
 /// Folders that are searched without the variable `PATH`.
 const DEFAULT_PATH: &[u8] = b"/usr/local/bin:/usr/bin:/bin";
 /// Folders of installed programs. Such a program counts, but its text is not searched for further code.
@@ -54,7 +56,7 @@ pub(crate) fn search_program(name: &Path, folders: &[u8]) -> Option<PathBuf> {
 }
 
 /// Returns what a pattern matches, as far as it can be read.
-pub(super) fn list_matches(pattern: &RawText) -> Vec<PathBuf> {
+pub fn list_matches(pattern: &RawText) -> Vec<PathBuf> {
     let mut paths = vec![];
     let mut add = |found| {
         paths.extend(if let PatternMatch::Found(path) = found { Some(remove_dots(&path)) } else { None });
@@ -214,7 +216,7 @@ impl CodeSearch<'_> {
     }
 
     fn add_program(&mut self, program: RawText, path: &Path, name: &Name, folder: &Path) {
-        let program = RawText([b"the program ", &program.0[..]].concat());
+        let program = RawText([PROGRAM_PREFIX, &program.0[..]].concat());
         self.files.push(CodeFile { name: program, path: path.to_owned(), is_named: false });
         self.search_script(path, None, name, folder);
     }

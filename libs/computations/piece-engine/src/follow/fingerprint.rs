@@ -3,17 +3,18 @@
 use std::{
     fs::{self, File, Metadata},
     io::{self, Read as _},
-    os::unix::fs::{FileExt as _, MetadataExt as _},
+    os::unix::fs::FileExt as _,
     path::Path,
     time::Duration,
 };
 
 use jiff::Timestamp;
+use observer::FileStat;
 use pieces::{Fingerprint, WRITE_BITS};
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
 
 /// Files up to this size are compared by content. Reading a larger one could take longer than its piece.
-pub(super) const MAX_COMPARED_BYTES: u64 = 64 << 20;
+pub(crate) const MAX_COMPARED_BYTES: u64 = 64 << 20;
 /// The same for each file of a set whose files exceed [`MAX_SET_BYTES`] together.
 const MAX_MEMBER_BYTES: u64 = 1 << 20;
 const MAX_SET_BYTES: u64 = 1 << 30;
@@ -24,28 +25,29 @@ const SAMPLE_BYTES: u64 = 4 << 10;
 const BUFFER_BYTES: u64 = 256 << 10;
 
 /// Returns the time of the last change of a file's content or attributes, in microseconds since 1970.
-pub(super) fn read_change_time(about: &Metadata) -> u64 {
-    (about.ctime() * 1_000_000 + about.ctime_nsec() / 1_000).unsigned_abs()
+pub(super) fn read_change_time(stat: FileStat) -> u64 {
+    (stat.changed.0 * 1_000_000 + stat.changed.1 / 1_000).unsigned_abs()
 }
 
 /// Returns by how much the timestamps of a file may lag behind the clock.
-pub(super) fn find_clock_tick(about: &Metadata) -> Duration {
+pub(super) fn find_clock_tick(stat: FileStat) -> Duration {
     // FAT counts in steps of two seconds. Linux updates its coarse clock every 10 ms or more often.
-    if about.ctime_nsec() == 0 { Duration::from_secs(2) } else { Duration::from_millis(12) }
+    if stat.changed.1 == 0 { Duration::from_secs(2) } else { Duration::from_millis(12) }
 }
 
-fn is_recent(about: &Metadata) -> bool {
+fn is_recent(stat: FileStat) -> bool {
     let now = Timestamp::now().as_microsecond().unsigned_abs();
-    now.abs_diff(read_change_time(about)) < find_clock_tick(about).as_micros() as u64
+    now.abs_diff(read_change_time(stat)) < find_clock_tick(stat).as_micros() as u64
 }
 
 fn hash_numbers<const N: usize>(numbers: [i64; N]) -> u64 {
     xxh3_64(numbers.map(i64::to_le_bytes).as_flattened())
 }
 
-pub(super) fn stamp_file(about: &Metadata) -> u64 {
-    let write = hash_numbers([about.ino() as i64, about.len() as i64, about.mtime(), about.mtime_nsec()]);
-    join_stamps(write, hash_numbers([write as i64, about.ctime(), about.ctime_nsec()]))
+pub(crate) fn stamp_file(stat: impl Into<FileStat>) -> u64 {
+    let FileStat { inode, bytes, modified, changed, .. } = stat.into();
+    let write = hash_numbers([inode as i64, bytes as i64, modified.0, modified.1]);
+    join_stamps(write, hash_numbers([write as i64, changed.0, changed.1]))
 }
 
 fn join_stamps(write: u64, all: u64) -> u64 {
@@ -53,23 +55,23 @@ fn join_stamps(write: u64, all: u64) -> u64 {
 }
 
 /// Returns the fingerprint of a regular file; `None` for anything else.
-pub(super) fn read_path(path: &Path, known: Option<Fingerprint>) -> Option<Fingerprint> {
+pub(crate) fn read_path(path: &Path, known: Option<Fingerprint>) -> Option<Fingerprint> {
     let about = fs::metadata(path).ok().filter(Metadata::is_file)?;
     Some(read_file(path, &about, known, MAX_COMPARED_BYTES))
 }
 
 /// Returns the fingerprint of a file. Takes only samples if it has more than `limit` bytes.
-pub(super) fn read_file(path: &Path, about: &Metadata, known: Option<Fingerprint>, limit: u64) -> Fingerprint {
-    let stamp = stamp_file(about);
+pub(crate) fn read_file(path: &Path, stat: impl Into<FileStat>, known: Option<Fingerprint>, limit: u64) -> Fingerprint {
+    let stat = stat.into();
+    let stamp = stamp_file(stat);
     if let Some(known) = known.filter(|known| known.stamp == stamp && !known.is_recent) {
         return known;
     }
     // Asked first: a write during the reading must not be overlooked.
-    let is_recent = is_recent(about);
-    let bytes = about.len();
+    let is_recent = is_recent(stat);
+    let bytes = stat.bytes;
     let content = if bytes <= limit { hash_content(path, bytes) } else { hash_samples(path, bytes) };
-    let modified =
-        if bytes <= limit && content.is_ok() { 0 } else { hash_numbers([about.mtime(), about.mtime_nsec()]) };
+    let modified = if bytes <= limit && content.is_ok() { 0 } else { hash_numbers(stat.modified.into()) };
     Fingerprint { content: content.unwrap_or(bytes), modified, bytes, stamp, is_recent }
 }
 
@@ -121,7 +123,7 @@ pub(super) fn read_files<'p>(
         add(&mut writes, path, stamp & WRITE_BITS);
         add(&mut stamps, path, stamp);
         whole.bytes += about.len();
-        whole.is_recent |= is_recent(&about);
+        whole.is_recent |= is_recent(FileStat::from(&about));
     }
     whole.stamp = join_stamps(writes.digest(), stamps.digest());
     if let Some(known) = known.filter(|known| known.stamp == whole.stamp && !known.is_recent) {

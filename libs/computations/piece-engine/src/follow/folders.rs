@@ -17,6 +17,7 @@ use pieces::{
 use serde::{Deserialize, Serialize};
 
 use super::fingerprint::{choose_limit, find_clock_tick, read_change_time, read_file};
+use crate::observe::value_paths::is_word_at;
 
 /// Number of rewritten files with the names of their pieces from which all of them count as outputs.
 const MIN_REWRITTEN_OUTPUTS: usize = 3;
@@ -197,8 +198,8 @@ impl FolderListing {
 
 /// Returns the earliest and latest time of the last write, in microseconds since 1970.
 fn read_write_time(about: &Metadata) -> (u64, u64) {
-    let earliest = read_change_time(about);
-    (earliest, earliest + find_clock_tick(about).as_micros() as u64)
+    let earliest = read_change_time(about.into());
+    (earliest, earliest + find_clock_tick(about.into()).as_micros() as u64)
 }
 
 /// Finds the pieces that ran while each file was written. Returns the number of pieces that ran.
@@ -220,14 +221,10 @@ fn find_candidates(written: &mut [WrittenFile], data: &dyn RunData, start: Start
     Ok(pieces)
 }
 
-/// Returns true if a text contains a word that no further letter or digit continues. `1` is in `out1`, not in `12`.
+/// Returns true if a text contains a word that no further letter or digit continues.
 fn contains_word(text: &[u8], word: &[u8]) -> bool {
-    let continues = |inner: u8, outer: Option<&u8>| {
-        outer.is_some_and(|outer| outer.is_ascii_alphanumeric() && outer.is_ascii_digit() == inner.is_ascii_digit())
-    };
-    let (Some(first), Some(last)) = (word.first(), word.last()) else { return false };
-    let mut places = text.windows(word.len()).enumerate().filter(|(_, part)| *part == word);
-    places.any(|(at, _)| !continues(*first, text[..at].last()) && !continues(*last, text.get(at + word.len())))
+    !word.is_empty()
+        && text.windows(word.len()).enumerate().any(|(at, part)| part == word && is_word_at(text, at, word.len()))
 }
 
 /// Returns the pieces that may have written a file, and those of other editions whose version it has replaced.

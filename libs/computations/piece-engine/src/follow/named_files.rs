@@ -7,7 +7,7 @@ use std::{
 
 use pieces::{
     ListedPiece, Template, Usage,
-    template::names::{Name, NameKind},
+    template::names::{Name, NameKind, Names},
 };
 
 use super::code::{CodeFile, CodeFinder, list_matches};
@@ -41,8 +41,18 @@ impl NamedFiles {
 
     /// Returns the existing paths that a command names for all pieces, and the code that it loads.
     pub fn find_shared(&self, template: &Template) -> Vec<NamedFile> {
+        self.find_files(self.0.list_names(template))
+    }
+
+    /// Returns the code that a line of `--commands` loads. Its other files belong to its piece alone.
+    pub fn find_line_code(&self, line: &Template) -> Vec<NamedFile> {
+        let mut names = self.0.list_names(line);
+        names.known.retain(|name| !matches!(name.kind, NameKind::Data(_)));
+        self.find_files(names)
+    }
+
+    fn find_files(&self, names: Names) -> Vec<NamedFile> {
         let mut files = vec![];
-        let names = self.0.list_names(template);
         names.unknown.iter().for_each(|name| self.0.note_unfollowed(&name.source, "only the shell knows its value"));
         for name in names.known.iter().filter(|name| name.is_shared()) {
             let path = name.fill_path(&[]);

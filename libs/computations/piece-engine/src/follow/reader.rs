@@ -105,6 +105,10 @@ impl<'r> PathReader<'r> {
         Self { own, working_folder, remembered: Mutex::default(), unfollowed: Mutex::default() }
     }
 
+    pub fn own_outputs(&self) -> &OwnOutputs {
+        self.own
+    }
+
     pub fn note_unfollowed(&self, name: &RawText, reason: &str) {
         let mut unfollowed = self.unfollowed.lock();
         if unfollowed.len() <= MAX_NOTES {

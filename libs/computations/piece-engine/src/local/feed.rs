@@ -96,7 +96,7 @@ impl GrowingFeed<'_> {
         for piece in pool.context.run.grid.combine(piece) {
             let listed = self.counter.add(piece, pool.context.commands.uses_index())?;
             let earlier = self.earlier.find_all(listed.id).during("read the journal")?;
-            let decisions = self.planner.add_piece(listed, earlier, pool.follower);
+            let decisions = self.planner.add_piece(listed, earlier, pool.files);
             self.add_decisions(pool, decisions)?;
         }
         Ok(())

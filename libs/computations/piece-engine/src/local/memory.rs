@@ -1,16 +1,16 @@
 //! The file `memory`: what a run remembers of its starts, apart from the records.
 
-use std::{fs, io, path::Path};
+use std::{collections::BTreeMap, fs, io, path::Path};
 
 use pieces::{
-    Error, IoContext as _, RawText, Result, Start,
+    Error, Fingerprint, IoContext as _, RawText, Result, Start,
     local::{Description, RunFolder},
     plan::History,
     stored::{Stored, decode_object, encode_object},
 };
 use serde::{Deserialize, Serialize};
 
-use crate::follow::SharedFiles;
+use crate::{execute::Obstacles, follow::SharedFiles, observe::WriteMemory};
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
@@ -19,6 +19,28 @@ pub(super) struct Memory {
     pub shared: SharedFiles,
     /// A start whose writes into shared folders are not noted yet.
     pub unsettled: Option<Start>,
+    pub writes: WriteMemory,
+    /// Why commands cannot be observed, with a hash of the signature for which that was found.
+    pub obstacles: (u64, Obstacles),
+    /// The Git commits of the latest starts.
+    pub commits: BTreeMap<Start, String>,
+    pub last_start: StartSettings,
+}
+
+/// What is needed to check the results of a start without its command line.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+pub(super) struct StartSettings {
+    /// The variables for the search of programs and modules that Marea has set.
+    pub variables: BTreeMap<String, RawText>,
+    /// The arguments of `--ignore`.
+    pub ignored: Vec<RawText>,
+    /// The arguments of `--each`.
+    pub each: Vec<RawText>,
+    /// The file of `--lines`, `--rows` or `--chunks`.
+    pub list: Option<(RawText, Fingerprint)>,
+    /// The argument of `--from`.
+    pub earlier_run: Option<String>,
 }
 
 impl Stored for Memory {}

@@ -20,8 +20,8 @@ use pieces::{
     plan::{EditionId, Writers},
 };
 
-use super::{LocalRun, Stop, memory::Memory, stream::OutputStream, tails::TailWriter};
-use crate::{LiveLog, Tracker, WorkContext, follow::Follower};
+use super::{LocalRun, Stop, files::StartFiles, memory::Memory, stream::OutputStream, tails::TailWriter};
+use crate::{LiveLog, Tracker, WorkContext};
 
 /// Time between two commits. Pieces that ended since the last one run again after a crash.
 const COMMIT_INTERVAL: Duration = Duration::from_millis(400);
@@ -47,7 +47,7 @@ pub(super) struct Pool<'p> {
     pub run: &'p LocalRun,
     pub context: WorkContext<'p>,
     pub folder: &'p RunFolder,
-    pub follower: &'p Follower<'p>,
+    pub files: &'p StartFiles<'p>,
     pub start: Start,
     pub edition: EditionId,
     pub tracker: Mutex<Tracker>,
@@ -73,7 +73,7 @@ impl<'p> Pool<'p> {
         run: &'p LocalRun,
         context: WorkContext<'p>,
         folder: &'p RunFolder,
-        follower: &'p Follower<'p>,
+        files: &'p StartFiles<'p>,
         planned: PlannedStart,
     ) -> Self {
         let tails: Vec<TailWriter> = (0..run.workers).map(|_| TailWriter::new()).collect();
@@ -84,7 +84,7 @@ impl<'p> Pool<'p> {
             logs: tails.iter().map(|tail| Arc::clone(&tail.log)).collect(),
             tails: tails.into(),
             folder,
-            follower,
+            files,
             start: planned.tracker.status.start,
             edition: planned.edition,
             tracker: planned.tracker.into(),
@@ -106,6 +106,7 @@ impl<'p> Pool<'p> {
             self.note_error(committed.and_then(|()| self.folder.write_status(&self.read_status())));
         };
         let observe = move || {
+            self.add_notes(self.run.policy.list_notes());
             report(&self.read_status());
             if self.folder.join(STOP_FILE).exists() {
                 self.run.stop(Stop::Requested);
@@ -192,9 +193,12 @@ impl<'p> Pool<'p> {
             return Ok(());
         }
         let mut memory = self.memory.lock();
-        if memory.history.learn(self.edition, &self.writers.lock()) {
+        let obstacles = self.run.policy.read_obstacles();
+        let has_new_obstacle = std::mem::replace(&mut memory.obstacles.1, obstacles.clone()) != obstacles;
+        if memory.history.learn(self.edition, &self.writers.lock()) || has_new_obstacle {
             memory.write(self.folder)?;
         }
+        self.files.observed.write_sets(self.folder)?;
         let bundles = records.iter().filter(|record| record.count_bytes() > 0).map(|record| record.stdout.bundle);
         for path in bundles.collect::<HashSet<_>>().into_iter().map(|number| self.folder.bundle_path(number)) {
             File::open(&path).and_then(|bundle| bundle.sync_data()).on_path("write", &path)?;
@@ -205,11 +209,12 @@ impl<'p> Pool<'p> {
 
     fn mark_changed_code(&self, records: &mut [Record]) {
         let mut changed = self.changed_code.lock();
-        *changed = changed.take().or_else(|| self.follower.find_changed_code().cloned());
+        *changed = changed.take().or_else(|| self.files.named.find_changed_code().cloned());
         let Some(path) = changed.clone() else { return };
         let seen =
             SeenPath { path, usage: Usage::Input, is_shared: true, change: Change::Unexplained, ..SeenPath::default() };
-        for record in records {
+        // The others list the state in which they have read it.
+        for record in records.iter_mut().filter(|record| !record.is_fully_observed()) {
             record.seen.retain(|other| other.path != seen.path);
             record.seen.insert(record.seen.partition_point(|other| other.path < seen.path), seen.clone());
         }

@@ -4,8 +4,8 @@ use std::{
     collections::VecDeque,
     io::{BufReader, Write},
     num::NonZero,
-    path::Path,
-    sync::{atomic::Ordering, mpsc},
+    path::{Path, PathBuf},
+    sync::{Arc, mpsc},
     time::Duration,
 };
 
@@ -15,7 +15,6 @@ use pieces::{
     PieceCommands, PieceCounter, PieceId, PieceKind, PieceList, RawText, Record, Result, RunDescription, RunStatus,
     Source, Template,
     local::{LocalData, Plan, PlanWriter, RunFolder, STOP_FILE},
-    plan::Writers,
     remove_folder,
     results::RunData as _,
 };
@@ -23,16 +22,17 @@ use pieces::{
 use super::{
     LocalPackages,
     feed::{GrowingFeed, PlanFeed},
-    pool::{BUNDLES_PER_START, Pool},
+    join::join_pieces,
+    pool::Pool,
     stream::{OutputStream, print_outputs},
     work::run_pieces,
 };
 use crate::{
-    Batcher, Executor, Job, ObjectSource, Pacer, WorkContext,
-    follow::{Follower, InputFiles},
+    Batcher, CommandWatch, Executor, Job, ObjectSource, Pacer, WatchPolicy, WorkContext,
+    follow::InputFiles,
     pacer::LocalPacer,
-    planner::{Planner, find_joined},
-    run_join, share_threads,
+    planner::Planner,
+    share_threads,
     sources::{OwnOutputs, list_lines},
 };
 
@@ -68,6 +68,19 @@ pub struct LocalPieces {
     pub objects: Option<Box<dyn ObjectSource + Send>>,
 }
 
+/// The options of a run that name paths on this computer.
+#[derive(Debug, Clone, Default)]
+pub struct LocalPaths {
+    /// The arguments of `--ignore`.
+    pub ignored: Vec<RawText>,
+    /// The arguments of `--each`.
+    pub each: Vec<PathBuf>,
+    /// The file of `--lines`, `--rows` or `--chunks`.
+    pub list: Option<PathBuf>,
+    /// The folder of `--save`.
+    pub save: Option<PathBuf>,
+}
+
 /// Gets the status several times per second.
 type StatusReporter<'r> = &'r (dyn Fn(&RunStatus) + Sync);
 
@@ -82,7 +95,9 @@ pub struct LocalRun {
     /// The GPUs of each worker; empty without `--gpu`.
     pub(super) gpus: Vec<String>,
     pub(super) packages: Option<LocalPackages>,
+    pub(super) paths: LocalPaths,
     pub(super) executor: Executor,
+    pub(super) policy: Arc<WatchPolicy>,
     stopped: Mutex<Option<Stop>>,
 }
 
@@ -110,7 +125,25 @@ impl LocalRun {
         variables
             .extend(packages.as_ref().map(|packages| packages.environment.list_variables(path)).into_iter().flatten());
         let executor = Executor::new(variables).for_workers(workers).hiding(&description.options.secret);
-        Self { description, inputs, own_outputs, workers, gpus: vec![], packages, executor, stopped: Mutex::default() }
+        let policy = WatchPolicy::new(&description.options, false);
+        Self {
+            description,
+            inputs,
+            own_outputs,
+            workers,
+            gpus: vec![],
+            packages,
+            paths: LocalPaths::default(),
+            executor,
+            policy,
+            stopped: Mutex::default(),
+        }
+    }
+
+    /// Sets the options that name paths.
+    #[must_use]
+    pub fn with_paths(self, paths: LocalPaths) -> Self {
+        Self { paths, ..self }
     }
 
     /// Gives each worker its value of `CUDA_VISIBLE_DEVICES`.
@@ -153,7 +186,8 @@ impl LocalRun {
         let file = tempfile::NamedTempFile::new().during("create a temporary file")?;
         let mut bundle = BundleWriter::create(file.path(), 0)?;
         let job = Job::once(&template, Folders { out: Path::new(""), results: Path::new("") });
-        let Some(record) = self.executor.run(job, &mut bundle)? else {
+        let mut watch = CommandWatch::without_collecting(&self.policy);
+        let Some(record) = self.executor.run_watched(job, &mut watch, PieceId::JOIN, &mut bundle)? else {
             self.executor.kill_orphans();
             return Ok(None);
         };
@@ -227,9 +261,10 @@ impl LocalRun {
         report: StatusReporter<'_>,
     ) -> Result<RunStatus> {
         let kind = pieces.list.kind.clone();
-        let mut follower = Follower::new(&self.description, &commands.pieces, kind.clone(), &self.own_outputs);
         let index = folder.open_journal()?;
-        let (mut planned, growing) = self.plan(folder, &mut pieces, &commands.pieces, &index, &mut follower, stream)?;
+        let (opening, files) = self.open_plan(folder, Some(&index), &commands.pieces, &kind)?;
+        let (mut planned, growing) =
+            self.plan(folder, &mut pieces, &commands.pieces, &index, (opening, &files), stream)?;
         let LocalPieces { list, more, inputs, objects } = pieces;
         drop(list);
         planned.tracker.status.phase = Phase::Running;
@@ -245,7 +280,7 @@ impl LocalRun {
             objects: objects.as_deref().map(|objects| objects as &dyn ObjectSource),
             memory_limit: None,
         };
-        let pool = Pool::new(self, context, folder, &follower, planned);
+        let pool = Pool::new(self, context, folder, &files, planned);
         let ran = pool.supervise(report, || match more.zip(growing) {
             Some((lines, growing)) => self.run_growing(&pool, lines, growing, &kind, &index),
             None => {
@@ -295,6 +330,7 @@ impl LocalRun {
             self.end_early(pool);
         }
         pool.add_notes(feed.planner.finish(pool.context.commands.uses_index()).1);
+        pool.add_notes(pool.files.describe_unobserved());
         Ok(())
     }
 
@@ -308,11 +344,25 @@ impl LocalRun {
         pool.tracker.lock().end_pieces(&data, join.is_some())?;
         let is_joining = pool.tracker.lock().status.phase == Phase::Joining;
         if let Some(template) = join.filter(|_| is_joining) {
-            pool.supervise(report, || self.join(pool, &data, template))?;
+            let join =
+                || join_pieces(pool, &data, template).map(|has_ended| _ = (!has_ended).then(|| self.end_early(pool)));
+            pool.supervise(report, join)?;
             data = pool.folder.open_data()?;
         }
-        pool.add_notes(pool.follower.list_notes());
+        pool.add_notes(self.policy.list_notes().into_iter().chain(pool.files.list_notes()));
+        if let Some(save) = &self.paths.save {
+            let records = data.read_pieces().map(|state| Ok(state?.record)).chain([Ok(data.joined().cloned())]);
+            let list_paths = |record: Option<Record>| {
+                record.into_iter().flat_map(|record| record.files).map(|file| file.path).collect()
+            };
+            pool.files.observed.note_saved(save, records.map(|record| record.map(list_paths)))?;
+        }
         let mut memory = pool.memory.lock();
+        memory.writes = pool.files.observed.settle(pool.start, self.stopped().is_none());
+        let newest_start = pool.tracker.lock().newest_start;
+        if let Some(origin) = pool.tracker.lock().status.origin.as_mut().filter(|_| newest_start > 0) {
+            origin.commit = memory.commits.get(&newest_start).cloned();
+        }
         memory.unsettled = None;
         if pool.tracker.lock().status.phase == Phase::Done {
             memory.history.complete(pool.edition, pool.start);
@@ -327,14 +377,14 @@ impl LocalRun {
 
     /// Notes what has happened to the files while the pieces ran.
     fn note_changes(&self, pool: &Pool<'_>, data: &LocalData) -> Result<()> {
-        let notes = pool.follower.settle_folders(&mut pool.memory.lock().shared, data, pool.start)?;
-        pool.add_notes(notes);
+        let notes = pool.files.named.settle_folders(&mut pool.memory.lock().shared, data, pool.start)?;
+        pool.add_notes(notes.into_iter().filter(|_| pool.files.has_unobserved()));
         let notes = pool.writers.lock().list_notes();
         pool.add_notes(notes);
         pool.add_notes(find_replaced_input(pool, data)?.map(|path| {
             format!("a piece has changed {path}, which a reused piece names, so the same command runs that one again")
         }));
-        let code = pool.changed_code.lock().clone();
+        let code = pool.changed_code.lock().clone().filter(|_| pool.files.has_unobserved());
         pool.add_notes(
             code.map(|code| format!("{code} changed while the pieces ran, so the same command runs them again")),
         );
@@ -355,43 +405,6 @@ impl LocalRun {
             Some(Stop::TimeLimit(limit)) => tracker.time_out(limit),
             Some(Stop::Signal(_)) | None => tracker.status.end(Phase::Interrupted, "the run was interrupted"),
         }
-    }
-
-    /// Runs `--join`, unless an earlier start ran it with the same results and files.
-    fn join(&self, pool: &Pool<'_>, data: &LocalData, template: &Template) -> Result<()> {
-        let stamp = pool.tracker.lock().stamp_join(pool.follower.sign_join(template));
-        let observe = |earlier: &[_]| pool.follower.read_join_paths(template, earlier);
-        let record = match find_joined(data.list_joins()?, stamp, observe) {
-            Some(record) => Some(Record { cpu_micros: 0, ..record }),
-            None => {
-                let mut bundle = pool.create_bundles(BUNDLES_PER_START - 1..BUNDLES_PER_START)?.remove(0);
-                let before = observe(&[]);
-                pool.active.store(1, Ordering::Relaxed);
-                let record = run_join(&self.executor, template, data, &pool.folder.join("tmp"), &mut bundle);
-                pool.active.store(0, Ordering::Relaxed);
-                if let Ok(Some(record)) = &record {
-                    pool.follower.settle_join(&mut pool.memory.lock().shared, record.began);
-                }
-                let earlier = data.list_joins()?.into_iter().next().unwrap_or_default().seen;
-                let explain =
-                    |record: &Record| Writers::default().explain_changes(record, &before, observe(&before), &earlier);
-                record?.map(|record| Record { seen: explain(&record), ..record })
-            }
-        };
-        match record.map(|record| Record {
-            id: PieceId::JOIN,
-            stamp,
-            start: pool.start,
-            edition: pool.edition,
-            ..record
-        }) {
-            Some(record) => {
-                pool.tracker.lock().add_join(&record);
-                pool.add_records([record]);
-            }
-            None => self.end_early(pool),
-        }
-        Ok(())
     }
 }
 

@@ -4,23 +4,36 @@ use std::fs::File;
 
 use jiff::Timestamp;
 use pieces::{
-    IoContext as _, Journal, JournalIndex, ListedPiece, PieceCommands, PieceList, RawText, Record, Result, Start,
+    IoContext as _, Journal, JournalIndex, ListedPiece, PieceCommands, PieceKind, PieceList, RawText, Record, Result,
+    Start, hash_value,
     local::{Description, PlanHead, PlanWriter, PlannedPiece, RunFolder, list_landmarks},
     packages::PACKAGES_PART,
+    pattern::PathPattern,
     stored::FORMAT,
 };
 
-use super::{LocalRun, memory::Memory, pool::PlannedStart, run::LocalPieces, stream::OutputStream};
+use super::{
+    LocalRun,
+    files::StartFiles,
+    memory::{Memory, StartSettings},
+    pool::PlannedStart,
+    run::LocalPieces,
+    stream::OutputStream,
+};
 use crate::{
     Tracker,
-    follow::Follower,
+    execute::Obstacles,
+    follow::{Follower, fingerprint::read_path},
+    observe::{ObservedFiles, Surroundings, WriteMemory, list_lookup_variables},
     planner::{Decision, Planner},
 };
 
 const READ_JOURNAL: &str = "read the journal";
+/// Maximum number of starts whose Git commits are remembered.
+const MAX_COMMITS: usize = 1_000;
 
 /// The beginning of a plan, before any piece is decided.
-struct Opening {
+pub(super) struct Opening {
     description: Description,
     memory: Memory,
     planner: Planner,
@@ -29,12 +42,15 @@ struct Opening {
 
 impl LocalRun {
     /// Reads what all pieces share, and chooses the edition. Writes nothing.
-    fn open_plan(
-        &self,
+    pub(super) fn open_plan<'f>(
+        &'f self,
         folder: &RunFolder,
         journal: Option<&JournalIndex>,
-        follower: &mut Follower<'_>,
-    ) -> Result<Opening> {
+        commands: &'f PieceCommands,
+        kind: &PieceKind,
+    ) -> Result<(Opening, StartFiles<'f>)> {
+        let options = &self.description.options;
+        let mut follower = Follower::new(&self.description, commands, kind.clone(), &self.own_outputs);
         let description = folder.read_description()?.unwrap_or_default();
         let start = Timestamp::now().as_millisecond().unsigned_abs().max(description.start + 1);
         let mut memory = Memory::read(folder, &description)?;
@@ -44,17 +60,55 @@ impl LocalRun {
             follower.settle_folders(&mut memory.shared, &data, killed)?;
         }
         let mut basis = follower.read_basis(&self.inputs, &memory.history, &mut memory.shared)?;
-        self.packages.iter().for_each(|packages| basis.signature.add(PACKAGES_PART, &packages.requirements));
+        if let Some(packages) = &self.packages {
+            basis.signature.add(PACKAGES_PART, &packages.requirements);
+            basis.settings = Some(hash_value(&(basis.settings, &packages.requirements)));
+        }
+        self.update_memory(&mut memory, hash_value(&(&basis.signature, &options.join)), start);
         let with_results = journal.map(JournalIndex::list_editions).unwrap_or_default();
-        let planner = Planner::new(
-            std::mem::take(&mut memory.history),
-            &with_results,
-            &basis,
-            self.description.options.reuse(),
-            start,
-        )
-        .with_ok_exits(self.description.attempts.ok_exits);
-        Ok(Opening { description, memory, planner, start })
+        let history = std::mem::take(&mut memory.history);
+        let planner = Planner::new(history, &with_results, &basis, options.reuse(), start).with_options(options);
+        let ignored: Vec<PathPattern> =
+            self.paths.ignored.iter().filter_map(|text| PathPattern::parse(&text.0, true)).collect();
+        let surroundings = Surroundings {
+            folder,
+            own: self.own_outputs.clone(),
+            ignored: &ignored,
+            command: self.description.show_command(),
+            read_variable: &|name| self.executor.read_variable(name),
+        };
+        let files =
+            StartFiles::new(follower, ObservedFiles::open(surroundings, memory.writes.clone())?, options.no_observe);
+        Ok((Opening { description, memory, planner, start }, files))
+    }
+
+    /// Notes the settings of a start. Obstacles count as long as the commands and scripts have this hash.
+    fn update_memory(&self, memory: &mut Memory, commands: u64, start: Start) {
+        let options = &self.description.options;
+        if memory.obstacles.0 != commands {
+            memory.obstacles = (commands, Obstacles::default());
+        }
+        self.policy.set_obstacles(memory.obstacles.1.clone());
+        if options.again {
+            memory.writes = WriteMemory::default();
+        }
+        memory.commits.extend(options.origin.iter().filter_map(|origin| Some((start, origin.commit.clone()?))));
+        if memory.commits.len() > MAX_COMMITS {
+            memory.commits.pop_first();
+        }
+        let read_own = |name: &str| {
+            let value =
+                self.executor.read_variable(name).filter(|value| Some(value) != std::env::var_os(name).as_ref())?;
+            Some((name.to_owned(), RawText::from(value)))
+        };
+        let known = memory.last_start.list.take().map(|(_, state)| state);
+        memory.last_start = StartSettings {
+            variables: list_lookup_variables().filter_map(read_own).collect(),
+            ignored: self.paths.ignored.clone(),
+            each: self.paths.each.iter().map(|path| path.as_path().into()).collect(),
+            list: self.paths.list.as_deref().and_then(|path| Some((path.into(), read_path(path, known)?))),
+            earlier_run: options.from.as_ref().map(|name| name.text().to_owned()),
+        };
     }
 
     /// Says what a start would do, and changes nothing. `visit` gets each piece, and true if it would be reused.
@@ -66,14 +120,13 @@ impl LocalRun {
         visit: &mut dyn FnMut(ListedPiece, bool) -> Result<()>,
     ) -> Result<Vec<String>> {
         let commands = self.description.check_commands(&list.kind)?;
-        let mut follower = Follower::new(&self.description, &commands, list.kind.clone(), &self.own_outputs);
         let journal =
             File::open(folder.join("journal")).ok().map(JournalIndex::read).transpose().during(READ_JOURNAL)?;
-        let mut planner = self.open_plan(folder, journal.as_ref(), &mut follower)?.planner;
+        let (Opening { mut planner, .. }, files) = self.open_plan(folder, journal.as_ref(), &commands, &list.kind)?;
         let pieces = list.read_pieces(commands.uses_index())?.map(|listed| add_records(listed?, journal.as_ref()));
-        planner.decide_all(pieces, &follower, |listed, decision| visit(listed, decision != Decision::Run))?;
+        planner.decide_all(pieces, &files, |listed, decision| visit(listed, decision != Decision::Run))?;
         let (_, notes) = planner.finish(commands.uses_index());
-        Ok([notes, follower.list_notes()].concat())
+        Ok(notes.into_iter().chain(files.describe_unobserved()).chain(files.list_notes()).collect())
     }
 
     /// Stores a new start and its plan, and counts the reused pieces. Also returns what continues a growing plan.
@@ -83,12 +136,12 @@ impl LocalRun {
         pieces: &mut LocalPieces,
         commands: &PieceCommands,
         index: &JournalIndex,
-        follower: &mut Follower<'_>,
+        (opening, files): (Opening, &StartFiles<'_>),
         stream: OutputStream,
     ) -> Result<(PlannedStart, Option<(Planner, PlanWriter)>)> {
         let is_growing = pieces.more.is_some();
         let list = &mut pieces.list;
-        let Opening { description, mut memory, mut planner, start } = self.open_plan(folder, Some(index), follower)?;
+        let Opening { description, mut memory, mut planner, start } = opening;
         // In this order, so that a program of format 1 never takes the run for its own, and no record lacks its edition.
         folder.write_description(&self.describe_start(folder, description, start)?)?;
         memory.history = planner.history().clone();
@@ -97,32 +150,30 @@ impl LocalRun {
         let mut journal = Journal::resume(index).on_path("write", &folder.join("journal"))?;
         let mut tracker = Tracker::new(&self.description.name, self.description.show_command(), start);
         tracker.set_total(list.count());
+        tracker.status.origin.clone_from(&self.description.options.origin);
         let edition = planner.edition();
         let head = PlanHead { start, total: list.count(), edition, kind: Some(list.kind.clone()), is_growing };
         let mut plan = PlanWriter::create(folder, &head)?;
         // After a stop, no file is read any more.
         let find_records =
             |listed: Result<ListedPiece>| add_records(listed?, Some(index).filter(|_| !self.executor.is_stopped()));
-        planner.decide_all(
-            list.read_pieces(commands.uses_index())?.map(find_records),
-            &*follower,
-            |listed, decision| {
-                if let Decision::Refresh(record) = &decision {
-                    journal.append([record]).on_path("write", &folder.join("journal"))?;
-                }
-                if let Some(record) = decision.record() {
-                    tracker.add_piece(&listed, record);
-                    stream.add(listed.index, record);
-                }
-                plan.append(&PlannedPiece { listed, is_reused: decision != Decision::Run })
-            },
-        )?;
+        planner.decide_all(list.read_pieces(commands.uses_index())?.map(find_records), files, |listed, decision| {
+            if let Decision::Refresh(record) = &decision {
+                journal.append([record]).on_path("write", &folder.join("journal"))?;
+            }
+            if let Some(record) = decision.record() {
+                tracker.add_piece(&listed, record);
+                stream.add(listed.index, record);
+            }
+            plan.append(&PlannedPiece { listed, is_reused: decision != Decision::Run })
+        })?;
+        files.observed.write_sets(folder)?;
         plan.publish()?;
         let ((writers, notes), growing) = match is_growing {
             true => ((planner.open_writers(), vec![]), Some((planner, plan))),
             false => (planner.finish(commands.uses_index()), None),
         };
-        tracker.status.notes = [notes, follower.list_notes()].concat();
+        tracker.status.notes = notes.into_iter().chain(files.describe_unobserved()).chain(files.list_notes()).collect();
         Ok((PlannedStart { edition, memory, writers, tracker, journal, stream }, growing))
     }
 

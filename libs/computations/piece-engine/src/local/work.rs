@@ -1,20 +1,25 @@
-//! The threads of a start. Each takes pieces, runs them, and looks at their paths before and after.
+//! The threads of a start. Each takes pieces, runs them, and notes their files.
 
 use std::{
+    path::PathBuf,
     sync::{Arc, atomic::Ordering},
     thread,
 };
 
 use parking_lot::Mutex;
 use pieces::{
-    BundleWriter, Error, GPU_VARIABLE, IoContext as _, JournalIndex, ListedPiece, PieceKind, Record, Result, SeenPath,
+    BundleWriter, Error, GPU_VARIABLE, IoContext as _, JournalIndex, ListedPiece, PieceKind, RawText, Record, Result,
+    SeenPath, Template, observed::Observation,
 };
 
 use super::{
     feed::{Feed, Next},
     pool::Pool,
 };
-use crate::{Outcome, PieceWorker};
+use crate::{
+    CommandWatch, Outcome, PieceWorker, WatchSubject,
+    observe::{RecordedPiece, Recorder},
+};
 
 /// Time for which a worker waits for the feed before it takes its owner to be waiting for a line.
 const FEED_PATIENCE: std::time::Duration = std::time::Duration::from_millis(5);
@@ -31,13 +36,19 @@ pub(super) fn run_pieces(
     let bundles = pool.create_bundles(0..u64::from(workers))?;
     pool.active.store(workers, Ordering::Relaxed);
     pool.read_status();
+    let programs = &pool.files.named.list_shared_programs();
     thread::scope(|scope| {
         for (number, (bundle, log)) in bundles.into_iter().zip(&pool.logs).enumerate() {
             let scratch = pool.folder.join("tmp");
-            let mut worker = PieceWorker::new(number as u32, &scratch, pool.context.run, kind, Arc::clone(log));
+            let watch = CommandWatch::new(&pool.run.policy);
+            let mut worker = PieceWorker::new(number as u32, &scratch, pool.context.run, kind, Arc::clone(log), watch);
             pool.run.gpus.get(number).into_iter().for_each(|gpus| worker.set_variable(GPU_VARIABLE, gpus));
             scope.spawn(move || {
-                pool.note_error(WorkerThread { pool, earlier, worker, bundle, held: None }.work(feed));
+                let program = pool.context.commands.shared().and_then(Template::find_searched_program);
+                let recorder = Recorder::new(&pool.files.observed, pool.start, pool.context.run.work.is_resident());
+                pool.note_error(
+                    WorkerThread { pool, earlier, worker, recorder, programs, program, bundle, held: None }.work(feed),
+                );
                 pool.active.fetch_sub(1, Ordering::Relaxed);
             });
         }
@@ -49,6 +60,11 @@ struct WorkerThread<'t> {
     pool: &'t Pool<'t>,
     earlier: &'t JournalIndex,
     worker: PieceWorker,
+    recorder: Recorder<'t>,
+    /// The programs that all pieces probably run.
+    programs: &'t [PathBuf],
+    /// The one that Marea has looked up in `PATH` for them.
+    program: Option<RawText>,
     bundle: BundleWriter,
     /// The last piece, until it is known that its process has printed nothing more.
     held: Option<(ListedPiece, Record)>,
@@ -67,6 +83,7 @@ impl WorkerThread<'_> {
     fn work(mut self, feed: &Mutex<&mut dyn Feed>) -> Result<()> {
         let worked = self.take_pieces(feed);
         let closed = self.worker.close(self.pool.context);
+        self.recorder.end_process();
         let released = self.release(closed.as_ref().ok().cloned().flatten());
         self.pool.add_notes(self.worker.take_remark());
         // First, because that error keeps the results from being reused.
@@ -110,12 +127,20 @@ impl WorkerThread<'_> {
     fn read_paths(&self, listed: &ListedPiece) -> Result<PiecePaths> {
         let last = self.earlier.find_all(listed.id).during("read the journal")?.into_iter().next();
         let earlier = last.map(|record| record.seen).unwrap_or_default();
-        Ok(PiecePaths { before: self.pool.follower.read_paths(listed, &earlier, &|seen| self.is_log(seen)), earlier })
+        Ok(PiecePaths {
+            before: self.pool.files.named.read_paths(listed, &earlier, &|seen| self.is_log(seen)),
+            earlier,
+        })
     }
 
     fn run_batch(&mut self, pieces: &[ListedPiece], paths: &[PiecePaths]) -> Result<()> {
         let began = read_clock();
-        let records = match self.worker.run(self.pool.context, pieces, &mut self.bundle)? {
+        let own_programs = self.pool.files.named.list_own_programs(&pieces[0]);
+        let subject = match own_programs.is_empty() && self.pool.context.commands.shared().is_some() {
+            true => WatchSubject { owner: None, programs: self.programs },
+            false => WatchSubject { owner: Some(pieces[0].id), programs: &[self.programs, &own_programs].concat() },
+        };
+        let records = match self.worker.run(self.pool.context, pieces, subject, &mut self.bundle)? {
             Outcome::Ended(records) => records,
             Outcome::Stopped => return Ok(()),
             Outcome::Halved(half) => {
@@ -125,10 +150,27 @@ impl WorkerThread<'_> {
         };
         let pool = self.pool;
         let ended = read_clock();
+        let mut observed = self.record_trace(pieces, paths);
         let complete = |(record, (listed, paths)): (Record, (&ListedPiece, &PiecePaths))| {
-            let after = pool.follower.read_paths(listed, &paths.before, &|seen| self.is_log(seen));
-            let record = Record { start: pool.start, edition: pool.edition, began, ended, ..record };
-            let seen = pool.writers.lock().explain_changes(&record, &paths.before, after, &paths.earlier);
+            // The first piece of a batch has the paths of all.
+            let follower =
+                |own: &mut Observation| Observation { blind_spot: own.blind_spot.clone(), ..Observation::default() };
+            let observed = observed.as_mut().map(|own| {
+                let rest = follower(own);
+                Box::new(std::mem::replace(own, rest))
+            });
+            let record = Record { start: pool.start, edition: pool.edition, began, ended, observed, ..record };
+            if record.is_fully_observed() {
+                return record;
+            }
+            pool.files.note_unobserved();
+            let after = pool.files.named.read_paths(listed, &paths.before, &|seen| self.is_log(seen));
+            let seen = pool.writers.lock().explain_changes(
+                &record,
+                &paths.before,
+                pool.files.hide_ignored(after),
+                &paths.earlier,
+            );
             Record { seen, ..record }
         };
         let mut records: Vec<Record> = records.into_iter().zip(pieces.iter().zip(paths)).map(complete).collect();
@@ -137,6 +179,22 @@ impl WorkerThread<'_> {
             false => pool.end_pieces(pieces, records),
         }
         Ok(())
+    }
+
+    /// Returns what the command that has just run was seen to use, if it was observed.
+    fn record_trace(&mut self, pieces: &[ListedPiece], paths: &[PiecePaths]) -> Option<Observation> {
+        let trace = self.worker.watch.take_trace()?;
+        let named = &self.pool.files.named;
+        let own_files =
+            pieces.iter().zip(paths).flat_map(|(listed, paths)| named.select_own_files(listed, &paths.before));
+        let piece = RecordedPiece {
+            listed: &pieces[0],
+            named: paths.iter().flat_map(|paths| &paths.before).collect(),
+            own_files: own_files.collect(),
+            program: self.program.as_ref(),
+            list_patterns: &|| if pieces.len() == 1 { named.list_patterns(&pieces[0]) } else { vec![] },
+        };
+        Some(self.recorder.record(&piece, trace))
     }
 }
 

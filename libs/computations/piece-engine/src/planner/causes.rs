@@ -1,10 +1,10 @@
-//! Finds and counts the reasons for which pieces run again.
+//! Compares the paths that commands name, and counts the reasons for which pieces run again.
 
 use std::collections::BTreeMap;
 
 use document::amounts::choose_form;
 use pieces::{
-    Change, SeenPath, Usage, find_seen,
+    Change, Record, SeenPath, Usage, find_seen,
     format::format_count,
     plan::{Cause, CauseKind, Writers},
 };
@@ -35,6 +35,27 @@ fn compare_path(old: &SeenPath, new: Option<&SeenPath>, writers: &Writers) -> Op
         (Some(before), Some(after)) if before.content == after.content => Some(CauseKind::Touched),
         _ => Some(if is_output { CauseKind::OutputChanged } else { CauseKind::Changed }),
     }
+}
+
+/// Returns true for a piece that has read a file without any visible result, as `gzip -k {}` does.
+pub(super) fn has_unknown_output(record: &Record, now: &[SeenPath]) -> bool {
+    let is_silent = record.stdout.bytes == 0 && record.files.is_empty() && !record.is_format1;
+    is_silent
+        && record.seen.iter().all(|seen| seen.change == Change::None)
+        && now.iter().all(|seen| seen.usage != Usage::SharedFolder)
+        && now.iter().any(|seen| seen.usage == Usage::Input)
+}
+
+/// Returns the paths of a record that counts, with their states of now.
+pub(super) fn refresh_paths(record: &Record, now: Vec<SeenPath>, is_kept: bool, writers: &Writers) -> Vec<SeenPath> {
+    let refresh = |now: SeenPath| match find_seen(&record.seen, &now.path) {
+        Some(old) if !now.usage.has_content() || writers.is_log(old) => Some(old.clone()),
+        Some(old) if is_kept && old.change == Change::Unexplained => now.state.map(|_| now),
+        Some(old) => Some(SeenPath { change: old.change, ..now }),
+        None if writers.is_log(&now) || now.usage == Usage::Unfollowed => None,
+        None => now.state.filter(|_| now.usage.has_content() || (record.is_format1 && !now.is_shared)).map(|_| now),
+    };
+    now.into_iter().filter_map(refresh).collect()
 }
 
 /// Pieces that run for the same kind of reason.

@@ -1,6 +1,6 @@
 use pieces::{Ending, Fingerprint, ListedPiece, PieceId, Record, Reuse, SeenPath, Signature};
 
-use super::{Basis, Decision, History, Observer, Planner};
+use super::{Basis, Decision, FileView, History, Planner};
 
 /// A run of two pieces that both read the file `settings`.
 #[derive(Default)]
@@ -12,8 +12,8 @@ struct Run {
     starts: u64,
 }
 
-impl Observer for Run {
-    fn observe(&self, _: &ListedPiece, _: &[SeenPath]) -> Vec<SeenPath> {
+impl FileView for Run {
+    fn read_named(&self, _: &ListedPiece, _: &[SeenPath]) -> Vec<SeenPath> {
         let state = Some(Fingerprint { content: self.settings, ..Fingerprint::default() });
         vec![SeenPath { path: "settings".into(), is_shared: true, state, ..SeenPath::default() }]
     }
@@ -47,7 +47,7 @@ impl Run {
                         edition,
                         start: self.starts,
                         ending,
-                        seen: self.observe(&listed, &[]),
+                        seen: self.read_named(&listed, &[]),
                         ..Record::default()
                     }
                 }

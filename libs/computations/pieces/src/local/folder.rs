@@ -67,6 +67,11 @@ impl RunFolder {
         &self.path
     }
 
+    /// Returns the state folder, which has all runs.
+    pub fn locate_state(&self) -> &Path {
+        self.path.ancestors().nth(2).unwrap_or(&self.path)
+    }
+
     /// Returns the path of an entry.
     pub fn join(&self, name: &str) -> PathBuf {
         self.path.join(name)

@@ -10,6 +10,7 @@ use std::{
 use super::{
     RunFolder, create_private_folder,
     data::{PlanHead, PlannedPiece},
+    path_sets::NeededSets,
 };
 use crate::{
     IoContext as _, Journal, JournalIndex, Record, Result, frames::append_frame, plan::History, remove_folder,
@@ -37,12 +38,15 @@ impl RunFolder {
         self.remove_file("journal.new")?;
         let mut journal = Journal::resume(&open_index(&new)?).on_path("write", &new)?;
         let mut needed = HashSet::new();
-        let records = index
-            .read_kept(history)
-            .inspect(|record| needed.extend(record.iter().map(|record: &Record| record.stdout.bundle)));
+        let mut sets = NeededSets::default();
+        let records = index.read_kept(history).inspect(|record| {
+            needed.extend(record.iter().map(|record: &Record| record.stdout.bundle));
+            record.iter().flat_map(|record| &record.observed).for_each(|observed| sets.add(observed));
+        });
         journal.append_all(records).on_path("write", &new)?;
         journal.sync().and_then(|()| fs::rename(&new, self.join("journal"))).on_path("write", &new)?;
         self.sync_entries()?;
+        sets.drop_others(self)?;
         let folder = self.join("bundles");
         for entry in fs::read_dir(&folder).on_path("read", &folder)?.flatten() {
             let number = entry.file_name().to_str().and_then(|name| name.parse().ok());

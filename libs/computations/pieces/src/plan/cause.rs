@@ -17,6 +17,12 @@ pub enum CauseKind {
     Gone,
     /// A path has changed while the piece ran.
     ChangedMeanwhile,
+    /// `PATH` leads to another program of this name, or to none.
+    OtherProgram,
+    /// A variable that says where modules are has another value.
+    Variable,
+    /// The list of the paths that the piece has used is lost.
+    Unrecorded,
     /// An output no longer exists.
     OutputGone,
     /// An output is no longer as the piece left it.
@@ -27,6 +33,8 @@ pub enum CauseKind {
     BatchChanged,
     /// Its exit code no longer counts as a success.
     ExitCode,
+    /// An error within its pipe no longer counts as a success.
+    PipeError,
     /// The piece has failed.
     Failed,
     /// The piece has no record.
@@ -68,6 +76,10 @@ impl Cause {
             CauseKind::Appeared => format!("{subject} {is} new"),
             CauseKind::Gone | CauseKind::OutputGone => format!("{subject} {is} gone"),
             CauseKind::ChangedMeanwhile => format!("{subject} changed during the last attempt"),
+            CauseKind::OtherProgram => format!("PATH now leads to another `{}`, or to none", self.path),
+            CauseKind::Variable => format!("the variable {} has changed", self.path),
+            CauseKind::Unrecorded => "the list of the files that were used is lost".to_owned(),
+            CauseKind::PipeError => "a program in a pipe has failed, and --pipefail is given".to_owned(),
             CauseKind::InputChanged => "the input has changed".to_owned(),
             CauseKind::BatchChanged => "a neighbor in the same batch is new, has changed or is gone".to_owned(),
             CauseKind::ExitCode => "--ok-exit does not name the last exit code".to_owned(),

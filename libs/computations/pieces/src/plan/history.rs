@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 use serde::{Deserialize, Serialize};
 
 use super::{Basis, Writers};
-use crate::{RawText, Signature, Start};
+use crate::{RawText, Record, Signature, Start, stored::is_default};
 
 /// Number of an edition. The results of format 1 have 0.
 pub type EditionId = u32;
@@ -28,6 +28,9 @@ pub struct Edition {
     pub completed: Option<Start>,
     /// Paths that many pieces write.
     logs: BTreeSet<RawText>,
+    /// [Hash](Basis::settings) of the signature without programs and scripts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    settings: Option<u64>,
 }
 
 impl Edition {
@@ -48,6 +51,9 @@ pub struct History {
     written_words: BTreeSet<u32>,
     /// Starts whose results may belong to other pieces.
     discredited: BTreeSet<Start>,
+    /// Latest start with `--again`.
+    #[serde(skip_serializing_if = "is_default")]
+    repeated: Start,
 }
 
 impl History {
@@ -78,6 +84,11 @@ impl History {
         self.discredited.contains(&start)
     }
 
+    /// Returns true if an edition has taken a path that its command names for a log.
+    pub fn has_log(&self, id: EditionId, path: &RawText) -> bool {
+        self.editions.iter().any(|edition| edition.id == id && edition.logs.contains(path))
+    }
+
     /// Returns true if a word of the command names outputs.
     pub fn is_written(&self, word: u32) -> bool {
         self.written_words.contains(&word)
@@ -100,8 +111,16 @@ impl History {
         others.max_by_key(|other| (other.signature.has_same_part(&basis.signature, Signature::COMMAND), other.used))
     }
 
-    /// Forgets the logs of an edition, which may have been wrong guesses.
-    pub fn forget_logs(&mut self, id: EditionId) {
+    /// Returns true if an observed result may count although it belongs to another edition than this start.
+    pub fn may_adopt(&self, record: &Record, settings: Option<u64>) -> bool {
+        let has_settings = |edition: &Edition| edition.id == record.edition && edition.settings == settings;
+        let is_current = record.start >= self.repeated && !self.is_discredited(record.start);
+        record.is_fully_observed() && is_current && settings.is_some() && self.editions.iter().any(has_settings)
+    }
+
+    /// Notes a start with `--again`, and forgets the logs of its edition, which may have been wrong guesses.
+    pub fn begin_again(&mut self, id: EditionId, start: Start) {
+        self.repeated = start;
         self.editions.iter_mut().filter(|edition| edition.id == id).for_each(|edition| edition.logs.clear());
     }
 
@@ -132,6 +151,7 @@ impl History {
             used: start,
             completed,
             logs,
+            settings: basis.settings,
         });
         id
     }

@@ -3,10 +3,11 @@
 use std::{
     io::{self, Read as _, Write as _},
     os::fd::AsFd as _,
-    process::{Child, ChildStdin},
+    process::ChildStdin,
     time::{Duration, Instant},
 };
 
+use observer::Child;
 use pieces::{IoContext as _, Result};
 use rustix::{
     event::{PollFd, PollFlags, Timespec, poll},
@@ -77,7 +78,7 @@ impl Pipes {
         let input = child.stdin.take().expect("it is a pipe");
         ioctl_fionbio(&input, true).during(WATCH)?;
         Ok(Self {
-            pid: Pid::from_child(&child),
+            pid: child.pid,
             child,
             shows_reading: protocol == Protocol::Lines && shrink_to_one_page(&input),
             input: Some(input),

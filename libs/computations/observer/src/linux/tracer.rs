@@ -1,0 +1,191 @@
+//! The helper process that follows all processes of the spawner, until the last one has ended.
+
+mod events;
+mod files;
+mod imports;
+mod pipes;
+mod ptrace;
+
+use std::{
+    collections::{HashMap, HashSet},
+    io,
+    os::unix::net::UnixStream,
+};
+
+use self::{
+    events::EventWriter,
+    files::{FileWatch, NamedPath},
+    imports::ImportWatch,
+    pipes::PipeState,
+    ptrace::{Report, Tracee},
+};
+use super::{
+    calls::{Call, find_call},
+    channel::{open_socket, read_number, write_number, write_result},
+};
+use crate::event::Event;
+
+/// A process of the current command.
+#[derive(Default)]
+struct Process {
+    /// File name of its program.
+    program: Vec<u8>,
+    /// Number of programs that it and its ancestors have executed.
+    programs: u32,
+    parent: Option<Tracee>,
+    pipes: PipeState,
+    imports: ImportWatch,
+    /// The folder that it has opened last, and true if it has listed it since.
+    opened_folder: Option<(NamedPath, bool)>,
+}
+
+/// All that the tracer knows.
+struct TracerState {
+    socket: UnixStream,
+    spawner: Tracee,
+    /// The process of each thread, by the id of its first thread.
+    threads: HashMap<Tracee, Tracee>,
+    /// The processes of the current command. Those of earlier ones just continue.
+    processes: HashMap<Tracee, Process>,
+    /// New threads that wait until their parent has reported them.
+    unannounced: HashSet<Tracee>,
+    events: EventWriter,
+    files: FileWatch,
+    /// True if the processes of the current command are being killed.
+    is_aborted: bool,
+}
+
+/// Attaches to the spawner, and works until no tracee is left.
+pub(super) fn serve() -> io::Result<()> {
+    ptrace::detach_from_caller();
+    std::env::set_current_dir("/")?;
+    let socket = open_socket()?;
+    let spawner = Tracee(read_number(&socket)?);
+    write_result(&socket, spawner.attach().map(|()| 0))?;
+    let mut state = TracerState {
+        socket,
+        spawner,
+        threads: HashMap::from([(spawner, spawner)]),
+        processes: HashMap::from([(spawner, Process::default())]),
+        unannounced: HashSet::new(),
+        events: EventWriter::open()?,
+        files: FileWatch::default(),
+        is_aborted: false,
+    };
+    while let Some((tracee, report)) = ptrace::await_report() {
+        state.handle_report(tracee, report);
+    }
+    Ok(())
+}
+
+impl TracerState {
+    fn handle_report(&mut self, tracee: Tracee, report: Report) {
+        let mut signal = 0;
+        match report {
+            Report::Ended(status) => return self.remove_thread(tracee, status),
+            Report::Paused => return tracee.keep_paused(),
+            Report::Ready if !self.threads.contains_key(&tracee) => {
+                self.unannounced.insert(tracee);
+                return;
+            }
+            Report::Ready => {}
+            Report::Call => self.note_call(tracee),
+            Report::Started { is_thread } => self.add_thread(tracee, is_thread),
+            Report::Signal(number) => {
+                signal = number;
+                tracee.hide_interruption();
+                let process = self.threads.get(&tracee).and_then(|leader| self.processes.get_mut(leader));
+                process.into_iter().for_each(|process| process.pipes.note_signal(number));
+            }
+        }
+        tracee.resume(signal);
+    }
+
+    fn add_thread(&mut self, parent: Tracee, is_thread: bool) {
+        let Some(child) = parent.read_started() else { return };
+        let leader = self.threads.get(&parent).copied().unwrap_or(parent);
+        self.threads.insert(child, if is_thread { leader } else { child });
+        if parent == self.spawner {
+            self.begin_command(child);
+        } else if let Some(own) = self.processes.get(&leader).filter(|_| !is_thread) {
+            let process = Process {
+                program: own.program.clone(),
+                programs: own.programs,
+                parent: Some(leader),
+                pipes: own.pipes.inherit(parent),
+                imports: own.imports.clone(),
+                opened_folder: None,
+            };
+            self.processes.insert(child, process);
+            self.is_aborted.then(|| child.kill());
+        }
+        if self.unannounced.remove(&child) {
+            child.resume(0);
+        }
+    }
+
+    fn begin_command(&mut self, first: Tracee) {
+        // The caller has sent it before its first command.
+        self.files.keeps_privileges.get_or_insert_with(|| read_number(&self.socket).is_ok_and(|number| number == 1));
+        self.processes.clear();
+        self.processes.insert(first, Process::default());
+        self.files.begin_command();
+        self.is_aborted = false;
+    }
+
+    fn remove_thread(&mut self, tracee: Tracee, status: i32) {
+        self.threads.remove(&tracee);
+        self.unannounced.remove(&tracee);
+        if let Some(process) = self.processes.remove(&tracee) {
+            let parent = process.parent.and_then(|parent| self.processes.get_mut(&parent));
+            process.pipes.end(&process.program, status, parent.map(|parent| &mut parent.pipes), &mut self.events);
+        }
+        self.release_orphans();
+        if tracee == self.spawner {
+            self.processes.clear();
+            // The caller waits for the end of this process, unless it gets an answer.
+            let _ = (!self.threads.is_empty()).then(|| write_number(&self.socket, 0));
+        }
+    }
+
+    /// Continues the new threads whose parent was killed before it could report them.
+    fn release_orphans(&mut self) {
+        let has_parent = |child: &Tracee| {
+            let status = std::fs::read_to_string(format!("/proc/{}/status", child.0)).unwrap_or_default();
+            let read = |name| status.lines().find_map(|line| line.strip_prefix(name)?.trim().parse().ok()).map(Tracee);
+            let is_known = |id: Option<Tracee>| id.is_some_and(|id| self.threads.contains_key(&id));
+            // The first process of a command is a child of the caller.
+            let spawner = read("NSpgid:").filter(|group| *group == self.spawner);
+            [read("Tgid:"), read("PPid:"), spawner].into_iter().any(is_known)
+        };
+        let orphans: Vec<Tracee> = self.unannounced.extract_if(|child| !has_parent(child)).collect();
+        for child in orphans {
+            self.threads.insert(child, child);
+            child.resume(0);
+        }
+    }
+
+    fn note_call(&mut self, tracee: Tracee) {
+        let Some(leader) = self.threads.get(&tracee).copied() else { return };
+        let Some(process) = self.processes.get_mut(&leader) else { return };
+        let Some((number, arguments)) = tracee.read_call() else { return };
+        let obstacle = match find_call(number) {
+            Some(Call::Duplicate) => return process.pipes.note_duplicate(tracee, arguments, &mut self.events),
+            Some(Call::Print { is_vector }) => return process.pipes.note_message(tracee, arguments, is_vector),
+            Some(Call::Signal { has_pidfd }) => {
+                let receivers = pipes::find_receivers(tracee, arguments[0] as i32, has_pidfd);
+                let others = self.processes.iter_mut().filter(|(id, _)| **id != leader && receivers.contains(**id));
+                return others.for_each(|(_, other)| other.pipes.expect_signal(arguments[1] as i32));
+            }
+            Some(Call::Trace) => Some("traces processes itself"),
+            Some(call) => self.files.note_call(call, arguments, (tracee, leader), process, &mut self.events),
+            None => None,
+        };
+        if let Some(fault) = obstacle {
+            let program = String::from_utf8_lossy(&process.program);
+            self.events.write(&Event::Obstacle(&format!("it runs `{program}`, which {fault}")));
+            self.is_aborted = true;
+            self.processes.keys().for_each(|process| process.kill());
+        }
+    }
+}

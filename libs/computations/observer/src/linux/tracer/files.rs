@@ -1,0 +1,322 @@
+//! Turns the calls that name files into events. The state of a file is read before the call, which then needs no second
+//! stop for its result.
+
+use std::{
+    collections::HashSet,
+    ffi::OsStr,
+    fs, io,
+    os::unix::ffi::{OsStrExt as _, OsStringExt as _},
+    path::Path,
+};
+
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::{
+    Process,
+    events::EventWriter,
+    imports::{ImportWatch, ListingKind},
+    pipes::identify_pipe,
+    ptrace::Tracee,
+};
+use crate::{
+    Access, FileStat, FolderEntry,
+    event::Event,
+    linux::calls::{Call, PathArgument},
+    obstacle::{GAINS_PRIVILEGES, gains_privileges},
+};
+
+/// Maximum number of folders whose entries are reported only once. All are forgotten then.
+const MAX_LISTED_FOLDERS: usize = 10_000;
+/// Programs that have a daemon or another machine do their work.
+const DAEMON_CLIENTS: [&str; 8] = ["docker", "docker-compose", "nerdctl", "podman", "qsub", "sbatch", "srun", "ssh"];
+/// Beginnings of the sockets that answer for users, names, logs, keys and the screen.
+const SYSTEM_SOCKETS: [&str; 7] = ["/dev/", "/run/", "/var/run/", "/var/lib/sss/", "/tmp/.", "/tmp/dbus-", "/tmp/ssh-"];
+/// Parts of the sockets of container engines, which may be among those.
+const ENGINE_SOCKETS: [&str; 3] = ["docker", "podman", "containerd"];
+
+/// What the tracer remembers about files.
+#[derive(Default)]
+pub(super) struct FileWatch {
+    /// True if setuid programs work; `None` before the first command.
+    pub keeps_privileges: Option<bool>,
+    /// Hashes of the folders whose entries were reported.
+    listed: HashSet<u64>,
+    /// Sockets on which the current command listens.
+    own_sockets: HashSet<Vec<u8>>,
+    /// True if its paths may refer to other files than those of the tracer.
+    is_elsewhere: bool,
+}
+
+/// A path as a process has named it, with its links.
+#[derive(Clone)]
+pub(super) struct NamedPath {
+    absolute: Vec<u8>,
+    is_relative: bool,
+}
+
+impl NamedPath {
+    fn as_path(&self) -> &Path {
+        Path::new(OsStr::from_bytes(&self.absolute))
+    }
+}
+
+/// A call at which a thread has stopped.
+struct StoppedCall<'c> {
+    watch: &'c mut FileWatch,
+    tracee: Tracee,
+    leader: Tracee,
+    arguments: [u64; 4],
+    process: &'c mut Process,
+    events: &'c mut EventWriter,
+    /// What the program does that observing would break.
+    obstacle: Option<&'static str>,
+}
+
+impl FileWatch {
+    pub fn begin_command(&mut self) {
+        self.own_sockets.clear();
+        self.is_elsewhere = false;
+    }
+
+    /// Reports a call of a thread of the process `leader`. Returns what its program does that observing would break.
+    pub fn note_call(
+        &mut self,
+        call: Call,
+        arguments: [u64; 4],
+        (tracee, leader): (Tracee, Tracee),
+        process: &mut Process,
+        events: &mut EventWriter,
+    ) -> Option<&'static str> {
+        let mut stopped = StoppedCall { watch: self, tracee, leader, arguments, process, events, obstacle: None };
+        // After any other error, the call itself fails, too.
+        if stopped.note(call).is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied) {
+            stopped.note_blind_spot("which hides its memory");
+        }
+        stopped.obstacle
+    }
+}
+
+impl StoppedCall<'_> {
+    fn note(&mut self, call: Call) -> io::Result<()> {
+        match call {
+            Call::Use(Access::Run, path) => self.note_program(&self.read_path(path)?),
+            // Looking at a mount of the command could wait for one of its stopped processes.
+            _ if self.watch.is_elsewhere => {}
+            Call::Use(Access::ReadLink, path) => self.note_link(&self.read_path(path)?, Access::Probe),
+            Call::Use(access, path) => _ = self.note_access(access, &self.read_path(path)?),
+            Call::Open(path) => self.note_open(self.read_path(path)?, self.arguments[path.text + 1] as i32),
+            Call::OpenHow(path) => {
+                self.note_open(self.read_path(path)?, self.tracee.read_number(self.arguments[path.text + 1])? as i32);
+            }
+            Call::Stat(path, flags) if self.arguments[flags] as i32 & libc::AT_SYMLINK_NOFOLLOW == 0 => {
+                self.note_access(Access::Stat, &self.read_path(path)?);
+            }
+            Call::Stat(path, _) | Call::StatLink(path) => self.note_link(&self.read_path(path)?, Access::Stat),
+            Call::Rename(from, to) => {
+                let (from, to) = (self.read_path(from)?, self.read_path(to)?);
+                self.note_access(Access::Read, &from);
+                if self.note_access(Access::Remove, &from).is_some_and(|about| about.is_dir()) {
+                    self.events.write(&Event::Move { from: &from.absolute, to: &to.absolute });
+                }
+                self.note_access(Access::Write, &to);
+            }
+            Call::Link(from, to) => {
+                self.note_access(Access::Write, &self.read_path(to)?);
+                self.note_access(Access::Read, &self.read_path(from)?);
+            }
+            Call::UseOpen(Access::List) => self.note_listing(self.locate_open(self.arguments[0] as i32)?),
+            Call::UseOpen(access) => _ = self.note_access(access, &self.locate_open(self.arguments[0] as i32)?),
+            Call::Bind => self.watch.own_sockets.extend(self.read_socket()?.map(|socket| socket.absolute)),
+            Call::Connect => self.read_socket()?.into_iter().for_each(|socket| self.note_connection(&socket)),
+            Call::Ring => {
+                // libuv uses a ring for files only with `IORING_SETUP_SQPOLL`, which is in the third field of 32 bits.
+                let uses_files = self.tracee.read_number(self.arguments[1].wrapping_add(8))? & 2 != 0;
+                if uses_files || ![&b"node"[..], b"nodejs", b"julia"].contains(&&*self.read_executable()) {
+                    self.note_blind_spot("which uses io_uring");
+                }
+            }
+            Call::Enter => {
+                self.watch.is_elsewhere = true;
+                self.note_blind_spot("which mounts files or enters a container");
+            }
+            Call::Duplicate | Call::Print { .. } | Call::Signal { .. } | Call::Trace => {}
+        }
+        Ok(())
+    }
+
+    fn note_blind_spot(&mut self, clause: &str) {
+        let program = String::from_utf8_lossy(&self.process.program);
+        self.events.write(&Event::BlindSpot(&format!("it runs `{program}`, {clause}")));
+    }
+
+    fn read_executable(&self) -> Vec<u8> {
+        let path = fs::read_link(format!("/proc/{}/exe", self.tracee.0)).unwrap_or_default();
+        path.file_name().unwrap_or_default().as_bytes().to_vec()
+    }
+
+    fn locate_open(&self, file: i32) -> io::Result<NamedPath> {
+        let link = if file == libc::AT_FDCWD { "cwd".to_owned() } else { format!("fd/{file}") };
+        let absolute = fs::read_link(format!("/proc/{}/{link}", self.tracee.0))?.into_os_string().into_vec();
+        // Such as `pipe:[7]`.
+        let is_file = absolute.starts_with(b"/");
+        is_file.then_some(NamedPath { absolute, is_relative: false }).ok_or_else(|| io::ErrorKind::NotFound.into())
+    }
+
+    fn read_path(&self, argument: PathArgument) -> io::Result<NamedPath> {
+        let folder = argument.folder.map_or(libc::AT_FDCWD, |position| self.arguments[position] as i32);
+        self.complete_path(folder, &self.tracee.read_text(self.arguments[argument.text])?)
+    }
+
+    fn complete_path(&self, folder: i32, text: &[u8]) -> io::Result<NamedPath> {
+        let is_absolute = text.starts_with(b"/");
+        let mut absolute =
+            if is_absolute { Vec::with_capacity(text.len()) } else { self.locate_open(folder)?.absolute };
+        absolute.pop_if(|last| *last == b'/');
+        for name in text.split(|byte| *byte == b'/').filter(|name| !matches!(*name, b"" | b".")) {
+            absolute.push(b'/');
+            absolute.extend_from_slice(name);
+        }
+        absolute.extend(absolute.is_empty().then_some(b'/'));
+        Ok(NamedPath {
+            absolute,
+            is_relative: folder == libc::AT_FDCWD && text.strip_prefix(b"./").unwrap_or(text).starts_with(b".."),
+        })
+    }
+
+    /// Reports an access, and returns the attributes of the file.
+    fn note_access(&mut self, access: Access, path: &NamedPath) -> Option<fs::Metadata> {
+        if let Some(folder) = self.process.imports.note_access(access, &path.absolute) {
+            self.events.write(&Event::Withdrawal(&folder));
+        }
+        self.report_access(access, path)
+    }
+
+    fn report_access(&mut self, access: Access, path: &NamedPath) -> Option<fs::Metadata> {
+        if is_virtual(path.as_path()) {
+            return None;
+        }
+        let about = fs::metadata(path.as_path()).ok();
+        let state = about.as_ref().map(FileStat::from);
+        let NamedPath { absolute, is_relative } = path;
+        self.events.write(&Event::Access {
+            access,
+            path: absolute,
+            is_relative: *is_relative,
+            process: self.leader.0,
+            state,
+        });
+        about
+    }
+
+    /// Reports a call that does not follow a link.
+    fn note_link(&mut self, path: &NamedPath, otherwise: Access) {
+        let is_link = !is_virtual(path.as_path()) && path.as_path().is_symlink();
+        self.note_access(if is_link { Access::ReadLink } else { otherwise }, path);
+    }
+
+    fn note_open(&mut self, path: NamedPath, flags: i32) {
+        let has = |bits: i32| flags & bits == bits;
+        let mode = flags & libc::O_ACCMODE;
+        if has(libc::O_PATH) || has(libc::O_TMPFILE) {
+            self.note_access(Access::Probe, &path);
+            return;
+        } else if has(libc::O_APPEND) && !has(libc::O_TRUNC) && mode != libc::O_RDONLY {
+            self.note_access(Access::Append, &path);
+        } else if mode != libc::O_RDONLY || has(libc::O_CREAT) {
+            self.note_access(Access::Write, &path);
+        }
+        if mode == libc::O_WRONLY || has(libc::O_TRUNC) {
+            return;
+        }
+        let about = self.note_access(Access::Read, &path);
+        let name = path.as_path().file_name().unwrap_or_default().as_bytes();
+        if about.as_ref().is_some_and(fs::Metadata::is_dir) {
+            self.process.opened_folder = Some((path, false));
+        } else if about.is_some() && (name.starts_with(b"libasan.so.") || name.starts_with(b"liblsan.so.")) {
+            // It would fail only at its end.
+            self.obstacle = Some("has a sanitizer");
+        } else if let Some(file) = path.absolute.strip_prefix(b"/dev/fd/") {
+            // As for `<(…)`.
+            let pipe = String::from_utf8_lossy(file).parse().ok().and_then(|file| identify_pipe(self.tracee, file));
+            pipe.into_iter().for_each(|pipe| self.events.write(&Event::PipeReader(pipe)));
+        }
+    }
+
+    fn note_program(&mut self, path: &NamedPath) {
+        let about = if self.watch.is_elsewhere { None } else { self.note_access(Access::Run, path) };
+        let Some(about) = about.filter(fs::Metadata::is_file) else { return };
+        let name = path.as_path().file_name().unwrap_or_default();
+        self.process.program = name.as_bytes().to_vec();
+        self.process.programs = self.process.programs.saturating_add(1);
+        self.process.imports = ImportWatch::default();
+        if self.watch.keeps_privileges == Some(false) && gains_privileges(path.as_path(), &about) {
+            self.obstacle = Some(GAINS_PRIVILEGES);
+        } else if DAEMON_CLIENTS.iter().any(|client| name == *client) {
+            self.note_blind_spot("whose work is done elsewhere");
+        }
+    }
+
+    fn note_listing(&mut self, real: NamedPath) {
+        let is_same = |named: &NamedPath| {
+            let identify =
+                |path: &NamedPath| fs::metadata(path.as_path()).ok().map(|about| FileStat::from(&about).inode);
+            named.absolute == real.absolute || identify(named) == identify(&real)
+        };
+        let folder = match self.process.opened_folder.as_mut().filter(|(named, _)| is_same(named)) {
+            // One listing takes several calls.
+            Some((_, true)) => return,
+            Some((named, is_listed)) => {
+                *is_listed = true;
+                named.clone()
+            }
+            None => real,
+        };
+        if is_virtual(folder.as_path()) {
+            return;
+        }
+        self.report_entries(&folder);
+        match self.process.imports.note_listing(&folder.absolute) {
+            ListingKind::Search => _ = self.report_access(Access::Search, &folder),
+            ListingKind::Doubtful => self.events.write(&Event::DoubtfulListing(&folder.absolute)),
+            ListingKind::Plain if self.process.programs == 1 => _ = self.report_access(Access::Expand, &folder),
+            ListingKind::Plain => _ = self.report_access(Access::List, &folder),
+        }
+    }
+
+    fn report_entries(&mut self, folder: &NamedPath) {
+        if self.watch.listed.len() == MAX_LISTED_FOLDERS {
+            self.watch.listed.clear();
+            self.events.write(&Event::ForgottenEntries);
+        }
+        if self.watch.listed.insert(xxh3_64(&folder.absolute)) {
+            self.events
+                .write(&Event::Entries { folder: &folder.absolute, entries: FolderEntry::list(folder.as_path()) });
+        }
+    }
+
+    /// Returns the path of the address of `bind` or `connect`, if it is a socket in a folder.
+    fn read_socket(&self) -> io::Result<Option<NamedPath>> {
+        let mut address = vec![0; (self.arguments[2] as usize).min(size_of::<libc::sockaddr_un>())];
+        self.tracee.read_memory(self.arguments[1], &mut address)?;
+        let path = address.strip_prefix(&(libc::AF_UNIX as u16).to_ne_bytes()).unwrap_or_default();
+        let path = path.split(|byte| *byte == 0).next().filter(|path| !path.is_empty());
+        path.map(|path| self.complete_path(libc::AT_FDCWD, path)).transpose()
+    }
+
+    fn note_connection(&mut self, socket: &NamedPath) {
+        let name = String::from_utf8_lossy(&socket.absolute);
+        let is_system = SYSTEM_SOCKETS.iter().any(|start| name.starts_with(start))
+            && !ENGINE_SOCKETS.iter().any(|engine| name.contains(engine));
+        if !is_system && !self.watch.own_sockets.contains(&socket.absolute) && socket.as_path().exists() {
+            self.note_blind_spot(&format!("which asks the daemon at {name}"));
+        }
+    }
+}
+
+/// Returns true for a path whose meaning depends on the process, or that is no file in the usual sense.
+fn is_virtual(path: &Path) -> bool {
+    let is_below = |folder: &str| {
+        path.as_os_str().as_bytes().strip_prefix(folder.as_bytes()).is_some_and(|rest| matches!(rest, [] | [b'/', ..]))
+    };
+    ["/proc", "/sys", "/dev"].into_iter().any(is_below) && !is_below("/dev/shm")
+}

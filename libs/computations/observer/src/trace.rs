@@ -1,0 +1,193 @@
+//! Folds the events of a command into one entry per path.
+
+#[cfg(test)]
+mod tests;
+
+use std::{
+    collections::{HashMap, HashSet},
+    ffi::OsStr,
+    fs,
+    os::unix::ffi::OsStrExt as _,
+    path::{Path, PathBuf},
+};
+
+use crate::event::{Access, Event, FileStat, FolderEntry, ProcessPipes};
+
+/// Everything that processes have done with one path.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct FileUse {
+    /// Absolute path. It contains `..` only after a folder that does not exist.
+    pub path: PathBuf,
+    /// True if a process has named it by a path that begins with `..`.
+    pub is_relative: bool,
+    /// Its state before the first access.
+    pub before: Option<FileStat>,
+    /// Its state before the first access that found it.
+    pub found: Option<FileStat>,
+    /// The last process that has opened it for writing.
+    pub writer: Option<i32>,
+    accesses: u16,
+}
+
+impl FileUse {
+    /// Describes one access.
+    pub fn new(path: PathBuf, access: Access, state: Option<FileStat>) -> Self {
+        Self { path, is_relative: false, before: state, found: state, writer: None, accesses: 1 << access as u16 }
+    }
+
+    /// Returns true if any of these accesses has happened.
+    pub fn has_any(&self, accesses: &[Access]) -> bool {
+        accesses.iter().any(|access| self.accesses & 1 << *access as u16 != 0)
+    }
+
+    fn merge(&mut self, later: &Self) {
+        self.accesses |= later.accesses;
+        self.is_relative |= later.is_relative;
+        self.found = self.found.or(later.found);
+        self.writer = later.writer.or(self.writer);
+    }
+}
+
+/// A program within a pipe that has failed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PipeFailure {
+    /// File name of the program.
+    pub program: Vec<u8>,
+    /// The signal that has killed it or a child that it waited for. Never SIGPIPE, or one from another of the processes.
+    pub signal: Option<i32>,
+    /// Its exit code. Without a signal, it has also written to standard error.
+    pub code: i32,
+    /// The end of what it wrote there; empty if a shell wrote it.
+    pub message: Vec<u8>,
+}
+
+/// What the processes of a command have done.
+#[derive(Debug, Default)]
+pub struct Trace {
+    /// The paths in the order of their first use, without those in `/dev`, `/proc` and `/sys`.
+    pub files: Vec<FileUse>,
+    /// The entries of each listed folder. A tracer reports them only before its first listing of that folder.
+    pub folders: Vec<(PathBuf, Vec<FolderEntry>)>,
+    /// True if the tracer will report the entries of earlier folders again.
+    pub has_forgotten_folders: bool,
+    /// The programs within pipes that have failed.
+    pub pipe_failures: Vec<PipeFailure>,
+    /// Why some of the work was not seen, such as ``it asks `docker` ``.
+    pub blind_spot: Option<String>,
+    /// Why the processes were killed: they would not work while they are observed.
+    pub obstacle: Option<String>,
+}
+
+/// A trace whose events are still being read.
+#[derive(Default)]
+struct TraceBuilder {
+    trace: Trace,
+    /// Position of each path in the trace, by the bytes of the path.
+    positions: HashMap<Vec<u8>, usize>,
+    /// Number of listings of each folder that may have been real ones.
+    doubts: HashMap<PathBuf, i32>,
+    pipe_readers: HashSet<u64>,
+    pipe_writers: HashSet<u64>,
+    failures: Vec<(ProcessPipes, PipeFailure)>,
+}
+
+impl Trace {
+    /// Adds a later attempt of the same command. Only the pipes of that one count.
+    pub fn extend(&mut self, later: Self) {
+        if self.files.is_empty() {
+            self.files = later.files;
+        } else {
+            let mut builder = TraceBuilder::default();
+            self.files.drain(..).chain(later.files).for_each(|used| builder.add_use(used));
+            self.files = builder.trace.files;
+        }
+        self.folders.extend(later.folders);
+        self.has_forgotten_folders |= later.has_forgotten_folders;
+        self.pipe_failures = later.pipe_failures;
+        self.blind_spot = self.blind_spot.take().or(later.blind_spot);
+        self.obstacle = self.obstacle.take().or(later.obstacle);
+    }
+
+    /// Reads encoded events. Also returns the length of those that are complete.
+    pub(crate) fn decode(bytes: &[u8]) -> (Self, usize) {
+        let mut builder = TraceBuilder::default();
+        let mut rest = bytes;
+        while let Ok((event, after)) = postcard::take_from_bytes(rest) {
+            builder.add_event(event);
+            rest = after;
+        }
+        (builder.finish(), bytes.len() - rest.len())
+    }
+}
+
+impl TraceBuilder {
+    fn add_event(&mut self, event: Event<'_>) {
+        match event {
+            Event::Access { access, path, is_relative, process, state } => {
+                let writer = matches!(access, Access::Write | Access::Append).then_some(process);
+                self.add_use(FileUse { is_relative, writer, ..FileUse::new(resolve_parents(path), access, state) });
+            }
+            Event::Move { from, to } => self.move_folder(&resolve_parents(from), &resolve_parents(to)),
+            Event::DoubtfulListing(folder) => *self.doubts.entry(resolve_parents(folder)).or_default() += 1,
+            Event::Withdrawal(folder) => *self.doubts.entry(resolve_parents(folder)).or_default() -= 1,
+            Event::Entries { folder, entries } => self.trace.folders.push((resolve_parents(folder), entries)),
+            Event::ForgottenEntries => self.trace.has_forgotten_folders = true,
+            Event::PipeReader(pipe) => _ = self.pipe_readers.insert(pipe),
+            Event::PipeWriter(pipe) => _ = self.pipe_writers.insert(pipe),
+            Event::Failure { program, pipes, signal, code, message } => {
+                self.failures
+                    .push((pipes, PipeFailure { program: program.into(), signal, code, message: message.into() }));
+            }
+            Event::BlindSpot(reason) => _ = self.trace.blind_spot.get_or_insert_with(|| reason.to_owned()),
+            Event::Obstacle(reason) => _ = self.trace.obstacle.get_or_insert_with(|| reason.to_owned()),
+        }
+    }
+
+    fn add_use(&mut self, used: FileUse) {
+        match self.positions.get(used.path.as_os_str().as_bytes()) {
+            Some(position) => self.trace.files[*position].merge(&used),
+            None => {
+                self.positions.insert(used.path.as_os_str().as_bytes().to_vec(), self.trace.files.len());
+                self.trace.files.push(used);
+            }
+        }
+    }
+
+    /// Gives the files that were written into a folder their new paths, too.
+    fn move_folder(&mut self, from: &Path, to: &Path) {
+        let written = self.trace.files.iter().filter(|used| used.writer.is_some());
+        let relocate = |used: &FileUse| {
+            let below = used.path.strip_prefix(from).ok().filter(|below| *below != "")?;
+            Some(FileUse { path: to.join(below), before: None, ..used.clone() })
+        };
+        let moved: Vec<FileUse> = written.filter_map(relocate).collect();
+        moved.into_iter().for_each(|used| self.add_use(used));
+    }
+
+    fn finish(mut self) -> Trace {
+        for (folder, _) in std::mem::take(&mut self.doubts).into_iter().filter(|(_, count)| *count > 0) {
+            self.add_use(FileUse::new(folder, Access::List, None));
+        }
+        let is_read = |pipe: Option<u64>| pipe.is_some_and(|pipe| self.pipe_readers.contains(&pipe));
+        let is_written = |pipe: Option<u64>| pipe.is_some_and(|pipe| self.pipe_writers.contains(&pipe));
+        // The shell sees the exit code of the last program, and a script may expect errors of its own commands.
+        let is_in_pipe = |(pipes, failure): &(ProcessPipes, PipeFailure)| {
+            is_read(pipes.output)
+                || (failure.signal.is_some() && (is_read(pipes.shell_output) || is_written(pipes.input)))
+        };
+        self.trace.pipe_failures = self.failures.into_iter().filter(is_in_pipe).map(|(_, failure)| failure).collect();
+        self.trace
+    }
+}
+
+/// Replaces the part of a path up to its last `..` by the real folder, because it may lead through links.
+fn resolve_parents(path: &[u8]) -> PathBuf {
+    let to_path = |bytes| Path::new(OsStr::from_bytes(bytes));
+    let end =
+        if path.ends_with(b"/..") { Some(path.len()) } else { memchr::memmem::rfind(path, b"/../").map(|at| at + 4) };
+    match end.and_then(|end| Some((fs::canonicalize(to_path(&path[..end])).ok()?, &path[end..]))) {
+        Some((folder, [])) => folder,
+        Some((folder, rest)) => folder.join(to_path(rest)),
+        None => to_path(path).to_owned(),
+    }
+}

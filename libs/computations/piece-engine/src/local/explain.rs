@@ -1,0 +1,232 @@
+//! Says what the pieces of a stored run have used, and what has changed since. Needs neither its command nor its lock.
+
+use std::{
+    collections::HashSet,
+    ffi::OsString,
+    path::{Path, PathBuf},
+};
+
+use pieces::{
+    Change, Error, Fingerprint, MAX_PIECES, Piece, PieceInput, RawText, Record, Result, SeenPath, Usage,
+    local::{LocalRuns, RunFolder},
+    observed::{ObservedPath, PathState},
+    pattern::PathPattern,
+    plan::{Cause, CauseKind},
+    results::{PieceState, RunData as _},
+};
+use serde::Serialize;
+
+use super::memory::Memory;
+use crate::{
+    follow::{PROGRAM_PREFIX, fingerprint::read_path},
+    observe::{ObservedFiles, Surroundings},
+    sources::{FileSearch, OwnOutputs},
+};
+
+/// What a piece has done with a path.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "snake_case")]
+pub enum PathUse {
+    /// It has read or executed the file, or has read its attributes.
+    Read,
+    /// It has listed the folder.
+    Listed,
+    /// Python has searched the folder for modules.
+    Searched,
+    /// It has found that the path exists.
+    Found,
+    /// It has looked for the path in vain.
+    Missing,
+    /// It has looked up the program in `PATH`, or depends on the variable.
+    LookedUp,
+    /// It has read a library or a setting of the system.
+    System,
+    /// It has written the file or created the folder.
+    Wrote,
+    /// It has removed the file.
+    Removed,
+    /// It has written to a log.
+    Logged,
+    /// It was not observed, and its command names the path.
+    Named,
+}
+
+/// A path of a piece.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+pub struct ExplainedPath {
+    /// What the piece has done with it.
+    #[serde(rename = "use")]
+    pub usage: PathUse,
+    /// The path, or the name of a program or a variable.
+    pub path: RawText,
+    /// What has happened to it since.
+    pub changes: Vec<String>,
+}
+
+impl ExplainedPath {
+    /// Returns true if it concerns installed software rather than the user's work. Those are most paths of a piece.
+    pub fn is_installed(&self) -> bool {
+        const INSTALLED: [&str; 6] = ["/bin", "/etc", "/lib", "/opt", "/sbin", "/usr"];
+        const PACKAGES: [&str; 4] = ["site-packages", "dist-packages", "node_modules", "pyvenv.cfg"];
+        let path = self.path.as_path();
+        let is_installed = INSTALLED.iter().any(|folder| path.starts_with(folder))
+            || path.iter().any(|name| PACKAGES.iter().any(|folder| name == *folder))
+            || (path.is_absolute() && path.iter().any(|name| name == "bin" || name == "lib"));
+        match self.usage {
+            PathUse::System | PathUse::Searched => true,
+            PathUse::LookedUp => !self.path.0.contains(&b'>'),
+            PathUse::Wrote | PathUse::Removed | PathUse::Logged | PathUse::Named => false,
+            _ => is_installed,
+        }
+    }
+}
+
+/// A stored run, with the files of now.
+pub struct RunInspector {
+    folder: RunFolder,
+    memory: Memory,
+    files: ObservedFiles,
+    own: OwnOutputs,
+}
+
+impl RunInspector {
+    /// Opens a run of this working folder. `own` has the files that this process writes.
+    pub fn open(folder: &RunFolder, own: OwnOutputs) -> Result<Self> {
+        let description = folder.read_description()?.ok_or_else(|| Error::invalid("the run has no pieces yet", ""))?;
+        let memory = Memory::read(folder, &description)?;
+        let given = &memory.last_start;
+        let read_variable = |name: &str| match given.variables.get(name) {
+            Some(value) => Some(OsString::from(value.as_path())),
+            None => std::env::var_os(name),
+        };
+        let ignored: Vec<PathPattern> =
+            given.ignored.iter().filter_map(|text| PathPattern::parse(&text.0, true)).collect();
+        let command = folder.read_status()?.command;
+        let surroundings =
+            Surroundings { folder, own: own.clone(), ignored: &ignored, command, read_variable: &read_variable };
+        let files = ObservedFiles::open(surroundings, memory.writes.clone())?;
+        Ok(Self { folder: folder.clone(), memory, files, own })
+    }
+
+    /// Returns the Git commit at the start of a record.
+    pub fn find_commit(&self, record: &Record) -> Option<&str> {
+        self.memory.commits.get(&record.start).map(String::as_str)
+    }
+
+    /// Returns the name of the run of `--from`.
+    pub fn find_earlier_run(&self) -> Option<&str> {
+        self.memory.last_start.earlier_run.as_deref()
+    }
+
+    /// Returns the paths of a piece, sorted by their use.
+    pub fn explain_piece(&self, piece: &Piece, record: &Record) -> Vec<ExplainedPath> {
+        let observed = record.observed.iter().flat_map(|observed| self.files.explain(piece, observed));
+        let explain = |(ObservedPath(path, state), changes)| {
+            let path = match &state {
+                PathState::Program(Some(found)) => RawText([&path.0[..], b" -> ", &found.0].concat()),
+                PathState::Variable(_) => RawText([b"$", &path.0[..]].concat()),
+                _ => path,
+            };
+            ExplainedPath { usage: name_use(&state), path, changes }
+        };
+        let named = self.compare_named(record).map(|(path, cause)| ExplainedPath {
+            usage: PathUse::Named,
+            path,
+            changes: cause.iter().map(|cause| cause.describe(false)).collect(),
+        });
+        let mut paths: Vec<ExplainedPath> = observed.map(explain).chain(named).collect();
+        paths.sort_unstable();
+        paths.dedup();
+        paths
+    }
+
+    /// Compares the files that an unobserved piece names. Folders and patterns would need its command.
+    fn compare_named<'i>(&'i self, record: &'i Record) -> impl Iterator<Item = (RawText, Option<Cause>)> + 'i {
+        let code = self.memory.shared.list_code().filter(|_| !record.is_fully_observed());
+        let code = code.map(|(path, state)| (path.clone(), self.compare_file(&path, state)));
+        let compare = |seen: &SeenPath| {
+            let is_file =
+                seen.usage.has_content() && seen.usage != Usage::SharedFolder && !seen.path.as_path().is_dir();
+            let is_comparable =
+                is_file && !pieces::pattern::is_pattern(&seen.path.0) && !seen.path.0.starts_with(PROGRAM_PREFIX);
+            let cause = match seen.change {
+                Change::Unexplained => Some(Cause { kind: CauseKind::ChangedMeanwhile, path: seen.path.clone() }),
+                _ => seen.state.filter(|_| is_comparable).and_then(|state| self.compare_file(&seen.path, state)),
+            };
+            (seen.path.clone(), cause.filter(|_| !self.memory.history.has_log(record.edition, &seen.path)))
+        };
+        record.seen.iter().map(compare).chain(code)
+    }
+
+    fn compare_file(&self, path: &RawText, state: Fingerprint) -> Option<Cause> {
+        let kind = match read_path(path.as_path(), Some(state)) {
+            _ if self.files.is_ignored(path.as_path()) => return None,
+            Some(now) if now.identify() == state.identify() => return None,
+            Some(_) => CauseKind::Changed,
+            None => CauseKind::Gone,
+        };
+        Some(Cause { kind, path: path.clone() })
+    }
+
+    /// Returns a reason for which the same command would run pieces again, or other pieces.
+    pub fn find_change(&self) -> Result<Option<String>> {
+        let list = self.memory.last_start.list.as_ref().filter(|(path, _)| path.as_path().exists());
+        if let Some(cause) = list.and_then(|(path, state)| self.compare_file(path, *state)) {
+            return Ok(Some(cause.describe(false)));
+        }
+        let mut unlisted = self.find_each_files()?;
+        for state in self.folder.open_data()?.read_pieces() {
+            let PieceState { listed, record: Some(record) } = state? else { continue };
+            unlisted.remove(listed.piece.value());
+            let observed =
+                record.observed.as_ref().and_then(|observed| self.files.check(&listed.piece, observed, false).err());
+            if let Some(cause) = observed.or_else(|| self.compare_named(&record).find_map(|(_, cause)| cause)) {
+                return Ok(Some(cause.describe(false)));
+            }
+        }
+        Ok(unlisted.into_iter().min().map(|path| Cause { kind: CauseKind::Appeared, path }.describe(false)))
+    }
+
+    /// Returns the files that `--each` would find now.
+    fn find_each_files(&self) -> Result<HashSet<RawText>> {
+        let name = self.folder.read_description()?.unwrap_or_default().name;
+        let runs = LocalRuns::new(self.folder.locate_state().to_owned());
+        let is_skipped = |folder: &Path| runs.holds_outputs(&name, folder);
+        let search = FileSearch { option: "--each", limit: MAX_PIECES, is_skipped: &is_skipped, own: &self.own };
+        let arguments: Vec<PathBuf> =
+            self.memory.last_start.each.iter().map(|path| path.as_path().to_owned()).collect();
+        // The records show which files are gone.
+        Ok(search.find(&arguments).unwrap_or_default().paths().map(RawText::from).collect())
+    }
+
+    /// Returns true if the pieces have read exactly the results that the run of their `--from` has now.
+    pub fn follows(&self, earlier: &RunFolder) -> Result<bool> {
+        let mut results = HashSet::new();
+        for state in earlier.open_data()?.read_pieces() {
+            let record = state?.record.filter(|record| !record.follows_in_batch());
+            results.extend(record.map(|record| PieceInput::from_record(record).version()));
+        }
+        let data = self.folder.open_data()?;
+        let read = data.read_pieces().map(|state| Ok(state?.listed.input.as_ref().map_or(0, PieceInput::version)));
+        Ok(read.collect::<Result<HashSet<u64>>>()? == results)
+    }
+}
+
+fn name_use(state: &PathState) -> PathUse {
+    match state {
+        PathState::Read(_)
+        | PathState::Inspected(_)
+        | PathState::Cached(_)
+        | PathState::Disturbed
+        | PathState::Link(_) => PathUse::Read,
+        PathState::Listed(_) => PathUse::Listed,
+        PathState::Searched(_) => PathUse::Searched,
+        PathState::FileExists | PathState::FolderExists => PathUse::Found,
+        PathState::Missing => PathUse::Missing,
+        PathState::Program(_) | PathState::Variable(_) => PathUse::LookedUp,
+        PathState::System(_) => PathUse::System,
+        PathState::Output(_) | PathState::OutputFolder => PathUse::Wrote,
+        PathState::Removed => PathUse::Removed,
+        PathState::Log => PathUse::Logged,
+    }
+}

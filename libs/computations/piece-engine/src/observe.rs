@@ -1,0 +1,198 @@
+//! Decides what the observed files of local pieces mean for reuse. The crate `observer` sees them, and [`crate::follow`]
+//! guesses them from the command where that is not possible.
+//!
+//! A [`Recorder`] turns the trace of a piece into the paths of its record. At a later start, [`ObservedFiles::check`]
+//! compares those with the disk.
+
+mod check;
+mod kept;
+mod lookups;
+mod modules;
+mod places;
+mod recorder;
+mod states;
+mod unobserved;
+mod uses;
+pub(crate) mod value_paths;
+mod writes;
+
+use std::{
+    collections::{BTreeMap, HashMap, HashSet},
+    ffi::OsString,
+    path::Path,
+};
+
+use parking_lot::Mutex;
+use pieces::{
+    RawText, Record, Result, Start, hash_value,
+    local::{PathSets, RunFolder},
+    observed::{Observation, ObservedPath, PathSet, SetId},
+    pattern::PathPattern,
+};
+
+use self::{check::CheckMemory, lookups::Lookups, places::Places, states::StateReader, writes::Writes};
+use crate::sources::OwnOutputs;
+
+pub(crate) use self::{
+    lookups::list_lookup_variables,
+    places::find_logical_folder,
+    recorder::{RecordedPiece, Recorder},
+    unobserved::UnobservedResults,
+    writes::WriteMemory,
+};
+
+/// Paths that pieces have in common are stored as a set from this number on.
+const MIN_SET_PATHS: usize = 4;
+/// Maximum number of paths whose first piece is remembered. All are forgotten then.
+const MAX_REMEMBERED_PATHS: usize = 1_000_000;
+
+/// What the observed files of a run depend on besides the disk.
+pub(crate) struct Surroundings<'s> {
+    pub folder: &'s RunFolder,
+    pub own: OwnOutputs,
+    /// The patterns of `--ignore`.
+    pub ignored: &'s [PathPattern],
+    /// The command, which may have code in it.
+    pub command: String,
+    /// Returns a variable as the commands get it.
+    pub read_variable: &'s dyn Fn(&str) -> Option<OsString>,
+}
+
+/// The observed files of one start. Threads may share it.
+pub(crate) struct ObservedFiles {
+    places: Places,
+    lookups: Lookups,
+    states: StateReader,
+    command: String,
+    sets: Mutex<PathSets>,
+    /// For the hash of each path with its state, the number of the first piece that has had it.
+    first_pieces: Mutex<(u32, HashMap<u64, u32>)>,
+    writes: Mutex<Writes>,
+    checked: Mutex<CheckMemory>,
+    /// The sets of the reused pieces.
+    reused_sets: Mutex<HashSet<SetId>>,
+    /// Remarks about the pieces of this start, by their topic.
+    notes: Mutex<BTreeMap<&'static str, String>>,
+}
+
+impl ObservedFiles {
+    /// Reads the sets of a run. `memory` is what earlier starts have learned.
+    pub fn open(surroundings: Surroundings<'_>, memory: WriteMemory) -> Result<Self> {
+        Ok(Self {
+            lookups: Lookups::new(surroundings.read_variable),
+            states: StateReader::default(),
+            sets: PathSets::read(surroundings.folder)?.into(),
+            first_pieces: Mutex::default(),
+            writes: Writes::new(memory).into(),
+            checked: Mutex::default(),
+            reused_sets: Mutex::default(),
+            notes: Mutex::default(),
+            places: Places::new(&surroundings),
+            command: surroundings.command,
+        })
+    }
+
+    /// Returns true if `--ignore` matches a path.
+    pub fn is_ignored(&self, path: &Path) -> bool {
+        self.places.is_ignored(path)
+    }
+
+    /// Stores the sets that are new.
+    pub fn write_sets(&self, folder: &RunFolder) -> Result<()> {
+        self.sets.lock().write(folder)
+    }
+
+    /// Moves the paths that a piece shares with earlier ones into sets. Paths that one piece had first stay together, so
+    /// that pieces with a few further files in common still share the large set of their program.
+    fn share_paths(&self, mut paths: Vec<ObservedPath>) -> Observation {
+        let mut observation = Observation::default();
+        if paths.is_empty() {
+            return observation;
+        }
+        paths.sort_by(|a, b| a.0.cmp(&b.0));
+        paths.dedup();
+        let mut groups: BTreeMap<u32, Vec<ObservedPath>> = BTreeMap::new();
+        let (piece, first_pieces) = &mut *self.first_pieces.lock();
+        *piece += 1;
+        if first_pieces.len() > MAX_REMEMBERED_PATHS {
+            first_pieces.clear();
+        }
+        for path in paths {
+            match if path.1.is_write() { *piece } else { *first_pieces.entry(hash_quickly(&path)).or_insert(*piece) } {
+                first if first == *piece => observation.paths.push(path),
+                first => groups.entry(first).or_default().push(path),
+            }
+        }
+        for paths in groups.into_values() {
+            match paths.len() < MIN_SET_PATHS {
+                true => observation.paths.extend(paths),
+                false => observation.sets.push(self.sets.lock().add(PathSet { parent: None, paths })),
+            }
+        }
+        observation
+    }
+
+    /// Visits the paths of an observation. `is_new` says whether to visit a set with its parents.
+    fn visit_paths(
+        &self,
+        observation: &Observation,
+        mut is_new: impl FnMut(SetId) -> bool,
+        mut visit: impl FnMut(&ObservedPath),
+    ) {
+        observation.paths.iter().for_each(&mut visit);
+        for id in &observation.sets {
+            let mut next = Some(*id);
+            while let Some(set) = next.filter(|id| is_new(*id)).and_then(|id| self.sets.lock().find(id)) {
+                set.paths.iter().for_each(&mut visit);
+                next = set.parent;
+            }
+        }
+    }
+
+    /// Notes the files of a record that counts.
+    pub fn note_reuse(&self, record: &Record) {
+        let Some(observation) = &record.observed else { return };
+        let mut known = self.reused_sets.lock();
+        self.visit_paths(observation, |id| known.insert(id), |path| self.writes.lock().note_reused(path, record.id));
+    }
+
+    /// Notes files that Marea itself will write, so that they repeat no piece that has listed their folder.
+    pub fn note_saved(&self, folder: &Path, files: impl Iterator<Item = Result<Vec<RawText>>>) -> Result<()> {
+        if !self.writes.lock().has_listings() {
+            return Ok(());
+        }
+        let folder = self.places.locate(folder);
+        for file in files.collect::<Result<Vec<_>>>()?.into_iter().flatten() {
+            let path = self.places.shorten(&folder.join(file.as_path()));
+            path.as_path().ancestors().for_each(|path| self.writes.lock().note_entry(&path.into()));
+        }
+        Ok(())
+    }
+
+    /// Returns what later starts must know about the files that pieces write.
+    pub fn settle(&self, start: Start, is_complete: bool) -> WriteMemory {
+        self.writes.lock().settle(start, is_complete, |path| self.states.read_path(path))
+    }
+
+    /// Returns remarks about the reused pieces, and about those that have run so far.
+    pub fn list_notes(&self) -> Vec<String> {
+        let changes = self.writes.lock().list_notes(|path| self.is_ignored(path.as_path()));
+        self.notes.lock().values().cloned().chain(changes).collect()
+    }
+
+    fn add_note(&self, topic: &'static str, note: impl FnOnce() -> String) {
+        self.notes.lock().entry(topic).or_insert_with(note);
+    }
+}
+
+/// Returns a hash that is only compared within this process. [`hash_value`] is for those that are stored.
+fn hash_quickly(value: &impl std::hash::Hash) -> u64 {
+    let mut hash = xxhash_rust::xxh3::Xxh3Default::new();
+    value.hash(&mut hash);
+    hash.digest()
+}
+
+/// Returns a hash of where a link points to; `None` for anything else.
+fn hash_link(path: &Path) -> Option<u64> {
+    std::fs::read_link(path).ok().map(|target| hash_value(&RawText::from(&*target)))
+}

@@ -1,0 +1,148 @@
+//! The files that a process of `--call` or `--persistent` has read, and may still have in its memory.
+//!
+//! Such a file counts for all later pieces of the process, unless a value of the piece leads to it. Then it counts for
+//! the later pieces with that value. A value may be in a path by chance, as `1` is in `model_v1.bin`. So it leads there
+//! only once another value has led to a path of the same form.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::{HashMap, HashSet};
+
+use pieces::{
+    Piece,
+    observed::{ObservedPath, PathSet, PathState, SetId},
+};
+
+use super::{
+    ObservedFiles, hash_quickly,
+    value_paths::{PathForm, Slot, ValueTexts},
+};
+
+/// Maximum number of forms of paths. Each costs every piece a look; further paths count for all later pieces.
+const MAX_FAMILIES: usize = 64;
+
+/// The paths of one form.
+struct PathFamily {
+    shape: Vec<u8>,
+    slots: Vec<Slot>,
+    /// The hashes of the texts in the slots, and the path.
+    members: Vec<(Vec<u64>, ObservedPath)>,
+    /// Positions of the members, by the texts in their certain slots.
+    index: HashMap<u64, Vec<usize>>,
+}
+
+impl PathFamily {
+    fn hash_texts(&self, texts: &ValueTexts) -> Vec<u64> {
+        self.slots.iter().map(|slot| hash_quickly(&texts.text(slot.text))).collect()
+    }
+
+    fn compute_key(&self, texts: &[u64]) -> u64 {
+        hash_quickly(
+            &texts
+                .iter()
+                .zip(&self.slots)
+                .filter(|(_, slot)| slot.is_certain)
+                .map(|(text, _)| text)
+                .collect::<Vec<_>>(),
+        )
+    }
+
+    fn add(&mut self, texts: Vec<u64>, path: ObservedPath) {
+        let first = self.members.first().map_or(&texts, |(first, _)| first);
+        let mut indexed = self.members.len();
+        for ((slot, first), own) in self.slots.iter_mut().zip(first).zip(&texts) {
+            if first != own && !std::mem::replace(&mut slot.is_certain, true) {
+                self.index.clear();
+                indexed = 0;
+            }
+        }
+        self.members.push((texts, path));
+        for position in indexed..self.members.len() {
+            let key = self.compute_key(&self.members[position].0);
+            self.index.entry(key).or_default().push(position);
+        }
+    }
+}
+
+/// The paths to which values have led.
+#[derive(Default)]
+struct LedPaths {
+    families: Vec<PathFamily>,
+    /// Hashes of the members of all families.
+    known: HashSet<u64>,
+}
+
+impl LedPaths {
+    /// Keeps a path if the texts lead to it, and returns true then.
+    fn add(&mut self, texts: &ValueTexts, path: &ObservedPath) -> bool {
+        let is_file = !matches!(path.1, PathState::Program(_) | PathState::Variable(_) | PathState::System(_));
+        let Some(PathForm { shape, slots }) = texts.find_form(&path.0.0).filter(|_| is_file) else { return false };
+        let position = self.families.iter().position(|family| family.shape == shape).unwrap_or(self.families.len());
+        if position == MAX_FAMILIES {
+            return false;
+        } else if position == self.families.len() {
+            self.families.push(PathFamily { shape, slots, members: vec![], index: HashMap::new() });
+        }
+        let hashes = self.families[position].hash_texts(texts);
+        if self.known.insert(hash_quickly(&(position, &hashes, path))) {
+            self.families[position].add(hashes, path.clone());
+        }
+        true
+    }
+
+    /// Returns the paths that count for a piece with these texts.
+    fn select<'l>(&'l self, texts: &'l ValueTexts) -> impl Iterator<Item = &'l ObservedPath> {
+        self.families.iter().flat_map(|family| {
+            let members = family.index.get(&family.compute_key(&family.hash_texts(texts)));
+            members.into_iter().flatten().map(|position| &family.members[*position].1)
+        })
+    }
+}
+
+#[derive(Default)]
+pub(super) struct KeptFiles {
+    /// The paths that count for all later pieces. Each set has the one before it as its parent.
+    common: Option<SetId>,
+    /// Their hashes.
+    known: HashSet<u64>,
+    led: LedPaths,
+    blind_spot: Option<String>,
+}
+
+impl KeptFiles {
+    /// Begins with what a process has used before its first piece.
+    pub fn new(files: &ObservedFiles, mut paths: Vec<ObservedPath>, blind_spot: Option<String>) -> Self {
+        let mut kept = Self { blind_spot, ..Self::default() };
+        paths.sort_by(|a, b| a.0.cmp(&b.0));
+        kept.add_common(files, paths);
+        kept
+    }
+
+    fn add_common(&mut self, files: &ObservedFiles, mut paths: Vec<ObservedPath>) {
+        paths.retain(|path| self.known.insert(hash_quickly(path)));
+        if !paths.is_empty() {
+            self.common = Some(files.sets.lock().add(PathSet { parent: self.common, paths }));
+        }
+    }
+
+    /// Takes what a piece has read, and leaves in `paths` what counts for it besides the returned set.
+    pub fn add_piece(
+        &mut self,
+        files: &ObservedFiles,
+        piece: &Piece,
+        paths: &mut Vec<ObservedPath>,
+        blind_spot: &mut Option<String>,
+    ) -> Option<SetId> {
+        self.blind_spot = self.blind_spot.take().or(blind_spot.take());
+        blind_spot.clone_from(&self.blind_spot);
+        if !paths.is_empty() || !self.led.families.is_empty() {
+            let texts = ValueTexts::new(piece, &files.places);
+            let mut read: Vec<ObservedPath> = paths.extract_if(.., |path| !path.1.is_write()).collect();
+            read.retain(|path| !self.led.add(&texts, path));
+            self.add_common(files, read);
+            paths.extend(self.led.select(&texts).cloned());
+        }
+        self.common
+    }
+}

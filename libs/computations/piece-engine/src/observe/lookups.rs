@@ -1,0 +1,116 @@
+//! What a piece depends on besides files: where `PATH` leads, and the variables that say where modules are.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    ffi::OsString,
+    fs::{self, File},
+    io::Read as _,
+    path::{Path, PathBuf},
+};
+
+use parking_lot::Mutex;
+use pieces::{RawText, hash_value, template::names::remove_dots};
+
+use super::places::Places;
+use crate::follow::search_program;
+
+/// Interpreters, without their versions, with the variables by which they find modules.
+const MODULE_VARIABLES: [(&str, &[&str]); 8] = [
+    ("python", &["PYTHONPATH", "PYTHONHOME"]),
+    ("node", &["NODE_PATH"]),
+    ("nodejs", &["NODE_PATH"]),
+    ("perl", &["PERL5LIB"]),
+    ("R", &["R_LIBS", "R_LIBS_USER"]),
+    ("ruby", &["RUBYLIB", "GEM_PATH"]),
+    ("java", &["CLASSPATH"]),
+    ("julia", &["JULIA_PROJECT", "JULIA_LOAD_PATH"]),
+];
+/// Counts for the pieces that load a library from one of its folders.
+pub(super) const LIBRARY_VARIABLE: &str = "LD_LIBRARY_PATH";
+/// Linux reads this much of a program for its line `#!`.
+const HEAD_BYTES: u64 = 256;
+
+/// Returns the names of all variables that observed results may depend on.
+pub(crate) fn list_lookup_variables() -> impl Iterator<Item = &'static str> {
+    MODULE_VARIABLES.iter().flat_map(|(_, names)| *names).copied().chain(["PATH", LIBRARY_VARIABLE])
+}
+
+/// What the kernel does for a program without a call that could be seen.
+#[derive(Clone, Default)]
+pub(super) struct ProgramHead {
+    /// The program of its line `#!`.
+    pub interpreter: Option<PathBuf>,
+    /// True for a 32-bit program, whose calls the filter lets pass.
+    pub is_foreign: bool,
+}
+
+/// Threads may share it.
+pub(super) struct Lookups {
+    variables: BTreeMap<&'static str, OsString>,
+    /// Every search for a program begins in this folder.
+    first_folder: PathBuf,
+    programs: Mutex<HashMap<RawText, Option<RawText>>>,
+    /// By the stamps of the programs.
+    heads: Mutex<HashMap<u64, ProgramHead>>,
+}
+
+impl Lookups {
+    pub fn new(read_variable: &dyn Fn(&str) -> Option<OsString>) -> Self {
+        let read = |name| Some((name, read_variable(name).filter(|value| !value.is_empty())?));
+        let variables: BTreeMap<_, _> = list_lookup_variables().filter_map(read).collect();
+        let first = variables.get("PATH").and_then(|path| std::env::split_paths(path).next()).unwrap_or_default();
+        let first_folder = remove_dots(&std::env::current_dir().unwrap_or_default().join(first));
+        Self { variables, first_folder, programs: Mutex::default(), heads: Mutex::default() }
+    }
+
+    /// Returns the name of the program if a look at this path begins a search in `PATH`.
+    pub fn find_searched_name(&self, path: &Path) -> Option<RawText> {
+        let rest =
+            path.as_os_str().as_encoded_bytes().strip_prefix(self.first_folder.as_os_str().as_encoded_bytes())?;
+        rest.strip_prefix(b"/").filter(|name| !name.contains(&b'/')).map(|name| RawText(name.to_vec()))
+    }
+
+    /// Returns the program that `PATH` leads to. Its own link stays, because that selects a virtual environment.
+    pub fn locate_program(&self, name: &RawText, places: &Places) -> Option<RawText> {
+        let search = || {
+            let folders = self.variables.get("PATH").map(|path| path.as_encoded_bytes()).unwrap_or_default();
+            let found = search_program(name.as_path(), folders)?;
+            let path = fs::canonicalize(found.parent()?).ok()?.join(name.as_path());
+            Some(if places.is_in_state(&path) { "the packages of the run".into() } else { places.shorten(&path) })
+        };
+        self.programs.lock().entry(name.clone()).or_insert_with(search).clone()
+    }
+
+    /// Returns a hash of the value of a variable that a move of the project keeps.
+    pub fn hash_variable(&self, name: &str, places: &Places) -> u64 {
+        self.variables.get(name).map_or(0, |value| hash_value(&places.remove_working_folder(value.as_encoded_bytes())))
+    }
+
+    /// Returns the variables by which a program finds modules.
+    pub fn list_module_variables(program: &Path) -> &'static [&'static str] {
+        let name = program.file_name().and_then(|name| name.to_str()).unwrap_or_default();
+        let name = name.trim_end_matches(|last: char| last.is_ascii_digit() || last == '.');
+        MODULE_VARIABLES.iter().find(|(own, _)| *own == name).map_or(&[], |(_, names)| names)
+    }
+
+    /// Returns true for a library in a folder of [`LIBRARY_VARIABLE`].
+    pub fn is_chosen_library(&self, path: &Path) -> bool {
+        let is_library = || path.file_name().is_some_and(|name| name.to_string_lossy().contains(".so"));
+        let has_it =
+            |folders| is_library() && std::env::split_paths(folders).any(|folder| path.parent() == Some(&folder));
+        self.variables.get(LIBRARY_VARIABLE).is_some_and(has_it)
+    }
+
+    pub fn read_head(&self, program: &Path, stamp: u64) -> ProgramHead {
+        let read = || {
+            let mut head = vec![];
+            // A program that may only be executed has no line that an interpreter could read.
+            let _ = File::open(program).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
+            let line = head.strip_prefix(b"#!").and_then(|rest| rest.split(|byte| *byte == b'\n').next());
+            let word = line.and_then(|line| line.split(u8::is_ascii_whitespace).find(|word| !word.is_empty()));
+            let interpreter = word.map(|word| RawText(word.to_vec()).as_path().to_owned());
+            ProgramHead { interpreter, is_foreign: head.starts_with(b"\x7fELF\x01") }
+        };
+        self.heads.lock().entry(stamp).or_insert_with(read).clone()
+    }
+}

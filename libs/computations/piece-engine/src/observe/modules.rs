@@ -1,0 +1,104 @@
+//! Decides whether a new module of Python concerns a piece.
+//!
+//! Python lists a folder once, and then looks for modules in that list, so its searches in vain are not seen. A new
+//! module counts if the code of the piece imports its name.
+
+#[cfg(test)]
+mod tests;
+
+use std::{collections::HashSet, fs, path::Path};
+
+use observer::FolderEntry;
+use pieces::{
+    RawText,
+    observed::{ObservedPath, PathState},
+};
+
+/// Functions that import the module whose name is their first argument.
+const IMPORT_CALLS: [&str; 4] = ["import_module(", "__import__(", "find_spec(", "import_optional_dependency("];
+
+/// Returns the sorted names of the modules and packages in a folder, and of the files `.pth`.
+pub(super) fn list_modules(folder: &Path, entries: &[FolderEntry]) -> Vec<RawText> {
+    let is_module = |entry: &&FolderEntry| {
+        [&b".py"[..], b".so", b".pth"].iter().any(|ending| entry.name.ends_with(ending))
+            || (!entry.is_file && folder.join(RawText(entry.name.clone()).as_path()).join("__init__.py").exists())
+    };
+    let mut names: Vec<RawText> = entries.iter().filter(is_module).map(|entry| RawText(entry.name.clone())).collect();
+    names.sort_unstable();
+    names
+}
+
+/// The names that some code imports.
+#[derive(Debug, Default)]
+pub(super) struct ImportedNames {
+    /// Those that Python looks for in `sys.path`.
+    top: HashSet<String>,
+    /// All words of its imports, which may be modules within packages.
+    inner: HashSet<String>,
+}
+
+fn split_words(text: &str) -> impl Iterator<Item = &str> {
+    text.split(|letter: char| !letter.is_alphanumeric() && letter != '_').filter(|word| !word.is_empty())
+}
+
+impl ImportedNames {
+    /// Reads the sources among some paths.
+    pub fn read(paths: &[ObservedPath]) -> Self {
+        let mut names = Self::default();
+        for ObservedPath(path, state) in paths {
+            let path = path.as_path();
+            if !matches!(state, PathState::Read(_) | PathState::Inspected(_) | PathState::Cached(_)) {
+                continue;
+            }
+            let extension = path.extension().unwrap_or_default();
+            // A script may have no extension.
+            if extension == "py" || (extension.is_empty() && is_python_script(path)) {
+                names.add_source(&String::from_utf8_lossy(&fs::read(path).unwrap_or_default()));
+            }
+        }
+        names
+    }
+
+    pub fn add_source(&mut self, source: &str) {
+        let statements =
+            source.split(['\n', ';', ':']).filter(|text| text.contains("import") || text.contains("find_spec"));
+        for statement in statements.map(|statement| statement.trim_start_matches([' ', '\t', '\'', '"'])) {
+            let mut modules: Vec<&str> = match (statement.strip_prefix("import "), statement.strip_prefix("from ")) {
+                (Some(list), _) => list.split(',').collect(),
+                (_, Some(rest)) => vec![rest],
+                _ => vec![],
+            };
+            let arguments = IMPORT_CALLS.iter().filter_map(|call| statement.split_once(call)).map(|(_, rest)| rest);
+            modules.extend(arguments.filter_map(|rest| rest.strip_prefix(['"', '\''])));
+            let absolute = modules.iter().filter(|module| !module.trim_start().starts_with('.'));
+            self.top.extend(absolute.filter_map(|module| split_words(module).next()).map(str::to_owned));
+            self.inner.extend(modules.into_iter().flat_map(split_words).map(str::to_owned));
+        }
+    }
+
+    /// Takes a text for the name of a module, as a value of a piece may be.
+    pub fn add_name(&mut self, name: &str) {
+        self.top.extend(split_words(name).next().map(str::to_owned));
+        self.inner.extend(split_words(name).map(str::to_owned));
+    }
+
+    /// Returns true if the code would import this new file or package.
+    pub fn would_import(&self, module: &Path) -> bool {
+        let file_name = module.file_name().unwrap_or_default().to_string_lossy();
+        let name = file_name.split('.').next().unwrap_or_default();
+        let is_in_package = || module.with_file_name("__init__.py").exists();
+        file_name.ends_with(".pth")
+            || ["__init__", "sitecustomize", "usercustomize"].contains(&name)
+            || self.top.contains(name)
+            || (self.inner.contains(name) && is_in_package())
+    }
+}
+
+fn is_python_script(path: &Path) -> bool {
+    use std::io::Read as _;
+    /// Longest line `#!`.
+    const HEAD_BYTES: u64 = 256;
+    let mut head = vec![];
+    let _ = fs::File::open(path).and_then(|file| file.take(HEAD_BYTES).read_to_end(&mut head));
+    head.starts_with(b"#!") && memchr::memmem::find(&head, b"python").is_some()
+}

@@ -1,0 +1,259 @@
+//! Says by its path what kind of file something is: a part of the system, a cache, a temporary file or a plain one.
+
+use std::{
+    fs,
+    os::unix::fs::MetadataExt as _,
+    path::{Path, PathBuf},
+};
+
+use pieces::{OBJECT_FOLDER, RawText, pattern::PathPattern, template::names::remove_dots};
+
+use super::Surroundings;
+use crate::sources::OwnOutputs;
+
+/// Folders with the libraries of the operating system.
+const LIBRARY_FOLDERS: [&str; 4] = ["/lib/", "/lib64/", "/usr/lib/", "/usr/lib64/"];
+/// Beginnings of the paths of its languages, fonts, terminals and certificates.
+const SYSTEM_DATA: [&str; 14] = [
+    "/etc/fonts",
+    "/etc/locale",
+    "/etc/pki",
+    "/etc/ssl",
+    "/etc/terminfo",
+    "/lib/terminfo",
+    "/usr/lib/locale",
+    "/usr/lib/ssl",
+    "/usr/lib64/gconv",
+    "/usr/share/ca-certificates",
+    "/usr/share/fonts",
+    "/usr/share/locale",
+    "/usr/share/terminfo",
+    "/usr/share/zoneinfo",
+];
+/// Beginnings of the paths that describe this computer, its users and its network. They change all the time.
+const MACHINE_FILES: [&str; 14] = [
+    "/etc/gai.conf",
+    "/etc/group",
+    "/etc/host",
+    "/etc/ld.so.",
+    "/etc/machine-id",
+    "/etc/mtab",
+    "/etc/nsswitch.conf",
+    "/etc/passwd",
+    "/etc/resolv.conf",
+    "/run/mount",
+    "/run/systemd",
+    "/var/lib/sss",
+    "/var/run/nscd",
+    "/var/run/utmp",
+];
+/// Entries that programs and file managers create by themselves.
+const INCIDENTAL_NAMES: [&[u8]; 4] = [b"__pycache__", b".DS_Store", b".ipynb_checkpoints", OBJECT_FOLDER.as_bytes()];
+const TEMPORARY_FOLDERS: [&str; 3] = ["/tmp", "/var/tmp", "/dev/shm"];
+/// Variables that name caches.
+const CACHE_VARIABLES: [&str; 3] = ["XDG_CACHE_HOME", "MPLCONFIGDIR", "PYTHONPYCACHEPREFIX"];
+
+/// Kind of a file.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum PathClass {
+    /// It never counts.
+    Incidental,
+    /// A change gets a note.
+    System,
+    /// It counts only as long as it exists, and only if no piece writes it.
+    Cache,
+    Plain,
+}
+
+pub(super) struct Places {
+    /// The working folder without links.
+    here: PathBuf,
+    /// The same as the shell has it, if that differs.
+    logical: Option<PathBuf>,
+    /// The state folder, as it is named and without links.
+    state: [PathBuf; 2],
+    home: Option<PathBuf>,
+    caches: Vec<PathBuf>,
+    temporary: Vec<PathBuf>,
+    ignored: Vec<PathPattern>,
+    pub own: OwnOutputs,
+}
+
+/// Returns the working folder as `PWD` has it, if that leads through a link.
+pub(crate) fn find_logical_folder() -> Option<PathBuf> {
+    let identify = |path: &Path| fs::metadata(path).ok().map(|about| (about.dev(), about.ino()));
+    let folder = PathBuf::from(std::env::var_os("PWD")?);
+    let is_other = folder.is_absolute() && std::env::current_dir().is_ok_and(|real| real != folder);
+    Some(folder).filter(|folder| is_other && identify(folder) == identify(Path::new(".")))
+}
+
+/// Returns the rest of a path after a folder. Both are without `.` and double slashes, so their bytes can be compared.
+fn strip_folder<'p>(path: &'p Path, folder: &Path) -> Option<&'p [u8]> {
+    let folder = folder.as_os_str().as_encoded_bytes();
+    match path.as_os_str().as_encoded_bytes().strip_prefix(folder.strip_suffix(b"/").unwrap_or(folder))? {
+        [] => Some(&[]),
+        rest => rest.strip_prefix(b"/"),
+    }
+}
+
+/// Returns true for an entry of a folder that says nothing about its content, such as the backup of an editor.
+pub(super) fn is_incidental_entry(name: &[u8]) -> bool {
+    let is_swap_file = name.starts_with(b".") && (name.ends_with(b".swp") || name.ends_with(b".swo"));
+    INCIDENTAL_NAMES.contains(&name)
+        || name.starts_with(b".nfs")
+        || name.ends_with(b"~")
+        || is_swap_file
+        || is_cache_name(name)
+}
+
+fn is_cache_name(name: &[u8]) -> bool {
+    let ends_with = |end: &[u8]| name.len() >= end.len() && name[name.len() - end.len()..].eq_ignore_ascii_case(end);
+    ends_with(b"cache") || ends_with(b"caches") || ends_with(b"cache__")
+}
+
+fn is_system(path: &[u8]) -> bool {
+    let is_library = |rest: &[u8]| {
+        let mut names = rest.split(|byte| *byte == b'/');
+        let (first, second) = (names.next().unwrap_or_default(), names.next());
+        // Debian has them in a folder such as `x86_64-linux-gnu`, next to the packages of some languages.
+        let is_architecture = memchr::memmem::find(first, b"-linux-").is_some();
+        let is_package = second.is_some_and(|name| name.starts_with(b"perl") || name == b"ruby");
+        (is_architecture && !is_package) || (second.is_none() && memchr::memmem::find(first, b".so").is_some())
+    };
+    LIBRARY_FOLDERS.iter().any(|folder| path.strip_prefix(folder.as_bytes()).is_some_and(is_library))
+        || SYSTEM_DATA.iter().any(|start| path.starts_with(start.as_bytes()))
+}
+
+impl Places {
+    pub fn new(surroundings: &Surroundings<'_>) -> Self {
+        let here = fs::canonicalize(".").unwrap_or_default();
+        let read_folder = |name: &str| {
+            let value = (surroundings.read_variable)(name).filter(|value| !value.is_empty())?;
+            Some(remove_dots(&here.join(value))).filter(|folder| *folder != here)
+        };
+        let state = remove_dots(surroundings.folder.locate_state());
+        Self {
+            logical: find_logical_folder(),
+            state: [fs::canonicalize(&state).unwrap_or_else(|_| state.clone()), state],
+            home: (surroundings.read_variable)("HOME").map(|home| remove_dots(home.as_ref())),
+            caches: CACHE_VARIABLES.into_iter().filter_map(read_folder).collect(),
+            temporary: TEMPORARY_FOLDERS.into_iter().map(PathBuf::from).chain(read_folder("TMPDIR")).collect(),
+            ignored: surroundings.ignored.to_vec(),
+            own: surroundings.own.clone(),
+            here,
+        }
+    }
+
+    fn list_working_folders(&self) -> impl Iterator<Item = &PathBuf> {
+        [&self.here].into_iter().chain(&self.logical)
+    }
+
+    fn strip_working_folder<'p>(&self, path: &'p Path) -> Option<&'p [u8]> {
+        self.list_working_folders().find_map(|folder| strip_folder(path, folder))
+    }
+
+    /// Returns the absolute form of a path from the working folder.
+    pub fn locate(&self, path: &Path) -> PathBuf {
+        let steps = path.iter().take_while(|name| *name == "..").count();
+        let folder = self.here.ancestors().nth(steps).unwrap_or(Path::new("/"));
+        remove_dots(&folder.join(path.iter().skip(steps).collect::<PathBuf>()))
+    }
+
+    /// Returns an absolute path as records have it, so that a moved project finds its own files.
+    pub fn shorten(&self, path: &Path) -> RawText {
+        match self.strip_working_folder(path) {
+            Some([]) => ".".into(),
+            Some(rest) => RawText(rest.to_vec()),
+            None => path.into(),
+        }
+    }
+
+    /// Returns the same for a path that was named from the working folder, even if it leaves that.
+    pub fn shorten_relative(&self, path: &Path) -> RawText {
+        let shared =
+            self.here.ancestors().enumerate().find_map(|(steps, folder)| Some((steps, strip_folder(path, folder)?)));
+        match shared {
+            Some((steps @ 1.., [])) => RawText(vec![".."; steps].join("/").into_bytes()),
+            Some((steps @ 1.., rest)) => RawText([&b"../".repeat(steps), rest].concat()),
+            _ => self.shorten(path),
+        }
+    }
+
+    /// Returns a text without the working folder.
+    pub fn remove_working_folder(&self, text: &[u8]) -> String {
+        let remove = |text: String, folder: &PathBuf| text.replace(&*folder.to_string_lossy(), ".");
+        self.list_working_folders()
+            .filter(|folder| *folder != "/")
+            .fold(String::from_utf8_lossy(text).into_owned(), remove)
+    }
+
+    /// Returns true for the working folder and those above it, which a move renames.
+    pub fn contains_working_folder(&self, folder: &Path) -> bool {
+        self.list_working_folders().chain(&self.state).any(|own| strip_folder(own, folder).is_some())
+    }
+
+    pub fn is_in_state(&self, path: &Path) -> bool {
+        self.state.iter().any(|state| strip_folder(path, state).is_some())
+    }
+
+    /// Returns the kind of the file with this absolute path.
+    pub fn classify(&self, path: &Path) -> PathClass {
+        let bytes = path.as_os_str().as_encoded_bytes();
+        // The names of the folders above the project say nothing about it.
+        let own = self.strip_working_folder(path);
+        let rest = own.or_else(|| self.here.ancestors().find_map(|folder| strip_folder(path, folder))).unwrap_or(bytes);
+        let names = || rest.split(|byte| *byte == b'/');
+        let is_machine = own.is_none() && MACHINE_FILES.iter().any(|start| bytes.starts_with(start.as_bytes()));
+        if is_machine || self.is_in_state(path) || names().any(|name| INCIDENTAL_NAMES.contains(&name)) {
+            PathClass::Incidental
+        } else if own.is_none() && is_system(bytes) {
+            PathClass::System
+        } else if names().rev().skip(1).any(is_cache_name)
+            || (rest.ends_with(b".cache") && path.is_dir())
+            || self.caches.iter().any(|cache| strip_folder(path, cache).is_some() && !self.here.starts_with(cache))
+        {
+            PathClass::Cache
+        } else {
+            PathClass::Plain
+        }
+    }
+
+    /// Returns true if a written file is a program's own business: temporary, or one of its settings in the home folder.
+    /// `is_created` says whether the piece has created a folder.
+    pub fn is_scratch(&self, path: &Path, is_created: impl Fn(&Path) -> bool) -> bool {
+        let is_inside = self.strip_working_folder(path).is_some();
+        let is_below = |folder: &PathBuf| {
+            let Ok(rest) = path.strip_prefix(folder) else { return false };
+            let top = folder.join(rest.iter().next().unwrap_or_default());
+            // A project and its neighbors may be in a temporary folder, too.
+            let has_project = self.here.starts_with(folder);
+            let is_common = has_project || TEMPORARY_FOLDERS.iter().any(|common| folder == Path::new(common));
+            !(has_project && is_inside) && (!is_common || top == path || is_created(&top))
+        };
+        let is_setting = |home: &PathBuf| {
+            let first = path.strip_prefix(home).ok().and_then(|rest| rest.iter().next());
+            first.is_some_and(|name| {
+                name.as_encoded_bytes().starts_with(b".") && !self.here.starts_with(home.join(name))
+            })
+        };
+        self.temporary.iter().any(is_below) || self.home.iter().any(is_setting)
+    }
+
+    /// Returns true for a folder such as `/tmp` itself.
+    pub fn is_temporary_folder(&self, folder: &Path) -> bool {
+        *folder != self.here && self.temporary.iter().any(|temporary| temporary == folder)
+    }
+
+    /// Returns true if `--ignore` matches a path, which may start in the working folder.
+    pub fn is_ignored(&self, path: &Path) -> bool {
+        if self.ignored.is_empty() {
+            return false;
+        }
+        let absolute = self.locate(path);
+        let relative = self.shorten_relative(&absolute);
+        // A name alone must not match the folders above the project.
+        let is_match =
+            |pattern: &PathPattern| pattern.matches(if pattern.is_absolute() { &absolute } else { relative.as_path() });
+        self.ignored.iter().any(is_match)
+    }
+}

@@ -1,0 +1,201 @@
+//! Turns the traces of one worker into the observations of its records.
+
+use std::{
+    collections::{HashMap, HashSet},
+    path::{Path, PathBuf},
+};
+
+use observer::{FileStat, FolderEntry, Trace};
+use pieces::{
+    ListedPiece, RawText, SeenPath, Start,
+    observed::{Observation, ObservedPath, PathSet, PathState, SetId},
+    template::names::remove_dots,
+};
+
+use super::{
+    ObservedFiles,
+    kept::KeptFiles,
+    modules::list_modules,
+    places::is_incidental_entry,
+    states::read_stat,
+    uses::{FolderNames, ReadUses, TraceOwner, UseReader},
+};
+use crate::execute::PieceTrace;
+
+/// A piece or a batch that has run observed.
+pub(crate) struct RecordedPiece<'p> {
+    /// The piece, or the first of the batch.
+    pub listed: &'p ListedPiece,
+    /// The paths that the command names, in their states before it ran.
+    pub named: Vec<&'p SeenPath>,
+    /// Those of them that are files of `--each`.
+    pub own_files: Vec<&'p SeenPath>,
+    /// The program that Marea has looked up in `PATH` for it.
+    pub program: Option<&'p RawText>,
+    /// Returns all patterns that the shell of the command expands; none if they are not known.
+    pub list_patterns: &'p dyn Fn() -> Vec<RawText>,
+}
+
+/// The entries of a folder before a worker first listed it. Later listings may have seen more, which is safe: the next
+/// start takes that for a change.
+struct ListedFolder {
+    entries: Vec<FolderEntry>,
+    /// The sets with their names and with their modules.
+    sets: [Option<SetId>; 2],
+}
+
+struct ListedFolders<'f> {
+    files: &'f ObservedFiles,
+    folders: HashMap<PathBuf, ListedFolder>,
+}
+
+pub(crate) struct Recorder<'f> {
+    files: &'f ObservedFiles,
+    start: Start,
+    listed: ListedFolders<'f>,
+    /// What the resident process may have kept; `None` for other commands.
+    kept: Option<KeptFiles>,
+    /// Inputs that the resident process has opened for writing, too.
+    writable: HashMap<RawText, FileStat>,
+}
+
+impl FolderNames for ListedFolders<'_> {
+    fn find_names(&mut self, folder: &Path, name: &RawText, wants_modules: bool) -> SetId {
+        let list = || ListedFolder { entries: FolderEntry::list(folder), sets: [None; 2] };
+        let ListedFolder { entries, sets } = self.folders.entry(folder.to_owned()).or_insert_with(list);
+        *sets[usize::from(wants_modules)].get_or_insert_with(|| {
+            let names = if wants_modules { list_modules(folder, entries) } else { list_names(entries) };
+            let mut writes = self.files.writes.lock();
+            names.iter().for_each(|entry| writes.note_listed(&locate_entry(name, entry)));
+            drop(writes);
+            self.files.add_names(names)
+        })
+    }
+}
+
+/// Returns the sorted names of the entries that count.
+pub(super) fn list_names(entries: &[FolderEntry]) -> Vec<RawText> {
+    let names =
+        entries.iter().filter(|entry| !is_incidental_entry(&entry.name)).map(|entry| RawText(entry.name.clone()));
+    let mut names: Vec<RawText> = names.collect();
+    names.sort_unstable();
+    names
+}
+
+/// Returns the path of an entry, as records have it.
+pub(super) fn locate_entry(folder: &RawText, name: &RawText) -> RawText {
+    remove_dots(&folder.as_path().join(name.as_path())).as_path().into()
+}
+
+impl ObservedFiles {
+    /// Stores the sorted names in a folder.
+    pub(super) fn add_names(&self, names: Vec<RawText>) -> SetId {
+        let paths = names.into_iter().map(|name| ObservedPath(name, PathState::FileExists)).collect();
+        self.sets.lock().add(PathSet { parent: None, paths })
+    }
+}
+
+impl<'f> Recorder<'f> {
+    pub fn new(files: &'f ObservedFiles, start: Start, is_resident: bool) -> Self {
+        let listed = ListedFolders { files, folders: HashMap::new() };
+        Self { files, start, listed, kept: is_resident.then(KeptFiles::default), writable: HashMap::new() }
+    }
+
+    /// Returns what a piece has used.
+    pub fn record(&mut self, piece: &RecordedPiece<'_>, PieceTrace { opening, own }: PieceTrace) -> Observation {
+        let files = self.files;
+        let program = || {
+            let name = piece.program?.clone();
+            let found = files.lookups.locate_program(&name, &files.places);
+            Some(ObservedPath(name, PathState::Program(found)))
+        };
+        if let Some(opening) = opening {
+            self.end_process();
+            let ReadUses { mut paths, blind_spot, .. } = self.read_trace(piece, opening, TraceOwner::Opening);
+            paths.extend(program());
+            self.kept = Some(KeptFiles::new(files, paths, blind_spot));
+        }
+        let owner = if self.kept.is_some() { TraceOwner::Resident } else { TraceOwner::Command };
+        let ReadUses { mut paths, mut blind_spot, .. } = self.read_trace(piece, own, owner);
+        let mut inherited = None;
+        match &mut self.kept {
+            Some(kept) => inherited = kept.add_piece(files, &piece.listed.piece, &mut paths, &mut blind_spot),
+            None => paths.extend(program()),
+        }
+        // The file of `--each` counts even if only its name was used.
+        for seen in &piece.own_files {
+            let is_seen = |ObservedPath(path, state): &ObservedPath| {
+                !matches!(state, PathState::FileExists | PathState::Link(_)) && *path == seen.path
+            };
+            if let Some(state) = seen.state.filter(|_| !paths.iter().any(is_seen)) {
+                paths.push(ObservedPath(seen.path.clone(), PathState::Read(state)));
+            }
+        }
+        if let Some(reason) = &blind_spot {
+            files.add_note("blind spot", || {
+                format!("Marea cannot observe all that the command does, because {reason}; for that part, it follows only the files that the command names")
+            });
+        }
+        let mut observation = Observation { blind_spot, ..files.share_paths(paths) };
+        observation.sets.extend(inherited);
+        observation
+    }
+
+    fn read_trace(&mut self, piece: &RecordedPiece<'_>, trace: Trace, owner: TraceOwner) -> ReadUses {
+        if trace.files.is_empty() && trace.folders.is_empty() {
+            return ReadUses { blind_spot: trace.blind_spot, ..ReadUses::default() };
+        }
+        let files = self.files;
+        let add = |(folder, entries)| (folder, ListedFolder { entries, sets: [None; 2] });
+        self.listed.folders.extend(trace.folders.into_iter().map(add));
+        let named: HashSet<PathBuf> = piece.named.iter().map(|seen| files.places.locate(seen.path.as_path())).collect();
+        let find_patterns = |folder: &RawText| select_patterns(&(piece.list_patterns)(), folder);
+        let mut found = UseReader {
+            files,
+            piece: piece.listed.id,
+            start: self.start,
+            owner,
+            named: &named,
+            find_patterns: &find_patterns,
+            folders: &mut self.listed,
+            found: ReadUses { blind_spot: trace.blind_spot, ..ReadUses::default() },
+        }
+        .read_all(&trace.files);
+        if trace.has_forgotten_folders {
+            self.listed.folders.clear();
+        }
+        let mut writes = files.writes.lock();
+        found.paths.iter().for_each(|path| writes.note_path(path));
+        if owner != TraceOwner::Command {
+            found.writable.drain(..).for_each(|(path, stat)| _ = self.writable.entry(path).or_insert(stat));
+        }
+        found
+    }
+
+    /// Notes the files that the resident process has written since it opened them, such as a database.
+    pub fn end_process(&mut self) {
+        for (path, stat) in self.writable.drain() {
+            if read_stat(path.as_path()).is_some_and(|now| !now.has_same_content(stat)) {
+                self.files.writes.lock().note_log(&path, true);
+            }
+        }
+    }
+}
+
+/// Returns the parts of patterns that the entries of a folder are compared with; none if any entry may match.
+fn select_patterns(patterns: &[RawText], folder: &RawText) -> Vec<RawText> {
+    let folder = remove_dots(folder.as_path());
+    let mut parts = vec![];
+    for pattern in patterns {
+        let path = remove_dots(pattern.as_path());
+        if pattern.0.contains(&b'{') || path.iter().any(|part| part == "**") {
+            return vec![];
+        }
+        let mut own = path.iter().map(|part| part.as_encoded_bytes());
+        let leads_here = folder
+            .iter()
+            .all(|name| own.next().is_some_and(|part| pieces::pattern::matches_part(part, name.as_encoded_bytes())));
+        parts.extend(own.next().filter(|_| leads_here).map(|part| RawText(part.to_vec())));
+    }
+    parts
+}

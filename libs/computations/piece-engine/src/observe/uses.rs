@@ -1,0 +1,324 @@
+//! Decides what each path of a trace is for its piece: an input, an output, a log or nothing.
+
+use std::{
+    collections::{HashMap, HashSet},
+    fs,
+    path::{Path, PathBuf},
+};
+
+use observer::{Access, FileKind, FileStat, FileUse};
+use pieces::{
+    PieceId, RawText, Start,
+    observed::{Listing, ObservedPath, PathState, SetId},
+};
+
+use super::{
+    ObservedFiles, hash_link,
+    lookups::{LIBRARY_VARIABLE, Lookups},
+    places::PathClass,
+    states::{MAX_INSPECTED_BYTES, describe_system_file, read_stat},
+};
+use crate::follow::fingerprint::{MAX_COMPARED_BYTES, stamp_file};
+
+const WRITES: [Access; 4] = [Access::Write, Access::Append, Access::MakeFolder, Access::Remove];
+/// Ends of the names of locks, and of the files that SQLite keeps next to a database.
+const LOCK_ENDINGS: [&str; 7] = [".lock", ".lck", ".pid", "LOCK", "-lock", "-shm", "-journal"];
+/// Maximum number of interpreters that are scripts themselves, as in Linux.
+const MAX_INTERPRETERS: usize = 4;
+
+/// Whose trace it is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum TraceOwner {
+    /// Processes that have ended.
+    Command,
+    /// A resident process before its first piece. What it writes belongs to no piece.
+    Opening,
+    /// A resident process during a piece.
+    Resident,
+}
+
+/// Gives the names in the folders that a worker has listed.
+pub(super) trait FolderNames {
+    /// Returns the set with the entries of a folder, or with its modules.
+    fn find_names(&mut self, folder: &Path, name: &RawText, wants_modules: bool) -> SetId;
+}
+
+/// Reads the uses of one trace.
+pub(super) struct UseReader<'r> {
+    pub files: &'r ObservedFiles,
+    pub piece: PieceId,
+    pub start: Start,
+    pub owner: TraceOwner,
+    /// The absolute paths that the command names.
+    pub named: &'r HashSet<PathBuf>,
+    /// Returns the parts of the command's patterns for a folder that its shell has listed.
+    pub find_patterns: &'r dyn Fn(&RawText) -> Vec<RawText>,
+    pub folders: &'r mut dyn FolderNames,
+    pub found: ReadUses,
+}
+
+/// What a trace means.
+#[derive(Default)]
+pub(super) struct ReadUses {
+    pub paths: Vec<ObservedPath>,
+    /// Inputs that were opened for writing, too, with their states.
+    pub writable: Vec<(RawText, FileStat)>,
+    pub blind_spot: Option<String>,
+}
+
+/// What the other paths of a trace say about one of them.
+struct Neighbors<'t> {
+    /// Folders with anything in them that the piece has found or written.
+    parents: HashSet<&'t [u8]>,
+    /// Folders above the working folder, or beside it, that were named from there.
+    relative_folders: Vec<&'t Path>,
+    created_folders: HashSet<&'t Path>,
+    /// State now of each path that was opened for writing.
+    written: HashMap<&'t Path, Option<FileStat>>,
+}
+
+impl<'t> Neighbors<'t> {
+    fn new(uses: &'t [FileUse]) -> Self {
+        let mut parents = HashSet::new();
+        for used in uses.iter().filter(|used| used.found.is_some() || used.has_any(&WRITES)) {
+            let path = used.path.as_os_str().as_encoded_bytes();
+            memchr::memrchr_iter(b'/', path).all(|end| parents.insert(&path[..end]));
+        }
+        let select =
+            |is_wanted: fn(&FileUse) -> bool| uses.iter().filter(move |used| is_wanted(used)).map(|used| &*used.path);
+        let is_relative_folder =
+            |used: &FileUse| used.is_relative && used.found.is_some_and(|stat| stat.kind == FileKind::Folder);
+        Self {
+            parents,
+            relative_folders: select(is_relative_folder).collect(),
+            created_folders: select(|used| used.before.is_none() && used.has_any(&[Access::MakeFolder])).collect(),
+            written: select(|used| used.has_any(&WRITES)).map(|path| (path, read_stat(path))).collect(),
+        }
+    }
+
+    fn has_children(&self, folder: &Path) -> bool {
+        self.parents.contains(folder.as_os_str().as_encoded_bytes())
+    }
+}
+
+impl UseReader<'_> {
+    pub fn read_all(mut self, uses: &[FileUse]) -> ReadUses {
+        let neighbors = Neighbors::new(uses);
+        for used in uses {
+            self.read_lookups(used);
+            self.read_use(used, &neighbors);
+        }
+        self.found
+    }
+
+    fn add(&mut self, path: RawText, state: PathState) {
+        self.found.paths.push(ObservedPath(path, state));
+    }
+
+    /// Adds the search in `PATH` that an access begins, and what a program needs without a call of its own.
+    fn read_lookups(&mut self, used: &FileUse) {
+        let ObservedFiles { lookups, places, .. } = self.files;
+        let may_search = used.has_any(&[Access::Run, Access::Stat, Access::Probe]) && !used.has_any(&WRITES);
+        if let Some(name) = lookups.find_searched_name(&used.path).filter(|_| may_search) {
+            let program = lookups.locate_program(&name, places);
+            self.add(name, PathState::Program(program));
+        }
+        let mut variables =
+            Vec::from_iter((used.found.is_some() && lookups.is_chosen_library(&used.path)).then_some(LIBRARY_VARIABLE));
+        let mut next = used.found.filter(|_| used.has_any(&[Access::Run])).map(|stat| (used.path.clone(), stat));
+        for _ in 0..=MAX_INTERPRETERS {
+            let Some((program, stat)) = next.take().filter(|(_, stat)| stat.kind == FileKind::File) else { break };
+            variables.extend(Lookups::list_module_variables(&program));
+            let head = lookups.read_head(&program, stamp_file(stat));
+            if head.is_foreign {
+                self.found.blind_spot = Some(format!("it runs `{}`, a 32-bit program", places.shorten(&program)));
+            }
+            let Some(interpreter) = head.interpreter.map(|path| places.locate(&path)) else { break };
+            let stat = read_stat(&interpreter);
+            self.read_use(&FileUse::new(interpreter.clone(), Access::Run, stat), &Neighbors::new(&[]));
+            next = stat.map(|stat| (interpreter, stat));
+        }
+        for name in variables {
+            self.add(name.into(), PathState::Variable(lookups.hash_variable(name, places)));
+        }
+    }
+
+    fn read_use(&mut self, used: &FileUse, neighbors: &Neighbors<'_>) {
+        let places = &self.files.places;
+        let class = match places.classify(&used.path) {
+            _ if self.named.contains(&used.path) && !places.is_in_state(&used.path) => PathClass::Plain,
+            class => class,
+        };
+        let is_relative =
+            used.is_relative || neighbors.relative_folders.iter().any(|folder| used.path.starts_with(folder));
+        let name = || if is_relative { places.shorten_relative(&used.path) } else { places.shorten(&used.path) };
+        match (class, neighbors.written.get(&*used.path)) {
+            (PathClass::Incidental, _) => {}
+            (PathClass::System, _) => {
+                let read =
+                    used.found.filter(|stat| stat.kind == FileKind::File && used.has_any(&[Access::Read, Access::Run]));
+                read.into_iter().for_each(|stat| self.add(name(), PathState::System(describe_system_file(stat))));
+            }
+            (_, Some(after)) if has_written(used, *after) => self.read_write(used, name(), *after, class, neighbors),
+            (_, Some(_))
+                if !used.has_any(&[Access::Read, Access::Run, Access::List, Access::Expand, Access::Search]) => {}
+            _ => self.read_input(used, name(), class, neighbors),
+        }
+    }
+
+    fn read_write(
+        &mut self,
+        used: &FileUse,
+        name: RawText,
+        after: Option<FileStat>,
+        class: PathClass,
+        neighbors: &Neighbors<'_>,
+    ) {
+        let ObservedFiles { places, writes, states, .. } = self.files;
+        let was_read = used.before.is_some() && used.has_any(&[Access::Read]);
+        let is_named = || {
+            used.path.ancestors().any(|path| {
+                self.named.contains(path) && !places.is_temporary_folder(path) && !places.contains_working_folder(path)
+            })
+        };
+        let is_scratch = class == PathClass::Cache
+            || (places.is_scratch(&used.path, |folder| neighbors.created_folders.contains(folder)) && !is_named());
+        let stat = match after {
+            Some(stat) if !is_scratch && !is_lock(used, stat) => stat,
+            None if was_read && !is_scratch && !used.has_any(&[Access::Write]) => {
+                writes.lock().note_write(&name, self.piece, false);
+                return self.add(name, PathState::Removed);
+            }
+            _ => return writes.lock().note_scratch(&name, class == PathClass::Cache && after.is_some()),
+        };
+        match stat.kind {
+            FileKind::Other => {}
+            FileKind::Folder => {
+                writes.lock().note_entry(&name);
+                if !neighbors.has_children(&used.path) && self.owner != TraceOwner::Opening {
+                    self.add(name, PathState::OutputFolder);
+                }
+            }
+            FileKind::File if self.owner == TraceOwner::Opening || self.is_still_written(used) => {
+                writes.lock().note_log(&name, was_read);
+                if used.has_any(&[Access::Read]) {
+                    self.add(name, PathState::Read(states.read(&used.path, stat, None, MAX_COMPARED_BYTES)));
+                }
+            }
+            FileKind::File => {
+                let is_appended =
+                    used.has_any(&[Access::Append]) && !used.has_any(&[Access::Write, Access::Read, Access::Remove]);
+                let is_log = writes.lock().note_write(&name, self.piece, was_read && !used.has_any(&[Access::Append]))
+                    || is_appended;
+                let state = || PathState::Output(states.read(&used.path, stat, None, MAX_COMPARED_BYTES));
+                self.add(name, if is_log { PathState::Log } else { state() });
+            }
+        }
+    }
+
+    /// Returns true if the writer of a file may write more: it is a daemon, or a resident process that keeps it open.
+    fn is_still_written(&self, used: &FileUse) -> bool {
+        let Some(mut open) = used.writer.and_then(|process| fs::read_dir(format!("/proc/{process}/fd")).ok()) else {
+            return false;
+        };
+        if self.owner == TraceOwner::Command {
+            // A process that has ended has no open files.
+            return open.next().is_some();
+        }
+        let real = fs::canonicalize(&used.path).ok();
+        open.flatten().any(|file| fs::read_link(file.path()).ok() == real)
+    }
+
+    fn read_input(&mut self, used: &FileUse, name: RawText, class: PathClass, neighbors: &Neighbors<'_>) {
+        let places = &self.files.places;
+        if used.has_any(&[Access::ReadLink]) && !places.contains_working_folder(&used.path) {
+            hash_link(&used.path).into_iter().for_each(|target| self.add(name.clone(), PathState::Link(target)));
+        }
+        match used.found {
+            None if class == PathClass::Cache
+                || used.has_any(&[Access::ReadLink])
+                || neighbors.has_children(&used.path) => {}
+            None if used.has_any(&[Access::List]) && used.path.is_dir() => self.read_folder(used, name, neighbors),
+            None => self.add(name, PathState::Missing),
+            Some(stat) if stat.kind == FileKind::File => self.read_file(used, name, stat, class, neighbors),
+            Some(stat) if stat.kind == FileKind::Folder && class != PathClass::Cache => {
+                self.read_folder(used, name, neighbors)
+            }
+            Some(_) => {}
+        }
+    }
+
+    fn read_folder(&mut self, used: &FileUse, name: RawText, neighbors: &Neighbors<'_>) {
+        let places = &self.files.places;
+        if used.has_any(&[Access::Search]) {
+            let modules = self.folders.find_names(&used.path, &name, true);
+            self.add(name.clone(), PathState::Searched(modules));
+        }
+        if used.has_any(&[Access::List, Access::Expand]) && !places.is_temporary_folder(&used.path) {
+            let names = self.folders.find_names(&used.path, &name, false);
+            let patterns = if used.has_any(&[Access::List]) { vec![] } else { (self.find_patterns)(&name) };
+            self.add(name, PathState::Listed(Listing { names, start: self.start, patterns }));
+        } else if !neighbors.has_children(&used.path)
+            && !places.contains_working_folder(&used.path)
+            && !used.has_any(&[Access::Search, Access::MakeFolder])
+        {
+            self.add(name, PathState::FolderExists);
+        }
+    }
+
+    fn read_file(
+        &mut self,
+        used: &FileUse,
+        name: RawText,
+        stat: FileStat,
+        class: PathClass,
+        neighbors: &Neighbors<'_>,
+    ) {
+        let is_read = used.has_any(&[Access::Read, Access::Run]);
+        if !is_read && !used.has_any(&[Access::Stat]) {
+            if used.has_any(&[Access::Probe]) && class != PathClass::Cache {
+                self.add(name, PathState::FileExists);
+            }
+            return;
+        }
+        let about = fs::metadata(&used.path).ok();
+        let now = about.as_ref().map(FileStat::from);
+        let is_own = about.as_ref().is_some_and(|about| self.files.places.own.is_redirected(about));
+        if is_own || (stat.bytes == 0 && used.has_any(&[Access::Lock, Access::Write]) && is_lock(used, stat)) {
+            return;
+        }
+        let state = match now.filter(|now| now.has_same_content(stat)) {
+            // The piece has written it under another name, through a link.
+            None if now.is_some() && neighbors.written.values().any(|written| *written == now) => return,
+            None if class == PathClass::Cache && now.is_none() => return,
+            None => PathState::Disturbed,
+            Some(now) if class == PathClass::Cache => {
+                PathState::Cached(self.files.states.read(&used.path, now, None, MAX_COMPARED_BYTES))
+            }
+            Some(now) if is_read => PathState::Read(self.files.states.read(&used.path, now, None, MAX_COMPARED_BYTES)),
+            Some(now) => PathState::Inspected(self.files.states.read(&used.path, now, None, MAX_INSPECTED_BYTES)),
+        };
+        self.found.writable.extend(used.writer.map(|_| (name.clone(), stat)));
+        self.add(name, state);
+    }
+}
+
+/// Returns true if a path that was opened for writing has changed. SQLite opens a database so even to read it.
+fn has_written(used: &FileUse, after: Option<FileStat>) -> bool {
+    match (used.before, after) {
+        (None, None) => used.has_any(&[Access::Write, Access::Append, Access::MakeFolder]),
+        (Some(before), Some(after)) if before.kind == FileKind::Folder => {
+            after.kind != FileKind::Folder || before.inode != after.inode
+        }
+        (Some(before), Some(after)) => {
+            !before.has_same_content(after) || (used.writer.is_some() && !used.has_any(&[Access::Read]))
+        }
+        _ => true,
+    }
+}
+
+fn is_lock(used: &FileUse, stat: FileStat) -> bool {
+    let has_ending = |ending: &str| used.path.as_os_str().as_encoded_bytes().ends_with(ending.as_bytes());
+    let is_empty_lock = stat.bytes == 0 && (used.has_any(&[Access::Lock]) || has_ending("-wal"));
+    is_empty_lock || LOCK_ENDINGS.into_iter().any(has_ending)
+}

@@ -1,0 +1,203 @@
+//! Knows which files the pieces write and which they read: what is a log, and what has changed between two pieces.
+
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    path::Path,
+};
+
+use pieces::{
+    Fingerprint, PieceId, RawText, Start,
+    observed::{ObservedPath, PathState},
+};
+use serde::{Deserialize, Serialize};
+use xxhash_rust::xxh3::xxh3_64;
+
+/// Maximum number of changed files among which one is chosen for the note.
+const MAX_NOTED_PATHS: usize = 100;
+
+/// What a run remembers about the files that its pieces write. Numbers are hashes of paths.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct WriteMemory {
+    /// The files that several pieces write, with the state in which the pieces have left them; `None` during a start.
+    logs: BTreeMap<RawText, Option<Fingerprint>>,
+    /// Files that pieces have written into caches, and temporary files that other pieces have seen.
+    scratch: BTreeSet<u64>,
+    /// True if any piece has listed a folder.
+    has_listings: bool,
+    /// If so, the latest start in which each file was written.
+    written: BTreeMap<u64, Start>,
+}
+
+/// What the pieces of this start, reused ones included, do with a path.
+#[derive(Default)]
+struct PathUsers {
+    /// Number of the id of the first piece that writes it.
+    writer: Option<u64>,
+    has_many_writers: bool,
+    /// True if that piece has read it first.
+    was_input: bool,
+    has_reader: bool,
+    is_used_by_reused: bool,
+    /// True if it is written now, and still exists afterwards.
+    is_written: bool,
+    is_temporary: bool,
+    /// The content that its first reader has seen.
+    content: Option<(u64, u64)>,
+}
+
+pub(super) struct Writes {
+    memory: WriteMemory,
+    users: HashMap<u64, PathUsers>,
+    /// Files that have changed during this start, after a piece had opened them.
+    changed: BTreeSet<RawText>,
+    /// A file that existed and was read, and that has become a log now.
+    doubtful_log: Option<RawText>,
+}
+
+fn identify(path: &RawText) -> u64 {
+    xxh3_64(&path.0)
+}
+
+impl Writes {
+    pub fn new(memory: WriteMemory) -> Self {
+        Self { memory, users: HashMap::new(), changed: BTreeSet::new(), doubtful_log: None }
+    }
+
+    pub fn has_listings(&self) -> bool {
+        self.memory.has_listings
+    }
+
+    /// Returns the state in which the pieces have left a log. The outer `None` stands for any other file.
+    pub fn find_log(&self, path: &RawText) -> Option<Option<Fingerprint>> {
+        self.memory.logs.get(path).copied()
+    }
+
+    pub fn is_scratch(&self, path: &RawText) -> bool {
+        self.memory.scratch.contains(&identify(path))
+    }
+
+    /// Returns true if a piece has written an entry of a folder, in this start or a later one.
+    pub fn is_written_since(&self, path: &RawText, start: Start) -> bool {
+        self.is_scratch(path) || self.memory.written.get(&identify(path)).is_some_and(|written| *written >= start)
+    }
+
+    fn add_writer(&mut self, path: &RawText, piece: PieceId) -> &mut PathUsers {
+        let users = self.users.entry(identify(path)).or_default();
+        users.has_many_writers |= *users.writer.get_or_insert(piece.to_number()) != piece.to_number();
+        users
+    }
+
+    /// Notes that a piece has written a file, which was an input before if `was_read`. Returns true if it is a log.
+    pub fn note_write(&mut self, path: &RawText, piece: PieceId, was_read: bool) -> bool {
+        let users = self.add_writer(path, piece);
+        let is_first = !std::mem::replace(&mut users.is_written, true);
+        let is_log = users.has_many_writers;
+        users.was_input |= is_first && was_read;
+        let was_input = users.was_input;
+        if is_log {
+            self.note_log(path, was_input);
+        }
+        is_log
+    }
+
+    /// Notes that a file is a log, although no second piece may have been seen to write it.
+    pub fn note_log(&mut self, path: &RawText, was_read: bool) {
+        let users = self.users.entry(identify(path)).or_default();
+        users.has_many_writers = true;
+        users.is_written = true;
+        if self.memory.logs.insert(path.clone(), None).is_none() && was_read {
+            self.doubtful_log.get_or_insert_with(|| path.clone());
+        }
+    }
+
+    /// Notes a folder that a piece has created, or a file that Marea will save.
+    pub fn note_entry(&mut self, path: &RawText) {
+        self.users.entry(identify(path)).or_default().is_written = true;
+    }
+
+    /// Notes a file in a cache or a temporary one.
+    pub fn note_scratch(&mut self, path: &RawText, is_kept_cache: bool) {
+        self.users.entry(identify(path)).or_default().is_temporary = true;
+        self.memory.scratch.extend(is_kept_cache.then(|| identify(path)));
+    }
+
+    /// Notes an entry of a folder that a piece has listed.
+    pub fn note_listed(&mut self, path: &RawText) {
+        self.users.entry(identify(path)).or_default().has_reader = true;
+    }
+
+    /// Notes a path of a piece that has run.
+    pub fn note_path(&mut self, ObservedPath(path, state): &ObservedPath) {
+        self.memory.has_listings |= state.find_names().is_some();
+        let users = self.users.entry(identify(path)).or_default();
+        users.has_reader |= !state.is_write();
+        let content = match state {
+            PathState::Read(state) | PathState::Output(state) => Some(state.identify()),
+            _ => None,
+        };
+        let differs = content.is_some() && users.content.is_some() && users.content != content;
+        users.content = users.content.or(content.filter(|_| !state.is_write()));
+        if (differs || *state == PathState::Disturbed) && self.changed.len() < MAX_NOTED_PATHS {
+            self.changed.insert(path.clone());
+        }
+    }
+
+    /// Notes a path of a reused piece.
+    pub fn note_reused(&mut self, ObservedPath(path, state): &ObservedPath, piece: PieceId) {
+        let users =
+            if state.is_write() { self.add_writer(path, piece) } else { self.users.entry(identify(path)).or_default() };
+        users.is_used_by_reused = true;
+        if let PathState::Read(state) = state {
+            users.content.get_or_insert(state.identify());
+        }
+    }
+
+    /// Returns what later starts must know. With `is_complete`, every piece of the list has been noted.
+    pub fn settle(
+        &mut self,
+        start: Start,
+        is_complete: bool,
+        read: impl Fn(&Path) -> Option<Fingerprint>,
+    ) -> WriteMemory {
+        let Self { memory, users, .. } = self;
+        memory.logs.retain(|path, state| {
+            let Some(users) = users.get(&identify(path)) else { return true };
+            if users.is_written || state.is_none() {
+                *state = Some(read(path.as_path()).unwrap_or_default());
+            } else if users.has_reader
+                && is_complete
+                && read(path.as_path()).map(Fingerprint::identify) != state.map(Fingerprint::identify)
+            {
+                // Its readers have run again for somebody else's change, so the state of the pieces excuses nothing.
+                *state = Some(Fingerprint::default());
+            }
+            users.has_many_writers || users.is_used_by_reused || !is_complete
+        });
+        for (path, users) in users.iter() {
+            if users.is_temporary && (users.has_reader || users.is_used_by_reused) {
+                memory.scratch.insert(*path);
+            } else if users.is_written && memory.has_listings {
+                memory.written.insert(*path, start);
+            }
+        }
+        memory.clone()
+    }
+
+    /// Returns remarks about the changes during this start.
+    pub fn list_notes(&self, is_ignored: impl Fn(&RawText) -> bool) -> Vec<String> {
+        let is_temporary = |path: &RawText| self.users.get(&identify(path)).is_some_and(|users| users.is_temporary);
+        let counts = |path: &&RawText| self.find_log(path).is_none() && !is_temporary(path) && !is_ignored(path);
+        let changed = self.changed.iter().find(counts).map(|path| {
+            format!(
+                "{path} changed while the pieces ran, so the same command runs those again that have read it before"
+            )
+        });
+        let log = self.doubtful_log.iter().filter(|path| !is_ignored(path)).map(|path| {
+            format!(
+                "several pieces read and change {path}, so it counts as a log; after you have changed it, use --again"
+            )
+        });
+        changed.into_iter().chain(log).collect()
+    }
+}

@@ -1,0 +1,62 @@
+//! Finds what makes a piece in a pod give less than on the user's computer: files that it leaves outside `{out}`, and files
+//! that it looks for in vain.
+
+use std::{
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
+
+use observer::Access;
+use piece_engine::{MAX_SOUGHT_FILES, MAX_STRAY_FILES, PieceTrace};
+use pieces::{OBJECT_FOLDER, RawText, template::names::remove_dots};
+use walkdir::WalkDir;
+
+/// After a search of the working folder, the next one waits this many times as long. The files stay until then.
+const REST_FACTOR: u32 = 50;
+
+/// Looks for files that pieces have left in the working folder, until it has found some.
+#[derive(Default)]
+pub struct StraySearch {
+    has_found: bool,
+    rests_until: Option<Instant>,
+}
+
+impl StraySearch {
+    /// Returns the first such files. `is_expected` knows those that were fetched or are collected.
+    pub fn find_files(&mut self, is_expected: impl Fn(&Path) -> bool) -> Vec<RawText> {
+        let began = Instant::now();
+        if self.has_found || self.rests_until.is_some_and(|until| began < until) {
+            return vec![];
+        }
+        // Hidden files are caches and settings rather than results.
+        let is_shown = |entry: &walkdir::DirEntry| {
+            let name = entry.file_name();
+            entry.depth() == 0 || !(name.as_encoded_bytes().starts_with(b".") || name == "__pycache__")
+        };
+        let entries = WalkDir::new(".").sort_by_file_name().into_iter().filter_entry(is_shown).flatten();
+        let files = entries.filter(|entry| entry.file_type().is_file()).map(|entry| remove_dots(entry.path()));
+        let strays: Vec<RawText> =
+            files.filter(|path| !is_expected(path)).take(MAX_STRAY_FILES).map(|path| path.as_path().into()).collect();
+        self.has_found = !strays.is_empty();
+        // A small folder is searched after every piece.
+        self.rests_until =
+            Some(Instant::now() + began.elapsed().saturating_sub(Duration::from_millis(1)) * REST_FACTOR);
+        strays
+    }
+}
+
+/// Returns the paths from the working folder that a piece has looked for in vain, and has not created.
+pub fn list_sought_files(trace: &PieceTrace, working_folder: &Path) -> Vec<RawText> {
+    let writes = [Access::Write, Access::Append, Access::MakeFolder, Access::Remove];
+    let uses = trace.opening.iter().chain([&trace.own]).flat_map(|trace| &trace.files);
+    let shorten = |used: &observer::FileUse| {
+        let steps = if used.is_relative { computation::MAX_PARENT_STEPS } else { 0 };
+        let mut folders = working_folder.ancestors().take(steps + 1).enumerate();
+        let (steps, rest) = folders.find_map(|(steps, folder)| Some((steps, used.path.strip_prefix(folder).ok()?)))?;
+        Some(std::iter::repeat_n("..", steps).collect::<PathBuf>().join(rest))
+    };
+    let is_users =
+        |path: &PathBuf| !path.iter().any(|name| ["__pycache__", ".git", OBJECT_FOLDER].iter().any(|own| name == *own));
+    let missing = uses.filter(|used| used.found.is_none() && !used.has_any(&writes) && !used.path.exists());
+    missing.filter_map(shorten).filter(is_users).take(MAX_SOUGHT_FILES).map(|path| path.as_path().into()).collect()
+}

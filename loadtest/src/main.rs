@@ -101,6 +101,10 @@ enum Scenario {
     Pieces,
     /// `marea run --call` with 100,000 calls of a trivial function, compared with Python's multiprocessing.
     PiecesCall,
+    /// `marea run` with pieces that import numpy and compute for a second, compared with xargs. Downloads numpy.
+    PiecesNumpy,
+    /// `marea run` again after 100,000 pieces that each read 300 common files; 6 minutes.
+    PiecesReused,
     /// `marea run --call` with a real model, compared with two hand-written loops. Downloads the model.
     PiecesModel,
     /// `marea run --chunks` with grep over a table of 1 GB, compared with GNU parallel.
@@ -196,6 +200,8 @@ async fn measure(scenario: Scenario, cli: &Cli) -> Result<Vec<Row>> {
         Scenario::Audience => audience::measure().await,
         Scenario::Pieces => pieces::measure().await,
         Scenario::PiecesCall => pieces::heavy::measure_calls().await,
+        Scenario::PiecesNumpy => pieces::observed::measure_numpy().await,
+        Scenario::PiecesReused => pieces::observed::measure_recognition().await,
         Scenario::PiecesModel => pieces::heavy::measure_model().await,
         Scenario::PiecesChunks => pieces::heavy::measure_chunks().await,
         Scenario::PiecesNode => pieces::node::measure().await,

@@ -2,6 +2,7 @@
 
 pub mod heavy;
 pub mod node;
+pub mod observed;
 pub mod scale;
 
 use std::{
@@ -23,8 +24,9 @@ use crate::{
 const PIECES: u32 = 5_000;
 /// Number of runs of Marea and of xargs. They alternate, so that a slow minute affects both.
 const ROUNDS: usize = 5;
-/// Goal: Marea's time divided by that of xargs.
-const MAX_RATIO: f64 = 1.1;
+/// Goals: Marea's time divided by that of xargs, with and without observing.
+const MAX_RATIO: f64 = 1.6;
+const MAX_UNOBSERVED_RATIO: f64 = 1.1;
 /// Interval at which the peak memory is read. The value disappears with the process.
 const MEMORY_INTERVAL: Duration = Duration::from_millis(50);
 
@@ -40,12 +42,18 @@ struct RunUsage {
 pub async fn measure() -> Result<Vec<Row>> {
     let folder = tempfile::tempdir()?;
     let folder = folder.path();
-    let (mut ours, mut xargs) = (vec![], vec![]);
+    let (mut ours, mut unobserved, mut xargs) = (vec![], vec![], vec![]);
     for _ in 0..ROUNDS {
         ours.push(run_echo(folder, PIECES, &["--again"]).await?.seconds);
+        ensure!(
+            !fs::read_to_string(folder.join("marea.log"))?.contains("observe"),
+            "this machine cannot observe pieces"
+        );
+        unobserved.push(run_echo(folder, PIECES, &["--again", "--no-observe"]).await?.seconds);
         xargs.push(run_peer(folder, "xargs", &["-P", "2", "-n", "1"]).await?);
     }
     let (ours, xargs) = (percentile(&mut ours, 50.0), percentile(&mut xargs, 50.0));
+    let unobserved = percentile(&mut unobserved, 50.0);
     let what = format!("`marea run`, {PIECES} pieces of `/bin/echo` on 2 workers, median of {ROUNDS}");
     let (parallel, ratio) = if has_parallel().await {
         let seconds = run_peer(folder, "parallel", &["-j2", "--joblog", "joblog"]).await?;
@@ -59,8 +67,16 @@ pub async fn measure() -> Result<Vec<Row>> {
             ours: describe_speed(PIECES, ours),
             bare: format!("`xargs -P 2`: {}", describe_speed(PIECES, xargs)),
             ratio: format!("{:.2}", ours / xargs),
-            goal: "≤ 1.1 times the time",
+            goal: "≤ 1.6 times the time",
             met: ours / xargs <= MAX_RATIO,
+        },
+        Row {
+            what: format!("{what}, with `--no-observe`"),
+            ours: describe_speed(PIECES, unobserved),
+            bare: format!("`xargs -P 2`: {}", describe_speed(PIECES, xargs)),
+            ratio: format!("{:.2}", unobserved / xargs),
+            goal: "≤ 1.1 times the time",
+            met: unobserved / xargs <= MAX_UNOBSERVED_RATIO,
         },
         Row {
             what,

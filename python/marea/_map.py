@@ -33,8 +33,8 @@ def map(
     Items and results travel as JSON, so tuples and arrays arrive as lists, and keys as strings. A path arrives as a
     string unless the parameter is annotated as `Path`. An item has at most 64 KiB.
 
-    The same call again runs only the items that failed, are new, or name a file that has changed. `name` identifies
-    the run, and defaults to the function's name. `options` are those of `run`, such as `workers=4` or `image=...`.
+    The same call again runs only the items that failed, are new, or have read a file that has changed. `name`
+    identifies the run, and defaults to the function's name. `options` are those of `run`, such as `workers=4`.
 
     Raises `PiecesFailed`, which has the successful results, if the function raises for any item.
     """
@@ -46,15 +46,20 @@ def map(
     if not items:
         return []
     paths = [list_files(item) for item in items]
-    rows_of_items = (encode_row(index, item, describe_files(paths[index])) for index, item in enumerate(items))
-    table = b"item,path\n" + b"".join(rows_of_items)
     variables = [*format_option("set", options.get("set") or []), "MAREA_CALL_JSON=1"]
     if getattr(function, "__module__", "") == "__main__" and sys.argv[1:]:
         variables.append(f"MAREA_CALL_ARGUMENTS={json.dumps(sys.argv[1:])}")
     options.update(call=target, rows="-", set=variables)
     if options.get("image"):
         options["input"] = [*list_values(options.get("input") or []), *dict.fromkeys(chain(*paths))]
-    rows = Run(name or derive_name(target), options).execute([], table, read_result)
+    run = Run(name or derive_name(target), options)
+    cells = [describe_files(own) for own in paths]
+    if any(cells) and not options.get("image"):
+        # The program follows an item's files by itself. A cell stays only where an earlier result has it in its id.
+        earlier = list_earlier_cells(run)
+        cells = [cell if cell in earlier else "" for cell in cells]
+    table = b"item,path\n" + b"".join(encode_row(index, item, cells[index]) for index, item in enumerate(items))
+    rows = run.execute([], table, read_result)
     if len(rows) != len(items):
         raise Error(f"expected {len(items)} results, but got {len(rows)}; give concurrent runs different names")
     return [read_result(row) for row in rows]
@@ -98,6 +103,13 @@ def describe_files(paths: list[str]) -> str:
         return "".join(paths)
     states = [(state.st_size, state.st_mtime_ns) for state in [os.stat(path) for path in paths]]
     return hashlib.sha256(repr(states).encode()).hexdigest()[:16]
+
+
+def list_earlier_cells(run: Run) -> set[str]:
+    try:
+        return {row.get("path") or "" for row in run.fetch_rows()}
+    except Error:
+        return set()
 
 
 def encode_row(index: int, item: object, path: str) -> bytes:

@@ -6,6 +6,7 @@ MAREA_PROGRAM=target/debug/marea PYTHONPATH=python python3 -m unittest discover 
 from __future__ import annotations
 
 import contextlib
+import functools
 import io
 import math
 import os
@@ -132,6 +133,18 @@ class MapTest(FolderTest):
         for text in ("old", "newer"):
             write_file("a.txt", text)
             self.assertEqual(marea.map("read.py:read", items), [[text], ["b", text]])
+
+    def test_the_target_of_an_item_is_an_output_with_and_without_observing(self) -> None:
+        write_file("copy_file.py", "import os, shutil\ndef copy(pair): return shutil.copy(*pair), os.urandom(8).hex()")
+        for name, no_observe in (("observed", False), ("unobserved", True)):
+            write_file("in.txt", "old")
+            call = functools.partial(marea.map, "copy_file.py:copy", [("in.txt", name)], name, no_observe=no_observe)
+            self.assertEqual(call(), call())
+            write_file("in.txt", "newer")
+            call()
+            os.remove(name)
+            call()
+            self.assertEqual(Path(name).read_text().strip(), "newer")
 
     def test_a_script_that_maps_its_own_function_keeps_its_arguments(self) -> None:
         source = """

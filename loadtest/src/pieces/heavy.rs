@@ -1,6 +1,7 @@
 //! Measures `--call` and `--chunks` next to what people use without Marea. Each round runs both, one after the other.
 
 use std::{
+    ffi::OsStr,
     fs::{self, File},
     io::{BufWriter, Write as _},
     path::{Path, PathBuf},
@@ -14,7 +15,7 @@ use tokio::process::Command;
 use super::{describe_speed, has_parallel, run_marea, run_marea_with};
 use crate::report::{Row, percentile};
 
-const ROUNDS: usize = 5;
+pub(super) const ROUNDS: usize = 5;
 /// Number of calls of the trivial function.
 const CALLS: u32 = 100_000;
 /// Number of texts for the model, and of the words in each.
@@ -25,15 +26,17 @@ const TABLE_BYTES: usize = 1_000_000_000;
 /// Goals for that table: Marea's time divided by that of GNU parallel, and its memory in MB.
 const MAX_CHUNK_RATIO: f64 = 1.2;
 const MAX_CHUNK_MEGABYTES: f64 = 150.0;
+/// Goal: Marea's time for the calls divided by that of the pool.
+const MAX_CALL_RATIO: f64 = 0.6;
 /// Goal: Marea's time with the model divided by that of the loops.
 const MAX_MODEL_RATIO: f64 = 1.1;
 
-fn locate(path: &str) -> PathBuf {
+pub(super) fn locate(path: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(path)
 }
 
 /// Runs commands at the same time, each with a file for its output. Returns the seconds, and all outputs.
-async fn run_peers(commands: Vec<Command>) -> Result<(f64, Vec<u8>)> {
+pub(super) async fn run_peers(commands: Vec<Command>) -> Result<(f64, Vec<u8>)> {
     let began = Instant::now();
     let mut started = vec![];
     for mut command in commands {
@@ -51,20 +54,20 @@ async fn run_peers(commands: Vec<Command>) -> Result<(f64, Vec<u8>)> {
 
 /// The seconds of each round.
 #[derive(Default)]
-struct Rounds {
+pub(super) struct Rounds {
     ours: Vec<f64>,
     peer: Vec<f64>,
 }
 
 impl Rounds {
-    fn add(&mut self, (ours, output): (f64, Vec<u8>), (peer, expected): (f64, Vec<u8>)) -> Result<()> {
+    pub(super) fn add(&mut self, (ours, output): (f64, Vec<u8>), (peer, expected): (f64, Vec<u8>)) -> Result<()> {
         ensure!(!output.is_empty() && output == expected, "Marea and its peer printed different results");
         self.ours.push(ours);
         self.peer.push(peer);
         Ok(())
     }
 
-    fn find_medians(mut self) -> (f64, f64) {
+    pub(super) fn find_medians(mut self) -> (f64, f64) {
         (percentile(&mut self.ours, 50.0), percentile(&mut self.peer, 50.0))
     }
 }
@@ -86,23 +89,21 @@ pub async fn measure_calls() -> Result<Vec<Row>> {
         what: format!("`marea run --call`, {CALLS} calls of a trivial function on 2 workers, median of {ROUNDS}"),
         ours: describe_speed(CALLS, ours),
         bare: format!("`multiprocessing.Pool(2).imap`: {}", describe_speed(CALLS, pool)),
-        ratio: format!("{:.2} times the rate", pool / ours),
-        goal: "≥ the rate",
-        met: ours <= pool,
+        ratio: format!("{:.2}", ours / pool),
+        goal: "≤ 0.6 times the time",
+        met: ours / pool <= MAX_CALL_RATIO,
     }])
 }
 
-/// Installs the packages of the sample into a new environment, and returns the folder with its programs.
-async fn install_packages(folder: &Path, sample: &Path) -> Result<PathBuf> {
+/// Runs `pip install` with these arguments in a new environment, and returns the folder with its programs.
+pub(super) async fn install_packages(folder: &Path, arguments: &[&OsStr]) -> Result<PathBuf> {
     let programs = folder.join("environment/bin");
     let mut create = Command::new("python3");
     create.args(["-m", "venv"]).arg(folder.join("environment"));
     run_peers(vec![create]).await.context("cannot create an environment for Python")?;
     let mut install = Command::new(programs.join("python3"));
-    install
-        .args(["-m", "pip", "install", "--quiet", "--disable-pip-version-check", "-r"])
-        .arg(sample.join("requirements.txt"));
-    run_peers(vec![install]).await.context("cannot install the packages of the sample")?;
+    install.args(["-m", "pip", "install", "--quiet", "--disable-pip-version-check"]).args(arguments);
+    run_peers(vec![install]).await.context("cannot install the packages")?;
     Ok(programs)
 }
 
@@ -111,7 +112,7 @@ pub async fn measure_model() -> Result<Vec<Row>> {
     let folder = tempfile::tempdir()?;
     let folder = folder.path();
     let sample = locate("../docs/samples/embed");
-    let programs = install_packages(folder, &sample).await?;
+    let programs = install_packages(folder, &["-r".as_ref(), sample.join("requirements.txt").as_ref()]).await?;
     let path = format!("{}:{}", programs.display(), std::env::var("PATH")?);
     let manual = fs::read_to_string(locate("../docs/architecture.md"))?;
     let words: Vec<&str> = manual.split_whitespace().collect();

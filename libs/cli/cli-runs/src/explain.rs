@@ -54,7 +54,7 @@ pub fn run(options: &ExplainOptions, ui: &mut Ui) -> CommandResult {
     ];
     lines.extend(commit.map(|commit| ("commit", commit.to_owned())));
     lines.extend(describe_limits(&record));
-    lines.extend(list_paths(&paths, ui.format == OutputFormat::Wide, &ui.program));
+    lines.extend(list_paths(&paths, ui.format == OutputFormat::Wide));
     let mut last_title = "";
     for (title, text) in lines {
         let shown = if std::mem::replace(&mut last_title, title) == title { "" } else { title };
@@ -76,18 +76,13 @@ fn describe_limits(record: &Record) -> Vec<(&'static str, String)> {
 }
 
 /// Returns the lines about the paths. Unless `lists_all`, installed files and searches in vain there are only counted.
-fn list_paths(paths: &[ExplainedPath], lists_all: bool, program: &str) -> Vec<(&'static str, String)> {
+fn list_paths(paths: &[ExplainedPath], lists_all: bool) -> Vec<(&'static str, String)> {
     let is_shown = |path: &&ExplainedPath| lists_all || !path.is_installed();
     let mut lines: Vec<_> =
         paths.iter().filter(is_shown).map(|path| (name_use(path.usage), path.path.to_string())).collect();
     if let hidden @ 1.. = paths.len() - lines.len() {
         let hidden = format_count(hidden as u64, "path");
-        lines.push((
-            "also",
-            format!(
-                "{hidden} of installed programs, packages and the system; list them with `{program} explain … -o wide`"
-            ),
-        ));
+        lines.push(("also", format!("{hidden} of installed software and the system; list them with `-o wide`")));
     }
     let mut changes: Vec<String> = paths.iter().flat_map(|path| path.changes.clone()).collect();
     changes.sort_unstable();

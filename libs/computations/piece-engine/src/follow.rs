@@ -241,7 +241,19 @@ impl<'f> Follower<'f> {
             let usage = if self.kind.is_file(column) { Usage::Input } else { Usage::Read };
             sights.extend(Sight::of_value(value, usage, column, &sights));
         }
+        for (position, text) in self.list_item_texts(&listed.piece).iter().enumerate() {
+            sights.extend(Sight::of_value(text, Usage::Read, listed.piece.0.len() + position, &sights));
+        }
         self.read_sights(sights, listed.id, earlier, is_log)
+    }
+
+    /// Returns the texts in an item of `marea.map`, unless its cell `path` stands for its files.
+    fn list_item_texts(&self, piece: &Piece) -> Vec<RawText> {
+        let is_map = || self.description.options.set.iter().any(|(name, _)| name == "MAREA_CALL_JSON");
+        match &piece.0[..] {
+            [item, path] if path.0.is_empty() && is_map() => pieces::list_texts(item),
+            _ => vec![],
+        }
     }
 
     /// Returns the paths and the code that the command of `--join` names.

@@ -117,7 +117,8 @@ pub fn prepare_program(program: &str, server: &str) -> Command {
     for (name, _) in std::env::vars().filter(|(name, _)| name.starts_with("MAREA_")) {
         command.env_remove(name);
     }
-    command.env("MAREA_SERVER", server).stdin(Stdio::null());
+    // Cargo adds a dozen folders, in each of which every process of a piece would look for its libraries.
+    command.env_remove("LD_LIBRARY_PATH").env("MAREA_SERVER", server).stdin(Stdio::null());
     command
 }
 

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
 # Installs the servers of `make test-long` and `test-all`: Java, OpenSearch, rclone and MongoDB's tools from conda-forge,
 # Keycloak by Maven, and Alertmanager from Debian's package, which is only unpacked, so that no service starts.
+# Also real programs for pieces: scikit-learn, matplotlib, Node.js, ImageMagick and SQLite, and Debian's samtools.
 # Everything is cached by version, next to the servers of install.sh. Arguments choose among keycloak, opensearch,
-# backup-tools and alertmanager; the default is all.
+# backup-tools, programs and alertmanager; the default is all.
 # Exits with 3 if something is missing that the script does not install, and lists it.
 set -euo pipefail
 [[ ${1:-} != -h && ${1:-} != --help ]] || { sed -n '2,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"; exit 0; }
@@ -118,8 +119,22 @@ install_alertmanager() {
   install -D --mode 644 --target-directory $templates "$folder$templates"/*.tmpl
 }
 
+install_programs() {
+  local folder=$cache/programs
+  install_conda "$folder" python=3.12 scikit-learn matplotlib-base nodejs=22 imagemagick sqlite
+  [[ -e $folder/whole && ! -e $folder/bin/samtools ]] || return 0
+  has apt-get || { missing+=("samtools: link it into $folder/bin"); return 0; }
+  mkdir -p "$folder/debian"
+  (cd "$folder/debian" && apt-get -qq -o APT::Sandbox::User=root -o Acquire::Retries=3 download \
+    samtools 'libhts3*' 'libhtscodecs2*' libdeflate0 libncurses6 >&2)
+  for package in "$folder"/debian/*.deb; do dpkg -x "$package" "$folder/debian"; done
+  printf '#!/bin/sh\nLD_LIBRARY_PATH=%q exec %q "$@"\n' "$(printf '%s:' "$folder"/debian/{,usr/}lib/*-linux-*)$folder/debian" \
+    "$folder/debian/usr/bin/samtools" >"$folder/bin/samtools"
+  chmod +x "$folder/bin/samtools"
+}
+
 servers=("$@")
-[[ $# -gt 0 ]] || servers=(keycloak opensearch backup-tools alertmanager)
+[[ $# -gt 0 ]] || servers=(keycloak opensearch backup-tools programs alertmanager)
 mkdir -p "$cache/bin"
 if has flock; then
   exec 9>"$cache/.further-lock"
@@ -130,8 +145,9 @@ for server in "${servers[@]}"; do
     keycloak) install_keycloak ;;
     opensearch) install_opensearch ;;
     backup-tools) install_backup_tools ;;
+    programs) install_programs ;;
     alertmanager) install_alertmanager ;;
-    *) say "unknown server $server; expected keycloak, opensearch, backup-tools or alertmanager"; exit 2 ;;
+    *) say "unknown server $server; expected keycloak, opensearch, backup-tools, programs or alertmanager"; exit 2 ;;
   esac
 done
 if [[ ${#missing[@]} -gt 0 ]]; then

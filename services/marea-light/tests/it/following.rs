@@ -1,4 +1,4 @@
-//! Everything that a command names counts for reuse, and nothing else repeats a piece.
+//! Everything that a command names counts for reuse, also where it is not observed, and nothing else repeats a piece.
 
 use std::{fs, os::unix::fs::PermissionsExt as _};
 
@@ -18,16 +18,18 @@ fn run_text(user: &User, options: &str, text: &str) -> Ran {
 /// Asserts that an edit of `file`, whose `content` has the word `old`, repeats the pieces except for `reused`.
 #[track_caller]
 fn assert_follows(text: &str, others: &[(&str, &str)], file: &str, content: &str, reused: u32) {
-    let user = User::new(PROGRAM);
-    others.iter().chain([&(file, content)]).for_each(|(path, content)| user.write_program(path, content));
-    assert!(ok(run_text(&user, "", text)).contains("old"), "{text}");
-    let ran = run_text(&user, "", text);
-    assert_eq!(ran.err.lines().count(), 1, "{text}: {}", ran.err);
-    assert_reports(&ran, 0, &["2 reused"]);
-    user.write(file, content.replace("old", "new"));
-    let ran = run_text(&user, "", text);
-    assert!(ran.out.contains("new"), "{text}: {}", ran.out);
-    assert_reports(&ran, 0, &["changed", &format!(", {reused} reused")]);
+    for options in ["", "--no-observe"] {
+        let user = User::new(PROGRAM);
+        others.iter().chain([&(file, content)]).for_each(|(path, content)| user.write_program(path, content));
+        assert!(ok(run_text(&user, options, text)).contains("old"), "{options} {text}");
+        let ran = run_text(&user, options, text);
+        assert_eq!(ran.err.lines().count(), 1, "{options} {text}: {}", ran.err);
+        assert_reports(&ran, 0, &["2 reused"]);
+        user.write(file, content.replace("old", "new"));
+        let ran = run_text(&user, options, text);
+        assert!(ran.out.contains("new"), "{options} {text}: {}", ran.out);
+        assert_reports(&ran, 0, &["changed", &format!(", {reused} reused")]);
+    }
 }
 
 #[test]
@@ -140,7 +142,7 @@ fn what_cannot_be_followed_is_named_at_every_start() {
             "$(echo a).txt\"` repeat nothing",
             reused,
         ];
-        assert_reports(&run_text(&user, "", text), 0, &notes);
+        assert_reports(&run_text(&user, "--no-observe", text), 0, &notes);
     }
 }
 
@@ -205,7 +207,7 @@ fn a_file_that_changes_during_a_piece_repeats_it() {
         // Marea does not read this script's data, so the edit looks like a person's.
         user.write("edit.sh", format!("[ $1 = b ] || [ -e edited ] || {{ echo new > {file}; touch edited; }}"));
         let text = format!("{text}; sh edit.sh {{}}");
-        assert_reports(&run_text(&user, "--workers 1", &text), 0, &[file, "changed while"]);
+        assert_reports(&run_text(&user, "--workers 1 --no-observe", &text), 0, &[file, "changed while"]);
         assert!(ok(run_text(&user, "", &text)).starts_with("new"), "{file}");
         assert_reports(&run_text(&user, "", &text), 0, &["2 reused"]);
     }
@@ -231,19 +233,23 @@ fn a_file_of_a_shared_folder_stays_an_input_after_edits_during_two_starts() {
     let text = "grep -rh . model; sh edit.sh {}";
     for word in ["second\n", "third\n"] {
         user.write("next", word);
-        assert_reports(&run_text(&user, "--workers 1 --again", text), 0, &["model/w changed while"]);
-        assert_eq!(ok(run_text(&user, "", text)), word.repeat(2));
+        assert_reports(&run_text(&user, "--workers 1 --again --no-observe", text), 0, &["model/w changed while"]);
+        assert_eq!(ok(run_text(&user, "--no-observe", text)), word.repeat(2));
     }
 }
 
 #[test]
 fn a_start_says_that_a_piece_has_changed_the_input_of_a_reused_one() {
-    let user = User::new(PROGRAM);
-    user.write("jobs", "sort a > b\ncat b\n");
-    let run = || user.run("run r --lines jobs --commands --workers 1");
-    user.write("a", "old\n");
-    ok(run());
-    user.write("a", "new\n");
-    assert_reports(&run(), 0, &["a piece has changed b, which a reused piece names"]);
-    assert_eq!(ok(run()), "new\n");
+    let notes =
+        [("", "b changed while the pieces ran"), ("--no-observe", "a piece has changed b, which a reused piece names")];
+    for (option, note) in notes {
+        let user = User::new(PROGRAM);
+        user.write("jobs", "sort a > b\ncat b\n");
+        let run = || user.run(&format!("run r --lines jobs --commands --workers 1 {option}"));
+        user.write("a", "old\n");
+        ok(run());
+        user.write("a", "new\n");
+        assert_reports(&run(), 0, &[note]);
+        assert_eq!(ok(run()), "new\n");
+    }
 }

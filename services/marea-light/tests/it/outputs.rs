@@ -124,7 +124,7 @@ fn the_join_sees_all_of_a_shared_folder_and_its_output_there_repeats_no_piece() 
 #[test]
 fn outputs_that_marea_cannot_see_and_saved_files_of_earlier_results_get_a_note() {
     let user = create_user();
-    let line = "run r --each in/*.txt -- gzip -k";
+    let line = "run r --each in/*.txt --no-observe -- gzip -k";
     ok(user.run(line));
     assert_reports(&user.run(line), 0, &["written no file that the command names", "--again"]);
 

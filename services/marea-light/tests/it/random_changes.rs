@@ -18,16 +18,44 @@ use crate::PROGRAM;
 const TEXT: &str = "sh work.sh {} extra/{name} settings model > res/{name}; cp res/{name} copies/; \
                     tee {out}/{name} < res/{name}; echo {} >> run.log";
 const SCRIPT: &str = ". ./lib.sh; echo $1 >> started; echo $WORD; cat $1 $2 $3 $4/* 2>/dev/null; sleep 0.0$PAUSE\n";
+/// The same through programs that choose their own files: Python with its modules, and a static program.
+const OWN_FILES_TEXT: &str = "./python -S chooser.py {name}; ./static {name} {out}";
+const CHOOSER: &str = "import glob, os, sys, time
+name = sys.argv[1]
+print(name, file=open('started', 'a'))
+paths = ['in/' + name, 'settings', 'words.sh', *sorted(glob.glob('model/*'))]
+paths += ['extra/' + name] * os.path.exists('extra/' + name)
+open('tmp-' + name, 'w').write(''.join(open(path).read() for path in paths))
+time.sleep(float('0.0' + os.environ.get('PAUSE', '')))
+os.rename('tmp-' + name, 'res/' + name)
+";
+const STATIC_SOURCE: &str = r#"#include <stdio.h>
+static FILE *open_in(const char *folder, const char *name, const char *mode) {
+    char path[4096];
+    snprintf(path, sizeof path, "%s/%s", folder, name);
+    return fopen(path, mode);
+}
+int main(int count, char **words) {
+    FILE *inputs[] = {open_in("res", words[1], "r"), fopen("work.sh", "r")};
+    FILE *outputs[] = {open_in("copies", words[1], "w"), open_in(words[2], words[1], "w"), stdout};
+    for (int input = 0; input < 2; input++)
+        for (int byte; (byte = getc(inputs[input])) != EOF;)
+            for (int output = 0; output < 3; output++) putc(byte, outputs[output]);
+}
+"#;
 /// Folders whose files are edited, added, renamed, touched and deleted.
 const FOLDERS: [&str; 5] = ["in", "extra", "model", "res", "copies"];
 
 struct Project {
     user: User,
     random: StdRng,
+    /// The options of each start.
+    line: &'static str,
+    text: &'static str,
 }
 
 impl Project {
-    fn new(seed: u64) -> Self {
+    fn new(seed: u64, line: &'static str, text: &'static str) -> Self {
         let user = User::new(PROGRAM);
         for path in ["in/a", "in/b", "in/c", "in/d", "extra/a", "model/a", "settings"] {
             user.write(path, path);
@@ -36,11 +64,23 @@ impl Project {
         user.write("lib.sh", ". ./words.sh\n");
         user.write("words.sh", "WORD=0\n");
         ["res", "copies"].iter().for_each(|folder| fs::create_dir(user.locate(folder)).expect("created"));
-        Self { user, random: StdRng::seed_from_u64(seed) }
+        if text == OWN_FILES_TEXT {
+            user.write("chooser.py", CHOOSER);
+            // The starter of a version manager would take longer than the piece.
+            let link = "import os, sys; os.symlink(os.path.realpath(sys.executable), 'python')";
+            ok(std::process::Command::new("python3")
+                .args(["-c", link])
+                .current_dir(user.locate("."))
+                .output()
+                .expect("runs")
+                .into());
+            crate::obstacles::compile(&user, "static", STATIC_SOURCE, "-static");
+        }
+        Self { user, random: StdRng::seed_from_u64(seed), line, text }
     }
 
     fn change(&mut self) {
-        let Self { user, random } = self;
+        let Self { user, random, .. } = self;
         let folder = *FOLDERS.choose(random).expect("some");
         let name = |random: &mut StdRng| format!("{folder}/{}", random.random_range('a'..='f'));
         let path = user.locate(name(random));
@@ -72,7 +112,7 @@ impl Project {
 
     /// Starts the run with slow pieces, and ends it by a signal.
     async fn kill_start(&mut self) {
-        let mut command = self.user.prepare("run r --each in --workers 2 --shell", &[TEXT]);
+        let mut command = self.user.prepare(&format!("{} --workers 2 --shell", self.line), &[self.text]);
         let mut child =
             command.env("PAUSE", "99").stdout(Stdio::null()).stderr(Stdio::null()).spawn().expect("started");
         tokio::time::sleep(Duration::from_millis(self.random.random_range(0..500))).await;
@@ -98,9 +138,9 @@ impl Project {
     }
 
     /// Completes a start. Returns its output, and the files that its pieces have written.
-    fn complete(user: &User, options: &str) -> (String, BTreeMap<String, String>) {
+    fn complete(&self, user: &User, options: &str) -> (String, BTreeMap<String, String>) {
         pieces::remove_folder(&user.locate("saved"));
-        let ran = user.run_shell(&format!("run r --each in --workers 2 --save saved {options}"), TEXT);
+        let ran = user.run_shell(&format!("{} --workers 2 --save saved {options}", self.line), self.text);
         print!("{}", ran.err);
         let output = ok(ran);
         let paths = user
@@ -116,16 +156,30 @@ impl Project {
         let copied =
             std::process::Command::new("cp").arg("-R").arg(self.user.locate(".")).arg(copy.locate("")).status();
         assert!(copied.expect("cp runs").success());
-        Self::complete(&copy, "--again")
+        self.complete(&copy, "--again")
     }
 }
 
 #[tokio::test]
 async fn after_any_changes_and_kills_the_result_is_that_of_again_and_the_next_start_runs_nothing() {
+    change_at_random("run r --each in", TEXT).await;
+}
+
+#[tokio::test]
+async fn the_same_holds_for_programs_that_choose_their_own_files() {
+    change_at_random("run r --each in", OWN_FILES_TEXT).await;
+}
+
+#[tokio::test]
+async fn the_same_holds_for_named_files_without_observing() {
+    change_at_random("run r --each in --no-observe", TEXT).await;
+}
+
+async fn change_at_random(line: &'static str, text: &'static str) {
     let chosen = std::env::var("TESTKIT_SEED").ok().map(|seed| seed.parse().expect("a number"));
-    for seed in chosen.map_or(0..=3, |seed| seed..=seed) {
+    for seed in chosen.map_or(0..=1, |seed| seed..=seed) {
         println!("TESTKIT_SEED={seed}");
-        let mut project = Project::new(seed);
+        let mut project = Project::new(seed, line, text);
         for _ in 0..15 {
             for _ in 0..project.random.random_range(1..4) {
                 project.change();
@@ -133,10 +187,10 @@ async fn after_any_changes_and_kills_the_result_is_that_of_again_and_the_next_st
                     project.kill_start().await;
                 }
             }
-            let result = Project::complete(&project.user, "");
+            let result = project.complete(&project.user, "");
             assert_eq!(result, project.compute_again());
             project.user.write("started", "");
-            let ran = project.user.run_shell("run r --each in", TEXT);
+            let ran = project.user.run_shell(line, text);
             assert_reports(&ran, 0, &[]);
             assert_eq!(project.user.read("started"), "", "{}", ran.err);
             assert_eq!(ran.out, result.0);

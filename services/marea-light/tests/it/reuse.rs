@@ -85,8 +85,9 @@ fn a_refused_command_keeps_the_earlier_results() {
 }
 
 #[test]
-fn a_command_that_changes_its_own_file_is_told_that_it_will_run_again() {
+fn an_unobserved_command_that_changes_its_own_file_is_told_that_it_will_run_again() {
     let user = User::new(PROGRAM);
     user.write("in/a", "a\n");
-    assert_reports(&user.run_shell("run edit --each in", "echo b >> {}"), 0, &["changed while their pieces ran"]);
+    let ran = user.run_shell("run edit --each in --no-observe", "echo b >> {}");
+    assert_reports(&ran, 0, &["changed while their pieces ran"]);
 }

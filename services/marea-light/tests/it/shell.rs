@@ -99,7 +99,8 @@ fn a_closed_pipe_neither_ends_a_run_nor_hides_its_failure() {
 
 #[test]
 fn the_memory_of_a_piece_is_that_of_all_its_processes() {
-    let text = "for i in 1 2 3; do python3 -c 'import time; x = b\"x\" * (60 << 20); time.sleep(3)' {} & done; wait";
+    let text = "mkfifo gate; for i in 1 2 3; do python3 -c 'x = b\"x\" * (60 << 20); open(\"ready'$i'\", \"w\"); open(\"gate\").read()' {} & done; \
+                until [ -e ready1 -a -e ready2 -a -e ready3 ]; do sleep 0.1; done; sleep 2 > gate; wait";
     let status: serde_json::Value =
         serde_json::from_str(&ok(User::new(PROGRAM).run_shell("run r --range 1..1 -o json", text))).expect("JSON");
     assert!(status["memory_bytes"].as_u64() >= Some(180 << 20), "{status}");

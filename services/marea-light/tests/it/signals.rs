@@ -110,8 +110,10 @@ async fn ctrl_z_pauses_all_processes_until_the_run_continues() {
     let pids = [&run.pids[..], &[run.child.id().to_string()]].concat();
     for (signal, should_pause) in [("-TSTP", true), ("-CONT", false)] {
         run.send(signal);
-        let is_paused =
-            |pid: &&String| fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| stat.contains(") T"));
+        let is_paused = |pid: &&String| {
+            fs::read_to_string(format!("/proc/{pid}/stat"))
+                .is_ok_and(|stat| stat.contains(") T") || stat.contains(") t"))
+        };
         let find_other = || ready(pids.iter().find(|pid| is_paused(pid) != should_pause).map_or(Ok(()), Err));
         until(signal, TIMEOUT, find_other).await.expect("in time");
     }

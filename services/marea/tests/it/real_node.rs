@@ -7,6 +7,7 @@ mod heavy_work;
 mod kills;
 mod limits;
 mod nodes;
+mod own_files;
 mod real_programs;
 mod rollouts;
 
@@ -32,6 +33,8 @@ fn plain_commands_run_in_stock_images() {
         let installation = NodeInstallation::start().await?;
         commands::pieces_are_split_run_and_joined_without_credentials(&User::new(&installation)).await;
         commands::loaded_files_are_sent_and_followed_and_earlier_results_stay(&User::new(&installation)).await;
+        own_files::files_outside_out_and_files_that_were_not_sent_are_named(&User::new(&installation)).await;
+        own_files::files_that_pieces_name_travel_with_them_and_repeat_only_them(&User::new(&installation)).await;
         commands::the_form_on_the_page_starts_a_run(&User::new(&installation)).await;
         commands::a_missing_program_is_reported_once(&User::new(&installation)).await;
         commands::files_of_any_size_and_name_travel_once_and_end_with_their_task(&User::new(&installation)).await;

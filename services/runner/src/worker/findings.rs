@@ -2,11 +2,12 @@
 //! that it looks for in vain.
 
 use std::{
+    collections::HashMap,
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
-use observer::Access;
+use observer::{Access, FileStat};
 use piece_engine::{MAX_SOUGHT_FILES, MAX_STRAY_FILES, PieceTrace};
 use pieces::{OBJECT_FOLDER, RawText, template::names::remove_dots};
 use walkdir::WalkDir;
@@ -14,7 +15,16 @@ use walkdir::WalkDir;
 /// After a search of the working folder, the next one waits this many times as long. The files stay until then.
 const REST_FACTOR: u32 = 50;
 
-/// Looks for files that pieces have left in the working folder, until it has found some.
+/// Files that the worker has fetched, with their states then.
+pub type FetchedFiles = HashMap<RawText, FileStat>;
+
+/// Returns true if a file is as it was fetched.
+pub fn is_unchanged(path: &Path, fetched: &FetchedFiles) -> bool {
+    let is_same = |before: &FileStat| path.metadata().is_ok_and(|now| before.has_same_content(FileStat::from(&now)));
+    fetched.get(&path.into()).is_some_and(is_same)
+}
+
+/// Looks for files that pieces have written in the working folder, until it has found some.
 #[derive(Default)]
 pub struct StraySearch {
     has_found: bool,
@@ -22,6 +32,11 @@ pub struct StraySearch {
 }
 
 impl StraySearch {
+    /// Lets the next search happen at once, because a written file is about to be removed.
+    pub fn end_rest(&mut self) {
+        self.rests_until = None;
+    }
+
     /// Returns the first such files. `is_expected` knows those that were fetched or are collected.
     pub fn find_files(&mut self, is_expected: impl Fn(&Path) -> bool) -> Vec<RawText> {
         let began = Instant::now();

@@ -9,6 +9,7 @@ use std::{
     os::unix::fs::OpenOptionsExt as _,
     path::{Path, PathBuf},
     sync::{Arc, Mutex, MutexGuard, PoisonError},
+    time::{Duration, SystemTime},
 };
 
 use anyhow::{Context as _, Result};
@@ -20,14 +21,14 @@ use piece_engine::{
 };
 use piece_store::UploadError;
 use pieces::{
-    BundleWriter, Bundles, Ending, Folders, IoContext as _, ListedPiece, PieceCommands, PieceId, RawText, Record,
-    RunDescription, Source, Step, Template, remove_folder,
+    BundleWriter, Bundles, Ending, Folders, IoContext as _, ListedPiece, Parsed, PieceCommands, PieceId, RawText,
+    Record, RunDescription, Source, Step, Template, remove_folder,
 };
 use tokio::runtime::Handle;
 
 use super::{
     environment::list_variables,
-    findings::{StraySearch, list_sought_files},
+    findings::{FetchedFiles, StraySearch, is_unchanged, list_sought_files},
     memory::{MemoryWatch, clear_shared_memory},
 };
 use crate::{pace::QueuePacer, task::Task};
@@ -60,8 +61,8 @@ pub struct Workspace {
 struct WorkState {
     bundle: BundleWriter,
     prepared: Option<PreparedWork>,
-    /// Paths of the fetched files that stay.
-    fetched: HashSet<RawText>,
+    /// The files in the working folder that are from the upload.
+    fetched: FetchedFiles,
     /// Paths of the files that were fetched for one piece, and that others may name, too.
     fetched_once: HashSet<RawText>,
     has_packages: bool,
@@ -98,6 +99,13 @@ impl Workspace {
             fs::create_dir_all(folder).on_path("create", folder)?;
         }
         std::env::set_current_dir(&working_folder)?;
+        // On the user's computer, the folder of `--collect 'results/*'` may exist.
+        for text in run.options.collect.iter().filter(|pattern| pattern.value().is_some()).map(Parsed::text) {
+            let fixed = text.split(['*', '?', '[', '{', '\\']).next().unwrap_or_default();
+            fixed
+                .rsplit_once('/')
+                .map_or(Ok(()), |(folder, _)| fs::create_dir_all(folder).on_path("create", folder.as_ref()))?;
+        }
         let bundle = BundleWriter::create(&locate("outputs"), 0)?;
         clear_shared_memory();
         let executor =
@@ -106,7 +114,7 @@ impl Workspace {
         let state = Mutex::new(WorkState {
             bundle,
             prepared: None,
-            fetched: HashSet::new(),
+            fetched: FetchedFiles::new(),
             fetched_once: HashSet::new(),
             has_packages: false,
             strays: StraySearch::default(),
@@ -227,7 +235,7 @@ impl Workspace {
         let PreparedWork { commands, worker, files, count } = prepared.as_mut().expect("it was set above");
         let files: Vec<Vec<&UploadFile>> = pieces.iter().map(|listed| files.select(listed)).collect();
         let mut own_files: Vec<&UploadFile> =
-            files.iter().flatten().copied().filter(|file| !fetched.contains(&file.path)).collect();
+            files.iter().flatten().copied().filter(|file| !fetched.contains_key(&file.path)).collect();
         own_files.sort_by_key(|file| &file.path);
         own_files.dedup_by_key(|file| &file.path);
         *count = count.saturating_add(1);
@@ -235,28 +243,31 @@ impl Workspace {
         if *count > OBSERVED_PIECES && !has_pipes {
             worker.watch.end_observing();
         }
-        let ran = own_files.iter().try_for_each(|file| self.fetch_file(file)).and_then(|()| {
+        let mut ran = own_files.iter().try_for_each(|file| self.fetch_file(file, fetched)).and_then(|()| {
             let context = self.describe_work(commands);
             *lock(&self.fault) = worker.check_last_answer(context, pieces.first())?;
             let owner = pieces.first().map(|listed| listed.id).filter(|_| commands.shared().is_none());
             Ok(worker.run(context, pieces, WatchSubject { owner, programs: &[] }, bundle)?)
         });
+        if let Ok(Outcome::Ended(records)) = &mut ran {
+            records.iter_mut().zip(files).for_each(|(record, files)| record.seen = list_seen_paths(files));
+            if own_files.iter().any(|file| file.path.as_path().exists() && !is_unchanged(file.path.as_path(), fetched))
+            {
+                strays.end_rest();
+            }
+            let trace = worker.watch.take_trace().filter(|_| *count <= OBSERVED_PIECES);
+            self.add_findings(&mut records[0], trace, strays, fetched);
+        }
         for file in own_files {
             // A file that a second piece names stays for further ones, as the index of a genome may.
-            if ran.is_ok() && file.role == FileRole::Named && !fetched_once.insert(file.path.clone()) {
-                fetched.insert(file.path.clone());
-            } else {
+            let is_reusable = file.role == FileRole::Named && is_unchanged(file.path.as_path(), fetched);
+            if !is_reusable || fetched_once.insert(file.path.clone()) {
+                fetched.remove(&file.path);
                 // The piece may have removed it.
                 let _ = fs::remove_file(file.path.as_path());
             }
         }
-        let mut outcome = ran?;
-        if let Outcome::Ended(records) = &mut outcome {
-            records.iter_mut().zip(files).for_each(|(record, files)| record.seen = list_seen_paths(files));
-            let trace = worker.watch.take_trace().filter(|_| *count <= OBSERVED_PIECES);
-            self.add_findings(&mut records[0], trace, strays, fetched);
-        }
-        Ok(outcome)
+        ran
     }
 
     /// Notes in a record which files its command has missed, and which it has left outside `{out}`.
@@ -265,12 +276,12 @@ impl Workspace {
         record: &mut Record,
         trace: Option<PieceTrace>,
         strays: &mut StraySearch,
-        fetched: &HashSet<RawText>,
+        fetched: &FetchedFiles,
     ) {
         record.sought_files = trace.map(|trace| list_sought_files(&trace, &self.working_folder)).unwrap_or_default();
         record.unchecked_pipes = self.policy.find_refusal().filter(|_| self.run.options.pipefail);
         if record.is_success() {
-            record.stray_files = strays.find_files(|path| fetched.contains(&path.into()) || self.policy.collects(path));
+            record.stray_files = strays.find_files(|path| is_unchanged(path, fetched) || self.policy.collects(path));
         }
     }
 
@@ -325,15 +336,14 @@ impl Workspace {
 
     fn fetch_shared(&self, roles: &[FileRole], state: &mut WorkState) -> Result<()> {
         for file in self.upload.files.iter().filter(|file| roles.contains(&file.role)) {
-            if !state.fetched.contains(&file.path) {
-                self.fetch_file(file)?;
-                state.fetched.insert(file.path.clone());
+            if !state.fetched.contains_key(&file.path) {
+                self.fetch_file(file, &mut state.fetched)?;
             }
         }
         Ok(())
     }
 
-    fn fetch_file(&self, file: &UploadFile) -> Result<()> {
+    fn fetch_file(&self, file: &UploadFile, fetched: &mut FetchedFiles) -> Result<()> {
         let path = file.path.as_path();
         let _ = fs::remove_file(path);
         let mut options = File::options();
@@ -343,6 +353,9 @@ impl Workspace {
         for part in file.parts.iter().take_while(|_| !self.executor.is_stopped()) {
             copy.write_all(&self.runtime.block_on(self.task.uploads.read_part(part))?).on_path("write", path)?;
         }
+        // An old time, so that even a write within the same tick of the clock is noticed.
+        let about = copy.set_modified(SystemTime::now() - Duration::from_secs(1)).and_then(|()| copy.metadata());
+        fetched.insert(file.path.clone(), (&about.on_path("write", path)?).into());
         Ok(())
     }
 

@@ -174,7 +174,12 @@ impl TracerState {
             Some(Call::Print { is_vector }) => return process.pipes.note_message(tracee, arguments, is_vector),
             Some(Call::Signal { has_pidfd }) => {
                 let receivers = pipes::find_receivers(tracee, arguments[0] as i32, has_pidfd);
-                let others = self.processes.iter_mut().filter(|(id, _)| **id != leader && receivers.contains(**id));
+                // `timeout` ends with its group, but a program that kills only itself has crashed.
+                let is_group = !matches!(receivers, pipes::Receivers::Process(_));
+                let others = self
+                    .processes
+                    .iter_mut()
+                    .filter(|(id, _)| (is_group || **id != leader) && receivers.contains(**id));
                 return others.for_each(|(_, other)| other.pipes.expect_signal(arguments[1] as i32));
             }
             Some(Call::Trace) => Some("traces processes itself"),

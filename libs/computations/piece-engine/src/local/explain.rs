@@ -76,6 +76,7 @@ impl ExplainedPath {
             PathUse::System | PathUse::Searched => true,
             PathUse::LookedUp => !self.path.0.contains(&b'>'),
             PathUse::Wrote | PathUse::Removed | PathUse::Logged | PathUse::Named => false,
+            PathUse::Missing => path.is_absolute(),
             _ => is_installed,
         }
     }

@@ -14,8 +14,10 @@ use pieces::{RawText, hash_value, template::names::remove_dots};
 use super::places::Places;
 use crate::follow::search_program;
 
-/// Interpreters, without their versions, with the variables by which they find modules.
-const MODULE_VARIABLES: [(&str, &[&str]); 8] = [
+/// Interpreters and their starters, without versions, with the variables by which they find modules.
+const MODULE_VARIABLES: [(&str, &[&str]); 10] = [
+    ("pyenv", &["PYENV_VERSION"]),
+    ("rbenv", &["RBENV_VERSION"]),
     ("python", &["PYTHONPATH", "PYTHONHOME"]),
     ("node", &["NODE_PATH"]),
     ("nodejs", &["NODE_PATH"]),

@@ -149,6 +149,8 @@ impl<'f> Recorder<'f> {
         let add = |(folder, entries)| (folder, ListedFolder { entries, sets: [None; 2] });
         self.listed.folders.extend(trace.folders.into_iter().map(add));
         let named: HashSet<PathBuf> = piece.named.iter().map(|seen| files.places.locate(seen.path.as_path())).collect();
+        let above = piece.named.iter().map(|seen| seen.path.as_path()).filter(|path| path.starts_with(".."));
+        let named_above: Vec<PathBuf> = above.map(|path| files.places.locate(path)).collect();
         let find_patterns = |folder: &RawText| select_patterns(&(piece.list_patterns)(), folder);
         let mut found = UseReader {
             files,
@@ -156,6 +158,7 @@ impl<'f> Recorder<'f> {
             start: self.start,
             owner,
             named: &named,
+            named_above: &named_above,
             find_patterns: &find_patterns,
             folders: &mut self.listed,
             found: ReadUses { blind_spot: trace.blind_spot, ..ReadUses::default() },

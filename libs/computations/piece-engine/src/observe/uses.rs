@@ -51,6 +51,8 @@ pub(super) struct UseReader<'r> {
     pub owner: TraceOwner,
     /// The absolute paths that the command names.
     pub named: &'r HashSet<PathBuf>,
+    /// Those of them that it names by a path that begins with `..`.
+    pub named_above: &'r [PathBuf],
     /// Returns the parts of the command's patterns for a folder that its shell has listed.
     pub find_patterns: &'r dyn Fn(&RawText) -> Vec<RawText>,
     pub folders: &'r mut dyn FolderNames,
@@ -103,7 +105,8 @@ impl<'t> Neighbors<'t> {
 
 impl UseReader<'_> {
     pub fn read_all(mut self, uses: &[FileUse]) -> ReadUses {
-        let neighbors = Neighbors::new(uses);
+        let mut neighbors = Neighbors::new(uses);
+        neighbors.relative_folders.extend(self.named_above.iter().map(PathBuf::as_path));
         for used in uses {
             self.read_lookups(used);
             self.read_use(used, &neighbors);
@@ -189,7 +192,7 @@ impl UseReader<'_> {
                 writes.lock().note_write(&name, self.piece, false);
                 return self.add(name, PathState::Removed);
             }
-            _ => return writes.lock().note_scratch(&name, class == PathClass::Cache && after.is_some()),
+            _ => return writes.lock().note_scratch(&name, after.is_some(), class == PathClass::Cache),
         };
         match stat.kind {
             FileKind::Other => {}
@@ -250,13 +253,17 @@ impl UseReader<'_> {
 
     fn read_folder(&mut self, used: &FileUse, name: RawText, neighbors: &Neighbors<'_>) {
         let places = &self.files.places;
+        let mut is_listed = used.has_any(&[Access::List]);
         if used.has_any(&[Access::Search]) {
             let modules = self.folders.find_names(&used.path, &name, true);
+            // Other code may make the same calls as an import, but hardly for a folder with modules.
+            let is_empty = self.files.sets.lock().find(modules).is_some_and(|set| set.paths.is_empty());
+            is_listed |= is_empty && name.0 != b"." && !name.0.ends_with(b"-packages");
             self.add(name.clone(), PathState::Searched(modules));
         }
-        if used.has_any(&[Access::List, Access::Expand]) && !places.is_temporary_folder(&used.path) {
+        if (is_listed || used.has_any(&[Access::Expand])) && !places.is_temporary_folder(&used.path) {
             let names = self.folders.find_names(&used.path, &name, false);
-            let patterns = if used.has_any(&[Access::List]) { vec![] } else { (self.find_patterns)(&name) };
+            let patterns = if is_listed { vec![] } else { (self.find_patterns)(&name) };
             self.add(name, PathState::Listed(Listing { names, start: self.start, patterns }));
         } else if !neighbors.has_children(&used.path)
             && !places.contains_working_folder(&used.path)

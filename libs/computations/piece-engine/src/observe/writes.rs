@@ -117,9 +117,11 @@ impl Writes {
     }
 
     /// Notes a file in a cache or a temporary one.
-    pub fn note_scratch(&mut self, path: &RawText, is_kept_cache: bool) {
-        self.users.entry(identify(path)).or_default().is_temporary = true;
-        self.memory.scratch.extend(is_kept_cache.then(|| identify(path)));
+    pub fn note_scratch(&mut self, path: &RawText, exists: bool, is_cache: bool) {
+        let users = self.users.entry(identify(path)).or_default();
+        users.is_temporary = true;
+        users.is_written |= exists;
+        self.memory.scratch.extend((exists && is_cache).then(|| identify(path)));
     }
 
     /// Notes an entry of a folder that a piece has listed.

@@ -30,7 +30,8 @@ const MAX_LISTED_FOLDERS: usize = 10_000;
 /// Programs that have a daemon or another machine do their work.
 const DAEMON_CLIENTS: [&str; 8] = ["docker", "docker-compose", "nerdctl", "podman", "qsub", "sbatch", "srun", "ssh"];
 /// Beginnings of the sockets that answer for users, names, logs, keys and the screen.
-const SYSTEM_SOCKETS: [&str; 7] = ["/dev/", "/run/", "/var/run/", "/var/lib/sss/", "/tmp/.", "/tmp/dbus-", "/tmp/ssh-"];
+const SYSTEM_SOCKETS: [&str; 8] =
+    ["/dev/", "/run/", "/var/run/", "/var/lib/sss/", "/tmp/.X11-unix/", "/tmp/.ICE-unix/", "/tmp/dbus-", "/tmp/ssh-"];
 /// Parts of the sockets of container engines, which may be among those.
 const ENGINE_SOCKETS: [&str; 3] = ["docker", "podman", "containerd"];
 
@@ -212,6 +213,7 @@ impl StoppedCall<'_> {
     fn note_link(&mut self, path: &NamedPath, otherwise: Access) {
         let is_link = !is_virtual(path.as_path()) && path.as_path().is_symlink();
         self.note_access(if is_link { Access::ReadLink } else { otherwise }, path);
+        self.process.imports.forget_stats();
     }
 
     fn note_open(&mut self, path: NamedPath, flags: i32) {

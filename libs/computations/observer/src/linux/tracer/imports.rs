@@ -2,7 +2,7 @@
 //!
 //! When Python first uses a folder of `sys.path` or of a package, it asks for its attributes three times in a row, and
 //! then lists it. Before each later import, it asks once, and lists it again if it has changed. Then it turns to the
-//! module, or to the next folder.
+//! module, or to the next folder. `importlib.metadata` does the same for each folder of `sys.path`.
 
 use std::collections::HashSet;
 
@@ -42,8 +42,16 @@ impl ImportWatch {
         self.is_python |= path.ends_with(b"/pyvenv.cfg") || path.ends_with(b"/os.py");
         let folder = self.doubtful.take()?;
         let is_module = path.starts_with(&folder) && [&b".py"[..], b".so"].iter().any(|end| path.ends_with(end));
-        let is_next_folder = path != folder && self.searched.contains(&hash);
+        // `sys.path` has an archive that need not exist, such as `python312.zip`.
+        let name = path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
+        let is_archive = name.starts_with(b"python3") && name.ends_with(b".zip");
+        let is_next_folder = is_archive || (path != folder && self.searched.contains(&hash));
         (access == Access::Stat && (is_module || is_next_folder)).then_some(folder)
+    }
+
+    /// Notes that the last call was `lstat`, which no import makes.
+    pub fn forget_stats(&mut self) {
+        self.latest.1 = 0;
     }
 
     /// Returns the kind of a listing of the folder that was just opened as `path`.

@@ -1,0 +1,257 @@
+//! What the processes of a piece use counts for reuse, whatever the command names, and nothing else does.
+
+use std::{fs, os::unix::fs::symlink, process::Command};
+
+use testkit_base::user::{Ran, User, assert_reports, ok};
+
+use crate::PROGRAM;
+
+/// Returns a user with a home folder beside the working folder, and with the script `job.sh`.
+fn create_user(script: &str) -> User {
+    let mut user = User::new(PROGRAM);
+    user.write("../home/.profile", "");
+    user.variables.push(("HOME", user.locate("../home").canonicalize().expect("exists").display().to_string()));
+    user.write("job.sh", script);
+    user
+}
+
+fn run_job(user: &User, options: &str) -> Ran {
+    user.run(&format!("run r --grid x=a,b {options} -- sh job.sh {{x}}"))
+}
+
+#[track_caller]
+fn assert_all_reused(ran: &Ran) {
+    assert_reports(ran, 0, &[" 2 reused"]);
+    assert_eq!(ran.err.lines().count(), 1, "{}", ran.err);
+}
+
+#[test]
+fn whatever_a_script_reads_lists_or_misses_repeats_exactly_its_piece() {
+    type Edit = fn(&User);
+    let cases: [(&str, Edit, &str); 8] = [
+        ("cat ../index/$1.table", |user| user.write("../index/a.table", "new"), "../index/a.table has changed"),
+        ("cd ../index && cat $1.table", |user| user.write("../index/a.table", "new"), "index/a.table has changed"),
+        ("[ -e $1.yaml ] && echo new; :", |user| user.write("a.yaml", ""), "a.yaml is new"),
+        ("ls data/$1", |user| user.write("data/a/new", ""), "data/a/new is new"),
+        ("stat -c %s data/$1/x | sed s/4/new/", |user| user.write("data/a/x", "long"), "data/a/x has changed"),
+        ("[ -d data/$1 ] || echo new", |user| pieces::remove_folder(&user.locate("data/a")), "data/a is gone"),
+        ("data/$1/tool", |user| user.write("data/a/shell", "#!/bin/sh\necho new"), "data/a/shell has changed"),
+        (
+            "readlink data/$1/link",
+            |user| {
+                fs::remove_file(user.locate("data/a/link"))
+                    .and_then(|()| symlink("new", user.locate("data/a/link")))
+                    .expect("linked")
+            },
+            "data/a/link has changed",
+        ),
+    ];
+    for (script, edit, reason) in cases {
+        let user = create_user(script);
+        for name in ["a", "b"] {
+            [format!("../index/{name}.table"), format!("data/{name}/x")]
+                .iter()
+                .for_each(|path| user.write(path, "old"));
+            user.write_program(&format!("data/{name}/tool"), format!("#!data/{name}/shell\n"));
+            user.write_program(&format!("data/{name}/shell"), "#!/bin/sh\necho old");
+            symlink("x", user.locate(format!("data/{name}/link"))).expect("linked");
+        }
+        assert!(!ok(run_job(&user, "")).contains("new"), "{script}");
+        assert_all_reused(&run_job(&user, ""));
+        edit(&user);
+        let ran = run_job(&user, "");
+        assert_reports(&ran, 0, &["1 piece runs again", reason, " 1 reused"]);
+        assert!(ran.out.contains("new"), "{script}: {}", ran.out);
+    }
+}
+
+#[test]
+fn caches_locks_temporary_files_logs_and_a_move_repeat_nothing() {
+    let script = r#"ls >/dev/null
+        [ -f ~/.cache/tool/fonts ] || { mkdir -p ~/.cache/tool; date +%N > ~/.cache/tool/fonts; }; cat ~/.cache/tool/fonts >&2
+        mkdir -p logs; echo $1 >> logs/$1.log; echo $1 > latest; flock lock true; date > ~/.tool_history
+        t=$(mktemp -p .); echo $1 > $t; mv $t out-$1; mktemp -p ~/.tmp >/dev/null; cat out-$1"#;
+    let user = create_user("");
+    user.write("draft/job.sh", format!("exec 2>/dev/null\n{script}"));
+    user.write("../home/.tmp/keep", "");
+    let run = |folder: &str| {
+        let mut command = user.prepare("run r --grid x=a,b --workers 1 -- sh job.sh {x}", &[]);
+        Ran::from(command.current_dir(user.locate(folder)).output().expect("started"))
+    };
+    assert_eq!(ok(run("draft")), "a\nb\n");
+    assert_all_reused(&run("draft"));
+    for path in ["../home/.cache", "../home/.tmp", "../home/.tool_history", "draft/logs", "draft/latest", "draft/lock"]
+    {
+        pieces::remove_folder(&user.locate(path));
+        assert!(!user.locate(path).exists());
+        assert_all_reused(&run("draft"));
+    }
+    fs::rename(user.locate("draft"), user.locate("final")).expect("moved");
+    assert_reports(&run("final"), 0, &[" 2 reused"]);
+    fs::remove_file(user.locate("final/out-b")).expect("removed");
+    assert_reports(&run("final"), 0, &["because the output out-b is gone", " 1 reused"]);
+}
+
+#[test]
+fn a_model_in_a_cache_counts_because_it_is_only_read() {
+    let user = create_user("cat ~/.cache/models/weights");
+    user.write("../home/.cache/models/weights", "old\n");
+    ok(run_job(&user, ""));
+    user.write("../home/.cache/models/weights", "new\n");
+    assert_eq!(ok(run_job(&user, "")), "new\nnew\n");
+}
+
+#[test]
+fn a_file_that_is_edited_in_place_is_an_output_and_an_undone_edit_writes_its_file_again() {
+    let user = create_user("");
+    user.write("in/a", "a");
+    assert_reports(&user.run("run edit --each in -- sed -i s/$/x/"), 0, &["0 reused"]);
+    assert_reports(&user.run("run edit --each in -- sed -i s/$/x/"), 0, &["1 reused"]);
+    assert_eq!(user.read("in/a"), "ax");
+    for word in ["one", "two", "one"] {
+        user.write("job.sh", format!("echo {word} > $1.txt"));
+        ok(run_job(&user, ""));
+        assert_eq!(user.read("a.txt"), format!("{word}\n"));
+    }
+}
+
+#[test]
+fn a_pattern_of_the_command_depends_only_on_the_names_that_match() {
+    let user = create_user("");
+    user.write("a.yaml", "old\n");
+    let run = || user.run_shell("run r --grid x=a,b", "cat *.yaml; : {x}");
+    ok(run());
+    user.write("notes.txt", "");
+    assert_all_reused(&run());
+    user.write("b.yaml", "new\n");
+    assert_reports(&run(), 0, &["2 pieces run again, because b.yaml is new"]);
+}
+
+#[test]
+fn a_module_of_python_counts_for_the_pieces_that_import_it_or_look_for_it() {
+    let user = create_user("");
+    let script = "import sys\nif sys.argv[1] == 'a':\n    import helper\ntry:\n    import fast\nexcept ImportError:\n    print('slow')";
+    user.write("job.py", script);
+    user.write("helper.py", "print('old')");
+    let run = || user.run("run r --grid x=a,b -- python3 job.py {x}");
+    assert_eq!(ok(run()), "old\nslow\nslow\n");
+    user.write("other.py", "");
+    pieces::remove_folder(&user.locate("__pycache__"));
+    assert_all_reused(&run());
+    user.write("helper.py", "print('newer')");
+    assert_reports(&run(), 0, &["1 piece runs again, because helper.py has changed", " 1 reused"]);
+    user.write("fast.py", "print('fast')");
+    assert_eq!(ok(run()), "newer\nfast\nfast\n");
+}
+
+#[test]
+fn another_environment_repeats_the_pieces_even_if_only_a_script_starts_its_program() {
+    let user = create_user("p=python; ${p}3 -c 'import solver'");
+    let created = ["one", "two"].map(|name| {
+        let folder = user.locate("..").canonicalize().expect("exists").join(name);
+        assert!(
+            Command::new("python3")
+                .args(["-m", "venv", "--without-pip"])
+                .arg(&folder)
+                .status()
+                .expect("runs")
+                .success()
+        );
+        let version = fs::read_dir(folder.join("lib")).expect("exists").flatten().next().expect("one").path();
+        user.write(version.join("site-packages/solver.py"), format!("print('{name}')"));
+        (name, folder)
+    });
+    for (name, folder) in created {
+        let mut command = user.prepare("run r --range 1..1 -- sh job.sh", &[]);
+        command.env("PATH", format!("{}/bin:/usr/bin:/bin", folder.display()));
+        assert_eq!(ok(command.output().expect("started").into()), format!("{name}\n"));
+    }
+}
+
+#[test]
+fn a_function_depends_on_what_its_process_may_have_kept_and_one_changed_input_repeats_one_piece() {
+    let user = create_user("");
+    let source = "import functools\n@functools.lru_cache(None)\ndef load(path): return open(path).read()\n\
+                  def f(n, genome): return load('model_v1') + load(f'{genome}.table') + open(f'in/{n}_{genome}').read()";
+    user.write("f.py", source);
+    (1..=20).for_each(|n| ["a", "b"].iter().for_each(|genome| user.write(format!("in/{n}_{genome}"), "i")));
+    ["model_v1", "a.table", "b.table"].iter().for_each(|path| user.write(path, "x"));
+    let run = || user.run("run r --grid n=1..20 --grid genome=a,b --workers 2 --call f.py:f");
+    ok(run());
+    for (path, reused) in [("unused", 40), ("in/1_a", 39), ("in/7_b", 39), ("b.table", 20), ("model_v1", 0)] {
+        user.write(path, "new");
+        assert_reports(&run(), 0, &[&format!(" {reused} reused")]);
+    }
+}
+
+#[test]
+fn a_database_or_a_log_that_a_function_keeps_open_repeats_nothing() {
+    let user = create_user("");
+    let source = "import sqlite3\nlog = open('run.log', 'w')\ndb = sqlite3.connect('seen.db', isolation_level=None)\n\
+                  def f(n):\n    db.execute('create table if not exists t (n)')\n    db.execute('insert into t values (?)', [n])\n    \
+                  print(n, file=log, flush=True)\n    return n";
+    user.write("f.py", source);
+    for options in ["", "--again"] {
+        ok(user.run(&format!("run r --range 1..2 --workers 1 --call f.py:f {options}")));
+        assert_all_reused(&user.run("run r --range 1..2 --call f.py:f"));
+    }
+}
+
+#[test]
+fn an_edit_during_a_start_is_named_and_repeats_the_pieces_that_have_read_the_old_file() {
+    let user = create_user("cat settings; [ $1 = b ] || { echo > ready; until [ ! -p gate ]; do sleep 0.01; done; }");
+    user.write("settings", "old\n");
+    let prepare =
+        "mkfifo gate; (until [ -e ready ]; do sleep 0.01; done; echo new > settings; rm gate) >/dev/null 2>&1 &";
+    assert!(Command::new("sh").args(["-c", prepare]).current_dir(user.locate(".")).status().expect("runs").success());
+    let ran = run_job(&user, "--workers 1");
+    assert_reports(&ran, 0, &["settings changed while the pieces ran"]);
+    assert_eq!(ok(run_job(&user, "")), "new\nnew\n");
+}
+
+#[test]
+fn ignored_files_repeat_nothing_only_as_long_as_they_are_ignored() {
+    let user = create_user("cat conf/deep/date.txt ~/clock");
+    let edit = |text| ["conf/deep/date.txt", "../home/clock"].iter().for_each(|path| user.write(path, text));
+    edit("old");
+    let options = "--ignore *.txt --ignore ~/clock";
+    ok(run_job(&user, options));
+    edit("new");
+    assert_all_reused(&run_job(&user, options));
+    assert_all_reused(&run_job(&user, "--ignore conf --ignore ../home"));
+    assert_reports(&run_job(&user, "--ignore ~/clock"), 0, &["because conf/deep/date.txt has changed"]);
+}
+
+#[test]
+fn keep_results_that_stays_in_a_script_warns_at_every_start() {
+    let user = create_user("cat settings data/$1");
+    ["settings", "data/a", "data/b"].iter().for_each(|path| user.write(path, "old"));
+    ok(run_job(&user, "--keep-results"));
+    user.write("settings", "first");
+    assert_reports(&run_job(&user, "--keep-results"), 0, &["keeps 2 results, although settings has changed"]);
+    user.write("settings", "second");
+    user.write("data/b", "new");
+    assert_reports(
+        &run_job(&user, "--keep-results"),
+        0,
+        &["warning: --keep-results has now kept 1 result despite 2 edits"],
+    );
+    assert_reports(&run_job(&user, "--keep-results"), 0, &["despite 2 edits", " 2 reused"]);
+    assert_all_reused(&run_job(&user, ""));
+}
+
+#[test]
+fn results_that_were_not_observed_stay_reusable_and_the_changed_files_are_named() {
+    let user = create_user("cat settings");
+    user.write("settings", "old");
+    ok(run_job(&user, "--no-observe"));
+    user.write("settings", "new");
+    let later = std::time::SystemTime::now() + std::time::Duration::from_secs(1);
+    fs::File::open(user.locate("settings")).and_then(|file| file.set_modified(later)).expect("touched");
+    assert_all_reused(&run_job(&user, "--no-observe"));
+    assert_reports(
+        &run_job(&user, ""),
+        0,
+        &["has not observed", "have changed since: settings;", "--input", " 2 reused"],
+    );
+}

@@ -12,7 +12,7 @@ pub async fn files_outside_out_and_files_that_were_not_sent_are_named(user: &Use
     let run = async |options: &str| {
         user.run(&format!("run own --image {BUSYBOX_IMAGE} --range 1..3 --workers 1 {options} -- sh job.sh"), &[]).await
     };
-    let first = run("").await;
+    let first = run("--retries 0").await;
     for text in ["not part of the result: results/1.csv; add --collect results", "add --input config.yaml"] {
         assert_says(&first.err, text);
     }

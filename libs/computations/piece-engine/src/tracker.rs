@@ -153,12 +153,14 @@ impl Tracker {
                 Some(status.computed.map_or([time; 2], |[first, last]| [first.min(time), last.max(time)]));
             self.newest_start = self.newest_start.max(record.start);
         }
-        let unchecked = record
-            .unchecked_pipes
-            .iter()
-            .map(|reason| format!("warning: --pipefail has no effect in the pods, because {reason}"));
-        let unchecked: Vec<String> = unchecked.filter(|note| !status.notes.contains(note)).collect();
-        status.notes.extend(unchecked);
+        if let Some(reason) = &record.refusal {
+            let note = format!(
+                "the pods cannot observe their pieces, because {reason}; so Marea notices neither missing files nor failures within pipes"
+            );
+            if !status.notes.contains(&note) {
+                status.notes.push(note);
+            }
+        }
         let Some(error) = record.pipe_error.clone() else { return };
         let index = u32::from(step);
         let pieces = status.pipe_errors.as_ref().map_or(0, |errors| errors.pieces) + 1;

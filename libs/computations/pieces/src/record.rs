@@ -177,9 +177,9 @@ pub struct Record {
     /// Describes a program within a pipe that has ended with an error and a message, although the piece has succeeded.
     #[serde(skip_serializing_if = "is_default")]
     pub pipe_error: Option<String>,
-    /// On a cluster, why its pod could not observe its pipes for `--pipefail`.
+    /// On a cluster, why its pod could not observe it.
     #[serde(skip_serializing_if = "is_default")]
-    pub unchecked_pipes: Option<String>,
+    pub refusal: Option<String>,
     /// Number of starts at which `--keep-results` has kept it despite a change.
     #[serde(skip_serializing_if = "is_default")]
     pub kept_changes: u32,

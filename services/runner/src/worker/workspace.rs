@@ -279,7 +279,7 @@ impl Workspace {
         fetched: &FetchedFiles,
     ) {
         record.sought_files = trace.map(|trace| list_sought_files(&trace, &self.working_folder)).unwrap_or_default();
-        record.unchecked_pipes = self.policy.find_refusal().filter(|_| self.run.options.pipefail);
+        record.refusal = self.policy.find_refusal();
         if record.is_success() {
             record.stray_files = strays.find_files(|path| is_unchanged(path, fetched) || self.policy.collects(path));
         }

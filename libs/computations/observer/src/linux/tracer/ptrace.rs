@@ -169,10 +169,27 @@ impl Tracee {
             libc::iovec { iov_base: std::ptr::without_provenance_mut(address as usize), iov_len: buffer.len() };
         // SAFETY: in this process, the call writes only to the buffer.
         match unsafe { libc::process_vm_readv(self.0, &raw const local, 1, &raw const remote, 1, 0) } {
-            ..0 => Err(io::Error::last_os_error()),
+            ..0 => {
+                let error = io::Error::last_os_error();
+                self.peek_memory(address, buffer).map_err(|_| error)
+            }
             read if read as usize == buffer.len() => Ok(()),
             _ => Err(io::ErrorKind::UnexpectedEof.into()),
         }
+    }
+
+    /// Does the same word by word. The profile of containerd 1.6 allows ptrace, but not `process_vm_readv`.
+    fn peek_memory(self, address: u64, buffer: &mut [u8]) -> io::Result<()> {
+        let mut word = [0u8; size_of::<usize>()];
+        for (position, byte) in buffer.iter_mut().enumerate() {
+            let at = (address as usize).wrapping_add(position);
+            if position == 0 || at.is_multiple_of(word.len()) {
+                // SAFETY: as a system call, the request writes one word to `data`.
+                unsafe { self.request(libc::PTRACE_PEEKDATA.into(), at - at % word.len(), word.as_mut_ptr().cast()) }?;
+            }
+            *byte = word[at % word.len()];
+        }
+        Ok(())
     }
 
     /// Reads a number of 64 bits from its memory.

@@ -85,6 +85,9 @@ pub async fn finish_run(run: &Run, status: &RunStatus, options: &ComputationOpti
     if status.error_output.is_some() && status.failures.is_empty() {
         report!("see all of it: {} logs {}{}", ui.program, status.name, run.option());
     }
+    if !options.run.collect.is_empty() && status.phase == Phase::Done && status.file_count == 0 && !status.joined {
+        report!("warning: the pieces have written no file that --collect matches");
+    }
     let saved = match saving.save.as_ref().filter(|_| status.phase != Phase::Interrupted) {
         // The coordinator has written to the bucket.
         Some(place) if matches!(run, Run::Remote(..)) && BucketAddress::is_meant(place) => Ok(()),

@@ -13,6 +13,8 @@ use serde::{Deserialize, Serialize};
 pub enum Access {
     /// Asks whether it exists.
     Probe,
+    /// Asks whether it may be executed.
+    ProbeRun,
     /// Reads its size and times.
     Stat,
     /// Reads where it points to, because it is a symbolic link.

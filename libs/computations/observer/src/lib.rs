@@ -24,11 +24,11 @@ mod unsupported;
 pub use child::{Child, ChildUsage};
 pub use event::{Access, FileKind, FileStat, FolderEntry};
 #[cfg(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))]
-pub use linux::{Tracer, run_helper};
-pub use obstacle::find_obstacle;
+pub use linux::{Tracer, is_observed, run_helper};
+pub use obstacle::{find_blind_spot, find_obstacle};
 pub use trace::{FileUse, PipeFailure, Trace};
 #[cfg(not(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))))]
-pub use unsupported::{Tracer, run_helper};
+pub use unsupported::{Tracer, is_observed, run_helper};
 
 /// Starts a helper process, and notes that it is no orphan.
 pub type HelperStarter<'s> = &'s dyn Fn(&mut std::process::Command) -> std::io::Result<std::process::Child>;

@@ -48,6 +48,13 @@ pub fn run_helper() -> Option<ExitCode> {
     Some(if served.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
 }
 
+/// Returns true if the tracer of another process observes this one.
+pub fn is_observed() -> bool {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let tracer = status.lines().find_map(|line| line.strip_prefix("TracerPid:")).unwrap_or_default().trim();
+    tracer != "0" && fs::read_to_string(format!("/proc/{tracer}/comm")).is_ok_and(|name| name.trim() == HELPER_NAME)
+}
+
 /// A helper process, and the socket that is its standard input.
 struct Helper {
     process: std::process::Child,
@@ -194,9 +201,9 @@ impl Tracer {
         trace
     }
 
-    /// Returns true if somebody has killed the tracer, and with it all its processes.
+    /// Returns true if somebody has killed a helper process. With the tracer, all its processes have ended.
     pub fn has_ended(&mut self) -> bool {
-        !matches!(self.tracer.process.try_wait(), Ok(None))
+        [&mut self.tracer, &mut self.spawner].into_iter().any(|helper| !matches!(helper.process.try_wait(), Ok(None)))
     }
 }
 

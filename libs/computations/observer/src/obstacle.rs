@@ -8,6 +8,8 @@ use std::{
 
 /// Programs that use ptrace themselves. A process can have only one tracer.
 const DEBUGGERS: [&str; 8] = ["gdb", "gdbserver", "lldb", "ltrace", "proot", "rr", "strace", "udocker"];
+/// Programs that have a daemon or another machine do their work.
+const DAEMON_CLIENTS: [&str; 8] = ["docker", "docker-compose", "nerdctl", "podman", "qsub", "sbatch", "srun", "ssh"];
 /// Names in the dynamic symbols of a program with LeakSanitizer, which stops its threads with ptrace.
 const SANITIZER_MARKS: [&[u8]; 3] = [b"\0__asan_init\0", b"\0__lsan_init\0", b"\0liblsan.so"];
 /// Largest table of a program that is read.
@@ -27,6 +29,17 @@ pub fn find_obstacle(program: &Path, keeps_privileges: bool) -> Option<String> {
     Some(format!("it runs `{name}`, which {fault}"))
 }
 
+/// Returns why some of a program's work would not be seen.
+pub fn find_blind_spot(program: &Path) -> Option<String> {
+    let name = program.file_name().filter(|_| is_daemon_client(program))?.to_string_lossy();
+    Some(format!("it runs `{name}`, {WORKS_ELSEWHERE}"))
+}
+
+pub(crate) fn is_daemon_client(program: &Path) -> bool {
+    program.file_name().is_some_and(|name| DAEMON_CLIENTS.iter().any(|client| name == *client))
+}
+
+pub(crate) const WORKS_ELSEWHERE: &str = "whose work is done elsewhere";
 pub(crate) const GAINS_PRIVILEGES: &str = "needs other privileges (setuid)";
 
 /// Returns true if executing a file changes the user, the group or the capabilities. The filter would prevent that.

@@ -6,7 +6,6 @@ mod tests;
 use std::{
     collections::{HashMap, HashSet},
     ffi::OsStr,
-    fs,
     os::unix::ffi::OsStrExt as _,
     path::{Path, PathBuf},
 };
@@ -70,6 +69,8 @@ pub struct Trace {
     pub folders: Vec<(PathBuf, Vec<FolderEntry>)>,
     /// True if the tracer will report the entries of earlier folders again.
     pub has_forgotten_folders: bool,
+    /// True if one process has written into a pipe, and another has read from it.
+    pub has_pipes: bool,
     /// The programs within pipes that have failed.
     pub pipe_failures: Vec<PipeFailure>,
     /// Why some of the work was not seen, such as ``it asks `docker` ``.
@@ -103,6 +104,7 @@ impl Trace {
         }
         self.folders.extend(later.folders);
         self.has_forgotten_folders |= later.has_forgotten_folders;
+        self.has_pipes |= later.has_pipes;
         self.pipe_failures = later.pipe_failures;
         self.blind_spot = self.blind_spot.take().or(later.blind_spot);
         self.obstacle = self.obstacle.take().or(later.obstacle);
@@ -125,12 +127,12 @@ impl TraceBuilder {
         match event {
             Event::Access { access, path, is_relative, process, state } => {
                 let writer = matches!(access, Access::Write | Access::Append).then_some(process);
-                self.add_use(FileUse { is_relative, writer, ..FileUse::new(resolve_parents(path), access, state) });
+                self.add_use(FileUse { is_relative, writer, ..FileUse::new(to_path(path), access, state) });
             }
-            Event::Move { from, to } => self.move_folder(&resolve_parents(from), &resolve_parents(to)),
-            Event::DoubtfulListing(folder) => *self.doubts.entry(resolve_parents(folder)).or_default() += 1,
-            Event::Withdrawal(folder) => *self.doubts.entry(resolve_parents(folder)).or_default() -= 1,
-            Event::Entries { folder, entries } => self.trace.folders.push((resolve_parents(folder), entries)),
+            Event::Move { from, to } => self.move_folder(&to_path(from), &to_path(to)),
+            Event::DoubtfulListing(folder) => *self.doubts.entry(to_path(folder)).or_default() += 1,
+            Event::Withdrawal(folder) => *self.doubts.entry(to_path(folder)).or_default() -= 1,
+            Event::Entries { folder, entries } => self.trace.folders.push((to_path(folder), entries)),
             Event::ForgottenEntries => self.trace.has_forgotten_folders = true,
             Event::PipeReader(pipe) => _ = self.pipe_readers.insert(pipe),
             Event::PipeWriter(pipe) => _ = self.pipe_writers.insert(pipe),
@@ -168,6 +170,7 @@ impl TraceBuilder {
         for (folder, _) in std::mem::take(&mut self.doubts).into_iter().filter(|(_, count)| *count > 0) {
             self.add_use(FileUse::new(folder, Access::List, None));
         }
+        self.trace.has_pipes = !self.pipe_readers.is_disjoint(&self.pipe_writers);
         let is_read = |pipe: Option<u64>| pipe.is_some_and(|pipe| self.pipe_readers.contains(&pipe));
         let is_written = |pipe: Option<u64>| pipe.is_some_and(|pipe| self.pipe_writers.contains(&pipe));
         // The shell sees the exit code of the last program, and a script may expect errors of its own commands.
@@ -180,14 +183,6 @@ impl TraceBuilder {
     }
 }
 
-/// Replaces the part of a path up to its last `..` by the real folder, because it may lead through links.
-fn resolve_parents(path: &[u8]) -> PathBuf {
-    let to_path = |bytes| Path::new(OsStr::from_bytes(bytes));
-    let end =
-        if path.ends_with(b"/..") { Some(path.len()) } else { memchr::memmem::rfind(path, b"/../").map(|at| at + 4) };
-    match end.and_then(|end| Some((fs::canonicalize(to_path(&path[..end])).ok()?, &path[end..]))) {
-        Some((folder, [])) => folder,
-        Some((folder, rest)) => folder.join(to_path(rest)),
-        None => to_path(path).to_owned(),
-    }
+fn to_path(bytes: &[u8]) -> PathBuf {
+    OsStr::from_bytes(bytes).into()
 }

@@ -13,6 +13,11 @@ pub fn run_helper() -> Option<ExitCode> {
     None
 }
 
+/// Returns false.
+pub fn is_observed() -> bool {
+    false
+}
+
 /// Cannot be started on this system.
 pub enum Tracer {}
 

@@ -2,6 +2,7 @@
 
 mod collect;
 mod open_files;
+mod pipe_failures;
 mod process;
 mod program;
 mod relatives;
@@ -150,6 +151,11 @@ impl Executor {
         own.unwrap_or_else(|| std::env::var_os(name))
     }
 
+    /// Returns true if a text contains the value of a secret.
+    pub fn finds_secret(&self, text: &[u8]) -> bool {
+        self.masker.finds_secret(text)
+    }
+
     /// Kills the running commands with all their processes, as the kernel does for lack of memory.
     pub fn kill_commands(&self) {
         self.relatives.kill_running();
@@ -261,7 +267,7 @@ impl Executor {
                 let mut finished = self.run_process(job, &invocation, bundle)?;
                 remove_unused_folders(&invocation, job.folders.out);
                 if let Some((attempt, finished)) = attempt.zip(finished.as_mut()) {
-                    attempt.end(finished, job.folders.out, &self.masker, false);
+                    attempt.end(finished, job.folders.out, &self.masker);
                 }
                 finished
             }

@@ -32,7 +32,7 @@ use crate::sources::{FoundFiles, OwnOutputs};
 
 pub(crate) use self::{
     code::{PROGRAM_PREFIX, search_program},
-    folders::FolderListing,
+    folders::{FolderListing, is_word_at},
 };
 pub use self::{
     code::{is_executable, list_matches},
@@ -316,6 +316,10 @@ impl<'f> Follower<'f> {
     /// Finds an output of a piece in a shared folder that is gone or changed.
     pub fn find_lost_output(&self, record: &Record) -> Option<Cause> {
         self.lost_outputs.get(&(record.id, record.start)).cloned()
+    }
+
+    pub fn commands(&self) -> &PieceCommands {
+        self.commands
     }
 
     pub fn own_outputs(&self) -> &OwnOutputs {

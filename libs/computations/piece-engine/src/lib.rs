@@ -19,6 +19,7 @@ pub mod planner;
 pub mod sources;
 mod tracker;
 mod worker;
+mod working_folder;
 
 pub use batch::Batcher;
 pub use execute::{CommandWatch, Executor, InputWriter, Job, PieceTrace, WatchPolicy, WatchSubject, share_threads};

@@ -8,6 +8,7 @@ mod memory;
 mod packages;
 mod pool;
 mod run;
+mod split;
 mod start;
 mod stream;
 mod tails;

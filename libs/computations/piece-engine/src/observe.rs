@@ -5,7 +5,9 @@
 //! compares those with the disk.
 
 mod check;
+mod examine;
 mod kept;
+mod listings;
 mod lookups;
 mod modules;
 mod places;
@@ -13,7 +15,7 @@ mod recorder;
 mod states;
 mod unobserved;
 mod uses;
-pub(crate) mod value_paths;
+mod value_paths;
 mod writes;
 
 use std::{
@@ -30,12 +32,13 @@ use pieces::{
     pattern::PathPattern,
 };
 
-use self::{check::CheckMemory, lookups::Lookups, places::Places, states::StateReader, writes::Writes};
+use self::{
+    check::CheckMemory, examine::FolderVerdict, lookups::Lookups, places::Places, states::StateReader, writes::Writes,
+};
 use crate::sources::OwnOutputs;
 
 pub(crate) use self::{
     lookups::list_lookup_variables,
-    places::find_logical_folder,
     recorder::{RecordedPiece, Recorder},
     unobserved::UnobservedResults,
     writes::WriteMemory,
@@ -58,6 +61,15 @@ pub(crate) struct Surroundings<'s> {
     pub read_variable: &'s dyn Fn(&str) -> Option<OsString>,
 }
 
+/// Says which piece has had each path first.
+#[derive(Default)]
+struct FirstPieces {
+    /// Number of the latest piece.
+    piece: u32,
+    /// By a hash of the path with its state.
+    first_pieces: HashMap<u64, u32>,
+}
+
 /// The observed files of one start. Threads may share it.
 pub(crate) struct ObservedFiles {
     places: Places,
@@ -65,10 +77,11 @@ pub(crate) struct ObservedFiles {
     states: StateReader,
     command: String,
     sets: Mutex<PathSets>,
-    /// For the hash of each path with its state, the number of the first piece that has had it.
-    first_pieces: Mutex<(u32, HashMap<u64, u32>)>,
+    first_pieces: Mutex<FirstPieces>,
     writes: Mutex<Writes>,
     checked: Mutex<CheckMemory>,
+    /// By a hash of the folder and its listing.
+    folder_verdicts: Mutex<HashMap<u64, FolderVerdict>>,
     /// The sets of the reused pieces.
     reused_sets: Mutex<HashSet<SetId>>,
     /// Remarks about the pieces of this start, by their topic.
@@ -78,18 +91,26 @@ pub(crate) struct ObservedFiles {
 impl ObservedFiles {
     /// Reads the sets of a run. `memory` is what earlier starts have learned.
     pub fn open(surroundings: Surroundings<'_>, memory: WriteMemory) -> Result<Self> {
-        Ok(Self {
+        let files = Self {
             lookups: Lookups::new(surroundings.read_variable),
             states: StateReader::default(),
             sets: PathSets::read(surroundings.folder)?.into(),
             first_pieces: Mutex::default(),
             writes: Writes::new(memory).into(),
             checked: Mutex::default(),
+            folder_verdicts: Mutex::default(),
             reused_sets: Mutex::default(),
             notes: Mutex::default(),
             places: Places::new(&surroundings),
             command: surroundings.command,
-        })
+        };
+        let edited = files.writes.lock().find_edited_log(|path| files.states.read_path(path));
+        if let Some(path) = edited.filter(|path| !files.is_ignored(path.as_path())) {
+            files.add_note("edited log", || {
+                format!("warning: {path} has changed, but repeats nothing, because several pieces read and write it; if their results depend on the change, use --again")
+            });
+        }
+        Ok(files)
     }
 
     /// Returns true if `--ignore` matches a path.
@@ -112,7 +133,7 @@ impl ObservedFiles {
         paths.sort_by(|a, b| a.0.cmp(&b.0));
         paths.dedup();
         let mut groups: BTreeMap<u32, Vec<ObservedPath>> = BTreeMap::new();
-        let (piece, first_pieces) = &mut *self.first_pieces.lock();
+        let FirstPieces { piece, first_pieces } = &mut *self.first_pieces.lock();
         *piece += 1;
         if first_pieces.len() > MAX_REMEMBERED_PATHS {
             first_pieces.clear();
@@ -154,6 +175,23 @@ impl ObservedFiles {
         let Some(observation) = &record.observed else { return };
         let mut known = self.reused_sets.lock();
         self.visit_paths(observation, |id| known.insert(id), |path| self.writes.lock().note_reused(path, record.id));
+    }
+
+    /// Learns from a record of a start that was killed which files it has written.
+    pub fn note_unsettled(&self, record: &Record) {
+        let written = record.observed.iter().flat_map(|observed| &observed.paths).filter(|path| path.1.is_write());
+        let mut writes = self.writes.lock();
+        written.for_each(|path| _ = writes.note_write(&path.0, record.id, false));
+    }
+
+    /// Returns the same as [`ObservedFiles::settle`] for that start, and forgets its pieces.
+    pub fn settle_killed(&self, start: Start) -> WriteMemory {
+        let mut writes = self.writes.lock();
+        // The records do not say cheaply whether they have any.
+        writes.note_listings();
+        let memory = writes.settle(start, false, |path| self.states.read_path(path));
+        *writes = Writes::new(memory.clone());
+        memory
     }
 
     /// Notes files that Marea itself will write, so that they repeat no piece that has listed their folder.

@@ -1,18 +1,20 @@
 //! Decides which pieces run, and says why. The same for this computer and for a cluster; does no I/O.
 
 mod causes;
+mod records;
 #[cfg(test)]
 mod tests;
 
 use std::collections::HashSet;
 
 use pieces::{
-    ExitCodes, ListedPiece, PieceInput, Record, Reuse, RunOptions, SeenPath, Start,
+    ExitCodes, ListedPiece, Record, Reuse, RunOptions, Start,
     format::format_count,
-    plan::{Basis, Cause, CauseKind, EditionId, FileView, History, ObservationCheck, Writers},
+    plan::{Basis, Cause, CauseKind, EditionId, FileView, History, Writers},
 };
 
-use self::causes::{Causes, compare_paths, has_unknown_output, refresh_paths};
+use self::causes::Causes;
+pub use self::records::find_joined;
 
 const UNKNOWN_OUTPUTS: &str = "the reused pieces have printed nothing, and written no file that the command names; \
     if files that they wrote are gone, use --again";
@@ -51,8 +53,12 @@ pub struct Planner {
     settings: Option<u64>,
     /// True if the chosen edition has other programs or settings than this start, and counts for `--keep-results`.
     keeps_edition: bool,
-    /// Number of reused results that `--keep-results` has kept before, and the most changes that one has outlived.
-    kept_earlier: (u32, u32),
+    /// Number of reused results that `--keep-results` has kept before.
+    kept_earlier: u32,
+    /// The most changes that one of them has outlived.
+    kept_changes: u32,
+    /// True if only observed results count.
+    needs_observation: bool,
     /// The first pieces of an earlier batch. Their results count only if all others follow.
     open_batch: Vec<(ListedPiece, Decision)>,
 }
@@ -122,7 +128,9 @@ impl Planner {
             pipefail: false,
             settings: basis.settings,
             keeps_edition: donor.is_some() && !has_own_results,
-            kept_earlier: (0, 0),
+            kept_earlier: 0,
+            kept_changes: 0,
+            needs_observation: false,
             open_batch: vec![],
         }
     }
@@ -131,6 +139,12 @@ impl Planner {
     #[must_use]
     pub fn with_options(self, options: &RunOptions) -> Self {
         Self { ok_exits: ExitCodes::new(&options.ok_exit), pipefail: options.pipefail, ..self }
+    }
+
+    /// Lets only observed results count, because another Marea observes this one. It would not see the files of the others.
+    #[must_use]
+    pub fn within_observer(self) -> Self {
+        Self { needs_observation: true, ..self }
     }
 
     /// Decides about the next piece of the list. `earlier` has its records of all editions, the newest first. Returns
@@ -218,113 +232,17 @@ impl Planner {
         &self.history
     }
 
-    fn decide(&mut self, listed: &ListedPiece, earlier: Vec<Record>, files: &dyn FileView) -> Decision {
-        earlier.first().iter().for_each(|record| self.writers.remember(record));
-        let newest = earlier.iter().find(|record| record.edition == self.edition);
-        let has_failed = newest.is_some_and(|newest| !newest.is_success());
-        let mut cause = has_failed.then(|| Cause::without_path(CauseKind::Failed));
-        let mut successes: Vec<Record> = earlier.into_iter().filter(Record::is_success).collect();
-        let is_donated =
-            |record: &Record| Some(record.edition) == self.donor && !self.history.is_discredited(record.start);
-        let own = successes.iter().position(|record| record.edition == self.edition);
-        let first = own.or_else(|| successes.iter().position(is_donated)).map(|position| successes.remove(position));
-        // An observed result does not depend on the scripts that it has not used.
-        successes.retain(|record| record.edition != self.edition && self.history.may_adopt(record, self.settings));
-        let first = first.map(|record| (record.edition != self.edition || self.keeps_edition, record));
-        for (is_kept, record) in first.into_iter().chain(successes.into_iter().map(|record| (false, record))) {
-            match self.check_record(listed, record, is_kept, files) {
-                Ok(decision) => {
-                    self.opening.take_if(|_| std::mem::take(&mut self.is_explained));
-                    return decision;
-                }
-                Err(found) => _ = cause.get_or_insert(found),
-            }
-        }
-        self.causes.add(cause.unwrap_or(Cause::without_path(CauseKind::New)));
-        Decision::Run
-    }
-
-    /// With `is_of_kept_edition`, the record is a candidate only because of `--keep-results`.
-    fn check_record(
-        &mut self,
-        listed: &ListedPiece,
-        record: Record,
-        is_of_kept_edition: bool,
-        files: &dyn FileView,
-    ) -> Result<Decision, Cause> {
-        if record.is_format1 && record.stamp != files.stamp_format1(listed) {
-            return Err(Cause { kind: CauseKind::Format1, path: listed.piece.value().clone() });
-        } else if record.input_version != listed.input.as_ref().map_or(0, PieceInput::version) {
-            return Err(Cause::without_path(CauseKind::InputChanged));
-        } else if !self.ok_exits.contains(record.exit_code) {
-            return Err(Cause::without_path(CauseKind::ExitCode));
-        } else if self.pipefail && record.pipe_error.is_some() {
-            return Err(Cause::without_path(CauseKind::PipeError));
-        }
-        let keeps_shared = self.reuse == Reuse::DespiteChanges;
-        let observed = record.observed.as_ref().map(|observed| files.check_observed(listed, observed, keeps_shared));
-        let ObservationCheck { renewed, mut kept } = observed.transpose()?.unwrap_or_default();
-        let seen = match record.is_fully_observed() {
-            true => vec![],
-            false => self.check_named(listed, &record, &mut kept, files)?,
-        };
-        let is_kept = kept.is_some() || is_of_kept_edition;
-        if let Some(cause) = kept.filter(|_| !is_of_kept_edition) {
-            self.kept.get_or_insert((0, cause)).0 += 1;
-        }
-        let kept_changes = record.kept_changes + u32::from(is_kept);
-        if record.kept_changes > 0 {
-            self.kept_earlier = (self.kept_earlier.0 + 1, self.kept_earlier.1.max(kept_changes));
-        }
-        let is_current = seen == record.seen && renewed.is_none() && !is_kept;
-        Ok(match is_current && !record.is_format1 && record.edition == self.edition {
-            true => Decision::Reuse(record),
-            false => Decision::Refresh(Record {
-                seen,
-                observed: renewed.map(Box::new).or(record.observed),
-                kept_changes,
-                edition: self.edition,
-                is_format1: false,
-                stamp: 0,
-                ..record
-            }),
-        })
-    }
-
-    /// Compares the paths that the command names, and returns them with their states of now. `kept` gets a change that
-    /// `--keep-results` passes over.
-    fn check_named(
-        &mut self,
-        listed: &ListedPiece,
-        record: &Record,
-        kept: &mut Option<Cause>,
-        files: &dyn FileView,
-    ) -> Result<Vec<SeenPath>, Cause> {
-        let now = files.read_named(listed, &record.seen);
-        if !record.is_format1 {
-            files.find_lost_output(record).map_or(Ok(()), Err)?;
-            for (cause, is_shared) in compare_paths(&record.seen, &now, &self.writers) {
-                if self.reuse != Reuse::DespiteChanges || !is_shared || cause.is_about_output() {
-                    return Err(cause);
-                }
-                kept.get_or_insert(cause);
-            }
-        }
-        self.lacks_outputs = Some(self.lacks_outputs != Some(false) && has_unknown_output(record, &now));
-        Ok(refresh_paths(record, now, kept.is_some(), &self.writers))
-    }
-
     /// Returns what is known about writers, and why pieces run.
     pub fn finish(self, uses_index: bool) -> (Writers, Vec<String>) {
         let mut notes: Vec<String> = self.opening.into_iter().collect();
         notes.extend(self.kept.map(|(count, cause)| {
             format!("--keep-results keeps {}, although {}", format_count(count, "result"), cause.describe(false))
         }));
-        if let ((results @ 1.., changes), Reuse::DespiteChanges) = (self.kept_earlier, self.reuse) {
+        if self.kept_earlier > 0 && self.reuse == Reuse::DespiteChanges {
             notes.push(format!(
                 "warning: --keep-results has now kept {} despite {}; if it is part of a script, remove it there, and add --again once",
-                format_count(results, "result"),
-                format_count(changes, "edit")
+                format_count(self.kept_earlier, "result"),
+                format_count(self.kept_changes, "edit")
             ));
         }
         if self.lacks_outputs == Some(true) && self.writers.logs.is_empty() {
@@ -335,22 +253,4 @@ impl Planner {
         }
         (self.writers, notes)
     }
-}
-
-/// Finds a result of `--join` that still counts. `earlier` has its records, and `stamp` is that of a new one.
-pub fn find_joined(
-    earlier: Vec<Record>,
-    stamp: u64,
-    options: &RunOptions,
-    read_named: impl Fn(&[SeenPath]) -> Vec<SeenPath>,
-    files: &dyn FileView,
-) -> Option<Record> {
-    let record = earlier.into_iter().find(|record| record.is_success() && record.stamp == stamp)?;
-    let is_observed_current =
-        record.observed.iter().all(|observed| files.check_observed(&ListedPiece::default(), observed, false).is_ok());
-    let is_named_current = || compare_paths(&record.seen, &read_named(&record.seen), &Writers::default()).is_empty();
-    let counts = !(options.pipefail && record.pipe_error.is_some())
-        && is_observed_current
-        && (record.is_fully_observed() || is_named_current());
-    counts.then_some(record)
 }

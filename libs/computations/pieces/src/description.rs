@@ -314,7 +314,10 @@ impl RunDescription {
             signature.add("--output-heading", &());
         }
         if !self.options.collect.is_empty() {
-            signature.add("--collect", &self.options.collect.iter().map(Parsed::text).collect::<Vec<_>>());
+            signature.add(
+                "--collect",
+                &self.options.collect.iter().map(|pattern| pattern.text().trim_end_matches('/')).collect::<Vec<_>>(),
+            );
         }
         signature.add("a value of --set", &self.options.collect_variables());
         match kind {

@@ -14,7 +14,9 @@ pub enum PathState {
     Missing,
     /// It has only found that this file exists.
     FileExists,
-    /// The same for a folder.
+    /// It has found that this file may not be executed.
+    NotExecutable,
+    /// It has only found that this folder exists.
     FolderExists,
     /// It has read where this link points to. Has a hash of that.
     Link(u64),

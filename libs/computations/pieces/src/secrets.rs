@@ -28,6 +28,11 @@ impl Masker {
         Self(texts.into_iter().collect())
     }
 
+    /// Returns true if a text contains a secret.
+    pub fn finds_secret(&self, text: &[u8]) -> bool {
+        self.0.iter().any(|secret| memmem::find(text, secret).is_some())
+    }
+
     /// Masks all secrets in a text, also those that overlap.
     pub fn mask(&self, text: &mut [u8]) {
         let find =

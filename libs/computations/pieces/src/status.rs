@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Extent, Origin, RawText, RunCost, RunningPiece, Start,
+    Extent, Origin, RawText, RunCost, RunningPiece, Start, Step,
     format::{format_bytes, format_count, format_number, format_seconds, format_time},
 };
 
@@ -118,13 +118,12 @@ impl PipeErrors {
     /// Returns the warning.
     pub fn describe(&self) -> String {
         let Self { label, error, .. } = self;
+        let step = if Step::from(self.index) == Step::Join { label.clone() } else { format!("the piece `{label}`") };
         let others = match self.pieces.saturating_sub(1) {
             0 => String::new(),
-            others => format!(", as did programs in {}", format_count(others, "other piece")),
+            others => format!(", as do {} with such errors", format_count(others, "other piece")),
         };
-        format!(
-            "warning: {label} counts as done, but a program in its pipe failed{others}: {error}; --pipefail makes that a failure"
-        )
+        format!("warning: {step} counts as done{others}, although {error}; --pipefail makes that a failure")
     }
 }
 

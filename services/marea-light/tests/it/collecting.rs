@@ -1,6 +1,6 @@
 //! `--collect` on this computer.
 
-use testkit_base::user::{User, assert_reports, ok};
+use testkit_base::user::{User, assert_reports};
 
 use crate::PROGRAM;
 
@@ -30,5 +30,13 @@ fn a_pattern_must_stay_below_the_working_folder_and_a_file_of_several_pieces_is_
         );
     }
     assert_reports(&user.run_shell("run r --range 1..2 --workers 1 --collect all", "echo {} > all"), 1, &["same name"]);
-    ok(user.run_shell("run r --range 1..2 --collect none", "echo {} > all"));
+    assert_reports(
+        &user.run_shell("run r --range 1..2 --collect none", "echo {} > all"),
+        0,
+        &["no file that --collect matches"],
+    );
+    for option in ["", "--no-observe"] {
+        let line = format!("run r --range 1..1 --again --collect copy* {option} -- cp -p all copy{{}}");
+        assert_reports(&user.run(&line), 0, &["the result's 1 file"]);
+    }
 }

@@ -28,7 +28,35 @@ fn assert_all_reused(ran: &Ran) {
 #[test]
 fn whatever_a_script_reads_lists_or_misses_repeats_exactly_its_piece() {
     type Edit = fn(&User);
-    let cases: [(&str, Edit, &str); 8] = [
+    let cases: [(&str, Edit, &str); 15] = [
+        ("ln -s data/$1/x t$1; cat t$1; rm t$1", |user| user.write("data/a/x", "new"), "data/a/x has changed"),
+        (
+            "d=$(mktemp -d); ln -sf $PWD/data $d/d; cd $d; cat d/$1/x; rm -r $d",
+            |user| user.write("data/a/x", "new"),
+            "data/a/x has",
+        ),
+        (
+            "mkdir t$1; cd t$1; cat ../data/$1/x; cd ..; rmdir t$1",
+            |user| user.write("data/a/x", "new"),
+            "data/a/x has changed",
+        ),
+        ("mkdir -p made/$1; ls made/$1", |user| user.write("made/a/new", ""), "made/a/new is new"),
+        ("[ -x data/$1/x ] && echo new; :", |user| user.write_program("data/a/x", "old"), "data/a/x is executable now"),
+        (
+            "dd if=/dev/null of=$1.db conv=nocreat 2>/dev/null && echo new; :",
+            |user| user.write("a.db", ""),
+            "a.db is new",
+        ),
+        (
+            "cd data/$1/here && cat x",
+            |user| {
+                user.write("data/a/other/x", "new");
+                fs::remove_file(user.locate("data/a/here"))
+                    .and_then(|()| symlink("other", user.locate("data/a/here")))
+                    .expect("linked");
+            },
+            "data/a/here has changed",
+        ),
         ("cat ../index/$1.table", |user| user.write("../index/a.table", "new"), "../index/a.table has changed"),
         ("cd ../index && cat $1.table", |user| user.write("../index/a.table", "new"), "index/a.table has changed"),
         ("[ -e $1.yaml ] && echo new; :", |user| user.write("a.yaml", ""), "a.yaml is new"),
@@ -54,6 +82,7 @@ fn whatever_a_script_reads_lists_or_misses_repeats_exactly_its_piece() {
                 .for_each(|path| user.write(path, "old"));
             user.write_program(&format!("data/{name}/tool"), format!("#!data/{name}/shell\n"));
             user.write_program(&format!("data/{name}/shell"), "#!/bin/sh\necho old");
+            symlink(".", user.locate(format!("data/{name}/here"))).expect("linked");
             symlink("x", user.locate(format!("data/{name}/link"))).expect("linked");
         }
         assert!(!ok(run_job(&user, "")).contains("new"), "{script}");
@@ -195,6 +224,9 @@ fn a_database_or_a_log_that_a_function_keeps_open_repeats_nothing() {
         ok(user.run(&format!("run r --range 1..2 --workers 1 --call f.py:f {options}")));
         assert_all_reused(&user.run("run r --range 1..2 --call f.py:f"));
     }
+    for reused in [" 2 reused", " 3 reused"] {
+        assert_reports(&user.run("run r --range 1..3 --call f.py:f"), 0, &[reused]);
+    }
 }
 
 #[test]
@@ -254,4 +286,46 @@ fn results_that_were_not_observed_stay_reusable_and_the_changed_files_are_named(
         0,
         &["has not observed", "have changed since: settings;", "--input", " 2 reused"],
     );
+}
+
+#[test]
+fn a_piece_that_only_reads_what_several_others_write_runs_again_when_that_is_built_anew() {
+    let user = create_user("[ $1 = 3 ] || cp source index; cat index");
+    user.write("source", "old\n");
+    let run = || user.run("run r --range 1..3 --workers 1 -- sh job.sh");
+    ok(run());
+    assert_reports(&run(), 0, &["3 reused"]);
+    user.write("source", "new\n");
+    assert_reports(&run(), 0, &["index changed while the pieces ran"]);
+    assert_eq!(ok(run()), "new\nnew\nnew\n");
+    assert_reports(&run(), 0, &["3 reused"]);
+}
+
+#[test]
+fn an_edit_of_a_file_that_several_pieces_read_and_write_gets_a_warning_at_every_start() {
+    let user = create_user("head -n 1 notes; echo $1 >> notes");
+    user.write("notes", "old\n");
+    assert_reports(&run_job(&user, "--workers 1"), 0, &["several pieces read and write notes"]);
+    assert_all_reused(&run_job(&user, ""));
+    user.write("notes", "new\n");
+    (0..2).for_each(|_| assert_reports(&run_job(&user, ""), 0, &["warning: notes has changed, but repeats nothing"]));
+}
+
+#[test]
+fn keep_results_runs_the_batch_of_a_piece_whose_own_file_has_changed() {
+    let user = create_user("");
+    ["in/a", "in/b"].iter().for_each(|path| user.write(path, "old\n"));
+    let run = || ok(user.run("run r --each in --batch 2 --keep-results -- cat"));
+    run();
+    user.write("in/b", "new\n");
+    assert_eq!(run(), "old\nnew\n");
+}
+
+#[test]
+fn a_secret_that_a_script_takes_for_a_path_is_not_stored() {
+    let mut user = create_user("[ -f \"$KEY\" ] || [ -f other ] || :");
+    user.variables.push(("KEY", "s3cr3t-value".to_owned()));
+    ok(run_job(&user, "--secret KEY"));
+    let explained = ok(user.run("explain r -o wide"));
+    assert!(explained.contains(" other\n") && !explained.contains("s3cr3t"), "{explained}");
 }

@@ -34,7 +34,11 @@ fn a_piece_that_turns_out_to_trace_runs_again_at_no_retrys_cost_and_that_is_reme
     compile(&user, "debugger", TRACES_CHILD, "-O0");
     let run = || user.run_shell("run r --range 1..3 --workers 1 --again", "echo {} >> started; ./debugger");
     let ran = run();
-    assert_reports(&ran, 0, &["ran again unobserved at no retry's cost", "`debugger`, which traces processes itself"]);
+    assert_reports(
+        &ran,
+        0,
+        &["ran again unobserved, which costs no retry", "`debugger`, which traces processes itself"],
+    );
     assert_eq!((&*ran.out, &*user.read("started")), ("0\n0\n0\n", "1\n1\n2\n3\n"));
     assert_eq!(user.read_table("r")[0]["state"], "done");
     user.write("started", "");
@@ -80,7 +84,7 @@ fn marea_runs_within_marea_and_says_that_it_cannot_observe() {
     let user = User::new(PROGRAM);
     user.write("settings", "old\n");
     user.write("inner.sh", "cat settings");
-    let text = format!("{PROGRAM} run inner --again --range {{}}..{{}} -- sh inner.sh");
+    let text = format!("{PROGRAM} run inner --range {{}}..{{}} -- sh inner.sh");
     let ran = user.run_shell("run outer --range 1..1", &text);
     assert_eq!(ok(ran), "old\n");
     assert!(ok(user.run("logs outer --local --piece 1")).contains("cannot observe which files the pieces use"));

@@ -20,6 +20,7 @@ fn a_killed_program_fails_its_piece() {
         "(./dies {}; echo more) | sort",
         "echo {} | ./dies; true",
         "sort <(./dies {})",
+        "mkfifo f{}; ./dies > f{} & sort f{}; wait",
     ];
     for text in texts {
         assert_reports(
@@ -28,6 +29,11 @@ fn a_killed_program_fails_its_piece() {
             &["within a pipe was killed by signal 9 (SIGKILL)"],
         );
     }
+    user.write(
+        "f.py",
+        "import subprocess\ndef f(n): return subprocess.check_output('./dies | sort', shell=True).decode()",
+    );
+    assert_reports(&user.run("run r --range 1..1 --call f.py:f"), 1, &["within a pipe was killed"]);
     assert_reports(
         &user.run_with("run r --range 1..1 --join", &["./dies | cat", "--", "echo"]),
         1,

@@ -106,7 +106,7 @@ impl<B: Broker> Coordinator<'_, B> {
                 |_| vec![],
                 &files,
             );
-            state.joined = joined.map(|record| Record { edition: state.edition, ..record });
+            state.joined = joined.ok().map(|record| Record { edition: state.edition, ..record });
             used.add(state.joined.as_ref());
         }
         self.store_plan(state, &journal, used).await.map(Some)

@@ -33,8 +33,8 @@ use super::{
 };
 use crate::{pace::QueuePacer, task::Task};
 
-/// Number of pieces that a worker observes to find the files that they miss. Commands for a shell stay observed, because of
-/// their pipes.
+/// Number of pieces that a worker observes to find the files that they miss. Commands for a shell, and those with a
+/// pipe, stay observed.
 const OBSERVED_PIECES: u32 = 10;
 
 pub struct Workspace {
@@ -76,6 +76,8 @@ struct PreparedWork {
     files: PieceFiles,
     /// Number of commands that it has run.
     count: u32,
+    /// True if any of them has had a pipe.
+    has_pipes: bool,
 }
 
 fn lock<T>(value: &Mutex<T>) -> MutexGuard<'_, T> {
@@ -224,7 +226,8 @@ impl Workspace {
         // Each pod has one worker.
         let worker = PieceWorker::new(0, &locate("scratch"), &self.run, &plan.kind, Arc::clone(&self.live), watch);
         let files = PieceFiles::new(&self.upload, PiecePathFinder::new(&self.run, &commands, &plan.kind));
-        Ok(PreparedWork { commands, worker, files, count: 0 })
+        let is_shell = commands.shared().is_none_or(Template::is_shell);
+        Ok(PreparedWork { commands, worker, files, count: 0, has_pipes: self.run.options.pipefail || is_shell })
     }
 
     fn run_pieces(&self, pieces: &[ListedPiece], state: &mut WorkState) -> Result<Outcome> {
@@ -232,15 +235,14 @@ impl Workspace {
             state.prepared = Some(self.prepare_work(state)?);
         }
         let WorkState { prepared, bundle, fetched, fetched_once, strays, .. } = state;
-        let PreparedWork { commands, worker, files, count } = prepared.as_mut().expect("it was set above");
+        let PreparedWork { commands, worker, files, count, has_pipes } = prepared.as_mut().expect("it was set above");
         let files: Vec<Vec<&UploadFile>> = pieces.iter().map(|listed| files.select(listed)).collect();
         let mut own_files: Vec<&UploadFile> =
             files.iter().flatten().copied().filter(|file| !fetched.contains_key(&file.path)).collect();
         own_files.sort_by_key(|file| &file.path);
         own_files.dedup_by_key(|file| &file.path);
         *count = count.saturating_add(1);
-        let has_pipes = self.run.options.pipefail || commands.shared().is_none_or(Template::is_shell);
-        if *count > OBSERVED_PIECES && !has_pipes {
+        if *count > OBSERVED_PIECES && !*has_pipes {
             worker.watch.end_observing();
         }
         let mut ran = own_files.iter().try_for_each(|file| self.fetch_file(file, fetched)).and_then(|()| {
@@ -255,7 +257,9 @@ impl Workspace {
             {
                 strays.end_rest();
             }
-            let trace = worker.watch.take_trace().filter(|_| *count <= OBSERVED_PIECES);
+            let trace = worker.watch.take_trace();
+            *has_pipes |= trace.as_ref().is_some_and(|trace| trace.own.has_pipes);
+            let trace = trace.filter(|_| *count <= OBSERVED_PIECES);
             self.add_findings(&mut records[0], trace, strays, fetched);
         }
         for file in own_files {
@@ -282,6 +286,7 @@ impl Workspace {
         record.refusal = self.policy.find_refusal();
         if record.is_success() {
             record.stray_files = strays.find_files(|path| is_unchanged(path, fetched) || self.policy.collects(path));
+            record.stray_files.retain(|path| !self.executor.finds_secret(&path.0));
         }
     }
 

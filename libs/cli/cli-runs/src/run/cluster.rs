@@ -1,6 +1,6 @@
 //! Runs the pieces on a cluster: sends the files, starts the task, and follows it.
 
-use std::io::Seek as _;
+use std::{io::Seek as _, path::Path};
 
 use buckets::{ENDPOINT_VARIABLES, REGION_VARIABLES, check_endpoint, read_first};
 use cli_base::{
@@ -18,7 +18,7 @@ use computation::{
 use domain::{RunName, State};
 use piece_engine::planner::{Decision, Planner};
 use pieces::{
-    IoContext as _, JournalIndex, PieceCommands, PieceKind, PieceList, RunDescription, Source,
+    IoContext as _, JournalIndex, Parsed, PieceCommands, PieceKind, PieceList, RunDescription, Source,
     earlier_starts::read_earlier_starts, plan::History,
 };
 
@@ -215,6 +215,10 @@ async fn read_earlier(name: &str, global: &GlobalOptions) -> Result<(History, Jo
 fn create_run(image: &str, description: &RunDescription, options: &ComputationOptions) -> Result<CommandRun, Failure> {
     let mut run = CommandRun::from_description(description, options.name.to_task_name(), image.to_owned())
         .map_err(|text| Failure::usage(format!("`{text}` is not UTF-8, as a command for a cluster must be")))?;
+    // The workers create a folder that exists here.
+    for pattern in run.options.collect.iter_mut().filter(|pattern| Path::new(pattern.text()).is_dir()) {
+        *pattern = Parsed::new(format!("{}/", pattern.text().trim_end_matches('/')));
+    }
     run.options.save = find_save_address(options)?.map(|address| address.to_string());
     run.options.overwrite = options.pieces.saving.overwrite && run.options.save.is_some();
     if run.options.each.is_some() || run.options.save.is_some() {

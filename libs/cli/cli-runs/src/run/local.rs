@@ -77,7 +77,7 @@ pub async fn run(
         Some(pieces) => pieces,
         None => {
             install_packages(Arc::clone(&run)).await?;
-            let list = description.grid.list(Some(split(Arc::clone(&run)).await?), MAX_PIECES)?;
+            let list = description.grid.list(Some(split(Arc::clone(&run), folder.clone()).await?), MAX_PIECES)?;
             LocalPieces { list, more: None, inputs: None, objects: None }
         }
     };
@@ -246,8 +246,8 @@ fn limit_time(run: &Arc<LocalRun>, description: &RunDescription) {
     });
 }
 
-async fn split(run: Arc<LocalRun>) -> Result<PieceList, Failure> {
-    match wait_for(move || Ok((run.split()?, run.stopped().and_then(find_signal)))).await? {
+async fn split(run: Arc<LocalRun>, folder: RunFolder) -> Result<PieceList, Failure> {
+    match wait_for(move || Ok((run.split(&folder)?, run.stopped().and_then(find_signal)))).await? {
         (Some(list), _) => refuse_empty(list, "the output of --split"),
         (None, None) => Err(Failure::failed("the command of --split has reached the time limit of the run")),
         (None, signal) => {

@@ -1,5 +1,8 @@
 //! Notes how a run is started: its command line, and the Git commit of the working folder.
 
+#[cfg(test)]
+mod tests;
+
 use std::{
     ffi::OsString,
     process::{Command, Stdio},
@@ -40,16 +43,4 @@ fn read_commit() -> Option<String> {
     let commit = status.lines().find_map(|line| line.strip_prefix("# branch.oid ")?.get(..COMMIT_DIGITS))?;
     let has_changes = status.lines().any(|line| !line.starts_with('#'));
     Some(if has_changes { format!("{commit} with uncommitted changes") } else { commit.to_owned() })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn the_command_line_can_be_pasted_and_lacks_the_address_of_the_server() {
-        let arguments = ["run", "r", "--server", "https://a:b@c", "--each", "*.txt", "--", "tool", "--server=x", "{}"];
-        let line = show_command_line(arguments.into_iter().map(OsString::from));
-        assert_eq!(line, "marea run r --each '*.txt' -- tool --server=x '{}'");
-    }
 }

@@ -3,6 +3,7 @@
 mod events;
 mod files;
 mod imports;
+mod paths;
 mod pipes;
 mod ptrace;
 
@@ -14,8 +15,9 @@ use std::{
 
 use self::{
     events::EventWriter,
-    files::{FileWatch, NamedPath},
+    files::FileWatch,
     imports::ImportWatch,
+    paths::NamedPath,
     pipes::PipeState,
     ptrace::{Report, Tracee},
 };
@@ -142,7 +144,8 @@ impl TracerState {
         }
         self.release_orphans();
         if tracee == self.spawner {
-            self.processes.clear();
+            // If it was killed, the caller still reads the events of the current command.
+            self.processes.retain(|_, _| libc::WIFSIGNALED(status));
             // The caller waits for the end of this process, unless it gets an answer.
             let _ = (!self.threads.is_empty()).then(|| write_number(&self.socket, 0));
         }

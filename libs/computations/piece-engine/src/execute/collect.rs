@@ -64,7 +64,7 @@ impl Collector {
     /// Returns the matches that differ from those before an unobserved attempt.
     pub fn select_changed(&self, before: &MatchingFiles) -> Vec<WrittenMatch> {
         let mut now = self.list_matches();
-        now.retain(|path, stat| before.get(path).is_none_or(|before| !before.has_same_content(*stat)));
+        now.retain(|path, stat| before.get(path) != Some(stat));
         now.into_keys().map(|path| WrittenMatch { is_new: !before.contains_key(&path), path }).collect()
     }
 
@@ -74,14 +74,13 @@ impl Collector {
         let roots = [PathBuf::new()].into_iter().chain(self.list_roots().map(|(root, _)| root));
         let locate = |root: PathBuf| Some((fs::canonicalize(Path::new(".").join(&root)).ok()?, root));
         let mut roots: Vec<(PathBuf, PathBuf)> = roots.filter_map(locate).collect();
-        roots.extend(crate::observe::find_logical_folder().map(|folder| (folder, PathBuf::new())));
+        roots.extend(crate::working_folder::find_logical_folder().map(|folder| (folder, PathBuf::new())));
         let select = |used: &observer::FileUse| {
             let shorten =
                 |(real, root): &(PathBuf, PathBuf)| Some(remove_dots(&root.join(used.path.strip_prefix(real).ok()?)));
             let path = roots.iter().filter_map(shorten).find(|path| self.matches(path))?;
             let stat = read_file_stat(&path)?;
-            let is_written = used.before.is_none_or(|before| !before.has_same_content(stat));
-            is_written.then_some(WrittenMatch { path, is_new: used.before.is_none() })
+            (used.before != Some(stat)).then_some(WrittenMatch { path, is_new: used.before.is_none() })
         };
         let mut written: Vec<WrittenMatch> =
             trace.files.iter().filter(|used| used.writer.is_some()).filter_map(select).collect();
@@ -98,17 +97,10 @@ impl Collector {
             if copy.symlink_metadata().is_ok() {
                 return Err(format!("it wrote {shown} both into {{out}} and where --collect takes it from"));
             }
-            let is_link = path.is_symlink();
+            let is_moved = || self.removes && *is_new && !path.is_symlink() && fs::rename(path, &copy).is_ok();
             fs::create_dir_all(copy.parent().unwrap_or(out))
-                .and_then(|()| match !is_link && fs::hard_link(path, &copy).is_ok() {
-                    true => Ok(()),
-                    false => fs::copy(path, &copy).map(drop),
-                })
+                .and_then(|()| if is_moved() { Ok(()) } else { fs::copy(path, &copy).map(drop) })
                 .map_err(|error| format!("--collect cannot take {shown}: {}", error.kind()))?;
-            if self.removes && *is_new {
-                // It ends with the pod anyway.
-                let _ = fs::remove_file(path);
-            }
         }
         Ok(())
     }

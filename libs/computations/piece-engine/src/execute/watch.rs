@@ -7,14 +7,15 @@ use std::{
     sync::Arc,
 };
 
-use observer::{PipeFailure, Trace, Tracer, find_obstacle};
+use observer::{Trace, Tracer, find_blind_spot, find_obstacle};
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
-use pieces::{Ending, Masker, PieceId, RawText, RunOptions, find_last_lines};
+use pieces::{Ending, Masker, PieceId, RunOptions};
 use serde::{Deserialize, Serialize};
 
 use super::{
     Executor, Finished,
     collect::{Collector, MatchingFiles},
+    pipe_failures::apply_pipe_failures,
 };
 
 const WITHOUT_OBSERVING: &str = "it follows only the files that the command names";
@@ -25,8 +26,16 @@ const WITHOUT_OBSERVING: &str = "it follows only the files that the command name
 pub(crate) struct Obstacles {
     /// The reason for the command that all pieces share.
     command: Option<String>,
-    /// Those for `--join`, and for pieces that have programs of their own, by the number of their ids.
+    /// Those for `--split` and `--join`, and for pieces that have programs of their own, by the number of their ids.
     pieces: BTreeMap<u64, String>,
+}
+
+impl Obstacles {
+    /// Forgets all reasons but that of one command.
+    pub fn keep_only(&mut self, owner: PieceId) {
+        self.command = None;
+        self.pieces.retain(|number, _| *number == owner.to_number());
+    }
 }
 
 #[derive(Default)]
@@ -109,6 +118,12 @@ impl WatchPolicy {
         self.state.lock().refusal.clone()
     }
 
+    /// Returns true if commands run observed, as far as is known.
+    pub(crate) fn observes(&self) -> bool {
+        let state = self.state.lock();
+        self.is_wanted && state.refusal.is_none() && state.obstacles.command.is_none()
+    }
+
     pub(crate) fn set_obstacles(&self, obstacles: Obstacles) {
         self.state.lock().obstacles = obstacles;
     }
@@ -181,7 +196,10 @@ impl CommandWatch {
             Some(found) => found.clone(),
             None => state.programs.entry(program.clone()).or_insert(find_obstacle(program, keeps_privileges)).clone(),
         };
-        match known.cloned().or_else(|| subject.programs.iter().find_map(examine)) {
+        // `--collect` would miss the files that are not seen.
+        let blind_spot =
+            || subject.programs.iter().filter(|_| self.collects()).find_map(|program| find_blind_spot(program));
+        match known.cloned().or_else(|| subject.programs.iter().find_map(examine)).or_else(blind_spot) {
             Some(reason) => self.policy.add_note(state, &reason, "Marea runs the command unobserved"),
             None => self.is_observed = true,
         }
@@ -230,7 +248,8 @@ impl CommandWatch {
         // `--collect` would miss the files that were not seen.
         let blind_spot = trace.blind_spot.clone().filter(|_| collects);
         let state = &mut *self.policy.state.lock();
-        let event = "an attempt was stopped, and ran again unobserved at no retry's cost";
+        let event =
+            "the attempts that had begun ran again unobserved, which costs no retry but repeats their side effects";
         if let Some(reason) = trace.obstacle.take().or(blind_spot) {
             self.policy.add_note(state, &reason, event);
             match subject.owner {
@@ -256,6 +275,11 @@ impl CommandWatch {
         *trace = Trace { folders, ..Trace::default() };
     }
 
+    /// Adds what the processes have done of an attempt that was stopped.
+    pub(crate) fn end_stopped(&self) {
+        self.tracer().into_iter().for_each(|tracer| self.trace.borrow_mut().extend(tracer.take_trace()));
+    }
+
     /// Returns what the attempts since the last call have done, if they were observed.
     pub fn take_trace(&self) -> Option<PieceTrace> {
         self.is_observed.then(|| PieceTrace { opening: self.opening.take(), own: self.trace.take() })
@@ -263,17 +287,18 @@ impl CommandWatch {
 }
 
 impl WatchedAttempt<'_> {
-    /// Fails the attempt if its pipes require that, and otherwise copies the files of `--collect` into `out`. The pipes of
-    /// a resident process do not count, because it has answered.
-    pub fn end(self, finished: &mut Finished, out: &Path, masker: &Masker, is_resident: bool) {
+    /// Fails the attempt if its pipes require that, and otherwise copies the files of `--collect` into `out`.
+    pub fn end(self, finished: &mut Finished, out: &Path, masker: &Masker) {
         let CommandWatch { policy, trace, .. } = self.watch;
         let mut trace = trace.borrow_mut();
         self.watch.tracer().into_iter().for_each(|tracer| trace.extend(tracer.take_trace()));
+        hide_secrets(&mut trace, masker);
+        self.watch.opening.borrow_mut().iter_mut().for_each(|opening| hide_secrets(opening, masker));
         if let Some(obstacle) = &trace.obstacle {
             finished.record.ending = Ending::Other(obstacle.clone());
         }
         let failures = std::mem::take(&mut trace.pipe_failures);
-        if finished.record.is_success() && !is_resident {
+        if finished.record.is_success() {
             apply_pipe_failures(&failures, finished, policy.pipefail, masker);
         }
         if finished.record.is_success() && self.watch.collects() {
@@ -288,24 +313,12 @@ impl WatchedAttempt<'_> {
     }
 }
 
-fn apply_pipe_failures(failures: &[PipeFailure], finished: &mut Finished, pipefail: bool, masker: &Masker) {
-    let Finished { record, stderr } = finished;
-    let name = |failure: &PipeFailure| masker.mask_text(RawText(failure.program.clone()).to_string());
-    // `--ok-exit` may allow the code that a shell has made of the signal.
-    let is_fatal = |signal: &i32| 128 + signal != i32::from(record.exit_code);
-    if let Some((failure, signal)) =
-        failures.iter().find_map(|failure| Some((failure, failure.signal.filter(is_fatal)?)))
-    {
-        record.ending =
-            Ending::Other(format!("`{}` within a pipe was killed by {}", name(failure), Ending::Signal(signal)));
-    } else if let Some(failure) = failures.iter().find(|failure| failure.signal.is_none()) {
-        let mut message = if failure.message.is_empty() { stderr.clone() } else { failure.message.clone() };
-        masker.mask(&mut message);
-        let line = find_last_lines(&message, 1).pop().map(|line| format!(" ({line})")).unwrap_or_default();
-        let error = format!("`{}` within a pipe ended with exit code {}", name(failure), failure.code);
-        match pipefail {
-            true => record.ending = Ending::Other(error),
-            false => record.pipe_error = Some(error + &line),
-        }
+/// Drops the paths with a secret that name no file. Programs often test whether a key is the name of a file.
+fn hide_secrets(trace: &mut Trace, masker: &Masker) {
+    trace.files.retain(|used| {
+        used.found.is_some() || used.writer.is_some() || !masker.finds_secret(used.path.as_os_str().as_encoded_bytes())
+    });
+    for reason in [&mut trace.blind_spot, &mut trace.obstacle] {
+        *reason = reason.take().map(|reason| masker.mask_text(reason));
     }
 }

@@ -25,7 +25,7 @@ const SAMPLE_BYTES: u64 = 4 << 10;
 const BUFFER_BYTES: u64 = 256 << 10;
 
 /// Returns the time of the last change of a file's content or attributes, in microseconds since 1970.
-pub(super) fn read_change_time(stat: FileStat) -> u64 {
+pub(crate) fn read_change_time(stat: FileStat) -> u64 {
     (stat.changed.0 * 1_000_000 + stat.changed.1 / 1_000).unsigned_abs()
 }
 

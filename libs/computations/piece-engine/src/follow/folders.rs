@@ -17,7 +17,6 @@ use pieces::{
 use serde::{Deserialize, Serialize};
 
 use super::fingerprint::{choose_limit, find_clock_tick, read_change_time, read_file};
-use crate::observe::value_paths::is_word_at;
 
 /// Number of rewritten files with the names of their pieces from which all of them count as outputs.
 const MIN_REWRITTEN_OUTPUTS: usize = 3;
@@ -219,6 +218,14 @@ fn find_candidates(written: &mut [WrittenFile], data: &dyn RunData, start: Start
         }
     }
     Ok(pieces)
+}
+
+/// Returns true if no further letter or digit continues a part of a text. `1` is in `out1`, not in `12`.
+pub(crate) fn is_word_at(text: &[u8], begin: usize, length: usize) -> bool {
+    let continues = |inner: u8, outer: Option<&u8>| {
+        outer.is_some_and(|outer| outer.is_ascii_alphanumeric() && outer.is_ascii_digit() == inner.is_ascii_digit())
+    };
+    !continues(text[begin], text[..begin].last()) && !continues(text[begin + length - 1], text.get(begin + length))
 }
 
 /// Returns true if a text contains a word that no further letter or digit continues.

@@ -91,6 +91,12 @@ impl NamedFiles {
         let files = values.flat_map(find_all);
         files
             .filter(|file| seen.insert(file.path.clone()))
+            .filter(|file| {
+                let is_hidden = file.path.iter().any(|name| name != ".." && name.as_encoded_bytes().starts_with(b"."));
+                is_hidden
+                    .then(|| self.0.note_unfollowed(&file.path.as_path().into(), "a value never sends a hidden file"));
+                !is_hidden
+            })
             .map(|file| NamedFile { is_whole_word: false, ..file })
             .collect()
     }

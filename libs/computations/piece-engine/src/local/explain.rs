@@ -76,7 +76,8 @@ impl ExplainedPath {
             PathUse::System | PathUse::Searched => true,
             PathUse::LookedUp => !self.path.0.contains(&b'>'),
             PathUse::Wrote | PathUse::Removed | PathUse::Logged | PathUse::Named => false,
-            PathUse::Missing => path.is_absolute(),
+            // `--call` looks for modules that would hide those of Python.
+            PathUse::Missing => path.is_absolute() || path.extension().is_some_and(|extension| extension == "py"),
             _ => is_installed,
         }
     }
@@ -222,7 +223,7 @@ fn name_use(state: &PathState) -> PathUse {
         | PathState::Link(_) => PathUse::Read,
         PathState::Listed(_) => PathUse::Listed,
         PathState::Searched(_) => PathUse::Searched,
-        PathState::FileExists | PathState::FolderExists => PathUse::Found,
+        PathState::FileExists | PathState::NotExecutable | PathState::FolderExists => PathUse::Found,
         PathState::Missing => PathUse::Missing,
         PathState::Program(_) | PathState::Variable(_) => PathUse::LookedUp,
         PathState::System(_) => PathUse::System,

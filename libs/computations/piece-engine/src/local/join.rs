@@ -21,14 +21,15 @@ pub(super) fn join_pieces(pool: &Pool<'_>, data: &LocalData, template: &Template
     let stamp = pool.tracker.lock().stamp_join(pool.files.named.sign_join(template));
     let read_named = |earlier: &[_]| read_named(pool, template, earlier);
     let record = match find_joined(data.list_joins()?, stamp, &pool.context.run.options, read_named, pool.files) {
-        Some(record) => {
+        Ok(record) => {
             pool.files.note_reuse(&record);
             Record { cpu_micros: 0, ..record }
         }
-        None => match run_command(pool, data, template)? {
-            Some(record) => record,
-            None => return Ok(false),
-        },
+        Err(cause) => {
+            pool.add_notes(cause.map(|cause| format!("--join runs again, because {}", cause.describe(false))));
+            let Some(record) = run_command(pool, data, template)? else { return Ok(false) };
+            record
+        }
     };
     let record = Record { id: PieceId::JOIN, stamp, start: pool.start, edition: pool.edition, ..record };
     pool.tracker.lock().add_join(&record);

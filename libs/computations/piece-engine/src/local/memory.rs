@@ -20,8 +20,9 @@ pub(super) struct Memory {
     /// A start whose writes into shared folders are not noted yet.
     pub unsettled: Option<Start>,
     pub writes: WriteMemory,
-    /// Why commands cannot be observed, with a hash of the signature for which that was found.
-    pub obstacles: (u64, Obstacles),
+    pub obstacles: Obstacles,
+    /// Hash of the commands and scripts for which the obstacles were found.
+    pub obstacle_commands: u64,
     /// The Git commits of the latest starts.
     pub commits: BTreeMap<Start, String>,
     pub last_start: StartSettings,

@@ -194,7 +194,7 @@ impl<'p> Pool<'p> {
         }
         let mut memory = self.memory.lock();
         let obstacles = self.run.policy.read_obstacles();
-        let has_new_obstacle = std::mem::replace(&mut memory.obstacles.1, obstacles.clone()) != obstacles;
+        let has_new_obstacle = std::mem::replace(&mut memory.obstacles, obstacles.clone()) != obstacles;
         if memory.history.learn(self.edition, &self.writers.lock()) || has_new_obstacle {
             memory.write(self.folder)?;
         }

@@ -2,18 +2,17 @@
 
 use std::{
     collections::VecDeque,
-    io::{BufReader, Write},
+    io::Write,
     num::NonZero,
-    path::{Path, PathBuf},
+    path::PathBuf,
     sync::{Arc, mpsc},
     time::Duration,
 };
 
 use parking_lot::Mutex;
 use pieces::{
-    BundleWriter, Bundles, Error, FileCursor, Folders, IoContext as _, JournalIndex, MAX_PIECES, Parsed, Phase, Piece,
-    PieceCommands, PieceCounter, PieceId, PieceKind, PieceList, RawText, Record, Result, RunDescription, RunStatus,
-    Source, Template,
+    Bundles, JournalIndex, Parsed, Phase, Piece, PieceCommands, PieceCounter, PieceKind, PieceList, RawText, Record,
+    Result, RunDescription, RunStatus, Template,
     local::{LocalData, Plan, PlanWriter, RunFolder, STOP_FILE},
     remove_folder,
     results::RunData as _,
@@ -28,12 +27,8 @@ use super::{
     work::run_pieces,
 };
 use crate::{
-    Batcher, CommandWatch, Executor, Job, ObjectSource, Pacer, WatchPolicy, WorkContext,
-    follow::InputFiles,
-    pacer::LocalPacer,
-    planner::Planner,
-    share_threads,
-    sources::{OwnOutputs, list_lines},
+    Batcher, Executor, ObjectSource, Pacer, WatchPolicy, WorkContext, follow::InputFiles, pacer::LocalPacer,
+    planner::Planner, share_threads, sources::OwnOutputs,
 };
 
 /// Maximum number of pieces that run at the same time.
@@ -176,31 +171,6 @@ impl LocalRun {
             .map_or(Ok(true), |packages| packages.install(&self.description, &self.executor, announce))
     }
 
-    /// Runs the command of `--split`, and lists what it prints. Returns `None` if the run was stopped.
-    pub fn split(&self) -> Result<Option<PieceList>> {
-        let (Source::Split(_, separator), Some(template)) = (&self.description.source, self.description.check_split()?)
-        else {
-            return Err(Error::invalid("the run has no command for --split", ""));
-        };
-        self.executor.check_program(&template)?;
-        let file = tempfile::NamedTempFile::new().during("create a temporary file")?;
-        let mut bundle = BundleWriter::create(file.path(), 0)?;
-        let job = Job::once(&template, Folders { out: Path::new(""), results: Path::new("") });
-        let mut watch = CommandWatch::without_collecting(&self.policy);
-        let Some(record) = self.executor.run_watched(job, &mut watch, PieceId::JOIN, &mut bundle)? else {
-            self.executor.kill_orphans();
-            return Ok(None);
-        };
-        if !record.is_success() {
-            let lines: String = record.last_lines.iter().map(|line| format!("\n    {line}")).collect();
-            return Err(Error::invalid(format!("the command of --split has failed: {}{lines}", record.ending), ""));
-        }
-        let printed = std::io::Read::take(FileCursor { file: bundle.file(), offset: 0 }, record.stdout.bytes);
-        let mut list = list_lines(BufReader::new(printed), *separator, "the output of --split", MAX_PIECES)?;
-        list.notes.extend(record.describe_split_errors());
-        Ok(Some(list))
-    }
-
     fn check_commands(&self, list: &PieceList) -> Result<Commands> {
         let commands =
             Commands { pieces: self.description.check_commands(&list.kind)?, join: self.description.check_join()? };
@@ -263,8 +233,7 @@ impl LocalRun {
         let kind = pieces.list.kind.clone();
         let index = folder.open_journal()?;
         let (opening, files) = self.open_plan(folder, Some(&index), &commands.pieces, &kind)?;
-        let (mut planned, growing) =
-            self.plan(folder, &mut pieces, &commands.pieces, &index, (opening, &files), stream)?;
+        let (mut planned, growing) = self.plan(folder, &mut pieces, &index, opening, &files, stream)?;
         let LocalPieces { list, more, inputs, objects } = pieces;
         drop(list);
         planned.tracker.status.phase = Phase::Running;
@@ -389,8 +358,13 @@ impl LocalRun {
             code.map(|code| format!("{code} changed while the pieces ran, so the same command runs them again")),
         );
         let orphan = self.executor.find_orphan().filter(|_| !self.executor.is_stopped());
+        let limits = if self.policy.observes() {
+            ", and without --no-observe they cannot use setuid programs or debuggers"
+        } else {
+            ""
+        };
         pool.add_notes(orphan.map(|name| {
-            format!("pieces have left processes such as `{name}` running in the background; their work is not part of the result")
+            format!("pieces have left processes such as `{name}` running in the background; their work is not part of the result{limits}")
         }));
         Ok(())
     }

@@ -5,10 +5,11 @@ use std::fs::File;
 use jiff::Timestamp;
 use pieces::{
     IoContext as _, Journal, JournalIndex, ListedPiece, PieceCommands, PieceKind, PieceList, RawText, Record, Result,
-    Start, hash_value,
+    Source, Start, hash_value,
     local::{Description, PlanHead, PlanWriter, PlannedPiece, RunFolder, list_landmarks},
     packages::PACKAGES_PART,
     pattern::PathPattern,
+    results::RunData as _,
     stored::FORMAT,
 };
 
@@ -22,7 +23,6 @@ use super::{
 };
 use crate::{
     Tracker,
-    execute::Obstacles,
     follow::{Follower, fingerprint::read_path},
     observe::{ObservedFiles, Surroundings, WriteMemory, list_lookup_variables},
     planner::{Decision, Planner},
@@ -54,10 +54,9 @@ impl LocalRun {
         let description = folder.read_description()?.unwrap_or_default();
         let start = Timestamp::now().as_millisecond().unsigned_abs().max(description.start + 1);
         let mut memory = Memory::read(folder, &description)?;
-        if let Some(killed) = memory.unsettled.take()
-            && let Ok(data) = folder.open_data()
-        {
-            follower.settle_folders(&mut memory.shared, &data, killed)?;
+        let killed = memory.unsettled.take().and_then(|killed| Some((killed, folder.open_data().ok()?)));
+        if let Some((killed, data)) = &killed {
+            follower.settle_folders(&mut memory.shared, data, *killed)?;
         }
         let mut basis = follower.read_basis(&self.inputs, &memory.history, &mut memory.shared)?;
         if let Some(packages) = &self.packages {
@@ -68,6 +67,7 @@ impl LocalRun {
         let with_results = journal.map(JournalIndex::list_editions).unwrap_or_default();
         let history = std::mem::take(&mut memory.history);
         let planner = Planner::new(history, &with_results, &basis, options.reuse(), start).with_options(options);
+        let planner = if !options.no_observe && observer::is_observed() { planner.within_observer() } else { planner };
         let ignored: Vec<PathPattern> =
             self.paths.ignored.iter().filter_map(|text| PathPattern::parse(&text.0, true)).collect();
         let surroundings = Surroundings {
@@ -77,18 +77,32 @@ impl LocalRun {
             command: self.description.show_command(),
             read_variable: &|name| self.executor.read_variable(name),
         };
-        let files =
-            StartFiles::new(follower, ObservedFiles::open(surroundings, memory.writes.clone())?, options.no_observe);
+        let observed = ObservedFiles::open(surroundings, memory.writes.clone())?;
+        if let Some((killed, data)) = killed.filter(|_| !options.again) {
+            for state in data.read_pieces() {
+                state?
+                    .record
+                    .iter()
+                    .filter(|record| record.start == killed)
+                    .for_each(|record| observed.note_unsettled(record));
+            }
+            memory.writes = observed.settle_killed(killed);
+        }
+        let files = StartFiles::new(follower, observed, options.no_observe);
         Ok((Opening { description, memory, planner, start }, files))
     }
 
     /// Notes the settings of a start. Obstacles count as long as the commands and scripts have this hash.
     fn update_memory(&self, memory: &mut Memory, commands: u64, start: Start) {
         let options = &self.description.options;
-        if memory.obstacles.0 != commands {
-            memory.obstacles = (commands, Obstacles::default());
+        // The command of `--split` has run by now.
+        if matches!(self.description.source, Source::Split(..)) {
+            memory.obstacles = self.policy.read_obstacles();
         }
-        self.policy.set_obstacles(memory.obstacles.1.clone());
+        if std::mem::replace(&mut memory.obstacle_commands, commands) != commands {
+            memory.obstacles.keep_only(self.identify_split());
+        }
+        self.policy.set_obstacles(memory.obstacles.clone());
         if options.again {
             memory.writes = WriteMemory::default();
         }
@@ -134,11 +148,12 @@ impl LocalRun {
         &self,
         folder: &RunFolder,
         pieces: &mut LocalPieces,
-        commands: &PieceCommands,
         index: &JournalIndex,
-        (opening, files): (Opening, &StartFiles<'_>),
+        opening: Opening,
+        files: &StartFiles<'_>,
         stream: OutputStream,
     ) -> Result<(PlannedStart, Option<(Planner, PlanWriter)>)> {
+        let commands = files.named.commands();
         let is_growing = pieces.more.is_some();
         let list = &mut pieces.list;
         let Opening { description, mut memory, mut planner, start } = opening;

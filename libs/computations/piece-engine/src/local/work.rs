@@ -1,6 +1,7 @@
 //! The threads of a start. Each takes pieces, runs them, and notes their files.
 
 use std::{
+    collections::HashMap,
     path::PathBuf,
     sync::{Arc, atomic::Ordering},
     thread,
@@ -142,7 +143,12 @@ impl WorkerThread<'_> {
         };
         let records = match self.worker.run(self.pool.context, pieces, subject, &mut self.bundle)? {
             Outcome::Ended(records) => records,
-            Outcome::Stopped => return Ok(()),
+            Outcome::Stopped => {
+                // So that its partial outputs are known as such, and repeat no piece that has listed their folder.
+                self.worker.watch.end_stopped();
+                self.record_trace(pieces, paths);
+                return Ok(());
+            }
             Outcome::Halved(half) => {
                 self.run_batch(&pieces[..half], &paths[..half])?;
                 return self.run_batch(&pieces[half..], &paths[half..]);
@@ -150,15 +156,10 @@ impl WorkerThread<'_> {
         };
         let pool = self.pool;
         let ended = read_clock();
-        let mut observed = self.record_trace(pieces, paths);
+        let observed = self.record_trace(pieces, paths).map(|observed| share_observation(observed, paths));
+        let mut observed = observed.into_iter().flatten().map(Box::new);
         let complete = |(record, (listed, paths)): (Record, (&ListedPiece, &PiecePaths))| {
-            // The first piece of a batch has the paths of all.
-            let follower =
-                |own: &mut Observation| Observation { blind_spot: own.blind_spot.clone(), ..Observation::default() };
-            let observed = observed.as_mut().map(|own| {
-                let rest = follower(own);
-                Box::new(std::mem::replace(own, rest))
-            });
+            let observed = observed.next();
             let record = Record { start: pool.start, edition: pool.edition, began, ended, observed, ..record };
             if record.is_fully_observed() {
                 return record;
@@ -196,6 +197,22 @@ impl WorkerThread<'_> {
         };
         Some(self.recorder.record(&piece, trace))
     }
+}
+
+/// Returns the observation of each piece of a batch. Each has the inputs that only it names, and the first has the rest.
+fn share_observation(mut first: Observation, paths: &[PiecePaths]) -> Vec<Observation> {
+    let empty = Observation { blind_spot: first.blind_spot.clone(), ..Observation::default() };
+    let mut others = vec![empty; paths.len() - 1];
+    let named = paths[1..]
+        .iter()
+        .enumerate()
+        .flat_map(|(position, paths)| paths.before.iter().map(move |seen| (seen, position)));
+    let owners: HashMap<&RawText, usize> =
+        named.filter(|(seen, _)| !seen.is_shared).map(|(seen, position)| (&seen.path, position)).collect();
+    for path in first.paths.extract_if(.., |path| !path.1.is_write() && owners.contains_key(&path.0)) {
+        others[owners[&path.0]].paths.push(path);
+    }
+    [first].into_iter().chain(others).collect()
 }
 
 /// Returns the microseconds since 1970.

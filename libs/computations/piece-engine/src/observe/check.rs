@@ -2,39 +2,21 @@
 
 use std::{
     collections::{HashMap, HashSet},
-    fs,
     sync::Arc,
 };
 
-use observer::{FileKind, FolderEntry};
 use pieces::{
-    Fingerprint, Piece, RawText,
-    observed::{Listing, Observation, ObservedPath, PathSet, PathState, SetId},
-    pattern::matches_part,
+    Piece, RawText,
+    observed::{Observation, ObservedPath, PathSet, SetId},
     plan::{Cause, CauseKind, ObservationCheck},
 };
 
 use super::{
-    ObservedFiles, hash_link,
-    modules::{ImportedNames, list_modules},
-    recorder::{list_names, locate_entry},
-    states::{MAX_INSPECTED_BYTES, describe_system_file, read_stat},
+    ObservedFiles,
+    examine::{Finding, MAX_SET_CHANGES},
+    modules::ImportedNames,
     value_paths::ValueTexts,
 };
-use crate::follow::fingerprint::MAX_COMPARED_BYTES;
-
-/// Maximum number of changes that are kept for a set. The first decides, unless `--keep-results` passes over it.
-const MAX_SET_CHANGES: usize = 64;
-
-/// What has happened to a path.
-#[derive(Debug, Clone, PartialEq, Eq)]
-enum Finding {
-    Change(Cause),
-    /// Python could import this file or package now.
-    NewModule(RawText),
-    /// This file of the operating system has been updated.
-    SystemUpdate(RawText),
-}
 
 /// What has happened to a set and its parents.
 #[derive(Clone)]
@@ -49,10 +31,8 @@ struct SetVerdict {
 pub(super) struct CheckMemory {
     verdicts: HashMap<SetId, SetVerdict>,
     imports: HashMap<SetId, ImportedNames>,
-}
-
-fn change(kind: CauseKind, path: &RawText) -> Finding {
-    Finding::Change(Cause { kind, path: path.clone() })
+    /// For each new module, whether the code of each set would import it.
+    importers: HashMap<RawText, HashMap<SetId, bool>>,
 }
 
 impl ObservedFiles {
@@ -172,152 +152,6 @@ impl ObservedFiles {
         renewed
     }
 
-    /// Adds what has happened to a path. Returns its state of now, if a record that still counts should have that.
-    fn examine(&self, ObservedPath(path, state): &ObservedPath, findings: &mut Vec<Finding>) -> Option<PathState> {
-        let (kind, now) = match state {
-            PathState::Log => return None,
-            PathState::Variable(hash) => {
-                let now = self.lookups.hash_variable(&path.to_string(), &self.places);
-                ((now != *hash).then_some(CauseKind::Variable), PathState::Variable(now))
-            }
-            PathState::Program(found) => {
-                let now = self.lookups.locate_program(path, &self.places);
-                let is_ignored =
-                    |program: &Option<RawText>| program.as_ref().is_some_and(|path| self.is_ignored(path.as_path()));
-                let counts = now != *found && !is_ignored(found) && !is_ignored(&now);
-                (counts.then_some(CauseKind::OtherProgram), PathState::Program(now))
-            }
-            _ if self.is_ignored(path.as_path()) => return None,
-            PathState::System(state) => {
-                let has_changed = read_stat(path.as_path()).map(describe_system_file) != Some(*state);
-                findings.extend(has_changed.then(|| Finding::SystemUpdate(path.clone())));
-                return None;
-            }
-            PathState::Listed(listing) => return self.examine_listing(path, listing, findings),
-            PathState::Searched(names) => return self.examine_modules(path, *names, findings),
-            PathState::Link(target) => {
-                let now = hash_link(path.as_path());
-                let kind = if path.as_path().symlink_metadata().is_ok() { CauseKind::Changed } else { CauseKind::Gone };
-                ((now != Some(*target)).then_some(kind), now.map_or(PathState::Log, PathState::Link))
-            }
-            _ => self.examine_file(path, state)?,
-        };
-        findings.extend(kind.map(|kind| change(kind, path)));
-        Some(now)
-    }
-
-    /// Returns the change of a file or folder, and its state now; `None` if the pieces themselves have caused the change.
-    fn examine_file(&self, path: &RawText, state: &PathState) -> Option<(Option<CauseKind>, PathState)> {
-        let about = fs::metadata(path.as_path()).ok();
-        let stat = about.as_ref().map(observer::FileStat::from).filter(|stat| stat.kind != FileKind::Other);
-        let (is_file, is_folder) =
-            (about.as_ref().is_some_and(fs::Metadata::is_file), about.as_ref().is_some_and(fs::Metadata::is_dir));
-        let read = |known: Option<Fingerprint>, limit| {
-            stat.filter(|_| is_file).map(|stat| self.states.read(path.as_path(), stat, known, limit))
-        };
-        let other = if is_folder {
-            PathState::FolderExists
-        } else if is_file {
-            PathState::FileExists
-        } else {
-            PathState::Missing
-        };
-        let compare =
-            |before: &Fingerprint, limit, wrap: fn(Fingerprint) -> PathState, [gone, changed]: [CauseKind; 2]| {
-                match read(Some(*before), limit) {
-                    None => (Some(gone), other.clone()),
-                    Some(now) if now.identify() == before.identify() => (None, wrap(now)),
-                    Some(now) if now.content == before.content => (Some(CauseKind::Touched), wrap(now)),
-                    Some(now) => (Some(changed), wrap(now)),
-                }
-            };
-        let of_input = [CauseKind::Gone, CauseKind::Changed];
-        let (kind, now) = match state {
-            PathState::Read(before) => compare(before, MAX_COMPARED_BYTES, PathState::Read, of_input),
-            PathState::Inspected(before) => compare(before, MAX_INSPECTED_BYTES, PathState::Inspected, of_input),
-            PathState::Cached(_) if !is_file || self.writes.lock().is_scratch(path) => return None,
-            PathState::Cached(before) => compare(before, MAX_COMPARED_BYTES, PathState::Cached, of_input),
-            PathState::Output(before) => compare(
-                before,
-                MAX_COMPARED_BYTES,
-                PathState::Output,
-                [CauseKind::OutputGone, CauseKind::OutputChanged],
-            ),
-            PathState::Disturbed => {
-                (Some(CauseKind::ChangedMeanwhile), read(None, MAX_COMPARED_BYTES).map_or(other, PathState::Read))
-            }
-            PathState::OutputFolder => ((!is_folder).then_some(CauseKind::OutputGone), state.clone()),
-            PathState::Removed => (stat.map(|_| CauseKind::Appeared), state.clone()),
-            PathState::Missing => {
-                (stat.map(|_| CauseKind::Appeared), read(None, MAX_COMPARED_BYTES).map_or(other, PathState::Read))
-            }
-            _ => ((other != *state).then_some(CauseKind::Gone), other),
-        };
-        if kind.is_none() {
-            return Some((None, now));
-        }
-        let writes = self.writes.lock();
-        let has_other_content = is_file && matches!(state, PathState::Read(_) | PathState::Inspected(_));
-        let is_excused = match writes.find_log(path) {
-            // A piece that has only read a log depends on what anybody else writes there.
-            Some(Some(left)) if is_file && !state.is_write() => {
-                read(Some(left), MAX_COMPARED_BYTES).map(Fingerprint::identify) == Some(left.identify())
-            }
-            Some(_) => true,
-            None => writes.is_scratch(path) && !has_other_content && !state.is_write(),
-        };
-        let is_own = about.is_some_and(|about| self.places.own.is_redirected(&about));
-        (!is_excused && !is_own).then_some((kind, now))
-    }
-
-    /// Returns the names that a folder has now and that a set lacks, and those that are gone.
-    fn compare_names(&self, before: SetId, now: &[RawText]) -> Option<[Vec<RawText>; 2]> {
-        let before = self.sets.lock().find(before)?;
-        let new = now.iter().filter(|name| before.paths.binary_search_by(|path| path.0.cmp(name)).is_err());
-        let gone = before.paths.iter().map(|path| &path.0).filter(|name| now.binary_search(name).is_err());
-        Some([new.cloned().collect(), gone.cloned().collect()])
-    }
-
-    fn examine_listing(&self, folder: &RawText, listing: &Listing, findings: &mut Vec<Finding>) -> Option<PathState> {
-        let now = list_names(&FolderEntry::list(folder.as_path()));
-        let Some([new, gone]) = self.compare_names(listing.names, &now) else {
-            findings.push(change(CauseKind::Unrecorded, folder));
-            return None;
-        };
-        let earlier_findings = findings.len();
-        for (names, kind, since) in [(new, CauseKind::Appeared, listing.start), (gone, CauseKind::Gone, 0)] {
-            let is_match = |name: &&RawText| {
-                let is_shown = |part: &RawText| !name.0.starts_with(b".") || part.0.starts_with(b".");
-                listing.patterns.is_empty()
-                    || listing.patterns.iter().any(|part| is_shown(part) && matches_part(&part.0, &name.0))
-            };
-            let counts = |path: &RawText| {
-                let own = &self.places.own;
-                !self.writes.lock().is_written_since(path, since)
-                    && !self.is_ignored(path.as_path())
-                    && !own.is_redirected_path(path.as_path())
-                    && !own.holds_results(path.as_path())
-            };
-            let paths = names.iter().filter(is_match).map(|name| locate_entry(folder, name)).filter(counts);
-            findings.extend(paths.take(MAX_SET_CHANGES).map(|path| change(kind, &path)));
-        }
-        (findings.len() > earlier_findings)
-            .then(|| PathState::Listed(Listing { names: self.add_names(now), ..listing.clone() }))
-    }
-
-    fn examine_modules(&self, folder: &RawText, names: SetId, findings: &mut Vec<Finding>) -> Option<PathState> {
-        let now = list_modules(folder.as_path(), &FolderEntry::list(folder.as_path()));
-        let Some([new, _]) = self.compare_names(names, &now) else {
-            findings.push(change(CauseKind::Unrecorded, folder));
-            return None;
-        };
-        let paths = new.iter().map(|name| locate_entry(folder, name));
-        let counts = |path: &RawText| !self.is_ignored(path.as_path()) && !self.writes.lock().is_written_since(path, 0);
-        let earlier_findings = findings.len();
-        findings.extend(paths.filter(counts).map(Finding::NewModule));
-        (findings.len() > earlier_findings).then(|| PathState::Searched(self.add_names(now)))
-    }
-
     fn would_import(
         &self,
         module: &RawText,
@@ -328,18 +162,30 @@ impl ObservedFiles {
         let mut own = ImportedNames::read(&observation.paths);
         own.add_source(&self.command.replace(['\'', '"'], "\n"));
         piece.0.iter().for_each(|value| own.add_name(&value.to_string()));
-        let mut pending = observation.sets.clone();
-        while let Some((id, set)) = pending.pop().and_then(|id| Some((id, self.sets.lock().find(id)?))) {
-            if memory
-                .imports
-                .entry(id)
-                .or_insert_with(|| ImportedNames::read(&set.paths))
-                .would_import(module.as_path())
-            {
-                return true;
-            }
-            pending.extend(set.parent);
+        observation.sets.iter().any(|id| self.set_imports(*id, module, memory)) || own.would_import(module.as_path())
+    }
+
+    /// Returns true if the code in a set or in its parents would import a module.
+    fn set_imports(&self, id: SetId, module: &RawText, memory: &mut CheckMemory) -> bool {
+        let answers = memory.importers.entry(module.clone()).or_default();
+        let mut pending = vec![];
+        let mut next = Some(id);
+        while let Some((id, set)) =
+            next.filter(|id| !answers.contains_key(id)).and_then(|id| Some((id, self.sets.lock().find(id)?)))
+        {
+            next = set.parent;
+            pending.push((id, set));
         }
-        own.would_import(module.as_path())
+        let mut imports = next.is_some_and(|known| answers.get(&known) == Some(&true));
+        for (id, set) in pending.into_iter().rev() {
+            imports = imports
+                || memory
+                    .imports
+                    .entry(id)
+                    .or_insert_with(|| ImportedNames::read(&set.paths))
+                    .would_import(module.as_path());
+            answers.insert(id, imports);
+        }
+        imports
     }
 }

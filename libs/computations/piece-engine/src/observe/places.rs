@@ -2,14 +2,13 @@
 
 use std::{
     fs,
-    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
 };
 
 use pieces::{OBJECT_FOLDER, RawText, pattern::PathPattern, template::names::remove_dots};
 
 use super::Surroundings;
-use crate::sources::OwnOutputs;
+use crate::{sources::OwnOutputs, working_folder::find_logical_folder};
 
 /// Folders with the libraries of the operating system.
 const LIBRARY_FOLDERS: [&str; 4] = ["/lib/", "/lib64/", "/usr/lib/", "/usr/lib64/"];
@@ -79,14 +78,6 @@ pub(super) struct Places {
     pub own: OwnOutputs,
 }
 
-/// Returns the working folder as `PWD` has it, if that leads through a link.
-pub(crate) fn find_logical_folder() -> Option<PathBuf> {
-    let identify = |path: &Path| fs::metadata(path).ok().map(|about| (about.dev(), about.ino()));
-    let folder = PathBuf::from(std::env::var_os("PWD")?);
-    let is_other = folder.is_absolute() && std::env::current_dir().is_ok_and(|real| real != folder);
-    Some(folder).filter(|folder| is_other && identify(folder) == identify(Path::new(".")))
-}
-
 /// Returns the rest of a path after a folder. Both are without `.` and double slashes, so their bytes can be compared.
 fn strip_folder<'p>(path: &'p Path, folder: &Path) -> Option<&'p [u8]> {
     let folder = folder.as_os_str().as_encoded_bytes();
@@ -104,6 +95,11 @@ pub(super) fn is_incidental_entry(name: &[u8]) -> bool {
         || name.ends_with(b"~")
         || is_swap_file
         || is_cache_name(name)
+}
+
+/// Returns true for the write-ahead log of an SQLite database. Readers create an empty one.
+pub(super) fn is_sqlite_log(path: &RawText) -> bool {
+    path.0.ends_with(b"-wal")
 }
 
 fn is_cache_name(name: &[u8]) -> bool {

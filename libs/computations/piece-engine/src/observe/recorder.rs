@@ -2,23 +2,22 @@
 
 use std::{
     collections::{HashMap, HashSet},
-    path::{Path, PathBuf},
+    path::PathBuf,
 };
 
-use observer::{FileStat, FolderEntry, Trace};
+use observer::{FileStat, Trace};
 use pieces::{
     ListedPiece, RawText, SeenPath, Start,
-    observed::{Observation, ObservedPath, PathSet, PathState, SetId},
+    observed::{Observation, ObservedPath, PathState},
     template::names::remove_dots,
 };
 
 use super::{
     ObservedFiles,
     kept::KeptFiles,
-    modules::list_modules,
-    places::is_incidental_entry,
+    listings::ListedFolders,
     states::read_stat,
-    uses::{FolderNames, ReadUses, TraceOwner, UseReader},
+    uses::{ReadUses, TraceOwner, UseReader},
 };
 use crate::execute::PieceTrace;
 
@@ -36,19 +35,6 @@ pub(crate) struct RecordedPiece<'p> {
     pub list_patterns: &'p dyn Fn() -> Vec<RawText>,
 }
 
-/// The entries of a folder before a worker first listed it. Later listings may have seen more, which is safe: the next
-/// start takes that for a change.
-struct ListedFolder {
-    entries: Vec<FolderEntry>,
-    /// The sets with their names and with their modules.
-    sets: [Option<SetId>; 2],
-}
-
-struct ListedFolders<'f> {
-    files: &'f ObservedFiles,
-    folders: HashMap<PathBuf, ListedFolder>,
-}
-
 pub(crate) struct Recorder<'f> {
     files: &'f ObservedFiles,
     start: Start,
@@ -59,45 +45,9 @@ pub(crate) struct Recorder<'f> {
     writable: HashMap<RawText, FileStat>,
 }
 
-impl FolderNames for ListedFolders<'_> {
-    fn find_names(&mut self, folder: &Path, name: &RawText, wants_modules: bool) -> SetId {
-        let list = || ListedFolder { entries: FolderEntry::list(folder), sets: [None; 2] };
-        let ListedFolder { entries, sets } = self.folders.entry(folder.to_owned()).or_insert_with(list);
-        *sets[usize::from(wants_modules)].get_or_insert_with(|| {
-            let names = if wants_modules { list_modules(folder, entries) } else { list_names(entries) };
-            let mut writes = self.files.writes.lock();
-            names.iter().for_each(|entry| writes.note_listed(&locate_entry(name, entry)));
-            drop(writes);
-            self.files.add_names(names)
-        })
-    }
-}
-
-/// Returns the sorted names of the entries that count.
-pub(super) fn list_names(entries: &[FolderEntry]) -> Vec<RawText> {
-    let names =
-        entries.iter().filter(|entry| !is_incidental_entry(&entry.name)).map(|entry| RawText(entry.name.clone()));
-    let mut names: Vec<RawText> = names.collect();
-    names.sort_unstable();
-    names
-}
-
-/// Returns the path of an entry, as records have it.
-pub(super) fn locate_entry(folder: &RawText, name: &RawText) -> RawText {
-    remove_dots(&folder.as_path().join(name.as_path())).as_path().into()
-}
-
-impl ObservedFiles {
-    /// Stores the sorted names in a folder.
-    pub(super) fn add_names(&self, names: Vec<RawText>) -> SetId {
-        let paths = names.into_iter().map(|name| ObservedPath(name, PathState::FileExists)).collect();
-        self.sets.lock().add(PathSet { parent: None, paths })
-    }
-}
-
 impl<'f> Recorder<'f> {
     pub fn new(files: &'f ObservedFiles, start: Start, is_resident: bool) -> Self {
-        let listed = ListedFolders { files, folders: HashMap::new() };
+        let listed = ListedFolders::new(files);
         Self { files, start, listed, kept: is_resident.then(KeptFiles::default), writable: HashMap::new() }
     }
 
@@ -146,8 +96,7 @@ impl<'f> Recorder<'f> {
             return ReadUses { blind_spot: trace.blind_spot, ..ReadUses::default() };
         }
         let files = self.files;
-        let add = |(folder, entries)| (folder, ListedFolder { entries, sets: [None; 2] });
-        self.listed.folders.extend(trace.folders.into_iter().map(add));
+        self.listed.add(trace.folders);
         let named: HashSet<PathBuf> = piece.named.iter().map(|seen| files.places.locate(seen.path.as_path())).collect();
         let above = piece.named.iter().map(|seen| seen.path.as_path()).filter(|path| path.starts_with(".."));
         let named_above: Vec<PathBuf> = above.map(|path| files.places.locate(path)).collect();
@@ -165,7 +114,7 @@ impl<'f> Recorder<'f> {
         }
         .read_all(&trace.files);
         if trace.has_forgotten_folders {
-            self.listed.folders.clear();
+            self.listed.clear();
         }
         let mut writes = files.writes.lock();
         found.paths.iter().for_each(|path| writes.note_path(path));

@@ -2,7 +2,6 @@
 
 use std::{
     collections::{BTreeMap, HashSet},
-    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
 };
 
@@ -10,7 +9,7 @@ use pieces::{RawText, Record, Start, format::format_count, template::names::remo
 use walkdir::WalkDir;
 
 use super::places::is_incidental_entry;
-use crate::sources::OwnOutputs;
+use crate::{follow::fingerprint::read_change_time, sources::OwnOutputs};
 
 /// Maximum number of entries of the working folder that are looked at.
 const MAX_ENTRIES: usize = 20_000;
@@ -51,7 +50,8 @@ impl UnobservedResults {
             let Some(about) = entry.metadata().ok().filter(|about| about.is_file() && !own.is_redirected(about)) else {
                 return false;
             };
-            let time = (about.mtime() * 1_000_000 + about.mtime_nsec() / 1_000).max(0).unsigned_abs();
+            // Not the time of the last write, which `mv` and `cp -p` keep.
+            let time = read_change_time((&about).into());
             // The pieces have probably written it themselves.
             let is_within = |(began, ended): &(u64, u64)| (began.saturating_sub(CLOCK_TICK)..=*ended).contains(&time);
             time > oldest && !self.periods.values().any(is_within)

@@ -1,5 +1,7 @@
 //! Decides what each path of a trace is for its piece: an input, an output, a log or nothing.
 
+mod written;
+
 use std::{
     collections::{HashMap, HashSet},
     fs,
@@ -9,20 +11,23 @@ use std::{
 use observer::{Access, FileKind, FileStat, FileUse};
 use pieces::{
     PieceId, RawText, Start,
-    observed::{Listing, ObservedPath, PathState, SetId},
+    observed::{Listing, ObservedPath, PathState},
 };
 
+use self::written::{has_written, is_lock};
 use super::{
     ObservedFiles, hash_link,
+    listings::ListedFolders,
     lookups::{LIBRARY_VARIABLE, Lookups},
     places::PathClass,
     states::{MAX_INSPECTED_BYTES, describe_system_file, read_stat},
 };
-use crate::follow::fingerprint::{MAX_COMPARED_BYTES, stamp_file};
+use crate::follow::{
+    fingerprint::{MAX_COMPARED_BYTES, stamp_file},
+    is_executable,
+};
 
 const WRITES: [Access; 4] = [Access::Write, Access::Append, Access::MakeFolder, Access::Remove];
-/// Ends of the names of locks, and of the files that SQLite keeps next to a database.
-const LOCK_ENDINGS: [&str; 7] = [".lock", ".lck", ".pid", "LOCK", "-lock", "-shm", "-journal"];
 /// Maximum number of interpreters that are scripts themselves, as in Linux.
 const MAX_INTERPRETERS: usize = 4;
 
@@ -37,14 +42,8 @@ pub(super) enum TraceOwner {
     Resident,
 }
 
-/// Gives the names in the folders that a worker has listed.
-pub(super) trait FolderNames {
-    /// Returns the set with the entries of a folder, or with its modules.
-    fn find_names(&mut self, folder: &Path, name: &RawText, wants_modules: bool) -> SetId;
-}
-
 /// Reads the uses of one trace.
-pub(super) struct UseReader<'r> {
+pub(super) struct UseReader<'r, 'f> {
     pub files: &'r ObservedFiles,
     pub piece: PieceId,
     pub start: Start,
@@ -55,7 +54,7 @@ pub(super) struct UseReader<'r> {
     pub named_above: &'r [PathBuf],
     /// Returns the parts of the command's patterns for a folder that its shell has listed.
     pub find_patterns: &'r dyn Fn(&RawText) -> Vec<RawText>,
-    pub folders: &'r mut dyn FolderNames,
+    pub folders: &'r mut ListedFolders<'f>,
     pub found: ReadUses,
 }
 
@@ -103,7 +102,7 @@ impl<'t> Neighbors<'t> {
     }
 }
 
-impl UseReader<'_> {
+impl UseReader<'_, '_> {
     pub fn read_all(mut self, uses: &[FileUse]) -> ReadUses {
         let mut neighbors = Neighbors::new(uses);
         neighbors.relative_folders.extend(self.named_above.iter().map(PathBuf::as_path));
@@ -121,7 +120,8 @@ impl UseReader<'_> {
     /// Adds the search in `PATH` that an access begins, and what a program needs without a call of its own.
     fn read_lookups(&mut self, used: &FileUse) {
         let ObservedFiles { lookups, places, .. } = self.files;
-        let may_search = used.has_any(&[Access::Run, Access::Stat, Access::Probe]) && !used.has_any(&WRITES);
+        let may_search =
+            used.has_any(&[Access::Run, Access::Stat, Access::Probe, Access::ProbeRun]) && !used.has_any(&WRITES);
         if let Some(name) = lookups.find_searched_name(&used.path).filter(|_| may_search) {
             let program = lookups.locate_program(&name, places);
             self.add(name, PathState::Program(program));
@@ -169,69 +169,6 @@ impl UseReader<'_> {
         }
     }
 
-    fn read_write(
-        &mut self,
-        used: &FileUse,
-        name: RawText,
-        after: Option<FileStat>,
-        class: PathClass,
-        neighbors: &Neighbors<'_>,
-    ) {
-        let ObservedFiles { places, writes, states, .. } = self.files;
-        let was_read = used.before.is_some() && used.has_any(&[Access::Read]);
-        let is_named = || {
-            used.path.ancestors().any(|path| {
-                self.named.contains(path) && !places.is_temporary_folder(path) && !places.contains_working_folder(path)
-            })
-        };
-        let is_scratch = class == PathClass::Cache
-            || (places.is_scratch(&used.path, |folder| neighbors.created_folders.contains(folder)) && !is_named());
-        let stat = match after {
-            Some(stat) if !is_scratch && !is_lock(used, stat) => stat,
-            None if was_read && !is_scratch && !used.has_any(&[Access::Write]) => {
-                writes.lock().note_write(&name, self.piece, false);
-                return self.add(name, PathState::Removed);
-            }
-            _ => return writes.lock().note_scratch(&name, after.is_some(), class == PathClass::Cache),
-        };
-        match stat.kind {
-            FileKind::Other => {}
-            FileKind::Folder => {
-                writes.lock().note_entry(&name);
-                if !neighbors.has_children(&used.path) && self.owner != TraceOwner::Opening {
-                    self.add(name, PathState::OutputFolder);
-                }
-            }
-            FileKind::File if self.owner == TraceOwner::Opening || self.is_still_written(used) => {
-                writes.lock().note_log(&name, was_read);
-                if used.has_any(&[Access::Read]) {
-                    self.add(name, PathState::Read(states.read(&used.path, stat, None, MAX_COMPARED_BYTES)));
-                }
-            }
-            FileKind::File => {
-                let is_appended =
-                    used.has_any(&[Access::Append]) && !used.has_any(&[Access::Write, Access::Read, Access::Remove]);
-                let is_log = writes.lock().note_write(&name, self.piece, was_read && !used.has_any(&[Access::Append]))
-                    || is_appended;
-                let state = || PathState::Output(states.read(&used.path, stat, None, MAX_COMPARED_BYTES));
-                self.add(name, if is_log { PathState::Log } else { state() });
-            }
-        }
-    }
-
-    /// Returns true if the writer of a file may write more: it is a daemon, or a resident process that keeps it open.
-    fn is_still_written(&self, used: &FileUse) -> bool {
-        let Some(mut open) = used.writer.and_then(|process| fs::read_dir(format!("/proc/{process}/fd")).ok()) else {
-            return false;
-        };
-        if self.owner == TraceOwner::Command {
-            // A process that has ended has no open files.
-            return open.next().is_some();
-        }
-        let real = fs::canonicalize(&used.path).ok();
-        open.flatten().any(|file| fs::read_link(file.path()).ok() == real)
-    }
-
     fn read_input(&mut self, used: &FileUse, name: RawText, class: PathClass, neighbors: &Neighbors<'_>) {
         let places = &self.files.places;
         if used.has_any(&[Access::ReadLink]) && !places.contains_working_folder(&used.path) {
@@ -253,6 +190,9 @@ impl UseReader<'_> {
 
     fn read_folder(&mut self, used: &FileUse, name: RawText, neighbors: &Neighbors<'_>) {
         let places = &self.files.places;
+        if !used.has_any(&[Access::Search]) && used.has_any(&[Access::Probe, Access::Read]) {
+            self.read_links(&used.path);
+        }
         let mut is_listed = used.has_any(&[Access::List]);
         if used.has_any(&[Access::Search]) {
             let modules = self.folders.find_names(&used.path, &name, true);
@@ -273,6 +213,16 @@ impl UseReader<'_> {
         }
     }
 
+    /// Adds the links on the way to a folder. After `cd`, the paths of a process have their targets instead.
+    fn read_links(&mut self, folder: &Path) {
+        let places = &self.files.places;
+        for path in folder.ancestors().take_while(|path| !places.contains_working_folder(path)) {
+            self.found
+                .paths
+                .extend(hash_link(path).map(|target| ObservedPath(places.shorten(path), PathState::Link(target))));
+        }
+    }
+
     fn read_file(
         &mut self,
         used: &FileUse,
@@ -282,8 +232,11 @@ impl UseReader<'_> {
         neighbors: &Neighbors<'_>,
     ) {
         let is_read = used.has_any(&[Access::Read, Access::Run]);
+        if used.has_any(&[Access::Run, Access::ProbeRun]) && !is_executable(&used.path) {
+            self.add(name.clone(), PathState::NotExecutable);
+        }
         if !is_read && !used.has_any(&[Access::Stat]) {
-            if used.has_any(&[Access::Probe]) && class != PathClass::Cache {
+            if used.has_any(&[Access::Probe, Access::ProbeRun]) && class != PathClass::Cache {
                 self.add(name, PathState::FileExists);
             }
             return;
@@ -308,24 +261,4 @@ impl UseReader<'_> {
         self.found.writable.extend(used.writer.map(|_| (name.clone(), stat)));
         self.add(name, state);
     }
-}
-
-/// Returns true if a path that was opened for writing has changed. SQLite opens a database so even to read it.
-fn has_written(used: &FileUse, after: Option<FileStat>) -> bool {
-    match (used.before, after) {
-        (None, None) => used.has_any(&[Access::Write, Access::Append, Access::MakeFolder]),
-        (Some(before), Some(after)) if before.kind == FileKind::Folder => {
-            after.kind != FileKind::Folder || before.inode != after.inode
-        }
-        (Some(before), Some(after)) => {
-            !before.has_same_content(after) || (used.writer.is_some() && !used.has_any(&[Access::Read]))
-        }
-        _ => true,
-    }
-}
-
-fn is_lock(used: &FileUse, stat: FileStat) -> bool {
-    let has_ending = |ending: &str| used.path.as_os_str().as_encoded_bytes().ends_with(ending.as_bytes());
-    let is_empty_lock = stat.bytes == 0 && (used.has_any(&[Access::Lock]) || has_ending("-wal"));
-    is_empty_lock || LOCK_ENDINGS.into_iter().any(has_ending)
 }

@@ -3,6 +3,7 @@
 use pieces::{Piece, RawText, list_texts, template::names::remove_dots};
 
 use super::places::Places;
+use crate::follow::is_word_at;
 
 /// Maximum number of texts of one value in JSON.
 const MAX_JSON_TEXTS: usize = 64;
@@ -51,23 +52,34 @@ impl ValueTexts {
     /// Finds the texts in a path, the longest first, and each at its last place.
     pub fn find_form(&self, path: &[u8]) -> Option<PathForm> {
         let is_installed = INSTALLED_FOLDERS.iter().any(|folder| memchr::memmem::find(path, folder).is_some());
+        // Once it is imported, any later piece may use a module without a look at its file.
+        let is_module = path.ends_with(b".py") || path.ends_with(b".so");
         let mut order: Vec<usize> = (0..self.0.len()).filter(|position| !self.0[*position].is_empty()).collect();
         order.sort_by_key(|position| std::cmp::Reverse(self.0[*position].len()));
         let mut places: Vec<(usize, usize, usize)> = vec![];
         for position in order {
             let text = &self.0[position];
             let is_free = |begin: &usize| places.iter().all(|(from, to, _)| begin + text.len() <= *from || begin >= to);
-            let is_word = |begin: &usize| is_word_at(path, *begin, text.len()) && (!is_installed || *begin == 0);
+            // A number may have zeros in front.
+            let is_number = text.iter().all(u8::is_ascii_digit);
+            let widen = |begin: usize| {
+                begin - path[..begin].iter().rev().take_while(|byte| is_number && **byte == b'0').count()
+            };
+            let is_word = |begin: &usize| {
+                let is_whole = *begin == 0 && (!is_module || text.len() == path.len());
+                is_word_at(path, widen(*begin), text.len() + begin - widen(*begin))
+                    && (is_whole || !(is_installed || is_module))
+            };
             let is_new_value = places.iter().all(|(.., other)| other / 3 != position / 3);
             let found =
                 memchr::memmem::rfind_iter(path, text).find(|begin| is_new_value && is_word(begin) && is_free(begin));
-            places.extend(found.map(|begin| (begin, begin + text.len(), position)));
+            places.extend(found.map(|begin| (widen(begin), begin + text.len(), position)));
         }
         places.sort_unstable();
         let mut form = PathForm { shape: vec![], slots: vec![] };
         let mut copied = 0;
         for (begin, end, text) in places {
-            form.shape.extend([&path[copied..begin], b"\0", &text.to_le_bytes()].concat());
+            form.shape.extend([&hide_shards(&path[copied..begin])[..], b"\0", &text.to_le_bytes()].concat());
             copied = end;
             let is_name =
                 matches!(path[..begin].last(), None | Some(b'/')) && matches!(path.get(end), None | Some(b'/' | b'.'));
@@ -78,10 +90,11 @@ impl ValueTexts {
     }
 }
 
-/// Returns true if no further letter or digit continues a part of a text. `1` is in `out1`, not in `12`.
-pub(crate) fn is_word_at(text: &[u8], begin: usize, length: usize) -> bool {
-    let continues = |inner: u8, outer: Option<&u8>| {
-        outer.is_some_and(|outer| outer.is_ascii_alphanumeric() && outer.is_ascii_digit() == inner.is_ascii_digit())
-    };
-    !continues(text[begin], text[..begin].last()) && !continues(text[begin + length - 1], text.get(begin + length))
+/// Leaves out the names of folders such as `17` and `3f`, over which many files of one kind are spread.
+fn hide_shards(text: &[u8]) -> Vec<u8> {
+    let is_shard = |part: &&[u8]| part.strip_suffix(b"/").is_some_and(|name| name.iter().all(u8::is_ascii_hexdigit));
+    text.split_inclusive(|byte| *byte == b'/')
+        .flat_map(|part| if is_shard(&part) { b"/" } else { part })
+        .copied()
+        .collect()
 }

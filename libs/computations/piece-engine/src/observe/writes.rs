@@ -21,6 +21,8 @@ const MAX_NOTED_PATHS: usize = 100;
 pub(crate) struct WriteMemory {
     /// The files that several pieces write, with the state in which the pieces have left them; `None` during a start.
     logs: BTreeMap<RawText, Option<Fingerprint>>,
+    /// Those of them that the pieces have read first.
+    read_logs: BTreeSet<RawText>,
     /// Files that pieces have written into caches, and temporary files that other pieces have seen.
     scratch: BTreeSet<u64>,
     /// True if any piece has listed a folder.
@@ -39,6 +41,8 @@ struct PathUsers {
     was_input: bool,
     has_reader: bool,
     is_used_by_reused: bool,
+    /// True if a reused piece has read it without writing it.
+    has_reused_reader: bool,
     /// True if it is written now, and still exists afterwards.
     is_written: bool,
     is_temporary: bool,
@@ -71,6 +75,24 @@ impl Writes {
     /// Returns the state in which the pieces have left a log. The outer `None` stands for any other file.
     pub fn find_log(&self, path: &RawText) -> Option<Option<Fingerprint>> {
         self.memory.logs.get(path).copied()
+    }
+
+    /// Returns a log that its writers also read, and that somebody else has changed since.
+    pub fn find_edited_log(&self, read: impl Fn(&Path) -> Option<Fingerprint>) -> Option<RawText> {
+        let is_edited = |path: &&RawText| {
+            let states =
+                self.find_log(path).flatten().filter(|left| *left != Fingerprint::default()).zip(read(path.as_path()));
+            states.is_some_and(|(left, now)| left.identify() != now.identify())
+        };
+        self.memory.read_logs.iter().find(is_edited).cloned()
+    }
+
+    pub fn is_read_by_writers(&self, log: &RawText) -> bool {
+        self.memory.read_logs.contains(log)
+    }
+
+    pub fn note_listings(&mut self) {
+        self.memory.has_listings = true;
     }
 
     pub fn is_scratch(&self, path: &RawText) -> bool {
@@ -106,7 +128,8 @@ impl Writes {
         let users = self.users.entry(identify(path)).or_default();
         users.has_many_writers = true;
         users.is_written = true;
-        if self.memory.logs.insert(path.clone(), None).is_none() && was_read {
+        self.memory.logs.insert(path.clone(), None);
+        if was_read && self.memory.read_logs.insert(path.clone()) {
             self.doubtful_log.get_or_insert_with(|| path.clone());
         }
     }
@@ -147,11 +170,14 @@ impl Writes {
 
     /// Notes a path of a reused piece.
     pub fn note_reused(&mut self, ObservedPath(path, state): &ObservedPath, piece: PieceId) {
-        let users =
-            if state.is_write() { self.add_writer(path, piece) } else { self.users.entry(identify(path)).or_default() };
+        if state.is_write() {
+            self.add_writer(path, piece);
+        }
+        let users = self.users.entry(identify(path)).or_default();
         users.is_used_by_reused = true;
         if let PathState::Read(state) = state {
             users.content.get_or_insert(state.identify());
+            users.has_reused_reader |= !self.memory.read_logs.contains(path);
         }
     }
 
@@ -165,7 +191,10 @@ impl Writes {
         let Self { memory, users, .. } = self;
         memory.logs.retain(|path, state| {
             let Some(users) = users.get(&identify(path)) else { return true };
-            if users.is_written || state.is_none() {
+            if users.is_written && users.has_reused_reader {
+                // What they have read is gone for good, so the state of the pieces must not excuse them.
+                *state = Some(Fingerprint::default());
+            } else if users.is_written || state.is_none() {
                 *state = Some(read(path.as_path()).unwrap_or_default());
             } else if users.has_reader
                 && is_complete
@@ -176,6 +205,7 @@ impl Writes {
             }
             users.has_many_writers || users.is_used_by_reused || !is_complete
         });
+        memory.read_logs.retain(|path| memory.logs.contains_key(path));
         for (path, users) in users.iter() {
             if users.is_temporary && (users.has_reader || users.is_used_by_reused) {
                 memory.scratch.insert(*path);
@@ -189,15 +219,19 @@ impl Writes {
     /// Returns remarks about the changes during this start.
     pub fn list_notes(&self, is_ignored: impl Fn(&RawText) -> bool) -> Vec<String> {
         let is_temporary = |path: &RawText| self.users.get(&identify(path)).is_some_and(|users| users.is_temporary);
-        let counts = |path: &&RawText| self.find_log(path).is_none() && !is_temporary(path) && !is_ignored(path);
-        let changed = self.changed.iter().find(counts).map(|path| {
+        let is_outdated = |path: &&RawText| {
+            self.users.get(&identify(path)).is_some_and(|users| users.is_written && users.has_reused_reader)
+        };
+        let counts = |path: &&RawText| self.find_log(path).is_none() && !is_temporary(path);
+        let changed = self.changed.iter().filter(counts).chain(self.memory.logs.keys().filter(is_outdated));
+        let changed = changed.into_iter().find(|path| !is_ignored(path)).map(|path| {
             format!(
                 "{path} changed while the pieces ran, so the same command runs those again that have read it before"
             )
         });
         let log = self.doubtful_log.iter().filter(|path| !is_ignored(path)).map(|path| {
             format!(
-                "several pieces read and change {path}, so it counts as a log; after you have changed it, use --again"
+                "several pieces read and write {path}, so it counts as a log; after you have changed it, use --again"
             )
         });
         changed.into_iter().chain(log).collect()

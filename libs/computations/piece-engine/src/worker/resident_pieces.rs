@@ -36,7 +36,7 @@ impl PieceWorker {
         let asked =
             resident.ask(job, &line, || self.watch.end_opening()).or_else(|error| resident.kill(job).and(Err(error)));
         let Some((mut finished, output)) = asked? else { return Ok(None) };
-        attempt.end(&mut finished, &self.out, &context.executor.masker, true);
+        attempt.end(&mut finished, &self.out, &context.executor.masker);
         bundle.append(&output)?;
         let out = Some(&*self.out).filter(|_| template.uses_out() || resident.takes_out || self.watch.collects());
         let record = context.executor.store_outputs(finished, begin, out, bundle)?;

@@ -13,6 +13,10 @@ pub enum CauseKind {
     Format1,
     /// A path exists that did not.
     Appeared,
+    /// A folder that the piece has listed has a new entry.
+    NewEntry,
+    /// A file may be executed now.
+    Executable,
     /// A path no longer exists.
     Gone,
     /// A path has changed while the piece ran.
@@ -23,6 +27,8 @@ pub enum CauseKind {
     Variable,
     /// The list of the paths that the piece has used is lost.
     Unrecorded,
+    /// This Marea is observed by another, which must see what the piece uses.
+    Unobserved,
     /// An output no longer exists.
     OutputGone,
     /// An output is no longer as the piece left it.
@@ -76,6 +82,9 @@ impl Cause {
             CauseKind::Appeared => format!("{subject} {is} new"),
             CauseKind::Gone | CauseKind::OutputGone => format!("{subject} {is} gone"),
             CauseKind::ChangedMeanwhile => format!("{subject} changed during the last attempt"),
+            CauseKind::NewEntry => format!("{subject} {is} new in a folder that was listed; --ignore leaves files out"),
+            CauseKind::Executable => format!("{subject} {is} executable now"),
+            CauseKind::Unobserved => "the Marea that has started this one must see which files are used".to_owned(),
             CauseKind::OtherProgram => format!("PATH now leads to another `{}`, or to none", self.path),
             CauseKind::Variable => format!("the variable {} has changed", self.path),
             CauseKind::Unrecorded => "the list of the files that were used is lost".to_owned(),

@@ -75,7 +75,7 @@ impl PieceFileSearch {
                 Refusal::Absolute => ("absolute paths", "write them from the working folder".to_owned()),
                 Refusal::Folder => ("folders", format!("add --input {}", path.quote())),
             };
-            format!("{kind} that pieces name, such as {path}, are not sent; if the command reads them, {advice}")
+            format!("pieces name {kind}, such as {path}, which are not sent; if the command reads them, {advice}")
         })
     }
 }

@@ -3,10 +3,11 @@
 
 use std::{
     collections::HashSet,
-    ffi::OsStr,
     fs, io,
-    os::unix::ffi::{OsStrExt as _, OsStringExt as _},
-    path::Path,
+    os::unix::{
+        ffi::OsStrExt as _,
+        fs::{FileTypeExt as _, MetadataExt as _},
+    },
 };
 
 use xxhash_rust::xxh3::xxh3_64;
@@ -15,6 +16,7 @@ use super::{
     Process,
     events::EventWriter,
     imports::{ImportWatch, ListingKind},
+    paths::{NamedPath, OwnLinks},
     pipes::identify_pipe,
     ptrace::Tracee,
 };
@@ -22,18 +24,30 @@ use crate::{
     Access, FileStat, FolderEntry,
     event::Event,
     linux::calls::{Call, PathArgument},
-    obstacle::{GAINS_PRIVILEGES, gains_privileges},
+    obstacle::{GAINS_PRIVILEGES, WORKS_ELSEWHERE, gains_privileges, is_daemon_client},
 };
 
 /// Maximum number of folders whose entries are reported only once. All are forgotten then.
 const MAX_LISTED_FOLDERS: usize = 10_000;
-/// Programs that have a daemon or another machine do their work.
-const DAEMON_CLIENTS: [&str; 8] = ["docker", "docker-compose", "nerdctl", "podman", "qsub", "sbatch", "srun", "ssh"];
-/// Beginnings of the sockets that answer for users, names, logs, keys and the screen.
-const SYSTEM_SOCKETS: [&str; 8] =
-    ["/dev/", "/run/", "/var/run/", "/var/lib/sss/", "/tmp/.X11-unix/", "/tmp/.ICE-unix/", "/tmp/dbus-", "/tmp/ssh-"];
-/// Parts of the sockets of container engines, which may be among those.
-const ENGINE_SOCKETS: [&str; 3] = ["docker", "podman", "containerd"];
+/// Parts of the paths of the sockets that answer for users, names, logs, keys, devices and the screen.
+const SYSTEM_SOCKETS: [&str; 16] = [
+    "/.ICE-unix/",
+    "/.X11-unix/",
+    "/avahi-daemon/",
+    "/dbus",
+    "/dev/log",
+    "/gnupg/",
+    "/keyring/",
+    "/nscd/",
+    "/nslcd/",
+    "/nvidia",
+    "/pulse/",
+    "/run/systemd/",
+    "/ssh-",
+    "/sss/",
+    "/wayland-",
+    "/winbindd",
+];
 
 /// What the tracer remembers about files.
 #[derive(Default)]
@@ -46,19 +60,7 @@ pub(super) struct FileWatch {
     own_sockets: HashSet<Vec<u8>>,
     /// True if its paths may refer to other files than those of the tracer.
     is_elsewhere: bool,
-}
-
-/// A path as a process has named it, with its links.
-#[derive(Clone)]
-pub(super) struct NamedPath {
-    absolute: Vec<u8>,
-    is_relative: bool,
-}
-
-impl NamedPath {
-    fn as_path(&self) -> &Path {
-        Path::new(OsStr::from_bytes(&self.absolute))
-    }
+    links: OwnLinks,
 }
 
 /// A call at which a thread has stopped.
@@ -77,6 +79,7 @@ impl FileWatch {
     pub fn begin_command(&mut self) {
         self.own_sockets.clear();
         self.is_elsewhere = false;
+        self.links = OwnLinks::default();
     }
 
     /// Reports a call of a thread of the process `leader`. Returns what its program does that observing would break.
@@ -91,7 +94,7 @@ impl FileWatch {
         let mut stopped = StoppedCall { watch: self, tracee, leader, arguments, process, events, obstacle: None };
         // After any other error, the call itself fails, too.
         if stopped.note(call).is_err_and(|error| error.kind() == io::ErrorKind::PermissionDenied) {
-            stopped.note_blind_spot("which hides its memory");
+            stopped.note_blind_spot("which the system lets nobody inspect");
         }
         stopped.obstacle
     }
@@ -103,7 +106,19 @@ impl StoppedCall<'_> {
             Call::Use(Access::Run, path) => self.note_program(&self.read_path(path)?),
             // Looking at a mount of the command could wait for one of its stopped processes.
             _ if self.watch.is_elsewhere => {}
-            Call::Use(Access::ReadLink, path) => self.note_link(&self.read_path(path)?, Access::Probe),
+            Call::Use(Access::ReadLink, path) => self.note_link(&self.read_entry(path)?, Access::Probe),
+            Call::Use(access @ (Access::Remove | Access::MakeFolder), path) => {
+                _ = self.note_access(access, &self.read_entry(path)?)
+            }
+            Call::Check(path) if self.arguments[path.text + 1] as i32 & libc::X_OK != 0 => {
+                self.note_access(Access::ProbeRun, &self.read_path(path)?);
+            }
+            Call::Check(path) => _ = self.note_access(Access::Probe, &self.read_path(path)?),
+            Call::Symlink(path) => {
+                let link = self.read_entry(path)?;
+                self.watch.links.add(&link);
+                self.note_access(Access::Write, &link);
+            }
             Call::Use(access, path) => _ = self.note_access(access, &self.read_path(path)?),
             Call::Open(path) => self.note_open(self.read_path(path)?, self.arguments[path.text + 1] as i32),
             Call::OpenHow(path) => {
@@ -112,17 +127,10 @@ impl StoppedCall<'_> {
             Call::Stat(path, flags) if self.arguments[flags] as i32 & libc::AT_SYMLINK_NOFOLLOW == 0 => {
                 self.note_access(Access::Stat, &self.read_path(path)?);
             }
-            Call::Stat(path, _) | Call::StatLink(path) => self.note_link(&self.read_path(path)?, Access::Stat),
-            Call::Rename(from, to) => {
-                let (from, to) = (self.read_path(from)?, self.read_path(to)?);
-                self.note_access(Access::Read, &from);
-                if self.note_access(Access::Remove, &from).is_some_and(|about| about.is_dir()) {
-                    self.events.write(&Event::Move { from: &from.absolute, to: &to.absolute });
-                }
-                self.note_access(Access::Write, &to);
-            }
+            Call::Stat(path, _) | Call::StatLink(path) => self.note_link(&self.read_entry(path)?, Access::Stat),
+            Call::Rename(from, to) => self.note_rename(&self.read_entry(from)?, &self.read_entry(to)?),
             Call::Link(from, to) => {
-                self.note_access(Access::Write, &self.read_path(to)?);
+                self.note_access(Access::Write, &self.read_entry(to)?);
                 self.note_access(Access::Read, &self.read_path(from)?);
             }
             Call::UseOpen(Access::List) => self.note_listing(self.locate_open(self.arguments[0] as i32)?),
@@ -156,32 +164,19 @@ impl StoppedCall<'_> {
     }
 
     fn locate_open(&self, file: i32) -> io::Result<NamedPath> {
-        let link = if file == libc::AT_FDCWD { "cwd".to_owned() } else { format!("fd/{file}") };
-        let absolute = fs::read_link(format!("/proc/{}/{link}", self.tracee.0))?.into_os_string().into_vec();
-        // Such as `pipe:[7]`.
-        let is_file = absolute.starts_with(b"/");
-        is_file.then_some(NamedPath { absolute, is_relative: false }).ok_or_else(|| io::ErrorKind::NotFound.into())
+        NamedPath::of_open(self.tracee, file)
     }
 
+    /// Returns the path of a call that follows a link at its end.
     fn read_path(&self, argument: PathArgument) -> io::Result<NamedPath> {
-        let folder = argument.folder.map_or(libc::AT_FDCWD, |position| self.arguments[position] as i32);
-        self.complete_path(folder, &self.tracee.read_text(self.arguments[argument.text])?)
+        self.read_entry(argument).map(|path| self.watch.links.resolve(path, true))
     }
 
-    fn complete_path(&self, folder: i32, text: &[u8]) -> io::Result<NamedPath> {
-        let is_absolute = text.starts_with(b"/");
-        let mut absolute =
-            if is_absolute { Vec::with_capacity(text.len()) } else { self.locate_open(folder)?.absolute };
-        absolute.pop_if(|last| *last == b'/');
-        for name in text.split(|byte| *byte == b'/').filter(|name| !matches!(*name, b"" | b".")) {
-            absolute.push(b'/');
-            absolute.extend_from_slice(name);
-        }
-        absolute.extend(absolute.is_empty().then_some(b'/'));
-        Ok(NamedPath {
-            absolute,
-            is_relative: folder == libc::AT_FDCWD && text.strip_prefix(b"./").unwrap_or(text).starts_with(b".."),
-        })
+    /// Returns the path of a call that concerns such a link itself.
+    fn read_entry(&self, argument: PathArgument) -> io::Result<NamedPath> {
+        let folder = argument.folder.map_or(libc::AT_FDCWD, |position| self.arguments[position] as i32);
+        let path = NamedPath::complete(self.tracee, folder, &self.tracee.read_text(self.arguments[argument.text])?)?;
+        Ok(self.watch.links.resolve(path, false))
     }
 
     /// Reports an access, and returns the attributes of the file.
@@ -193,7 +188,7 @@ impl StoppedCall<'_> {
     }
 
     fn report_access(&mut self, access: Access, path: &NamedPath) -> Option<fs::Metadata> {
-        if is_virtual(path.as_path()) {
+        if path.is_virtual() {
             return None;
         }
         let about = fs::metadata(path.as_path()).ok();
@@ -211,19 +206,33 @@ impl StoppedCall<'_> {
 
     /// Reports a call that does not follow a link.
     fn note_link(&mut self, path: &NamedPath, otherwise: Access) {
-        let is_link = !is_virtual(path.as_path()) && path.as_path().is_symlink();
+        let is_link = !path.is_virtual() && path.as_path().is_symlink();
         self.note_access(if is_link { Access::ReadLink } else { otherwise }, path);
         self.process.imports.forget_stats();
+    }
+
+    fn note_rename(&mut self, from: &NamedPath, to: &NamedPath) {
+        self.note_access(Access::Read, from);
+        let is_folder = self.note_access(Access::Remove, from).is_some_and(|about| about.is_dir());
+        if is_folder {
+            self.events.write(&Event::Move { from: &from.absolute, to: &to.absolute });
+        }
+        self.watch.links.rename(from, to, is_folder);
+        self.note_access(Access::Write, to);
     }
 
     fn note_open(&mut self, path: NamedPath, flags: i32) {
         let has = |bits: i32| flags & bits == bits;
         let mode = flags & libc::O_ACCMODE;
-        if has(libc::O_PATH) || has(libc::O_TMPFILE) {
+        let is_in_vain =
+            mode != libc::O_RDONLY && !has(libc::O_CREAT) && !path.is_virtual() && !path.as_path().exists();
+        if has(libc::O_PATH) || has(libc::O_TMPFILE) || is_in_vain {
             self.note_access(Access::Probe, &path);
             return;
         } else if has(libc::O_APPEND) && !has(libc::O_TRUNC) && mode != libc::O_RDONLY {
+            // Many libraries open their logs for reading, too.
             self.note_access(Access::Append, &path);
+            return;
         } else if mode != libc::O_RDONLY || has(libc::O_CREAT) {
             self.note_access(Access::Write, &path);
         }
@@ -234,6 +243,8 @@ impl StoppedCall<'_> {
         let name = path.as_path().file_name().unwrap_or_default().as_bytes();
         if about.as_ref().is_some_and(fs::Metadata::is_dir) {
             self.process.opened_folder = Some((path, false));
+        } else if let Some(pipe) = about.as_ref().filter(|about| about.file_type().is_fifo()) {
+            self.events.write(&Event::PipeReader(pipe.ino()));
         } else if about.is_some() && (name.starts_with(b"libasan.so.") || name.starts_with(b"liblsan.so.")) {
             // It would fail only at its end.
             self.obstacle = Some("has a sanitizer");
@@ -253,8 +264,8 @@ impl StoppedCall<'_> {
         self.process.imports = ImportWatch::default();
         if self.watch.keeps_privileges == Some(false) && gains_privileges(path.as_path(), &about) {
             self.obstacle = Some(GAINS_PRIVILEGES);
-        } else if DAEMON_CLIENTS.iter().any(|client| name == *client) {
-            self.note_blind_spot("whose work is done elsewhere");
+        } else if is_daemon_client(path.as_path()) {
+            self.note_blind_spot(WORKS_ELSEWHERE);
         }
     }
 
@@ -273,7 +284,7 @@ impl StoppedCall<'_> {
             }
             None => real,
         };
-        if is_virtual(folder.as_path()) {
+        if folder.is_virtual() {
             return;
         }
         self.report_entries(&folder);
@@ -302,23 +313,14 @@ impl StoppedCall<'_> {
         self.tracee.read_memory(self.arguments[1], &mut address)?;
         let path = address.strip_prefix(&(libc::AF_UNIX as u16).to_ne_bytes()).unwrap_or_default();
         let path = path.split(|byte| *byte == 0).next().filter(|path| !path.is_empty());
-        path.map(|path| self.complete_path(libc::AT_FDCWD, path)).transpose()
+        path.map(|path| NamedPath::complete(self.tracee, libc::AT_FDCWD, path)).transpose()
     }
 
     fn note_connection(&mut self, socket: &NamedPath) {
         let name = String::from_utf8_lossy(&socket.absolute);
-        let is_system = SYSTEM_SOCKETS.iter().any(|start| name.starts_with(start))
-            && !ENGINE_SOCKETS.iter().any(|engine| name.contains(engine));
+        let is_system = SYSTEM_SOCKETS.iter().any(|part| name.contains(part)) || name.ends_with("/bus");
         if !is_system && !self.watch.own_sockets.contains(&socket.absolute) && socket.as_path().exists() {
             self.note_blind_spot(&format!("which asks the daemon at {name}"));
         }
     }
-}
-
-/// Returns true for a path whose meaning depends on the process, or that is no file in the usual sense.
-fn is_virtual(path: &Path) -> bool {
-    let is_below = |folder: &str| {
-        path.as_os_str().as_bytes().strip_prefix(folder.as_bytes()).is_some_and(|rest| matches!(rest, [] | [b'/', ..]))
-    };
-    ["/proc", "/sys", "/dev"].into_iter().any(is_below) && !is_below("/dev/shm")
 }

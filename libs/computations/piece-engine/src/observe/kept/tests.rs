@@ -36,3 +36,10 @@ fn paths_in_json_lead_to_their_files() {
         [(&[r#"{"path": "./a.txt"}"#], &["a.txt"]), (&[r#"{"path": "b.txt"}"#], &["b.txt"])];
     assert_eq!(follow(&pieces), ["a.txt", "b.txt"]);
 }
+
+#[test]
+fn numbers_with_zeros_in_sharded_folders_lead_to_their_files_but_no_value_leads_to_a_module() {
+    let pieces: [(&[&str], &[&str]); 3] =
+        [(&["7"], &["d/3f/img_007.png"]), (&["10"], &["d/a0/img_010.png"]), (&["train"], &["train.py"])];
+    assert_eq!(follow(&pieces), ["d/3f/img_007.png", "d/a0/img_010.png", ""]);
+}

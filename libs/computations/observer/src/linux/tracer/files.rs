@@ -49,6 +49,9 @@ const SYSTEM_SOCKETS: [&str; 16] = [
     "/winbindd",
 ];
 
+/// Beginnings of the paths at which the C library looks for its compiled locales.
+const LOCALE_FILES: [&[u8]; 2] = [b"/usr/lib/locale/", b"/usr/share/locale/locale.alias"];
+
 /// What the tracer remembers about files.
 #[derive(Default)]
 pub(super) struct FileWatch {
@@ -224,6 +227,12 @@ impl StoppedCall<'_> {
     fn note_open(&mut self, path: NamedPath, flags: i32) {
         let has = |bits: i32| flags & bits == bits;
         let mode = flags & libc::O_ACCMODE;
+        // Those are most calls of a short program.
+        if flags == libc::O_RDONLY | libc::O_CLOEXEC
+            && LOCALE_FILES.iter().any(|start| path.absolute.starts_with(start))
+        {
+            return;
+        }
         let is_in_vain =
             mode != libc::O_RDONLY && !has(libc::O_CREAT) && !path.is_virtual() && !path.as_path().exists();
         if has(libc::O_PATH) || has(libc::O_TMPFILE) || is_in_vain {

@@ -103,7 +103,7 @@ enum Scenario {
     PiecesCall,
     /// `marea run` with pieces that import numpy and compute for a second, compared with xargs. Downloads numpy.
     PiecesNumpy,
-    /// `marea run` again after 100,000 pieces that each read 300 common files; 6 minutes.
+    /// `marea run` again after 100,000 pieces that each read 300 common files.
     PiecesReused,
     /// `marea run --call` with a real model, compared with two hand-written loops. Downloads the model.
     PiecesModel,

@@ -53,7 +53,7 @@ pub async fn measure_numpy() -> Result<Vec<Row>> {
     }])
 }
 
-/// Measures the start of a finished run whose pieces are processes of their own, next to `find` over the same files.
+/// Measures the start of a finished run, with the printing of its result, next to `find` over the same files.
 pub async fn measure_recognition() -> Result<Vec<Row>> {
     let folder = tempfile::tempdir()?;
     let folder = folder.path();
@@ -62,11 +62,11 @@ pub async fn measure_recognition() -> Result<Vec<Row>> {
         (0..count)
             .try_for_each(|number| fs::write(folder.join(format!("{name}/{number:06}")), format!("{number}\n")))?;
     }
-    fs::write(
-        folder.join("job.sh"),
-        "for file in common/*; do : < \"$file\"; done; read -r line < \"$1\"; echo \"$line\"",
-    )?;
-    let arguments = ["--each", "in", "--", "sh", "job.sh"];
+    // A process for each piece would give the same kind of records, but the first start would take ten minutes.
+    let source = "import glob\nCOMMON = [open(path).read() for path in glob.glob('common/*')]\n\
+                  def read(path): return open(path).read()";
+    fs::write(folder.join("job.py"), source)?;
+    let arguments = ["--each", "in", "--call", "job.py:read"];
     let mut expected = vec![];
     run_marea(folder, &arguments, &mut expected).await?;
     let (mut ours, mut find) = (vec![], vec![]);
@@ -76,7 +76,7 @@ pub async fn measure_recognition() -> Result<Vec<Row>> {
         let log = fs::read_to_string(folder.join("marea.log"))?;
         ensure!(output == expected && !log.contains("running"), "the run was not reused: {log}");
         let mut peer = Command::new("find");
-        peer.args(["in", "common", "-newer", "job.sh"]).current_dir(folder);
+        peer.args(["in", "common", "-newer", "job.py"]).current_dir(folder);
         find.push(run_peers(vec![peer]).await?.0);
     }
     let (ours, find) = (percentile(&mut ours, 50.0), percentile(&mut find, 50.0));

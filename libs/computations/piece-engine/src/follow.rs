@@ -1,5 +1,5 @@
 //! Follows the files on this computer that a command names. That decides for the pieces that cannot be
-//! [observed](crate::observe), and which programs and scripts make an edition. It gets no further guesses.
+//! observed, and which programs and scripts make an edition. It gets no further guesses.
 
 mod code;
 mod expectations;

@@ -65,6 +65,11 @@ impl<'f> FrameReader<'f> {
 
     /// Returns the next value; `None` at the end of the file, and at a value that is cut off or damaged.
     pub fn read_value<T: Stored>(&mut self) -> io::Result<Option<T>> {
+        self.read_part::<T, T>(|bytes| read_named(bytes))
+    }
+
+    /// Returns a part of the next value, which `read` takes from one of format 2.
+    pub fn read_part<T: Stored, P: From<T>>(&mut self, read: fn(&[u8]) -> io::Result<P>) -> io::Result<Option<P>> {
         if !read_bytes(&mut self.reader, HEAD_BYTES, &mut self.body)? {
             return Ok(None);
         }
@@ -81,9 +86,9 @@ impl<'f> FrameReader<'f> {
         }
         self.offset += (HEAD_BYTES + length) as u64;
         if is_format1 {
-            T::take_format1(&self.body).map(|(value, _)| Some(value))
+            T::take_format1(&self.body).map(|(value, _)| Some(value.into()))
         } else {
-            read_named(&self.body).map(Some)
+            read(&self.body).map(Some)
         }
     }
 }
@@ -91,5 +96,10 @@ impl<'f> FrameReader<'f> {
 /// Replaces the content of `buffer`. Returns false if the reader has fewer bytes.
 fn read_bytes(reader: &mut impl BufRead, length: usize, buffer: &mut Vec<u8>) -> io::Result<bool> {
     buffer.clear();
+    if let Some(bytes) = reader.fill_buf()?.get(..length) {
+        buffer.extend_from_slice(bytes);
+        reader.consume(length);
+        return Ok(true);
+    }
     Ok(reader.take(length as u64).read_to_end(buffer)? == length)
 }

@@ -1,10 +1,12 @@
 //! The records of a run, in the order in which its pieces ended.
 
+mod head;
 #[cfg(test)]
 mod tests;
 
 use std::{cmp::Reverse, collections::HashSet, fs::File, io, os::unix::fs::FileExt as _};
 
+use self::head::RecordHead;
 use crate::{
     IoContext as _, ListedPiece, PieceId, Record,
     frames::{FrameReader, append_frame},
@@ -12,7 +14,7 @@ use crate::{
 };
 
 /// Bytes that are read at once for a single record. Most records are shorter.
-const RECORD_BUFFER_BYTES: usize = 1_024;
+const RECORD_BUFFER_BYTES: usize = 512;
 
 /// Number of records that are written at once.
 const GROUP_RECORDS: usize = 256;
@@ -82,12 +84,11 @@ impl JournalIndex {
         let mut reader = FrameReader::new(&file);
         let mut entries = vec![];
         let mut length = 0;
-        while let Some(record) = reader.read_value::<Record>()? {
-            let is_success = record.is_success();
-            entries.push(IndexEntry { id: record.id, offset: length, edition: record.edition, is_success });
+        while let Some(RecordHead { id, edition, is_success }) = reader.read_part::<Record, _>(RecordHead::read)? {
+            entries.push(IndexEntry { id, offset: length, edition, is_success });
             length = reader.offset;
         }
-        entries.sort_unstable_by_key(|entry| (entry.id, entry.edition, Reverse(entry.offset)));
+        entries.sort_unstable_by_key(|entry| (u128::from_be_bytes(entry.id.0), entry.edition, Reverse(entry.offset)));
         let all = entries.len();
         entries.dedup_by(|older, newer| {
             (older.id, older.edition) == (newer.id, newer.edition) && (newer.is_success || !older.is_success)
@@ -96,7 +97,18 @@ impl JournalIndex {
     }
 
     fn select_entries(&self, id: PieceId) -> impl Iterator<Item = &IndexEntry> {
-        let first = self.entries.partition_point(|entry| entry.id < id);
+        let number = u128::from_be_bytes(id.0);
+        let is_before = |entry: &IndexEntry| u128::from_be_bytes(entry.id.0) < number;
+        // Ids are hashes, so their place can be guessed. That saves most of the cache misses of a search.
+        let count = self.entries.len();
+        let guess = (((number >> 64) * count as u128) >> 64) as usize;
+        let mut window = guess.saturating_sub(count.isqrt())..(guess + count.isqrt()).min(count);
+        if !self.entries[..window.start].last().is_none_or(is_before)
+            || self.entries.get(window.end).is_some_and(is_before)
+        {
+            window = 0..count;
+        }
+        let first = window.start + self.entries[window].partition_point(is_before);
         self.entries[first..].iter().take_while(move |entry| entry.id == id)
     }
 

@@ -134,7 +134,7 @@ pub struct Record {
     /// End of the last attempt.
     #[serde(skip_serializing_if = "is_default")]
     pub ending: Ending,
-    /// Number of attempts.
+    /// Number of attempts. The index of a journal reads a record only up to here.
     pub attempts: u32,
     /// Duration of the last attempt, in microseconds.
     pub micros: u64,

@@ -77,6 +77,7 @@ mod tests {
                 "list",
                 "delete",
                 "logs",
+                "explain",
                 "queue",
                 "usage",
                 "login",

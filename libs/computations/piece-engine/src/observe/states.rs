@@ -12,6 +12,8 @@ use crate::follow::fingerprint::{MAX_COMPARED_BYTES, read_file, stamp_file};
 /// Files of which a piece has read only size and times are compared by content up to this size. `ls -l` must not cost
 /// the reading of a whole folder.
 pub(super) const MAX_INSPECTED_BYTES: u64 = 1 << 20;
+/// The earlier fingerprint of a file is remembered from this size on, because new pieces may read it, too.
+const MIN_SHARED_BYTES: u64 = 16 << 10;
 /// Maximum number of remembered fingerprints. All are forgotten then.
 const MAX_REMEMBERED: usize = 200_000;
 
@@ -31,7 +33,13 @@ pub(super) fn describe_system_file(stat: FileStat) -> Fingerprint {
 impl StateReader {
     /// Returns the fingerprint of a file that is compared by content up to `limit` bytes. `known` is an earlier one.
     pub fn read(&self, path: &Path, stat: FileStat, known: Option<Fingerprint>, limit: u64) -> Fingerprint {
-        let key = xxh3_64_with_seed(&stamp_file(stat).to_le_bytes(), u64::from(stat.bytes > limit));
+        let stamp = stamp_file(stat);
+        if let Some(known) =
+            known.filter(|known| known.stamp == stamp && !known.is_recent && known.bytes < MIN_SHARED_BYTES)
+        {
+            return known;
+        }
+        let key = xxh3_64_with_seed(&stamp.to_le_bytes(), u64::from(stat.bytes > limit));
         let remembered = self.0.lock().get(&key).copied();
         let state = read_file(path, stat, remembered.or(known), limit);
         if remembered.is_none() && !state.is_recent {

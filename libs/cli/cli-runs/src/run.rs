@@ -3,6 +3,7 @@
 mod cluster;
 mod description;
 mod dry_run;
+mod free_memory;
 mod local;
 mod machine;
 mod origin;

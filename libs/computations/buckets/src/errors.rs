@@ -5,39 +5,65 @@ use object_store::Error;
 use crate::Bucket;
 
 const KEY_HINT: &str = "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, and for a cluster pass them with --secret";
-pub(crate) const NETWORK_HINT: &str =
-    "check AWS_ENDPOINT_URL; pods reach a private address only if the administrator allows it";
+const NETWORK_HINT: &str = "check AWS_ENDPOINT_URL; pods reach a private address only if the administrator allows it";
+const EXPIRY_HINT: &str = "export a new key and session token";
+/// Codes by which S3 refuses a key for all requests.
+const KEY_CODES: [&str; 5] =
+    ["InvalidAccessKeyId", "InvalidSecurity", "InvalidToken", "RequestTimeTooSkewed", "SignatureDoesNotMatch"];
 
-/// Returns the reason and a hint, which may be empty.
-pub(crate) fn explain_error(error: &Error, bucket: &Bucket) -> (String, &'static str) {
+/// What an error means for further requests.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reach {
+    /// The connection has failed.
+    Connection,
+    /// The store cannot answer at the moment.
+    Moment,
+    /// No request for this bucket will succeed.
+    Bucket,
+    /// Other requests may succeed.
+    Request,
+}
+
+/// An error of a store, for people.
+pub(crate) struct Explanation {
+    pub reach: Reach,
+    pub reason: String,
+    /// May be empty.
+    pub hint: &'static str,
+}
+
+pub(crate) fn explain_error(error: &Error, bucket: &Bucket) -> Explanation {
     let text = error.to_string();
     let between = |from: &str, to: &str| Some(text.split_once(from)?.1.split_once(to)?.0);
     let is_code = |code: &&str| code.len() < 64 && code.chars().all(|c| c.is_ascii_alphanumeric());
     let code = between("<Code>", "</Code>").filter(is_code).unwrap_or_default();
     let detail = if code.is_empty() { String::new() } else { format!(" ({code})") };
     let server = &bucket.server;
-    match (error, code) {
-        (_, "NoSuchBucket") => (format!("{server} has no such bucket"), ""),
-        (_, "AuthorizationHeaderMalformed") => wrong_region(),
-        _ if text.contains("redirect") => wrong_region(),
-        (Error::NotFound { .. }, _) => ("it does not exist".to_owned(), ""),
-        _ if text.contains("403 Forbidden") || text.contains("401 Unauthorized") => match bucket.has_key {
-            true => (format!("{server} refuses this key{detail}"), ""),
-            false => (format!("{server} refuses requests without a key"), KEY_HINT),
-        },
-        (Error::InvalidPath { source }, _) => {
-            (format!("a key cannot be the name of a file: {source}"), "name a folder without such keys")
+    let status = between("status code: ", ":");
+    let is_busy = status
+        .is_some_and(|status| matches!(&status[..3.min(status.len())], "408" | "429" | "500" | "502" | "503" | "504"));
+    let (reach, reason, hint) = match (error, code) {
+        (_, "NoSuchBucket") => (Reach::Bucket, format!("{server} has no such bucket"), ""),
+        (_, "ExpiredToken" | "TokenRefreshRequired") => {
+            (Reach::Bucket, format!("the key has expired{detail}"), EXPIRY_HINT)
         }
-        _ => match between("status code: ", ":") {
-            Some(status) => (format!("{server} answers {status}{detail}"), ""),
-            None => {
-                let cause = std::iter::successors(Some(error as &dyn std::error::Error), |error| error.source()).last();
-                (format!("{server} cannot be reached: {}", cause.unwrap_or(error)), NETWORK_HINT)
-            }
+        _ if KEY_CODES.contains(&code) => (Reach::Bucket, format!("{server} refuses this key{detail}"), ""),
+        _ if code == "AuthorizationHeaderMalformed" || text.contains("Received redirect") => {
+            (Reach::Bucket, "the bucket is in another region".to_owned(), "set AWS_REGION")
+        }
+        (Error::NotFound { .. }, _) => (Reach::Request, "it does not exist".to_owned(), ""),
+        _ if matches!(status, Some("403 Forbidden" | "401 Unauthorized")) => match bucket.has_key {
+            true => (Reach::Request, format!("{server} refuses this key{detail}"), ""),
+            false => (Reach::Request, format!("{server} refuses requests without a key"), KEY_HINT),
         },
-    }
-}
-
-fn wrong_region() -> (String, &'static str) {
-    ("the bucket is in another region".to_owned(), "set AWS_REGION")
+        _ if is_busy || matches!(code, "InternalError" | "RequestTimeout" | "SlowDown") => {
+            (Reach::Moment, format!("{server} answers {}{detail}", status.unwrap_or("with an error")), "")
+        }
+        _ if let Some(status) = status => (Reach::Request, format!("{server} answers {status}{detail}"), ""),
+        _ => {
+            let cause = std::iter::successors(Some(error as &dyn std::error::Error), |error| error.source()).last();
+            (Reach::Connection, format!("{server} cannot be reached: {}", cause.unwrap_or(error)), NETWORK_HINT)
+        }
+    };
+    Explanation { reach, reason, hint }
 }

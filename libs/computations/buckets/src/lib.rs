@@ -3,27 +3,34 @@
 //!
 //! The methods block, like the crate `pieces`, so call them on a thread for blocking work.
 
+mod attempts;
 mod errors;
+mod listing;
 mod saver;
+mod transport;
 
 use std::{
     fs::File,
     io::{self, Write as _},
+    sync::Arc,
     time::Duration,
 };
 
-use futures::TryStreamExt as _;
+use futures::{StreamExt as _, TryStreamExt as _};
 use object_store::{
-    BackoffConfig, ClientOptions, ObjectMeta, ObjectStoreExt as _, RetryConfig,
+    ClientOptions, GetOptions, GetRange, ObjectMeta, ObjectStore as _, RetryConfig,
     aws::{AmazonS3, AmazonS3Builder},
-    list::{PaginatedListOptions, PaginatedListStore as _},
     path::Path,
 };
-use piece_engine::{Executor, ObjectSource, sources::ObjectLister};
-use pieces::{Error, ObjectVersion, PieceList, Result, sources::BucketAddress};
-use tokio::runtime::Handle;
+use piece_engine::{Executor, ObjectSource};
+use pieces::{Error, ObjectVersion, Result, sources::BucketAddress};
+use tokio::{runtime::Handle, sync::RwLock};
 
-use self::errors::{NETWORK_HINT, explain_error};
+use self::{
+    attempts::Attempts,
+    errors::{Explanation, Reach, explain_error},
+    transport::Connector,
+};
 
 pub use self::saver::BucketSaver;
 
@@ -34,10 +41,6 @@ pub const ENDPOINT_VARIABLES: [&str; 2] = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_
 /// The same for its region.
 pub const REGION_VARIABLES: [&str; 2] = ["AWS_REGION", "AWS_DEFAULT_REGION"];
 
-/// Time for which a request is repeated. That also covers the moment in which a network policy does not know a new pod.
-const RETRY_TIME: Duration = Duration::from_secs(15);
-/// Longest silence of the store. A whole transfer has no time limit.
-const READ_TIMEOUT: Duration = Duration::from_secs(120);
 /// Longest time until a download notices a stop.
 const STOP_INTERVAL: Duration = Duration::from_millis(100);
 
@@ -49,6 +52,8 @@ pub struct Bucket {
     /// Address of the store for messages.
     server: String,
     has_key: bool,
+    /// Uploads share it, except those that are repeated.
+    line: Arc<RwLock<()>>,
     runtime: Handle,
 }
 
@@ -63,12 +68,12 @@ impl Bucket {
     pub fn open(address: &BucketAddress, read_variable: impl Fn(&str) -> Option<String>) -> Result<Self> {
         tls::install_tls();
         let read = |names: &[&str]| read_first(names, &read_variable);
-        let backoff = BackoffConfig { max_backoff: Duration::from_secs(2), ..BackoffConfig::default() };
-        let client = ClientOptions::new().with_allow_http(true).with_timeout_disabled().with_read_timeout(READ_TIMEOUT);
+        let client = ClientOptions::new().with_allow_http(true).with_timeout_disabled();
         let mut builder = AmazonS3Builder::new()
             .with_bucket_name(&address.bucket)
             .with_region(read(&REGION_VARIABLES).unwrap_or_else(|| "us-east-1".to_owned()))
-            .with_retry(RetryConfig { backoff, max_retries: usize::MAX, retry_timeout: RETRY_TIME })
+            .with_retry(RetryConfig { max_retries: 0, ..RetryConfig::default() })
+            .with_http_connector(Connector)
             .with_client_options(client);
         let endpoint = read(&ENDPOINT_VARIABLES);
         if let Some(endpoint) = &endpoint {
@@ -97,57 +102,57 @@ impl Bucket {
         let builder = token.into_iter().fold(builder, AmazonS3Builder::with_token);
         let store = builder.build().map_err(|error| Error::invalid(format!("cannot use {address}: {error}"), ""))?;
         let server = endpoint.unwrap_or_else(|| "AWS".to_owned());
-        Ok(Self { address: address.clone(), store, server, has_key, runtime: Handle::current() })
-    }
-
-    /// Lists one piece per object, in the order of their keys. Objects below `save` are left out.
-    pub fn list_pieces(&self, save: Option<&BucketAddress>) -> Result<PieceList> {
-        let mut lister = ObjectLister::new(&self.address, save)?;
-        for prefix in self.address.list_prefixes() {
-            if lister.is_empty() {
-                self.list_prefix(&prefix, &mut lister)?;
-            }
-        }
-        lister.finish()
-    }
-
-    fn list_prefix(&self, prefix: &str, lister: &mut ObjectLister<'_>) -> Result<()> {
-        let mut page_token = None;
-        loop {
-            let options = PaginatedListOptions { page_token, ..PaginatedListOptions::default() };
-            let page = self.runtime.block_on(self.store.list_paginated(Some(prefix), options));
-            let page = page.map_err(|error| self.refuse("list", &error))?;
-            for object in &page.result.objects {
-                let is_folder = object.size == 0 && !self.exists(&object.location)?;
-                if !is_folder && !lister.add(object.location.as_ref(), read_version(object))? {
-                    return Ok(());
-                }
-            }
-            page_token = page.page_token;
-            if page_token.is_none() {
-                return Ok(());
-            }
-        }
-    }
-
-    /// Returns false for the mark of a folder, whose key `object_store` lists without its last slash.
-    fn exists(&self, key: &Path) -> Result<bool> {
-        match self.runtime.block_on(self.store.head(key)) {
-            // AWS denies a missing key to a login that may list only some folders.
-            Err(object_store::Error::NotFound { .. } | object_store::Error::PermissionDenied { .. }) => Ok(false),
-            found => found.map(|_| true).map_err(|error| self.refuse("read", &error)),
-        }
+        Ok(Self { address: address.clone(), store, server, has_key, line: Arc::default(), runtime: Handle::current() })
     }
 
     fn refuse(&self, verb: &str, error: &object_store::Error) -> Error {
-        let (reason, hint) = explain_error(error, self);
+        let Explanation { reason, hint, .. } = explain_error(error, self);
         Error::invalid(format!("cannot {verb} {}: {reason}", self.address), hint)
     }
 
     fn convert(&self, error: &object_store::Error) -> io::Error {
-        let (reason, hint) = explain_error(error, self);
-        let kind = if hint == NETWORK_HINT { io::ErrorKind::NotConnected } else { io::ErrorKind::Other };
+        let Explanation { reach, reason, hint } = explain_error(error, self);
+        let kind = match reach {
+            Reach::Connection | Reach::Moment => io::ErrorKind::NotConnected,
+            Reach::Bucket => io::ErrorKind::ConnectionRefused,
+            Reach::Request => io::ErrorKind::Other,
+        };
         io::Error::new(kind, Error::invalid(reason, hint).describe())
+    }
+
+    /// Passes the content of an object to `take`, and goes on after each break where it was. Returns false if the object
+    /// is not in this version.
+    async fn read_object(
+        &self,
+        key: &Path,
+        version: &ObjectVersion,
+        mut take: impl FnMut(&[u8]) -> io::Result<()>,
+    ) -> object_store::Result<io::Result<bool>> {
+        let mut attempts = Attempts::new();
+        let mut offset = 0;
+        loop {
+            let options =
+                GetOptions { range: (offset > 0).then_some(GetRange::Offset(offset)), ..GetOptions::default() };
+            let mut parts = match self.store.get_opts(key, options).await {
+                Ok(object) if read_version(&object.meta) != *version => return Ok(Ok(false)),
+                Ok(object) => object.into_stream(),
+                Err(error) => futures::stream::iter([Err(error)]).boxed(),
+            };
+            loop {
+                match parts.try_next().await {
+                    Ok(Some(part)) => {
+                        if let Err(error) = take(&part) {
+                            return Ok(Err(error));
+                        }
+                        offset += part.len() as u64;
+                        attempts = Attempts::for_transfer();
+                    }
+                    Ok(None) => return Ok(Ok(true)),
+                    Err(_) if offset > 0 && offset == version.bytes => return Ok(Ok(true)),
+                    Err(error) => break attempts.pause(error, self).await?,
+                }
+            }
+        }
     }
 }
 
@@ -173,16 +178,12 @@ fn read_version(object: &ObjectMeta) -> ObjectVersion {
 impl ObjectSource for Bucket {
     fn download(&self, key: &str, version: &ObjectVersion, mut file: &File, executor: &Executor) -> io::Result<()> {
         let fetch = async {
-            let object = self.store.get(&Path::parse(key).map_err(io::Error::other)?).await;
-            let object = object.map_err(|error| self.convert(&error))?;
-            if read_version(&object.meta) != *version {
-                return Err(io::Error::other("it has changed since the run began; run the same command again"));
-            }
-            let mut parts = object.into_stream();
-            while let Some(part) = parts.try_next().await.map_err(|error| self.convert(&error))? {
-                file.write_all(&part)?;
-            }
-            Ok(())
+            let key = Path::parse(key).map_err(io::Error::other)?;
+            let read = self.read_object(&key, version, |part| file.write_all(part)).await;
+            let is_same = read.map_err(|error| self.convert(&error))??;
+            is_same
+                .then_some(())
+                .ok_or_else(|| io::Error::other("it has changed since the run began; run the same command again"))
         };
         let await_stop = async {
             while !executor.is_stopped() {

@@ -4,17 +4,22 @@
 
 use std::io::{self, Read, Seek as _, Write as _};
 
-use futures::TryStreamExt as _;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 use object_store::{
-    Attribute, Attributes, Error, GetOptions, ObjectStore as _, ObjectStoreExt as _, PutMode, PutMultipartOptions,
-    PutOptions, WriteMultipart, path::Path,
+    Attribute, Attributes, Error, GetOptions, ObjectStore as _, PutMode, PutMultipartOptions, PutOptions, PutPayload,
+    multipart::MultipartStore as _, path::Path,
 };
-use pieces::{Extent, FileSink, IoContext as _, Permissions, RawText, Result, SaveReport, hash_value};
+use pieces::{Extent, FileSink, IoContext as _, ObjectVersion, Permissions, RawText, Result, SaveReport, hash_value};
 use tempfile::SpooledTempFile;
 use tokio::task::JoinSet;
 use xxhash_rust::xxh3::Xxh3Default;
 
-use crate::Bucket;
+use crate::{
+    Bucket,
+    attempts::Attempts,
+    errors::{Reach, explain_error},
+    read_version,
+};
 
 /// Metadata with a hash of the name of the run.
 const RUN_KEY: Attribute = Attribute::Metadata(std::borrow::Cow::Borrowed("marea-run"));
@@ -120,11 +125,21 @@ fn copy_and_hash(mut file: impl Read, copy: &mut SpooledTempFile) -> io::Result<
 
 impl Upload {
     async fn send(mut self) -> Saved {
-        match self.replace_if_allowed().await {
+        let mut sent = self.replace_if_allowed().await;
+        // If the answer to a request was lost, its repetition has found the work done.
+        if matches!(sent, Err(Error::AlreadyExists { .. } | Error::NotFound { .. })) {
+            self.content.rewind().during("read a temporary file")?;
+            sent = self.replace_if_allowed().await;
+        }
+        match sent {
             Ok(true) => Ok(Ok(())),
             Ok(false) | Err(Error::AlreadyExists { .. }) => {
                 let bucket = &self.bucket.address.bucket;
                 Ok(Err(format!("s3://{bucket}/{} exists with other content, which this run did not write", self.key)))
+            }
+            // The answer to `HEAD` has no body that would name the cause.
+            Err(error) if explain_error(&error, &self.bucket).reach == Reach::Request => {
+                Err(self.bucket.refuse("write to", &self.bucket.find_fault().await.unwrap_or(error)))
             }
             Err(error) => Err(self.bucket.refuse("write to", &error)),
         }
@@ -132,8 +147,8 @@ impl Upload {
 
     /// Returns true if the object has the content afterwards.
     async fn replace_if_allowed(&mut self) -> object_store::Result<bool> {
-        let head = GetOptions { head: true, ..GetOptions::default() };
-        let existing = match self.bucket.store.get_opts(&self.key, head).await {
+        let head = || self.bucket.store.get_opts(&self.key, GetOptions { head: true, ..GetOptions::default() });
+        let existing = match Attempts::new().repeat(&self.bucket, head).await {
             Ok(existing) => existing,
             // Without the permission to list, AWS denies a missing key.
             Err(Error::NotFound { .. } | Error::PermissionDenied { .. }) => {
@@ -148,45 +163,79 @@ impl Upload {
         } else if is_own || self.overwrites {
             self.write(PutMode::Overwrite).await
         } else {
-            Ok(existing.meta.size == self.bytes && self.hash_existing().await? == self.hash)
+            Ok(existing.meta.size == self.bytes && self.has_same_content(&read_version(&existing.meta)).await?)
         }
     }
 
-    async fn hash_existing(&self) -> object_store::Result<u128> {
-        let mut parts = self.bucket.store.get(&self.key).await?.into_stream();
+    async fn has_same_content(&self, version: &ObjectVersion) -> object_store::Result<bool> {
         let mut hash = Box::new(Xxh3Default::new());
-        while let Some(part) = parts.try_next().await? {
-            hash.update(&part);
-        }
-        Ok(hash.digest128())
+        let add = |part: &[u8]| {
+            hash.update(part);
+            Ok(())
+        };
+        let read = self.bucket.read_object(&self.key, version, add).await?;
+        Ok(matches!(read, Ok(true)) && hash.digest128() == self.hash)
     }
 
     async fn write(&mut self, mode: PutMode) -> object_store::Result<bool> {
-        let attributes =
-            Attributes::from_iter([(RUN_KEY, self.run.clone()), (CONTENT_KEY, format!("{:032x}", self.hash))]);
-        let part_bytes = PART_BYTES.max(self.bytes.div_ceil(MAX_PARTS));
+        let Self { bucket, key, content, bytes, hash, run, .. } = self;
+        let (bucket, key) = (&*bucket, &*key);
+        let attributes = Attributes::from_iter([(RUN_KEY, run.clone()), (CONTENT_KEY, format!("{hash:032x}"))]);
+        let part_bytes = PART_BYTES.max(bytes.div_ceil(MAX_PARTS));
         let mut read_part = || {
             let mut part = vec![];
-            let read = (&mut self.content).take(part_bytes).read_to_end(&mut part);
-            read.map(|_| part).map_err(|error| Error::Generic { store: "a temporary file", source: error.into() })
+            let read = content.take(part_bytes).read_to_end(&mut part);
+            read.map(|_| PutPayload::from(part))
+                .map_err(|error| Error::Generic { store: "a temporary file", source: error.into() })
         };
-        let store = &self.bucket.store;
-        if self.bytes <= PART_BYTES {
-            let options = PutOptions { mode, attributes, ..PutOptions::default() };
-            return store.put_opts(&self.key, read_part()?.into(), options).await.map(|_| true);
+        if *bytes <= PART_BYTES {
+            return put_object(bucket, key, read_part()?, mode, attributes).await.map(|()| true);
         }
         // Such an upload has no condition. So an empty object takes the key first, if it is still free.
         if mode == PutMode::Create {
-            let attributes = Attributes::from_iter([(RUN_KEY, self.run.clone())]);
-            store.put_opts(&self.key, vec![].into(), PutOptions { mode, attributes, ..PutOptions::default() }).await?;
+            put_object(bucket, key, PutPayload::new(), mode, Attributes::from_iter([(RUN_KEY, run.clone())])).await?;
         }
         let options = PutMultipartOptions { attributes, ..PutMultipartOptions::default() };
-        let upload = store.put_multipart_opts(&self.key, options).await?;
-        let mut upload = WriteMultipart::new_with_chunk_size(upload, part_bytes as usize);
-        for _ in 0..self.bytes.div_ceil(part_bytes) {
-            upload.wait_for_capacity(MAX_REQUESTS).await?;
-            upload.put(read_part()?.into());
+        let store = &bucket.store;
+        let id = &Attempts::new().repeat(bucket, || store.create_multipart_opts(key, options.clone())).await?;
+        let send_part = |number| {
+            let part = read_part();
+            async move {
+                let part = part?;
+                Attempts::for_transfer().upload(bucket, || store.put_part(key, id, number, part.clone())).await
+            }
+        };
+        let parts = stream::iter(0..bytes.div_ceil(part_bytes) as usize).map(send_part).buffered(MAX_REQUESTS);
+        let complete = async {
+            let parts: Vec<_> = parts.try_collect().await?;
+            Attempts::for_transfer().repeat(bucket, || store.complete_multipart(key, id, parts.clone())).await
+        };
+        let completed = complete.await;
+        if completed.is_err() {
+            // Its parts would be billed for ever. The first error is the one to report.
+            let _ = store.abort_multipart(key, id).await;
         }
-        upload.finish().await.map(|_| true)
+        completed.map(|_| true)
+    }
+}
+
+async fn put_object(
+    bucket: &Bucket,
+    key: &Path,
+    content: PutPayload,
+    mode: PutMode,
+    attributes: Attributes,
+) -> object_store::Result<()> {
+    let put = |mode| {
+        let options = PutOptions { mode, attributes: attributes.clone(), ..PutOptions::default() };
+        let content = &content;
+        Attempts::new().upload(bucket, move || bucket.store.put_opts(key, content.clone(), options.clone()))
+    };
+    match put(mode).await {
+        // Some stores know no conditions. `HEAD` has not found the object a moment ago.
+        Err(error) if error.to_string().contains("<Code>NotImplemented</Code>") => {
+            put(PutMode::Overwrite).await.map(drop)
+        }
+        answer => answer.map(drop),
     }
 }

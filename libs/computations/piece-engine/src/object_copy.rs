@@ -1,17 +1,20 @@
 //! The file from which a command reads an object of a bucket.
 //!
 //! Its path is the same on this computer and in a pod, because commands print it. Workers and runs in one folder share
-//! the file: each holds a shared lock, and the last one removes it.
+//! the file: each holds a shared lock, and the last one removes it. In a folder without locks, only the workers of
+//! one run know of each other.
 
 use std::{
-    fs::{self, File},
+    collections::BTreeMap,
+    fs::{self, File, TryLockError},
     io,
     os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
+    sync::{Mutex, PoisonError},
     time::{Duration, SystemTime},
 };
 
-use pieces::{ObjectVersion, hash_value};
+use pieces::{ObjectVersion, hash_value, local::lacks_locks};
 
 use crate::Executor;
 
@@ -20,17 +23,22 @@ const MAX_ATTEMPTS: usize = 100;
 /// Modification times of copies are spread over this period. It begins late enough for zip archives.
 const STAMP_SECONDS: std::ops::Range<u64> = 400_000_000..1_700_000_000;
 
+/// The number of this process's workers that use a copy or look for it.
+static USERS: Mutex<BTreeMap<PathBuf, u32>> = Mutex::new(BTreeMap::new());
+
 /// The bucket of `--each`.
 pub trait ObjectSource: Sync {
     /// Writes this version of an object. Fails if it has changed, and ends early if the executor is stopped. If
-    /// the store cannot be reached, the error is of the kind [`io::ErrorKind::NotConnected`].
+    /// the store cannot be reached, the error is of the kind [`io::ErrorKind::NotConnected`], and if it refuses
+    /// all requests, [`io::ErrorKind::ConnectionRefused`].
     fn download(&self, key: &str, version: &ObjectVersion, file: &File, executor: &Executor) -> io::Result<()>;
 }
 
 /// A copy in use.
 pub(crate) struct ObjectCopy {
     pub path: PathBuf,
-    file: File,
+    /// `None` until the copy is open.
+    file: Option<File>,
 }
 
 impl ObjectCopy {
@@ -44,14 +52,17 @@ impl ObjectCopy {
         let seconds = STAMP_SECONDS.start + hash_value(version) % (STAMP_SECONDS.end - STAMP_SECONDS.start);
         let stamp = SystemTime::UNIX_EPOCH + Duration::from_secs(seconds & !1);
         let folder = path.parent().unwrap_or(&path).to_owned();
+        *USERS.lock().unwrap_or_else(PoisonError::into_inner).entry(path.clone()).or_default() += 1;
+        let mut copy = Self { path: path.clone(), file: None };
         for _ in 0..MAX_ATTEMPTS {
             if let Ok(file) = File::open(&path) {
-                file.lock_shared()?;
+                share_file(&file)?;
                 let about = file.metadata()?;
                 if about.len() == version.bytes && about.modified()? == stamp && is_at(&file, &path) {
-                    return Ok(Self { path, file });
+                    copy.file = Some(file);
+                    return Ok(copy);
                 }
-                drop(Self { path: path.clone(), file });
+                remove_if_unused(&file, &path, false);
             }
             let part = match fs::create_dir_all(&folder).and_then(|()| tempfile::NamedTempFile::new_in(&folder)) {
                 Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::AlreadyExists) => {
@@ -59,23 +70,20 @@ impl ObjectCopy {
                 }
                 part => part?,
             };
-            if let Err(error) = download(part.as_file()) {
-                drop(part);
-                remove_empty_folders(&path);
-                return Err(error);
-            }
+            download(part.as_file())?;
             part.as_file().set_modified(stamp)?;
-            part.as_file().lock_shared()?;
-            match part.persist_noclobber(&path) {
-                Ok(file) => return Ok(Self { path, file }),
+            share_file(part.as_file())?;
+            copy.file = match part.persist_noclobber(&path) {
+                Ok(file) => Some(file),
                 Err(refused) if refused.error.kind() != io::ErrorKind::AlreadyExists => return Err(refused.error),
                 Err(refused)
                     if fs::metadata(&path).and_then(|about| about.modified()).is_ok_and(|time| time != stamp) =>
                 {
-                    return Ok(Self { file: refused.file.persist(&path)?, path });
+                    Some(refused.file.persist(&path)?)
                 }
-                Err(_) => {}
-            }
+                Err(_) => continue,
+            };
+            return Ok(copy);
         }
         Err(io::Error::other("other workers keep removing its copy"))
     }
@@ -86,16 +94,31 @@ fn is_at(file: &File, path: &Path) -> bool {
     inode(file.metadata()) == inode(fs::symlink_metadata(path))
 }
 
-fn remove_empty_folders(path: &Path) {
-    path.ancestors().skip(1).all(|folder| fs::remove_dir(folder).is_ok());
+fn share_file(file: &File) -> io::Result<()> {
+    file.lock_shared().or_else(|error| if lacks_locks(&error) { Ok(()) } else { Err(error) })
+}
+
+/// Gives up the lock of a copy. `is_last` decides whether to remove it where there are no locks.
+fn remove_if_unused(file: &File, path: &Path, is_last: bool) {
+    // Of several users that end at once, at least one gets the exclusive lock.
+    let is_unused = match file.unlock().map_err(TryLockError::Error).and_then(|()| file.try_lock()) {
+        Err(TryLockError::Error(error)) if lacks_locks(&error) => is_last,
+        locked => locked.is_ok(),
+    };
+    if is_unused && is_at(file, path) {
+        let _ = fs::remove_file(path);
+    }
 }
 
 impl Drop for ObjectCopy {
     fn drop(&mut self) {
-        // Of several users that end at once, at least one gets the exclusive lock.
-        if self.file.unlock().is_ok() && self.file.try_lock().is_ok() && is_at(&self.file, &self.path) {
-            let _ = fs::remove_file(&self.path);
+        let mut users = USERS.lock().unwrap_or_else(PoisonError::into_inner);
+        let others = users.remove(&self.path).unwrap_or(1) - 1;
+        users.extend((others > 0).then(|| (self.path.clone(), others)));
+        if let Some(file) = self.file.take() {
+            remove_if_unused(&file, &self.path, others == 0);
         }
-        remove_empty_folders(&self.path);
+        drop(users);
+        self.path.ancestors().skip(1).all(|folder| fs::remove_dir(folder).is_ok());
     }
 }

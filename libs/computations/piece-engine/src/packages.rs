@@ -10,7 +10,7 @@ use std::{
 use pieces::{
     BundleWriter, CommandLine, Error, Folders, IoContext as _, RawText, Result, Template, find_last_lines, hash_value,
     open_whole,
-    packages::{MAX_REQUIREMENTS_BYTES, PYTHON_VERSION_PREFIX},
+    packages::{CONSTRAINT_PREFIX, MAX_REQUIREMENTS_BYTES, OVERRIDE_PREFIX, PYTHON_VERSION_PREFIX, UV_OPTION_PREFIX},
     remove_folder,
 };
 
@@ -20,6 +20,7 @@ use crate::{Executor, Job};
 const ERROR_LINES: usize = 15;
 /// Variables by which a user names an index.
 const INDEX_VARIABLES: [&str; 2] = ["UV_DEFAULT_INDEX", "UV_INDEX_URL"];
+const IMAGE_HELPER: &str = include_str!("packages/image_packages.py");
 
 /// The place of the packages, and how they get there.
 pub struct PythonEnvironment {
@@ -27,7 +28,7 @@ pub struct PythonEnvironment {
     pub folder: PathBuf,
     /// The program uv.
     pub uv: PathBuf,
-    /// True in a pod: the image's packages stay visible, and uv keeps no cache.
+    /// True in a pod: the image's packages stay visible and count as installed, and uv keeps no cache.
     pub is_in_image: bool,
     /// Index for requirements that name none.
     pub default_index: Option<String>,
@@ -67,25 +68,48 @@ impl PythonEnvironment {
         };
         write("installed", "")?;
         remove_folder(&self.locate());
-        let wanted = write("requirements.txt", requirements)?;
+        // Ends uv's search for the settings of a project, which `--project` begins here and not in the working folder.
+        write("uv.toml", "")?;
+        let select = |prefix| requirements.lines().filter_map(move |line| line.strip_prefix(prefix));
+        let write_lines =
+            |name, prefix| write(name, &select(prefix).map(|line| format!("{line}\n")).collect::<String>());
         let call = UvCall { environment: self, executor, requirements };
-        let python =
-            requirements.lines().find_map(|line| line.strip_prefix(PYTHON_VERSION_PREFIX)).unwrap_or("python3");
+        let mut python = select(PYTHON_VERSION_PREFIX).next().unwrap_or("python3").to_owned();
         let visible = if self.is_in_image { " --system-site-packages" } else { "" };
+        if self.is_in_image {
+            // Unlike `uv venv`, this prefers the image's virtual environment to its base.
+            let find = "python find --no-project --no-python-downloads";
+            let Some(path) = call.run_uv(find, &[python.as_ref()])? else { return Ok(None) };
+            path.trim().clone_into(&mut python);
+        }
         let create = format!("venv --no-project --relocatable --no-python-downloads{visible} --python");
-        if call.run(&create, &[python.as_ref(), &self.locate()])?.is_none() {
+        let folder = self.locate();
+        let helper = write("image_packages.py", IMAGE_HELPER)?;
+        let run_helper = |step: &str| match self.is_in_image {
+            true => call.run_program(&[python.as_ref(), &helper, step.as_ref(), &folder]),
+            false => Ok(Some(String::new())),
+        };
+        let files = [
+            ("-r", write("requirements.txt", requirements)?),
+            ("-c", write_lines("constraints.txt", CONSTRAINT_PREFIX)?),
+            ("-c", write("pins.txt", pins.unwrap_or_default())?),
+            ("--overrides", write_lines("overrides.txt", OVERRIDE_PREFIX)?),
+        ];
+        let files = files.iter().flat_map(|(option, file)| [option.as_ref(), file.as_path()]);
+        let arguments: Vec<&Path> =
+            [&*folder].into_iter().chain(files).chain(select(UV_OPTION_PREFIX).map(Path::new)).collect();
+        if call.run_uv(&create, &[python.as_ref(), &folder])?.is_none()
+            || run_helper("announce")?.is_none()
+            || call.run_uv("pip install --python", &arguments)?.is_none()
+            || run_helper("withdraw")?.is_none()
+        {
             return Ok(None);
         }
         let pins = match pins {
             Some(pins) => Some(pins.to_owned()),
-            None => call.run("pip compile --no-header --no-annotate --python", &[&self.locate(), &wanted])?,
+            None => call.run_uv("pip freeze --python", &[&folder])?,
         };
         let Some(pins) = pins else { return Ok(None) };
-        // The requirements again, because they may have options and hashes.
-        let files: [&Path; 5] = [&self.locate(), "-r".as_ref(), &wanted, "-c".as_ref(), &write("pins.txt", &pins)?];
-        if call.run("pip install --python", &files)?.is_none() {
-            return Ok(None);
-        }
         write("installed", &stamp_packages(requirements, &pins)).map(|_| Some(pins))
     }
 }
@@ -102,12 +126,17 @@ struct UvCall<'c> {
 
 impl UvCall<'_> {
     /// Runs uv with words that spaces separate, and further arguments. Returns its output.
-    fn run(&self, words: &str, arguments: &[&Path]) -> Result<Option<String>> {
+    fn run_uv(&self, words: &str, arguments: &[&Path]) -> Result<Option<String>> {
         let PythonEnvironment { folder, uv, is_in_image, .. } = self.environment;
         let options = ["--quiet", "--color=never"].into_iter().chain(is_in_image.then_some("--no-cache"));
-        let mut command = vec![RawText::from(&**uv)];
-        command.extend(options.chain(words.split(' ')).map(RawText::from));
-        command.extend(arguments.iter().map(|argument| RawText::from(*argument)));
+        let mut command = vec![uv.as_path(), "--project".as_ref(), folder];
+        command.extend(options.chain(words.split(' ')).map(Path::new).chain(arguments.iter().copied()));
+        self.run_program(&command)
+    }
+
+    fn run_program(&self, words: &[&Path]) -> Result<Option<String>> {
+        let folder = &self.environment.folder;
+        let command = words.iter().map(|word| RawText::from(*word)).collect();
         let template = Template::for_split(&CommandLine::Words(command))?;
         let variables = self.list_variables();
         let job = Job { variables: &variables, ..Job::once(&template, Folders { out: folder, results: folder }) };
@@ -120,7 +149,13 @@ impl UvCall<'_> {
         if !record.is_success() {
             let lines: String =
                 find_last_lines(&text, ERROR_LINES).iter().map(|line| format!("\n    {line}")).collect();
-            return Err(Error::invalid(format!("the packages cannot be installed (uv: {}){lines}", record.ending), ""));
+            let is_locked = self.requirements.contains(CONSTRAINT_PREFIX);
+            let hint =
+                if is_locked { "if the script has an outdated lock file, run `uv lock --script` for it" } else { "" };
+            return Err(Error::invalid(
+                format!("the packages cannot be installed (uv: {}){lines}", record.ending),
+                hint,
+            ));
         }
         if text.len() > MAX_REQUIREMENTS_BYTES {
             return Err(Error::invalid("the list of packages with their versions exceeds 1 MiB", ""));
@@ -133,6 +168,8 @@ impl UvCall<'_> {
         let is_chosen = self.requirements.lines().any(names_index)
             || INDEX_VARIABLES.iter().any(|name| self.executor.read_variable(name).is_some());
         let index = self.environment.default_index.iter().filter(|_| !is_chosen);
-        index.map(|index| (INDEX_VARIABLES[0].to_owned(), index.into())).collect()
+        let index = index.map(|index| (INDEX_VARIABLES[0].to_owned(), index.into()));
+        // The commands' variable names the environment that does not exist yet.
+        index.chain([("VIRTUAL_ENV".to_owned(), OsString::new())]).collect()
     }
 }

@@ -253,11 +253,11 @@ impl PieceWorker {
         ran
     }
 
-    /// Ends the run if the bucket stays out of reach, because each of the remaining pieces would wait for it and fail.
+    /// Ends the run if the bucket stays out of reach or refuses the key, because each of the remaining pieces would fail.
     fn note_failed_fetch(&mut self, error: &io::Error, is_new_piece: bool) -> Result<()> {
         let is_unreached = error.kind() == io::ErrorKind::NotConnected;
         self.unreached_pieces = if is_unreached { self.unreached_pieces + u32::from(is_new_piece) } else { 0 };
-        if self.unreached_pieces >= MAX_UNREACHED_PIECES {
+        if self.unreached_pieces >= MAX_UNREACHED_PIECES || error.kind() == io::ErrorKind::ConnectionRefused {
             let message = format!("cannot fetch the objects of --each: {error}");
             return Err(Error::invalid(message, "the same command runs only what is missing"));
         }

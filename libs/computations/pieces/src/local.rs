@@ -3,6 +3,7 @@
 //! ```text
 //! runs/<name>-<hash of the working folder>/
 //!     lock          held while the run is in progress
+//!     owner-*       stands for the lock where the file system has none
 //!     run.json      format version, name and working folder
 //!     memory        the editions, and the states of the files that all pieces share
 //!     status.json   progress, for other processes
@@ -19,6 +20,7 @@
 
 mod data;
 mod folder;
+mod lock;
 mod moves;
 mod path_sets;
 mod prepare;
@@ -32,6 +34,7 @@ use std::{
 
 pub use data::{LocalBundles, LocalData, Plan, PlanHead, PlannedPiece};
 pub use folder::{Description, RunFolder, STOP_FILE, sync_folder};
+pub use lock::{RunLock, lacks_locks};
 pub use moves::list_landmarks;
 pub use path_sets::PathSets;
 pub use prepare::PlanWriter;

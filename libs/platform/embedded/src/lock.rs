@@ -29,7 +29,10 @@ impl FolderLock {
         match file.try_lock() {
             Ok(()) => {}
             Err(TryLockError::WouldBlock) => return Err(Error::InUse { pid: read_process_id(&mut file) }),
-            Err(TryLockError::Error(e)) => return Err(failed(e)),
+            Err(TryLockError::Error(e)) => {
+                let hint = "if its file system has no locks, name a folder on a local disk with --data";
+                return Err(failed(io::Error::new(e.kind(), format!("it cannot be locked: {e}; {hint}"))));
+            }
         }
         write_process_id(&mut file).map_err(failed)?;
         // The folder's own directory entry must survive power loss as well. Not every file system can sync a folder.

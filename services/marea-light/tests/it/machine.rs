@@ -2,7 +2,7 @@
 
 use testkit_base::user::{Ran, User, assert_reports, ok};
 
-use crate::PROGRAM;
+use crate::{PROGRAM, obstacles::compile};
 
 /// Prints the worker and its GPUs when two workers have begun.
 const TWO_WORKERS: &str = "touch began$MAREA_WORKER; while [ $(ls | grep -c 'b[e]gan') -lt 2 ]; do sleep 0.1; done
@@ -110,4 +110,26 @@ fn the_short_help_fits_on_one_screen_and_begins_with_examples_and_sources() {
     assert!(help.lines().count() <= 50, "{help}");
     let places = ["Examples:", "--each <", "--from <", "--workers <"].map(|text| help.find(text).expect(text));
     assert!(places.is_sorted(), "{help}");
+}
+
+/// A library that makes `flock` fail as on Lustre without the mount option for it.
+const NO_FLOCK: &str = "#include <errno.h>\nint flock(int file, int how) { errno = ENOSYS; return -1; }";
+
+#[test]
+#[cfg(target_os = "linux")]
+fn without_flock_a_run_works_and_still_belongs_to_one_process() {
+    let mut user = User::new(PROGRAM);
+    compile(&user, "no-flock.so", NO_FLOCK, "-shared");
+    user.variables.push(("LD_PRELOAD", user.locate("no-flock.so").display().to_string()));
+    let again = format!("{PROGRAM} run sums --range 1..2 -- echo 2>&1; : {{}}");
+    let second = ok(user.run_shell("run sums --range 1..1", &again));
+    assert!(second.contains("in progress in another process") && second.contains("/owner-"), "{second}");
+
+    let killed = user.run_shell(
+        "run sums --range 1..1",
+        "kill -9 $(find ../state -name 'owner-*' | sed 's/.*owner-//; s/@.*//'); : {}",
+    );
+    assert_ne!(killed.code, 0, "{}", killed.err);
+    assert_eq!(ok(user.run("run sums --range 1..2 -- echo")), "1\n2\n");
+    assert_reports(&user.run("run sums --range 1..2 -- echo"), 0, &["2 reused"]);
 }

@@ -61,3 +61,28 @@ fn a_script_names_its_packages_itself() {
     user.variables[0].1 = "/usr/bin:/bin".to_owned();
     assert_reports(&user.run("run bare --range 1..1 -- python3 hash.py"), 1, &["because uv is missing"]);
 }
+
+#[test]
+#[ignore = "servers"]
+fn the_settings_and_the_lock_file_of_a_script_count_and_those_of_a_project_do_not() {
+    let Some(mut user) = create_user() else { return };
+    // uv reads the settings of a project only without a file of its own.
+    user.variables[1] = ("UV_NO_CACHE", "1".to_owned());
+    user.write("pyproject.toml", "[tool.uv]\nconstraint-dependencies = ['xxhash<1']\n");
+    let run = |settings: &str| {
+        let wheels = format!("# no-index = true\n# find-links = [{:?}]", cache_folder().join("wheels"));
+        let metadata = format!("# /// script\n# dependencies = ['xxhash']\n# [tool.uv]\n{wheels}\n# {settings}\n# ///");
+        user.write("hash.py", format!("{metadata}\n{SCRIPT}"));
+        user.run("run hashes --range 1..2 -- python3 hash.py")
+    };
+    let ran = run("compile-bytecode = true");
+    assert_reports(&ran, 0, &["the settings for uv in pyproject.toml do not apply", "ignores `compile-bytecode`"]);
+    assert_eq!(ran.out, HASHES);
+    assert_reports(&run("constraint-dependencies = ['xxhash<2']"), 2, &["cannot be installed", "xxhash<2"]);
+
+    let lock = |version| user.write("hash.py.lock", format!("[[package]]\nname = 'xxhash'\nversion = '{version}'\n"));
+    lock("2.0.2");
+    assert_reports(&run(""), 2, &["xxhash==2.0.2", "uv lock --script"]);
+    lock("3.5.0");
+    assert_eq!(run("").out, HASHES);
+}

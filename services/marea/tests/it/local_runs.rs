@@ -1,5 +1,6 @@
 //! Tests of local runs together with a server. The others are in the package `marea-light`.
 
+mod bucket_faults;
 mod buckets;
 mod page;
 mod simulated;

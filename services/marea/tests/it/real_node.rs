@@ -92,6 +92,8 @@ fn one_run_has_a_bucket_packages_a_secret_a_private_image_large_pieces_and_a_sto
         real_programs::everything_works_together(&mut User::new(&installation), &index).await;
         real_programs::a_failed_installation_is_reported_once_and_keeps_the_result(&User::new(&installation)).await;
         real_programs::a_claim_is_mounted(&User::new(&installation)).await;
+        real_programs::a_new_volume_is_writable(&User::new(&installation)).await;
+        real_programs::the_packages_of_an_image_and_the_driver_of_a_gpu_are_found(&User::new(&installation)).await;
         Some(())
     });
 }

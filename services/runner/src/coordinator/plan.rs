@@ -53,6 +53,10 @@ impl<B: Broker> Coordinator<'_, B> {
         let store = &self.task.store;
         let upload = self.task.read_upload().await?;
         let run = self.task.describe(&upload);
+        if let Some(address) = spec.run.options.save.as_deref().and_then(|address| address.parse().ok()) {
+            let bucket = self.task.open_bucket(&address)?;
+            tokio::task::spawn_blocking(move || bucket.check_saving()).await??;
+        }
         if !self.choose_packages(&upload).await? {
             return Ok(None);
         }

@@ -13,6 +13,9 @@ use piece_engine::{PythonEnvironment, share_threads};
 
 use crate::{install::restore_certificates, task::Task};
 
+/// Folder in which GKE mounts NVIDIA's driver. Only images that are made for GPUs search it.
+const GPU_DRIVER_FOLDER: &str = "/usr/local/nvidia";
+
 /// Returns the place of the packages. It outlasts a restart of the container.
 pub fn describe_python() -> PythonEnvironment {
     PythonEnvironment {
@@ -40,9 +43,29 @@ pub fn list_variables(task: &Task, home: PathBuf, working_folder: PathBuf) -> Ve
     variables.extend(share_threads(run.count_cores(), |name| set.contains_key(name)));
     let given = set.keys().chain(&run.options.secret);
     variables.extend(given.map(|name| (name.into(), task.read_user_variable(name).map(Into::into))));
+    let read = |name: &str| task.read_user_variable(name).map(Into::into).or_else(|| env::var_os(name));
+    let mut path = read("PATH");
+    if run.options.gpu > 0 {
+        let driver = Path::new(GPU_DRIVER_FOLDER);
+        path = append_folder(path, &driver.join("bin"));
+        let libraries = append_folder(read("LD_LIBRARY_PATH"), &driver.join("lib64"));
+        variables.extend([("PATH".into(), path.clone()), ("LD_LIBRARY_PATH".into(), libraries)]);
+    }
     if task.spec.has_packages {
-        let path = task.read_user_variable("PATH").map(Into::into).or_else(|| env::var_os("PATH"));
         variables.extend(describe_python().list_variables(path));
     }
     variables
+}
+
+/// Adds a folder to the end of a search path, if it exists.
+fn append_folder(list: Option<OsString>, folder: &Path) -> Option<OsString> {
+    if !folder.is_dir() {
+        return list;
+    }
+    // An empty entry would stand for the working folder.
+    let mut folders = list
+        .filter(|list| !list.is_empty())
+        .map_or_else(OsString::new, |list| [list, ":".into()].into_iter().collect());
+    folders.push(folder);
+    Some(folders)
 }

@@ -52,6 +52,9 @@ pub async fn run(
     let inputs = find_inputs(options, MAX_PIECES)?;
     // A wrong address is refused before the work, not after it.
     let saved = find_save_address(options)?.map(|address| open_bucket(&address, &options.run.set)).transpose()?;
+    if let Some(bucket) = saved.clone() {
+        tokio::task::spawn_blocking(move || bucket.check_saving()).await.map_err(Failure::failed)??;
+    }
     if saved.is_some() || matches!(description.source, Source::Objects(_)) {
         let keys = KEY_VARIABLES[1..].iter().filter(|name| std::env::var_os(name).is_some());
         description.options.secret.extend(keys.map(|name| (*name).to_owned()));

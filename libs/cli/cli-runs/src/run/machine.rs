@@ -1,6 +1,6 @@
 //! Shares this computer among the workers: its cores, its memory and its GPUs.
 
-use std::{env, fs, num::NonZero, process::Command};
+use std::{env, num::NonZero, process::Command};
 
 use cli_base::{failure::Failure, report};
 use computation::list_memories;
@@ -8,11 +8,8 @@ use piece_engine::local::MAX_WORKERS;
 use pieces::{GPU_VARIABLE, format::format_count};
 use schema::quantity::Quantity;
 
-use super::warn;
+use super::{free_memory::measure_memory, warn};
 use crate::options::ComputationOptions;
-
-/// Files with the memory limit of this container, for cgroups v2 and v1.
-const MEMORY_LIMITS: [&str; 2] = ["/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes"];
 
 /// The workers of a local run.
 pub struct MachineShares {
@@ -84,17 +81,4 @@ fn list_gpus(options: &ComputationOptions) -> Vec<String> {
         .lines()
         .filter_map(|line| Some(line.trim().parse::<u32>().ok()?.to_string()))
         .collect()
-}
-
-/// Returns the bytes of memory that further processes can use.
-fn measure_memory() -> Option<f64> {
-    let Ok(report) = fs::read_to_string("/proc/meminfo") else {
-        // macOS says only how much it has.
-        let output = Command::new("sysctl").args(["-n", "hw.memsize"]).output().ok()?;
-        return String::from_utf8_lossy(&output.stdout).trim().parse().ok();
-    };
-    let line = report.lines().find_map(|line| line.strip_prefix("MemAvailable:"))?;
-    let available = line.trim().strip_suffix(" kB")?.parse::<f64>().ok()? * 1024.0;
-    let limits = MEMORY_LIMITS.iter().filter_map(|path| fs::read_to_string(path).ok()?.trim().parse().ok());
-    Some(limits.fold(available, f64::min))
 }

@@ -1,5 +1,6 @@
 //! Reads the Python packages of a run, from `--requirements` or from the inline metadata of its script (PEP 723).
 
+mod script;
 #[cfg(test)]
 mod tests;
 
@@ -12,16 +13,13 @@ use std::{
 use cli_base::{failure::Failure, ui::escape_controls};
 use domain::encoding::decode_text;
 use piece_engine::follow::NamedFiles;
-use pieces::{
-    PieceCommands, RawText, RunDescription,
-    packages::{MAX_REQUIREMENTS_BYTES, PYTHON_VERSION_PREFIX},
-};
+use pieces::{PieceCommands, RawText, RunDescription, packages::MAX_REQUIREMENTS_BYTES};
 
+use self::script::{ScriptPackages, read_lock_file, read_metadata};
 use crate::options::ComputationOptions;
 
 /// Maximum depth of files that include each other.
 const MAX_DEPTH: usize = 8;
-const METADATA_START: &str = "# /// script";
 
 /// Packages, in the format of pip.
 pub struct Requirements {
@@ -47,7 +45,25 @@ pub fn find_requirements(
             "the command starts {python}, which lacks the packages; write `python3`, or `#!/usr/bin/env python3`"
         ));
     }
+    if let Some(file) = find_project_settings().filter(|_| requirements.is_some()) {
+        super::warn(format!(
+            "the settings for uv in {file} do not apply to the packages of a run; name versions and indexes in its list of packages"
+        ));
+    }
     Ok(requirements)
+}
+
+/// Returns the file in the working folder that uv would follow, if it were started by hand.
+fn find_project_settings() -> Option<&'static str> {
+    let has_settings =
+        |file: &&str| match std::fs::read_to_string(file).ok().and_then(|text| text.parse::<toml::Table>().ok()) {
+            Some(table) if *file == "uv.toml" => !table.is_empty(),
+            table => table.is_some_and(|table| table.get("tool").is_some_and(|tool| tool.get("uv").is_some())),
+        };
+    ["uv.toml", "pyproject.toml"]
+        .into_iter()
+        .find(has_settings)
+        .filter(|_| std::env::var_os("UV_CONFIG_FILE").is_none())
 }
 
 /// Returns the interpreter of a program if that is a Python which does not come from `PATH`.
@@ -79,9 +95,19 @@ fn read_requirements(started: &[PathBuf], options: &ComputationOptions) -> Resul
         }
         if path.extension().is_some_and(|extension| extension == "py") || has_shebang("python") {
             let script = RawText::from(&**path);
-            let text = read_metadata(&source)
+            let ScriptPackages { mut text, mut ignored } = read_metadata(&source)
                 .map_err(|message| Failure::usage(format!("the metadata of {script} {message}")))?;
             if !text.is_empty() {
+                let locked =
+                    read_lock_file(path).map_err(|message| Failure::usage(format!("{script}.lock {message}")))?;
+                text += &locked.text;
+                ignored.extend(locked.ignored);
+                if !ignored.is_empty() {
+                    let ignored = escape_controls(&ignored.join(", "));
+                    super::warn(format!(
+                        "{script}: Marea ignores {ignored}; to apply all settings, start it with `uv run`"
+                    ));
+                }
                 return Ok(Some(Requirements { text, script: Some(script) }));
             }
         }
@@ -153,35 +179,4 @@ fn check_line(line: &str) -> Result<(), &'static str> {
     } else {
         Ok(())
     }
-}
-
-/// Returns the requirements in the metadata of a script; empty if it names no package.
-fn read_metadata(source: &str) -> Result<String, String> {
-    let lines =
-        source.trim_start_matches('\u{feff}').split(['\n', '\r']).filter(|line| !line.is_empty()).map(str::trim_end);
-    let mut from_start = lines.skip_while(|line| *line != METADATA_START);
-    if from_start.next().is_none() {
-        return Ok(String::new());
-    }
-    let comments: Vec<&str> =
-        from_start.map_while(|line| line.strip_prefix("# ").or((line == "#").then_some(""))).collect();
-    let end = comments.iter().position(|line| *line == "///").ok_or("has no end; expected a line `# ///`")?;
-    let table: toml::Table = comments[..end]
-        .join("\n")
-        .parse()
-        .map_err(|error: toml::de::Error| format!("is not valid TOML: {}", error.message()))?;
-    let Some(dependencies) = table.get("dependencies") else { return Ok(String::new()) };
-    let read_line = |value: &toml::Value| value.as_str().filter(|text| !text.contains(['\n', '\r'])).map(str::to_owned);
-    let packages = dependencies.as_array().and_then(|list| list.iter().map(read_line).collect::<Option<Vec<_>>>());
-    let packages = packages.ok_or("is not valid: expected a list of texts after `dependencies =`")?;
-    let uv = table.get("tool").and_then(|tool| tool.get("uv"));
-    if ["sources", "index"].iter().any(|key| uv.is_some_and(|uv| uv.get(key).is_some())) {
-        return Err("names sources under [tool.uv]; write them as `NAME @ URL`, or use --requirements".to_owned());
-    }
-    packages
-        .iter()
-        .try_for_each(|line| check_line(line).map_err(|reason| format!("is not usable: `{line}` {reason}")))?;
-    let python = table.get("requires-python").and_then(read_line).filter(|_| !packages.is_empty());
-    let lines = python.map(|versions| format!("{PYTHON_VERSION_PREFIX}{versions}")).into_iter().chain(packages);
-    Ok(lines.map(|line| line + "\n").collect())
 }

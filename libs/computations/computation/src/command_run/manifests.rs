@@ -152,13 +152,20 @@ fn encode_worker_pod(spec: &RunSpec, installation: &Installation, size: u8) -> V
         json!({"name": "tmp", "mountPath": "/tmp"}),
         json!({"name": "shm", "mountPath": "/dev/shm"}),
     ];
+    let user = run.options.user.unwrap_or(DEFAULT_USER);
+    let writes_to_mount = run.list_mounts().any(|mount| !mount.is_read_only);
     let mut claims = vec![];
     for mount in run.list_mounts() {
         // A pod does not start if it has one claim as two volumes.
         let number = claims.iter().position(|claim| *claim == mount.claim).unwrap_or(claims.len());
         let name = format!("mount-{number}");
         if number == claims.len() {
-            volumes.push(json!({"name": name, "persistentVolumeClaim": {"claimName": mount.claim}}));
+            let mut source = json!({"claimName": mount.claim});
+            // Otherwise `fsGroup` would change the group of its files, too.
+            if writes_to_mount && run.list_mounts().all(|other| other.claim != mount.claim || other.is_read_only) {
+                source["readOnly"] = true.into();
+            }
+            volumes.push(json!({"name": name, "persistentVolumeClaim": source}));
             claims.push(mount.claim);
         }
         mounts.push(json!({"name": name, "mountPath": mount.path, "readOnly": mount.is_read_only}));
@@ -187,11 +194,16 @@ fn encode_worker_pod(spec: &RunSpec, installation: &Installation, size: u8) -> V
     });
     let mut pod = json!({
         "enableServiceLinks": false,
-        "securityContext": encode_pod_security(run.options.user.unwrap_or(DEFAULT_USER)),
+        "securityContext": encode_pod_security(user),
         "initContainers": [installer],
         "containers": [worker],
         "volumes": volumes,
     });
+    // A new volume belongs to root. The policy spares each further worker a walk through all of its files.
+    if writes_to_mount && user != 0 {
+        pod["securityContext"]["fsGroup"] = user.into();
+        pod["securityContext"]["fsGroupChangePolicy"] = "OnRootMismatch".into();
+    }
     if let Some(name) = &run.options.pull_secret {
         pod["imagePullSecrets"] = json!([{"name": name}]);
     }

@@ -93,7 +93,9 @@ impl CommandRun {
                     "{amount} is more than the tenant's whole quota of {quota}; ask for less, or for a larger quota"
                 )
             } else if let Some(max) = limits.max.get(resource).into_iter().chain(default_limit).find(exceeds) {
-                format!("{amount} is more than the {max} that one worker of this tenant may have; ask for less")
+                let remedy =
+                    if resource == "memory" { ", or ask an administrator for `k8s/team --worker-memory`" } else { "" };
+                format!("{amount} is more than the {max} that one worker of this tenant may have; ask for less{remedy}")
             } else {
                 let min = limits.min.get(resource).filter(|min| read_amount(amount) < read_amount(min))?;
                 format!("{amount} is less than the {min} that a worker of this tenant must ask for")

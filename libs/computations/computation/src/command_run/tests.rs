@@ -118,6 +118,17 @@ fn amounts_that_the_namespace_can_never_give_are_problems() {
 }
 
 #[test]
+fn only_the_volumes_that_a_run_writes_to_get_the_group_of_its_user() {
+    let write_worker = |mounts: Value| write_pods(&json!({"mount": mounts}), &Installation::default())[1].clone();
+    assert_eq!(write_worker(json!(["genome:/genome:ro"]))["securityContext"]["fsGroup"], Value::Null);
+    let worker = write_worker(json!(["genome:/genome:ro", "scratch:/scratch"]));
+    assert_eq!(worker["securityContext"]["fsGroup"], worker["securityContext"]["runAsUser"]);
+    let volumes = worker["volumes"].as_array().unwrap().iter();
+    let claims: Value = volumes.filter_map(|volume| volume.get("persistentVolumeClaim")).cloned().collect();
+    assert_eq!(claims, json!([{"claimName": "genome", "readOnly": true}, {"claimName": "scratch"}]));
+}
+
+#[test]
 fn no_container_asks_for_less_than_the_minimum_of_the_namespace() {
     let limits = create_limits(json!({"min": {"cpu": "250m", "memory": "32Mi"}}));
     let [coordinator, worker] = write_pods(&json!({}), &Installation { limits, ..Installation::default() });

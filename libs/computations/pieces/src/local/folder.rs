@@ -1,29 +1,23 @@
-//! The folder of one run: its lock, its description and its status.
+//! The folder of one run: its description and its status.
 
 use std::{
     collections::BTreeMap,
-    fs::{self, File, TryLockError},
+    fs::{self, File},
     io::{self, Write as _},
-    os::unix::fs::MetadataExt as _,
     path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
 use serde::{Deserialize, Serialize};
 
-use super::create_private_folder;
+use super::lock::{LOCK_FILE, LOCK_PAUSE, RunLock, is_lock_file, is_locked, take_lock};
 use crate::{
     Error, IoContext as _, Phase, RawText, Result, RunStatus, Signature, Start, remove_folder,
     stored::{FORMAT, is_default},
 };
 
-/// Time for which a start waits for the lock. Readers take it for a moment, to see whether the run is in progress.
-const LOCK_TIMEOUT: Duration = Duration::from_millis(300);
 /// Time for which a deletion waits until a network disk has dropped the closed lock.
 const REMOVE_TIMEOUT: Duration = Duration::from_secs(3);
-/// Pause between two attempts to take the lock.
-const LOCK_PAUSE: Duration = Duration::from_millis(10);
-
 /// File whose existence ends the start in progress.
 pub const STOP_FILE: &str = "stop";
 
@@ -131,7 +125,7 @@ impl RunFolder {
     pub fn read_status(&self) -> Result<RunStatus> {
         let Description { name, start, .. } = self.read_description()?.unwrap_or_default();
         // Asked first: a run writes its last status before it releases the lock.
-        let is_running = File::open(self.join("lock")).is_ok_and(|lock| lock.try_lock_shared().is_err());
+        let is_running = is_locked(&self.path);
         // The file is not synced, so a power loss may leave it empty or outdated.
         let stored = fs::read(self.join("status.json")).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
         let stored = stored.filter(|status: &RunStatus| status.start == start);
@@ -158,29 +152,9 @@ impl RunFolder {
         written.and_then(|()| fs::rename(&new, &path)).on_path("write", &path)
     }
 
-    /// Creates the folder, and takes its lock until the file is dropped.
-    #[expect(clippy::disallowed_methods, reason = "this crate blocks")]
-    pub fn lock(&self, name: &str) -> Result<File> {
-        let path = self.join("lock");
-        let began = Instant::now();
-        loop {
-            create_private_folder(&self.path)?;
-            let file = File::options().append(true).create(true).open(&path).on_path("write", &path)?;
-            let inode = |about: io::Result<fs::Metadata>| about.map(|about| about.ino()).ok();
-            match file.try_lock() {
-                // Otherwise the run was deleted in the meantime.
-                Ok(()) if inode(file.metadata()) == inode(fs::metadata(&path)) => return Ok(file),
-                Err(TryLockError::Error(error)) => return Err(error).on_path("lock", &path),
-                _ if began.elapsed() < LOCK_TIMEOUT => std::thread::sleep(LOCK_PAUSE),
-                _ => {
-                    let message = format!("the run `{name}` is in progress in another process");
-                    return Err(Error::invalid(
-                        message,
-                        "wait for its end, stop it there with Ctrl-C, or use another name",
-                    ));
-                }
-            }
-        }
+    /// Creates the folder, and takes its lock.
+    pub fn lock(&self, name: &str) -> Result<RunLock> {
+        take_lock(&self.path, name)
     }
 
     /// Asks the process of the run to end it.
@@ -195,19 +169,19 @@ impl RunFolder {
 
     /// Deletes the run whose lock this process holds.
     #[expect(clippy::disallowed_methods, reason = "this crate blocks")]
-    pub fn remove_locked(&self, lock: File) -> Result<()> {
+    pub fn remove_locked(&self, lock: RunLock) -> Result<()> {
         // First, so that an interrupted deletion leaves no record without its outputs.
         self.remove_file("journal")?;
         let entries = fs::read_dir(&self.path).on_path("read", &self.path)?.flatten();
-        entries.filter(|entry| entry.file_name() != "lock").for_each(|entry| remove_folder(&entry.path()));
-        self.remove_file("lock")?;
+        entries.filter(|entry| !is_lock_file(&entry.file_name())).for_each(|entry| remove_folder(&entry.path()));
+        self.remove_file(LOCK_FILE)?;
         // NFS keeps a removed file under another name until a moment after it is closed.
         drop(lock);
         let began = Instant::now();
         loop {
             match fs::remove_dir(&self.path) {
                 // Another start has taken the folder.
-                Err(_) if self.join("lock").exists() => return Ok(()),
+                Err(_) if self.join(LOCK_FILE).exists() => return Ok(()),
                 Err(error) if error.kind() == io::ErrorKind::DirectoryNotEmpty && began.elapsed() < REMOVE_TIMEOUT => {
                     std::thread::sleep(LOCK_PAUSE);
                 }

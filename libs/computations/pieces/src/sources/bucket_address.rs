@@ -44,6 +44,13 @@ impl FromStr for BucketAddress {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
+        if let Some(place) = text.strip_prefix("gs://") {
+            return Err(format!(
+                "Marea reaches Google Cloud Storage through its S3 interface. Write {SCHEME}{place}, create a key with \
+                 `gcloud storage hmac create SERVICE_ACCOUNT`, and export its accessId as AWS_ACCESS_KEY_ID, its secret as \
+                 AWS_SECRET_ACCESS_KEY, AWS_ENDPOINT_URL=https://storage.googleapis.com and AWS_REGION=auto"
+            ));
+        }
         let rest = text.strip_prefix(SCHEME).unwrap_or_default();
         let (bucket, prefix) = rest.split_once('/').unwrap_or((rest, ""));
         let is_name = bucket.starts_with(|c: char| c.is_ascii_alphanumeric())

@@ -9,7 +9,7 @@ use tokio::{runtime::Handle, task::block_in_place};
 use super::PROGRAM;
 
 /// Creates the bucket `lab`, and a user with its key.
-fn create_user_with_bucket(s3: &S3) -> User {
+pub(super) fn create_user_with_bucket(s3: &S3) -> User {
     s3.create_bucket("lab");
     let mut user = User::new(PROGRAM);
     user.variables = vec![
@@ -55,6 +55,8 @@ async fn objects_are_pieces_by_their_version_and_only_own_objects_are_replaced()
     assert_eq!(read("out/a b.txt"), "gamma\n");
 
     assert_reports(&user.run("run gone --each s3://absent/in -- cat"), 2, &["has no such bucket"]);
+    let lost = user.run_shell("run lost --range 1..1 --save s3://absent/out", "touch began{}");
+    assert_reports(&lost, 2, &["cannot save in s3://absent/out", "has no such bucket"]);
     assert_reports(&user.run("run loop --each s3://lab/in --save s3://lab/in -- cat"), 2, &["would become inputs"]);
     assert_reports(
         &user.run("run loop --each s3://lab/in/**/*.txt --save s3://lab/in -- cat"),
@@ -65,7 +67,7 @@ async fn objects_are_pieces_by_their_version_and_only_own_objects_are_replaced()
     assert_reports(
         &user.run("run typo --each here --save gs://lab/out -- cat"),
         2,
-        &["expected an address such as s3://"],
+        &["Write s3://lab/out", "gcloud storage hmac create", "AWS_ENDPOINT_URL=https://storage.googleapis.com"],
     );
     let ran = user.run_shell("run loud --each s3://lab/in/ü#.txt", "echo $AWS_SECRET_ACCESS_KEY >&2; cat {}");
     assert!(ran.out == "beta\n" && ran.err.contains("****") && !ran.err.contains(s3.secret()), "{}", ran.err);

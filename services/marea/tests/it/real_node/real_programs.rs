@@ -197,3 +197,33 @@ pub async fn a_claim_is_mounted(user: &User<'_>) {
     user.apply(&[object("PersistentVolume", volume), object("PersistentVolumeClaim", claim)]);
     assert_eq!(ok(user.run(&words, &[]).await), "one\ntwo\n");
 }
+
+/// Unlike a `hostPath`, a local volume gets its group from the kubelet, as a disk of a cloud does.
+pub async fn a_new_volume_is_writable(user: &User<'_>) {
+    fs::create_dir(user.path("disk")).expect("created");
+    let (size, modes) = (json!({"storage": "1Gi"}), ["ReadWriteOnce"]);
+    let anywhere = json!({"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]});
+    let volume = json!({"capacity": size, "accessModes": modes, "local": {"path": user.path("disk")},
+        "nodeAffinity": {"required": {"nodeSelectorTerms": [anywhere]}}});
+    let claim =
+        json!({"resources": {"requests": size}, "accessModes": modes, "storageClassName": "", "volumeName": "disk"});
+    let object =
+        |kind: &str, spec| json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": "disk"}, "spec": spec});
+    user.apply(&[object("PersistentVolume", volume), object("PersistentVolumeClaim", claim)]);
+    let words = format!("run written --range 1..1 --image {BUSYBOX_IMAGE} --mount disk:/disk --shell");
+    ok(user.run(&words, &["echo one > /disk/{}"]).await);
+    assert_eq!(user.read("disk/1"), b"one\n");
+}
+
+/// The index lacks the package `own`, so it cannot be installed again.
+pub async fn the_packages_of_an_image_and_the_driver_of_a_gpu_are_found(user: &User<'_>) {
+    user.installation.node.load_lab_python("lab:1");
+    let node = user.kubectl("get nodes --output name");
+    let gpu = json!({"nvidia.com/gpu": "1"});
+    let status = json!({"status": {"capacity": gpu, "allocatable": gpu}});
+    user.kubectl(&format!("patch {} --subresource status --type merge --patch {status}", node.trim()));
+    user.write("lab.txt", "own\nxxhash\n");
+    let words = "run lab --range 1..1 --image lab:1 --gpu 1 --requirements lab.txt --shell";
+    let printed = ok(user.run(words, &["python3 -c 'import own, xxhash; print(own.NAME)'; nvidia-smi {}"]).await);
+    assert_eq!(printed, "own\n/usr/local/nvidia/lib64\n");
+}

@@ -43,10 +43,40 @@ fn lines_that_depend_on_other_files_are_refused() {
 fn the_metadata_of_a_script_names_its_packages_and_its_python() {
     let script = "#!/usr/bin/env python3\n# /// script\n# requires-python = '>=3.11'\n# dependencies = [\n#   'rich<14',\n# ]\n#\n# ///\n";
     for script in [script.to_owned(), script.replace('\n', "\r\n")] {
-        assert_eq!(read_metadata(&script).unwrap(), "# requires-python: >=3.11\nrich<14\n");
+        assert_eq!(read_metadata(&script).unwrap().text, "# requires-python: >=3.11\nrich<14\n");
     }
-    assert_eq!(read_metadata("print(1)\n").unwrap(), "");
-    assert_eq!(read_metadata("# /// script\n# requires-python = '>=3'\n# dependencies = []\n# ///\n").unwrap(), "");
+    assert_eq!(read_metadata("print(1)\n").unwrap().text, "");
+    assert_eq!(
+        read_metadata("# /// script\n# requires-python = '>=3'\n# dependencies = []\n# ///\n").unwrap().text,
+        ""
+    );
     assert!(read_metadata("# /// script\n# dependencies = ['a']\nprint(1)\n").unwrap_err().contains("no end"));
     assert!(read_metadata("# /// script\n# dependencies = 'a'\n# ///\n").unwrap_err().contains("a list of texts"));
+}
+
+#[test]
+fn the_settings_of_a_script_reach_uv_or_are_named_as_ignored() {
+    let settings = "exclude-newer = 2020-06-01T00:00:00Z\nexclude-newer-package = {six = '2019-01-01'}\nfind-links = ['wheels']\n\
+        index-url = 'https://example.org/simple'\nmanaged = true\nno-build = true\noverride-dependencies = ['idna<3']";
+    let script =
+        format!("# /// script\n# dependencies = ['six']\n# [tool.uv]\n# {}\n# ///\n", settings.replace('\n', "\n# "));
+    let packages = read_metadata(&script).unwrap();
+    let expected = "six\n# uv: --exclude-newer=2020-06-01T00:00:00Z\n# uv: --exclude-newer-package=six=2019-01-01\n\
+        --index-url https://example.org/simple\n# uv: --no-build\n# override: idna<3\n";
+    assert_eq!(packages.text, expected);
+    assert_eq!(packages.ignored, ["`find-links` under [tool.uv]", "`managed` under [tool.uv]"]);
+}
+
+#[test]
+fn a_lock_file_gives_each_python_its_version() {
+    let lock = "[[package]]\nname = 'idna'\nversion = '2.10'\n\
+        [[package]]\nname = 'numpy'\nversion = '2.0'\nresolution-markers = ['os_name == \"a\"', 'os_name == \"b\"']\n\
+        [[package]]\nname = 'lab'\nversion = '1'\nsource = {git = 'https://example.org/lab#ab12'}\n";
+    let locked = script::read_locked_versions(lock).unwrap();
+    assert_eq!(
+        locked.text,
+        "# constraint: idna==2.10\n# constraint: numpy==2.0 ; (os_name == \"a\") or (os_name == \"b\")\n"
+    );
+    assert_eq!(locked.ignored, ["the commit of lab in the lock file"]);
+    assert!(script::read_locked_versions("idna==2.10").unwrap_err().contains("is not a lock file of uv"));
 }

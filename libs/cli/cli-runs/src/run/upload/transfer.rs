@@ -1,6 +1,11 @@
 //! Reads the chosen files in parts, and sends the parts that the server lacks.
 
-use std::{collections::BTreeMap, fs::File, os::unix::fs::FileExt as _};
+use std::{
+    collections::BTreeMap,
+    fs::File,
+    os::unix::fs::FileExt as _,
+    time::{Duration, Instant},
+};
 
 use cli_base::failure::Failure;
 use client::Client;
@@ -8,12 +13,16 @@ use computation::{FileUpload, PART_BYTES, digest_bytes};
 use domain::limits::MAX_BODY_BYTES;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use pieces::{IoContext as _, format::format_bytes};
+use tokio::sync::Semaphore;
 
 use super::{LocalFile, LocalFiles};
 use crate::runs::StatusLine;
 
 /// Number of parts that are sent at the same time.
 const CONCURRENT_PARTS: usize = 6;
+/// A request has a time limit, which several large parts would miss on a slow line. So one is sent at a time at first,
+/// and one more after each that takes less than this.
+const FAST_PART_TIME: Duration = Duration::from_secs(5);
 
 impl LocalFile {
     fn read_part(&self, number: usize) -> Result<Vec<u8>, Failure> {
@@ -68,8 +77,14 @@ pub async fn send_files(client: &Client, files: &LocalFiles) -> Result<String, F
     let state = client.announce_upload(&upload).await?;
     let missing: Vec<_> = state.missing.iter().filter_map(|name| places.get_key_value(name)).collect();
     let (needed, mut done) = (missing.iter().map(|(_, (.., bytes))| bytes).sum(), 0);
+    let window = Semaphore::new(PART_BYTES as usize);
     let send = async |(name, (file, number, bytes)): (&String, &(&LocalFile, usize, u64))| {
+        let _room = window.acquire_many(*bytes as u32).await;
+        let began = Instant::now();
         client.send_part(&state.id, name, file.read_part(*number)?.into()).await?;
+        if *bytes > PART_BYTES / 8 && began.elapsed() < FAST_PART_TIME {
+            window.add_permits(*bytes as usize);
+        }
         Ok::<_, Failure>(*bytes)
     };
     let mut sent = std::pin::pin!(stream::iter(missing).map(send).buffer_unordered(CONCURRENT_PARTS));

@@ -107,3 +107,9 @@ pub async fn check_repair(user: &User) {
     .await;
     install(user, &format!("--tag {TAG}")).await.expect_success();
 }
+
+/// The node lacks the image of the metrics adapter.
+pub async fn check_missing_adapter(user: &User) {
+    user.kubectl("create namespace passing").await;
+    user.kubectl("delete namespace passing --timeout 2m").await;
+}

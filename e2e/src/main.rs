@@ -85,6 +85,7 @@ async fn check_new_installation(user: &User, programs: &std::path::Path, is_shor
     user.cluster.load_marea(programs, installer::TAG);
     step("unsuitable clusters and options are refused", installer::check_refusals(user)).await;
     let advice = step("one command installs Marea", installer::check_first_run(user)).await;
+    step("namespaces can be deleted without the adapter", installer::check_missing_adapter(user)).await;
     step("the printed commands run a computation", tasks::check_printed_commands(user, &advice)).await;
     step("a task becomes DONE and ROLLED_BACK", tasks::check_life_of_a_task(user)).await;
     step("the pods of a tenant cannot reach Marea", tasks::check_isolation(user)).await;

@@ -71,6 +71,7 @@ pub async fn check_teams(user: &User, programs: &Path) {
     step("the services are killed", usage::kill_services(&alpha)).await;
     step("the preempted run is exact", shares::check_long_result(&alpha)).await;
     step("usage matches the times of the pods", usage::check_usage(&watch, [&alpha, &beta])).await;
+    step("the pods of an extra kind keep the limit and are measured", manifests::check_extra_kind(user)).await;
     step("a server comes before its team's workers", manifests::check_server_first(&alpha)).await;
 }
 

@@ -22,6 +22,7 @@ config:
         Host logstash.marea.internal
         Port 8080
         Format json
+        Json_Date_Key date
         Json_Date_Format iso8601
         Retry_Limit False
 # Runs on every node, including spot nodes.

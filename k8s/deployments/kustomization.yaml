@@ -5,13 +5,15 @@ kind: Kustomization
 resources: [account.yaml, ../tenants/roles, ../tenants/demo, ../fair-share, ../fair-share/queues]
 components: [task-servers, ../monitoring/dashboards/tenants, ../monitoring/operator-cluster]
 patches:
-  # The ClusterQueue in `../fair-share/queues` enforces these limits, and the annotations show them to Marea.
+  # The ClusterQueue in `../fair-share/queues` enforces these limits, and the annotations show them to Marea. Argo CD
+  # lifts them here only after it has created the queues.
   - patch: |-
       apiVersion: v1
       kind: ResourceQuota
       metadata:
         name: tenant
         namespace: demo
-        annotations: {marea.dev/cpu: "8", marea.dev/memory: 16Gi, marea.dev/pods: "100", marea.dev/share: "1"}
+        annotations:
+          {marea.dev/cpu: "8", marea.dev/memory: 16Gi, marea.dev/pods: "100", marea.dev/share: "1", argocd.argoproj.io/sync-wave: "1"}
       spec:
         hard: {requests.cpu: null, requests.memory: null, pods: null, count/pods: "1000"}

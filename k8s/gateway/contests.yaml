@@ -13,7 +13,7 @@ spec:
         - path: {type: PathPrefix, value: /vote}
         - path: {type: Exact, value: /contest-files}
         - method: POST
-          path: {type: RegularExpression, value: "/contests/[^/]+/ballots"}
+          path: {type: RegularExpression, value: "/contests/[^/]+/(ballots|strikes)"}
         - method: PUT
           path: {type: RegularExpression, value: "/contests/[^/]+(/gate|/round)?"}
         - method: DELETE

@@ -55,8 +55,8 @@ network:
   administrators: []
 
 # New namespaces, one per tenant. `quota` changes entries of the ResourceQuota in k8s/tenants/base/quota.yaml,
-# and null removes one:
-#   demo: {quota: {requests.cpu: 32}}
+# and null removes one. `workerMemory` is the most memory of one container, by default 8Gi:
+#   demo: {quota: {requests.cpu: 32, requests.memory: 128Gi}, workerMemory: 64Gi}
 tenants: {}
 
 front:

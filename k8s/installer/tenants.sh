@@ -35,8 +35,8 @@ detect_shares() {
   if [[ -n $found ]]; then has_shares=true; else has_shares=false; fi
 }
 
-# read_quota NAMESPACE: sets `cpu`, `memory`, `gpu`, `pods` and `share`; an empty amount has no limit. A new tenant gets
-# the amounts of tenants/base. With fair shares, the amounts are in annotations of the ResourceQuota.
+# read_quota NAMESPACE: sets `cpu`, `memory`, `gpu`, `pods`, `share` and `worker_memory`; an empty amount has no limit. A
+# new tenant gets the amounts of tenants/base. With fair shares, the amounts are in annotations of the ResourceQuota.
 read_quota() {
   local template='' pair line
   for pair in cpu=requests.cpu memory=requests.memory gpu=requests.nvidia.com/gpu pods=pods share=-; do
@@ -49,6 +49,16 @@ read_quota() {
     line=$(kubectl patch --local --type merge --patch '{}' --filename "$here/tenants/base/quota.yaml" -o "go-template=$template")
   IFS=, read -r cpu memory gpu pods share _ <<<"$line"
   share=${share:-1}
+  template='jsonpath={.spec.limits[0].max.memory}'
+  worker_memory=$(tenant_cluster get limitrange tenant --namespace "$1" --ignore-not-found -o "$template")
+  [[ -n $worker_memory ]] ||
+    worker_memory=$(kubectl patch --local --type merge --patch '{}' --filename "$here/tenants/base/quota.yaml" -o "$template")
+}
+
+# Prints a patch that writes `worker_memory` into a LimitRange. Kubernetes would keep the old amount as the default.
+describe_limits() {
+  echo "[{op: add, path: /spec/limits/0/max, value: {memory: \"$worker_memory\"}},"
+  echo " {op: add, path: /spec/limits/0/default, value: {memory: \"$worker_memory\"}}]"
 }
 
 quote_or_null() { if [[ -n $1 ]]; then echo "\"$1\""; else echo null; fi; }
@@ -99,6 +109,8 @@ patches:
   - target: {kind: LocalQueue}
     patch: |-
       - {op: replace, path: /metadata/namespace, value: "$1"}
+  - target: {kind: LocalQueue, name: marea|default}
+    patch: |-
       - {op: replace, path: /spec/clusterQueue, value: marea-$1}
 END
   apply_objects --kustomize "$work/part"
@@ -106,18 +118,24 @@ END
 
 # apply_team NAMESPACE: writes all objects of a team, with the amounts of read_quota.
 apply_team() {
+  local found
+  found=$(tenant_cluster get namespace "$1" --ignore-not-found -o name)
+  # The queues must hold the limits before the ResourceQuota gives them up. A new namespace has no pods.
+  [[ $has_shares == false || -z $found ]] || apply_queues "$1"
   create_overlay tenants/base deployments/task-servers
   describe_quota >"$work/part/quota.yaml"
+  describe_limits >"$work/part/limits.yaml"
   cat >"$work/part/kustomization.yaml" <<END
 namespace: "$1"
 resources: [base]
 components: [$([[ $tenant_context == "$context" ]] || echo task-servers)]
 patches:
   - {target: {kind: ResourceQuota}, path: quota.yaml}
+  - {target: {kind: LimitRange}, path: limits.yaml}
   - {target: {kind: Namespace}, patch: '- {op: add, path: /metadata/labels/marea.dev~1team, value: "true"}'}
 END
   apply_objects --kustomize "$work/part"
-  [[ $has_shares == false ]] || apply_queues "$1"
+  [[ $has_shares == false || -n $found ]] || apply_queues "$1"
 }
 
 # patch_tenant NAMESPACE: writes the amounts of read_quota for a tenant that comes from manifests.

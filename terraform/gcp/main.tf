@@ -45,6 +45,20 @@ resource "google_compute_address" "stores" {
   address      = each.value
 }
 
+data "google_compute_zones" "all" {
+  project = var.project
+  region  = var.region
+}
+
+# Not every zone has the machines with GPUs.
+data "google_compute_machine_types" "gpu" {
+  for_each = toset(data.google_compute_zones.all.names)
+
+  project = var.project
+  zone    = each.key
+  filter  = "name = \"g2-standard-8\""
+}
+
 module "cluster" {
   source   = "../modules/gcp/cluster"
   for_each = module.platform.clusters
@@ -55,6 +69,7 @@ module "cluster" {
   network             = module.network[each.key].id
   subnetwork          = module.network[each.key].subnetwork
   pools               = each.value.pools
+  gpu_zones           = [for zone, found in data.google_compute_machine_types.gpu : zone if length(found.machine_types) > 0]
   auto_provisioning   = each.value.auto_provisioning
   encryption_key      = google_kms_crypto_key.clusters.id
   release_channel     = var.release_channel

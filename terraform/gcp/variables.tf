@@ -45,6 +45,7 @@ variable "sizes" {
     steady_min     = number
     steady_max     = number
     spot_max       = number
+    gpu_max        = optional(number, 0)
     cpu_max        = number
     memory_gib_max = number
   }))

@@ -7,7 +7,7 @@ async fn run_team(user: &User, words: &str) -> Ran {
     run(user.script("k8s/team", words)).await
 }
 
-async fn add_team<'a>(user: &'a User, tenant: &'static str, options: &str) -> Person<'a> {
+pub(super) async fn add_team<'a>(user: &'a User, tenant: &'static str, options: &str) -> Person<'a> {
     let token = run_team(user, &format!("{tenant} {options}")).await.expect_success().trim().to_owned();
     assert!(token.starts_with("mrt_"), "expected only a token, not: {token}");
     Person { user, tenant, token }
@@ -44,6 +44,7 @@ pub async fn check_team_without_shares(user: &User) {
         ("Lab", 2, "small letters, digits and dashes"),
         ("lab --memory 16", 2, "an amount with its unit"),
         ("lab --share 0", 2, "a weight above 0"),
+        ("lab --worker-memory 32Gi", 2, "raise --memory, too"),
         ("default", 1, "exists and is not one of a tenant"),
         ("lab --tenant-context other", 2, "runs its tasks in its own cluster"),
     ] {
@@ -58,4 +59,11 @@ pub async fn check_team_without_shares(user: &User) {
     assert_eq!(run_team(user, "lab --cpu 1").await.expect_success(), "", "a second run has printed a token");
     let limits = r"jsonpath={.spec.hard.requests\.cpu},{.spec.hard.requests\.memory}";
     assert_eq!(lab.kubectl(&format!("get resourcequota tenant -o {limits}")).await, "1,3Gi");
+
+    let large = "run large --range 1..1 --image busybox:1 --memory 128Mi..16Gi --timeout 5m -- echo";
+    run_team(user, "lab --memory 64Gi").await.expect_success();
+    assert_says(&lab.marea(large).await.err, "k8s/team --worker-memory");
+    run_team(user, "lab --worker-memory 16Gi").await.expect_success();
+    assert_says(&run_team(user, "lab --cpu 2").await.err, "at most 16Gi per worker");
+    assert_eq!(lab.marea(large).await.expect_success(), "1\n");
 }

@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 use testkit::BUSYBOX_IMAGE;
 
-use super::{CAPACITY, Person};
-use crate::user::{assert_says, await_ok};
+use super::{CAPACITY, Person, adding::add_team};
+use crate::user::{User, assert_says, await_ok};
 
 fn describe_pod(script: &str, restart_policy: &str) -> Value {
     let container = json!({"name": "app", "image": BUSYBOX_IMAGE, "command": ["sh", "-c", script]});
@@ -71,4 +71,34 @@ pub(super) async fn check_own_labels(alpha: &Person<'_>) {
     assert_says(&format!("{}{}", ran.out, ran.err), "remove kueue.x-k8s.io/priority-class");
     assert_ne!(ran.code, Some(0));
     assert_eq!(alpha.kubectl("get job labelled --ignore-not-found").await, "");
+}
+
+/// The controller of ReplicationControllers plays an operator: it creates pods without Marea's labels.
+pub(super) async fn check_extra_kind(user: &User) {
+    let gamma = add_team(user, "gamma", "--cpu 200m").await;
+    let rule = json!({"apiGroups": [""], "resources": ["replicationcontrollers"],
+        "verbs": ["get", "list", "watch", "create", "patch", "delete"]});
+    let patch = json!([{"op": "add", "path": "/rules/-", "value": rule}]);
+    for role in ["marea-runner", "marea-applier"] {
+        user.kubectl(&format!("patch clusterrole {role} --type json --patch {patch}")).await;
+    }
+    Person::administrator(user).marea("tenant set gamma --allow-kind replicationcontrollers").await.expect_success();
+    let template = json!({"metadata": {"labels": {"app": "many"}}, "spec": describe_pod("exec sleep 1000", "Always")});
+    let controller = json!({"apiVersion": "v1", "kind": "ReplicationController", "metadata": {"name": "many"},
+        "spec": {"replicas": 5, "template": template}});
+    user.write("operated.yaml", &controller.to_string());
+    await_ok("the kind is allowed", async || {
+        let ran = gamma.marea("apply -f operated.yaml --wait --timeout 1m").await;
+        if ran.code == Some(0) { Ok(()) } else { Err(ran.err) }
+    })
+    .await;
+    await_ok("two pods run and are measured, and three wait", async || {
+        let pods = gamma.kubectl("get pods").await;
+        let usage = gamma.ask_marea("usage --by task").await;
+        let counts = ["Running", "SchedulingGated"].map(|state| pods.matches(state).count());
+        let is_measured = usage["rows"][0]["task"] == "operated";
+        if counts == [2, 3] && is_measured { Ok(()) } else { Err(format!("{pods}{usage}")) }
+    })
+    .await;
+    gamma.marea("delete operated --wait").await.expect_success();
 }

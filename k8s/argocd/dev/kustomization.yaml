@@ -27,5 +27,5 @@ patches:
                     - {name: cpu, nominalQuota: "51"}
                     - {name: memory, nominalQuota: 204Gi}
                     - {name: ephemeral-storage, nominalQuota: 125Gi}
-                    - {name: nvidia.com/gpu, nominalQuota: "0"}
+                    - {name: nvidia.com/gpu, nominalQuota: "1"}
                     - {name: pods, nominalQuota: "500"}

@@ -27,5 +27,5 @@ patches:
                     - {name: cpu, nominalQuota: "102"}
                     - {name: memory, nominalQuota: 409Gi}
                     - {name: ephemeral-storage, nominalQuota: 250Gi}
-                    - {name: nvidia.com/gpu, nominalQuota: "0"}
+                    - {name: nvidia.com/gpu, nominalQuota: "2"}
                     - {name: pods, nominalQuota: "1000"}

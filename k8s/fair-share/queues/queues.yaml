@@ -23,7 +23,6 @@ spec:
             - {name: nvidia.com/gpu, nominalQuota: "0"}
             - {name: pods, nominalQuota: "0", borrowingLimit: "100"}
 ---
-# Not named `default`, because Kueue would then also queue the coordinators of runs.
 apiVersion: kueue.x-k8s.io/v1beta2
 kind: LocalQueue
 metadata:
@@ -32,3 +31,23 @@ metadata:
   labels: {app.kubernetes.io/part-of: marea}
 spec:
   clusterQueue: marea-demo
+---
+# Kueue puts every new Job and pod without a queue here: those of operators, of kubectl, and of a version of Marea that
+# does not know Kueue. So the quota holds for all of them.
+apiVersion: kueue.x-k8s.io/v1beta2
+kind: LocalQueue
+metadata:
+  name: default
+  namespace: demo
+  labels: {app.kubernetes.io/part-of: marea}
+spec:
+  clusterQueue: marea-demo
+---
+apiVersion: kueue.x-k8s.io/v1beta2
+kind: LocalQueue
+metadata:
+  name: marea-coordinators
+  namespace: demo
+  labels: {app.kubernetes.io/part-of: marea}
+spec:
+  clusterQueue: marea.coordinators

@@ -306,6 +306,12 @@ rules:
   verbs:
   - list
 - apiGroups:
+  - kueue.x-k8s.io
+  resources:
+  - localqueues
+  verbs:
+  - get
+- apiGroups:
   - ""
   resources:
   - pods/log
@@ -320,6 +326,12 @@ rules:
   verbs:
   - get
   - list
+- apiGroups:
+  - apps
+  resources:
+  - daemonsets
+  verbs:
+  - get
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole

@@ -183,7 +183,7 @@ data:
       # Under the same path, `ingest` handles writes and `tally` handles reads.
       map "$request_method $uri" $contests {
         default tally;
-        ~^POST\ /contests/[^/]+/ballots$ ingest;
+        ~^POST\ /contests/[^/]+/(ballots|strikes)$ ingest;
         ~^PUT\ /contests/[^/]+/(gate|round)$ ingest;
         ~^(PUT|DELETE)\ /contests/[^/]+$ ingest;
         ~^GET\ /contests/[^/]+/codes$ ingest;
@@ -249,7 +249,7 @@ data:
     }
 kind: ConfigMap
 metadata:
-  name: front-85269482b7
+  name: front-m459ct7gf8
   namespace: "@namespace@"
 ---
 apiVersion: v1
@@ -1156,7 +1156,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: front-85269482b7
+          name: front-m459ct7gf8
         name: configuration
       - emptyDir:
           sizeLimit: 64Mi

@@ -23,6 +23,9 @@
         {{- $_ := set $object.spec.hard $key (include "marea.formatSetting" $value) -}}
         {{- if kindIs "invalid" $value }}{{ $_ := unset $object.spec.hard $key }}{{ end -}}
       {{- end -}}
+    {{- else if and (eq $object.kind "LimitRange") $tenant.workerMemory -}}
+      {{- $_ := set (first $object.spec.limits).max "memory" $tenant.workerMemory -}}
+      {{- $_ := set (first $object.spec.limits) "default" (dict "memory" $tenant.workerMemory) -}}
     {{- else if and (eq $object.kind "NetworkPolicy") (hasKey $.Values.network.tasks.ports $server) -}}
       {{- /* A rule without peers would allow every address. */ -}}
       {{- $_ := unset $object.spec "egress" -}}

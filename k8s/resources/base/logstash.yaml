@@ -13,6 +13,8 @@ spec:
       config.string: |
         input { http { port => 8080 codec => json } }
         filter {
+          # Fluent Bit sends the time of each line as `date`. Without this, a line would get the time of its arrival.
+          date { match => ["[date]", "ISO8601"] }
           # Removes fields that the HTTP input adds about the connection to Fluent Bit.
           mutate { remove_field => ["[http]", "[url]", "[user_agent]", "[host]", "[event]", "[date]"] }
           mutate {

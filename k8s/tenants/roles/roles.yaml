@@ -38,6 +38,10 @@ rules:
   - apiGroups: [kueue.x-k8s.io]
     resources: [workloads]
     verbs: [list]
+  # Finds the queue for the coordinators of runs.
+  - apiGroups: [kueue.x-k8s.io]
+    resources: [localqueues]
+    verbs: [get]
   # Explanations and logs.
   - apiGroups: [""]
     resources: [pods/log, events]
@@ -45,6 +49,10 @@ rules:
   - apiGroups: [apps]
     resources: [replicasets]
     verbs: [get, list]
+  # Leads from the pod of an operator to its task.
+  - apiGroups: [apps]
+    resources: [daemonsets]
+    verbs: [get]
 ---
 # Permissions of cluster-applier itself: it watches the objects of tasks for their health, edits and deletions, reads
 # the namespace's labels and annotations, and impersonates the tenant's account. It cannot impersonate other accounts.

@@ -6,7 +6,7 @@ use std::{collections::HashMap, time::Duration};
 
 use bootstrap::Context;
 use cluster::{Engine, PodState, PodTime};
-use domain::{Action, Command, TaskKey};
+use domain::{Action, Command, TaskKey, Tenant};
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use records::{PodEnd, PodUsage, USAGE_BACKFILL_DAYS};
@@ -43,6 +43,7 @@ struct UsageWriter<'a> {
 struct LookUps {
     commands: HashMap<TaskKey, Vec<Command>>,
     spot_nodes: HashMap<String, bool>,
+    tenants: Vec<Tenant>,
 }
 
 impl<'a> UsageWriter<'a> {
@@ -116,10 +117,33 @@ impl<'a> UsageWriter<'a> {
         failure.map_or(Ok(()), Err)
     }
 
-    /// Finds the revision, the sender and the kind of node of a pod.
+    /// Finds the task of a pod by its labels, or else by its owners.
     async fn identify_pod(&self, pod: &PodTime, look_ups: &mut LookUps) -> anyhow::Result<Option<PodUsage>> {
+        if let Some(key) = &pod.task
+            && let Some(usage) = self.describe_pod(pod, key, look_ups).await?
+        {
+            return Ok(Some(usage));
+        }
+        if look_ups.tenants.is_empty() {
+            look_ups.tenants = self.context.records.list_tenants().await?;
+        }
+        let tenant = look_ups.tenants.iter().find(|tenant| tenant.namespaces.contains(&pod.namespace));
+        let Some(tenant) = tenant else { return Ok(None) };
+        match self.engine.find_owning_task(pod, tenant).await? {
+            Some(key) => self.describe_pod(pod, &key, look_ups).await,
+            None => Ok(None),
+        }
+    }
+
+    /// Finds the revision, the sender and the kind of node of a pod; `None` if it cannot belong to this task.
+    async fn describe_pod(
+        &self,
+        pod: &PodTime,
+        key: &TaskKey,
+        look_ups: &mut LookUps,
+    ) -> anyhow::Result<Option<PodUsage>> {
         // A pod in one tenant's namespace may have the labels of another.
-        let tenant = match self.context.access.find_tenant(&pod.task.tenant).await {
+        let tenant = match self.context.access.find_tenant(&key.tenant).await {
             Err(blobs::Error::Corrupt { .. }) => None,
             found => found?,
         };
@@ -129,10 +153,10 @@ impl<'a> UsageWriter<'a> {
         // Kubernetes rounds times down to seconds.
         let latest = pod.created + SignedDuration::from_secs(1);
         let is_known = |commands: &Vec<Command>| commands.last().is_none_or(|oldest| oldest.created < latest);
-        if !look_ups.commands.get(&pod.task).is_some_and(is_known) {
-            look_ups.commands.insert(pod.task.clone(), self.read_commands(&pod.task, latest).await?);
+        if !look_ups.commands.get(key).is_some_and(is_known) {
+            look_ups.commands.insert(key.clone(), self.read_commands(key, latest).await?);
         }
-        let commands = &look_ups.commands[&pod.task];
+        let commands = &look_ups.commands[key];
         let Some(command) = commands.iter().find(|command| command.created < latest).or(commands.last()) else {
             return Ok(None);
         };

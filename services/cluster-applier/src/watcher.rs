@@ -6,8 +6,9 @@ mod watch_lease;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
+use cluster::Engine;
 use domain::TaskKey;
-use futures::{StreamExt as _, future::join_all, stream::FuturesUnordered};
+use futures::{FutureExt as _, StreamExt as _, future::join_all, stream::FuturesUnordered};
 use jiff::Timestamp;
 use messaging::{HandlerError, topology::HANDLE_TIMEOUT};
 use tokio::{
@@ -66,22 +67,30 @@ impl Watcher {
         tokio::join!(join_all(watches), extra_kinds, lease, searches, checks);
     }
 
-    /// Watches the kinds that administrators allowed in addition to `schema::kinds::ALLOWED_KINDS`. A kind stays
-    /// watched after the permission was withdrawn, because tasks may still contain it.
+    /// Watches the kinds that administrators allowed in addition to `schema::kinds::ALLOWED_KINDS`, and the pods that
+    /// their operators create. Both stay watched after the permission was withdrawn, because tasks may still use it.
     async fn watch_extra_kinds(&self, changed: &mpsc::Sender<TaskKey>) {
-        let (mut known, mut watches) = (BTreeSet::new(), FuturesUnordered::new());
+        let (mut known, mut known_namespaces) = (BTreeSet::new(), BTreeSet::new());
+        let mut watches = FuturesUnordered::new();
         loop {
             let tenants = self.handler.context.records.list_tenants().await.unwrap_or_else(|error| {
                 tracing::warn!(%error, "could not list the kinds of tenants; trying again later");
                 vec![]
             });
+            let namespaces =
+                tenants.iter().filter(|tenant| !tenant.extra_kinds.is_empty()).flat_map(|tenant| &tenant.namespaces);
+            for namespace in namespaces.filter(|namespace| known_namespaces.insert((*namespace).clone())) {
+                let watch = |engine| Engine::watch_other_pods(engine, namespace.clone(), changed.clone()).boxed();
+                watches.extend(self.clusters.engines().map(watch));
+            }
             for kind in tenants.into_iter().flat_map(|tenant| tenant.extra_kinds) {
                 if !known.insert(kind.clone()) {
                     continue;
                 }
                 for engine in self.clusters.engines() {
                     let (kind, changed) = (kind.clone(), changed.clone());
-                    watches.push(async move { engine.watch_extra_kind(&kind, &self.namespaces, changed).await });
+                    watches
+                        .push(async move { engine.watch_extra_kind(&kind, &self.namespaces, changed).await }.boxed());
                 }
             }
             // The watches run only while they are polled, so they are polled during the pause.

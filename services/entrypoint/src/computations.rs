@@ -168,7 +168,6 @@ pub async fn rerun_computation(
     let action = Action::Apply { sources };
     let next = NextCommand { computation_hash, secrets, ..NextCommand::new(action, options, &headers)? };
     if query.dry_run {
-        service.check_budget(tenant).await?;
         return service.plan_command(&origin.caller, &key, next).await;
     }
     service.add_command(&origin, &key, next).await.map(respond_accepted)

@@ -22,7 +22,7 @@ bootstrap::error_responses! {
 
     /// Responses of commands that change a task.
     pub ChangeErrors {
-        403 => "The token lacks the scope, or a run is refused because the tenant has used its budget.",
+        403 => "The token lacks the scope, or the tenant has used its budget, and the revision is a run, adds Jobs or raises requests.",
         404 => "The task does not exist.",
         412 => "Another revision is the latest one.",
     }

@@ -92,9 +92,7 @@ impl EntrypointService {
                 return self.publish_and_wait(&stored).await;
             }
             check_conditions(&history, &next, &last)?;
-            if next.computation_hash.is_some() {
-                self.check_budget(&origin.caller.tenant).await?;
-            }
+            self.check_cost(&origin.caller, key, &history, &next).await?;
             if next.action == Action::Delete && last.action == Action::Delete {
                 return self.repeat_deletion(&history, &last).await;
             }
@@ -117,6 +115,7 @@ impl EntrypointService {
     pub async fn plan_command(&self, caller: &Caller, key: &TaskKey, next: NextCommand) -> Result<Response, HttpError> {
         let (history, last) = self.read_history(key).await?;
         check_conditions(&history, &next, &last)?;
+        self.check_cost(caller, key, &history, &next).await?;
         let options = resolve_target(&history, &last, next.options).await?;
         let (files, revision) = match next.action {
             Action::Apply { sources } => (sources, None),
@@ -125,6 +124,21 @@ impl EntrypointService {
         };
         let subject = PlanSubject { task: Some(key.id), name: Some(last.name), files, options, revision };
         self.request_plan(caller, subject).await
+    }
+
+    /// Returns 403 if the command starts work for which the tenant has no budget left.
+    async fn check_cost(
+        &self,
+        caller: &Caller,
+        key: &TaskKey,
+        history: &History<'_>,
+        next: &NextCommand,
+    ) -> Result<(), HttpError> {
+        match &next.action {
+            _ if next.computation_hash.is_some() => self.check_budget(&caller.tenant).await,
+            Action::Apply { sources } => Box::pin(self.check_growth(&caller.tenant, key.id, history, sources)).await,
+            Action::Revert { .. } | Action::Delete => Ok(()),
+        }
     }
 
     /// Returns the history of a task, and its last command.

@@ -122,28 +122,40 @@ impl EntrypointService {
     }
 
     /// Returns true if the tenant has at least `minimum` tasks that are not deleted.
-    pub async fn has_tasks(&self, tenant: &TenantName, minimum: usize) -> Result<bool, HttpError> {
+    async fn has_tasks(&self, tenant: &TenantName, minimum: usize) -> Result<bool, HttpError> {
         self.list_new_tasks(tenant).await?;
         // If the tenant has created fewer tasks than the limit, or this process knows enough deleted ones, no task has
         // to be looked up.
         Ok(self.known_tasks.existing(tenant).len() >= minimum
-            && self.count_known_tasks(tenant, minimum).await? >= minimum)
+            && self.find_existing_tasks(tenant, minimum).await?.len() >= minimum)
     }
 
     /// Returns the number of the tenant's tasks that are not deleted.
     pub async fn count_tasks(&self, tenant: &TenantName) -> Result<usize, HttpError> {
         self.list_new_tasks(tenant).await?;
-        self.count_known_tasks(tenant, usize::MAX).await
+        Ok(self.find_existing_tasks(tenant, usize::MAX).await?.len())
     }
 
-    /// Counts the listed tasks that are not deleted, and stops when it has found `enough`.
-    async fn count_known_tasks(&self, tenant: &TenantName, enough: usize) -> Result<usize, HttpError> {
+    /// Returns the names of the tenant's newest tasks that are not deleted, at most `limit`.
+    pub async fn list_task_names(&self, tenant: &TenantName, limit: usize) -> Result<Vec<String>, HttpError> {
+        self.list_new_tasks(tenant).await?;
+        let reads = self.find_existing_tasks(tenant, limit).await?.into_iter().take(limit).map(async |id| {
+            let key = TaskKey { tenant: tenant.clone(), id };
+            let last = History::read(&self.context.records, &key).await?.last_command().await?;
+            Ok(last.map_or_else(|| id.to_string(), |command| command.name.to_string()))
+        });
+        try_join_all(reads).await
+    }
+
+    /// Returns the listed tasks that are not deleted, and stops when it has found `enough`.
+    async fn find_existing_tasks(&self, tenant: &TenantName, enough: usize) -> Result<Vec<TaskId>, HttpError> {
         let candidates = self.known_tasks.existing(tenant);
-        let mut existing = 0;
+        let mut existing = vec![];
         for ids in candidates.chunks(CONCURRENT_READS) {
             let reads = ids.iter().map(|id| self.is_task_deleted(TaskKey { tenant: tenant.clone(), id: *id }));
-            existing += try_join_all(reads).await?.into_iter().filter(|is_deleted| !is_deleted).count();
-            if existing >= enough {
+            let states = ids.iter().zip(try_join_all(reads).await?);
+            existing.extend(states.filter(|(_, is_deleted)| !is_deleted).map(|(id, _)| *id));
+            if existing.len() >= enough {
                 break;
             }
         }

@@ -29,6 +29,9 @@ locals {
         name == "resources" || var.sizes[name].spot_max == 0 ? {} : {
           spot = { spot = true, min = 0, max = var.sizes[name].spot_max, cpu = 4, memory = 16 }
         },
+        var.sizes[name].gpu_max == 0 ? {} : {
+          gpu = { spot = false, min = 0, max = var.sizes[name].gpu_max, cpu = 8, memory = 32, gpu = true }
+        },
       )
       auto_provisioning = {
         cpu_max        = var.sizes[name].cpu_max

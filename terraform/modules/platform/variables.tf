@@ -27,6 +27,8 @@ variable "sizes" {
     steady_min = number
     steady_max = number
     spot_max   = number
+    # Maximum number of nodes with one GPU each. They exist only while pods ask for them.
+    gpu_max = optional(number, 0)
     # Limits of node auto-provisioning for the whole cluster.
     cpu_max        = number
     memory_gib_max = number
@@ -41,6 +43,11 @@ variable "sizes" {
   validation {
     condition     = alltrue([for size in values(var.sizes) : 1 <= size.steady_min && size.steady_min <= size.steady_max && size.spot_max >= 0])
     error_message = "Expected at least one steady node, no more than steady_max, and no negative number of spot nodes."
+  }
+
+  validation {
+    condition     = alltrue([for name, size in var.sizes : size.gpu_max == 0 || (size.gpu_max > 0 && name == "deployments")])
+    error_message = "Expected no negative gpu_max, and GPUs only in the cluster deployments, which runs the tasks."
   }
 }
 

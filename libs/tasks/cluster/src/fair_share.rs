@@ -10,7 +10,10 @@ use domain::{
     api::{Priority, Reserved},
     object::QUEUED,
 };
-use manifests::annotations::{PRIORITY, QUEUE_GATE, QUEUE_LABEL, UPLOAD};
+use manifests::{
+    annotations::{PRIORITY, QUEUE_GATE, QUEUE_LABEL, UPLOAD},
+    read_reserved,
+};
 use schema::kinds::Kind;
 use serde_json::Value;
 
@@ -18,12 +21,13 @@ use crate::{
     computations::is_worker,
     desired::{DesiredObject, ObjectPair},
     health::{Assessment, Phase, UNSCHEDULABLE},
-    reservation::read_reserved,
     view,
 };
 
 /// Beginning of all labels and annotations of Kueue.
 const KUEUE_PREFIX: &str = "kueue.x-k8s.io/";
+/// Queue into which Kueue puts all pods without one, such as those that operators create.
+const DEFAULT_QUEUE: &str = "default";
 /// Label with the name of a WorkloadPriorityClass.
 const PRIORITY_LABEL: &str = "kueue.x-k8s.io/priority-class";
 /// Beginning of the names of Marea's classes. The normal priority has none, except for workers.
@@ -35,12 +39,17 @@ const MAX_GRACE_SECONDS: i64 = 120;
 
 /// Adds the labels of Kueue to a manifest that is about to be written.
 pub(crate) fn add_labels(queue: &str, desired: &DesiredObject, live: Option<&Value>, manifest: &mut Value) {
-    // Kueue refuses to adopt a Job or a pod that has started without it.
-    let has_started = live.is_some_and(|live| view::label(live, QUEUE_LABEL).is_empty());
+    // Kueue refuses to adopt a Job or a pod that has started without it, or to move one out of the default queue.
+    let has_started = live.is_some_and(|live| matches!(view::label(live, QUEUE_LABEL), "" | DEFAULT_QUEUE));
     let queued = match desired.kind.id {
         Kind::Deployment | Kind::StatefulSet => manifest.pointer_mut("/spec/template"),
         Kind::CronJob => manifest.pointer_mut("/spec/jobTemplate"),
-        Kind::Job if is_coordinator(&desired.manifest) => None,
+        Kind::Job if is_coordinator(desired) => {
+            if let Some(live) = live.filter(|_| !has_started) {
+                manifest["metadata"]["labels"][QUEUE_LABEL] = view::label(live, QUEUE_LABEL).into();
+            }
+            None
+        }
         Kind::Job | Kind::Pod | Kind::Other if !has_started => Some(manifest),
         _ => None,
     };
@@ -70,13 +79,15 @@ pub(crate) fn read_priority(live: &Value) -> Priority {
 
 /// Returns true for the Job of a run's coordinator, which must not hold the share that its workers need. It reserves
 /// nothing, so a Job that only looks like one gains nothing.
-fn is_coordinator(job: &Value) -> bool {
+pub(crate) fn is_coordinator(desired: &DesiredObject) -> bool {
+    let job = &desired.manifest;
     let template = &job["spec"]["template"];
     let containers =
         view::list(template, "/spec/containers").iter().chain(view::list(template, "/spec/initContainers"));
     let amounts =
         containers.flat_map(|container| ["requests", "limits"].map(|bound| container["resources"][bound].as_object()));
-    !view::annotation(job, UPLOAD).is_empty()
+    desired.is_job()
+        && !view::annotation(job, UPLOAD).is_empty()
         && has_coordinator(template)
         && job["spec"]["parallelism"].is_null()
         && template["spec"]["resources"].is_null()

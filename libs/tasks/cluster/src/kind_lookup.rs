@@ -69,13 +69,18 @@ impl Engine {
 async fn find_versions(api: &Api, name: &ResourceName) -> Result<Vec<ServedVersion>, Error> {
     let mut found = vec![];
     for api_version in list_versions(api, name.group()).await? {
-        let root = if name.group().is_empty() { "api" } else { "apis" };
-        let document = read_document(api, &format!("/{root}/{api_version}")).await?;
-        let mut resources = view::list(&document, "/resources").iter();
-        let resource = resources.find(|resource| view::text(resource, "/name") == name.plural());
-        found.extend(resource.map(|resource| (api_version, resource.clone())));
+        let (_, resources) = read_resources(api, &api_version).await?;
+        let resource = resources.into_iter().find(|resource| view::text(resource, "/name") == name.plural());
+        found.extend(resource.map(|resource| (api_version, resource)));
     }
     Ok(found)
+}
+
+/// Returns the path of an `apiVersion`, and the descriptions of its resources.
+pub(crate) async fn read_resources(api: &Api, api_version: &str) -> Result<(String, Vec<Value>), Error> {
+    let root = format!("/{}/{api_version}", if api_version.contains('/') { "apis" } else { "api" });
+    let resources = view::list(&read_document(api, &root).await?, "/resources").to_vec();
+    Ok((root, resources))
 }
 
 async fn list_versions(api: &Api, group: &str) -> Result<Vec<String>, Error> {

@@ -6,6 +6,7 @@ use domain::{
     Tenant,
     api::{NamespaceState, QuotaUse, Reserved},
 };
+use manifests::read_reserved;
 use serde_json::Value;
 
 use crate::{
@@ -13,7 +14,6 @@ use crate::{
     api::{Accept, Call, SendDeadline},
     pod_limits::read_caps,
     queue::list_items,
-    reservation::read_reserved,
     view,
 };
 

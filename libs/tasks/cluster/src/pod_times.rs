@@ -7,14 +7,14 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use domain::{TaskKey, api::Reserved};
 use jiff::Timestamp;
-use manifests::annotations::SPOT_LABELS;
+use manifests::{annotations::SPOT_LABELS, read_reserved};
 use parking_lot::Mutex;
 use serde_json::Value;
 
 use crate::{
     Engine, StepError,
     api::{Accept, Call, SendDeadline},
-    reservation::read_reserved,
+    pod_owners::find_owner,
     task::read_task_key,
     view,
 };
@@ -25,7 +25,9 @@ pub struct PodTime {
     /// Its uid.
     pub uid: String,
     /// The task that its labels name.
-    pub task: TaskKey,
+    pub task: Option<TaskKey>,
+    /// Reference to the object that owns it, or null.
+    pub(crate) owner: Value,
     /// Its namespace.
     pub namespace: String,
     /// Name of its node.
@@ -141,7 +143,8 @@ fn read_pod_time(pod: &Value, now: Timestamp) -> Option<PodTime> {
     };
     Some(PodTime {
         uid: view::text(pod, "/metadata/uid").to_owned(),
-        task: read_task_key(pod)?,
+        task: read_task_key(pod),
+        owner: find_owner(pod).clone(),
         namespace: view::text(pod, "/metadata/namespace").to_owned(),
         node: view::text(pod, "/spec/nodeName").to_owned(),
         reserved: read_reserved(pod),

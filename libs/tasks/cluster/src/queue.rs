@@ -9,7 +9,7 @@ use domain::{
     TaskId, Tenant,
     api::{Priority, QueuedTask, Reserved},
 };
-use manifests::annotations::QUEUE_GATE;
+use manifests::{annotations::QUEUE_GATE, read_reserved};
 use serde_json::Value;
 
 use crate::{
@@ -17,7 +17,6 @@ use crate::{
     api::{Accept, Api, Call, SendDeadline},
     fair_share::{has_coordinator, is_queued_job, read_priority},
     problems::shorten,
-    reservation::read_reserved,
     task::{TENANT_LABEL, read_task_key},
     view,
 };
@@ -68,6 +67,22 @@ impl Engine {
             }
         }
         Ok(order_tasks(&objects))
+    }
+}
+
+/// Returns the queue for the coordinators of runs, if the namespace has one next to `queue`. It keeps them out of the
+/// default queue, where they would take the places of their workers.
+pub(crate) async fn find_coordinator_queue(
+    api: &Api,
+    queue: &str,
+    namespace: &str,
+) -> Result<Option<String>, StepError> {
+    let name = format!("{queue}-coordinators");
+    let path = format!("{}/namespaces/{namespace}/localqueues/{name}", KUEUE_APIS[0]);
+    match api.send(&Call::get(&path, &[], Accept::Metadata)).await {
+        Ok(_) => Ok(Some(name)),
+        Err(error) if error.refusal().is_some_and(|refusal| matches!(refusal.code, 403 | 404)) => Ok(None),
+        Err(error) => Err(error.into()),
     }
 }
 

@@ -14,6 +14,8 @@ pub const TENANT_LABEL: &str = annotations::TENANT;
 pub(crate) const PARENT_LABEL: &str = "marea.dev/parent";
 /// Selects the objects of all tasks, without their parents.
 pub(crate) const WATCHED_OBJECTS: &str = "marea.dev/task,!marea.dev/parent";
+/// Together, these select all other objects.
+pub(crate) const OTHER_OBJECTS: [&str; 2] = ["!marea.dev/task", "marea.dev/task,marea.dev/parent"];
 /// Annotation on the parent: the task's name, for errors of other tasks that contain the same object.
 pub const NAME_ANNOTATION: &str = "marea.dev/task-name";
 /// Annotation of an object that outlives its task.

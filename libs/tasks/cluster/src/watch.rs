@@ -22,7 +22,7 @@ use crate::{
     api::{Accept, Api, Call, Error, Refusal, SendDeadline, all_namespaces_path, collection_path},
     object_watch::{ObjectWatch, WatchLimits, WatchUpdate},
     pod_times::{PodTimes, WatchedPods},
-    task::WATCHED_OBJECTS,
+    task::{OTHER_OBJECTS, WATCHED_OBJECTS},
     view,
 };
 
@@ -38,7 +38,7 @@ impl Engine {
     /// Watches the kinds that every task may contain, until `shutdown`. Sends the keys of tasks whose objects
     /// changed. While the channel is full the watches wait, so that no change is lost.
     pub async fn watch(&self, namespaces: &[String], changed: Sender<TaskKey>, shutdown: CancellationToken) {
-        let running = ALLOWED_KINDS.iter().map(|kind| self.watch_kind(kind, namespaces, &changed));
+        let running = ALLOWED_KINDS.iter().map(|kind| self.watch_kind(kind, WATCHED_OBJECTS, namespaces, &changed));
         shutdown.run_until_cancelled(join_all(running)).await;
     }
 
@@ -46,18 +46,34 @@ impl Engine {
     pub async fn watch_extra_kind(&self, kind: &ExtraKind, namespaces: &[String], changed: Sender<TaskKey>) {
         let Some(api_version) = kind.api_versions.first() else { return };
         let kind = kinds::intern_extra_kind(api_version, &kind.kind, kind.name.plural());
-        self.watch_kind(kind, namespaces, &changed).await;
+        self.watch_kind(kind, WATCHED_OBJECTS, namespaces, &changed).await;
     }
 
-    async fn watch_kind(&self, kind: &'static AllowedKind, namespaces: &[String], changed: &Sender<TaskKey>) {
+    /// Measures the pods of a namespace that [`Engine::watch`] does not see, because the operators of extra kinds need
+    /// not pass Marea's labels on. Never ends if pods are measured.
+    pub async fn watch_other_pods(&self, namespace: String, changed: Sender<TaskKey>) {
+        let namespaces = [namespace];
+        let selectors = OTHER_OBJECTS.into_iter().filter(|_| self.pod_times.is_some());
+        join_all(selectors.map(|selector| self.watch_kind(Kind::Pod.definition(), selector, &namespaces, &changed)))
+            .await;
+    }
+
+    async fn watch_kind(
+        &self,
+        kind: &'static AllowedKind,
+        selector: &'static str,
+        namespaces: &[String],
+        changed: &Sender<TaskKey>,
+    ) {
         let response_timeout = self.api.request_timeout();
         let limits = WatchLimits { response_timeout, stream_duration: STREAM_DURATION, max_silence: MAX_SILENCE };
         let watches = watch_paths(kind, namespaces).into_iter().map(|path| {
             let index = HealthIndex::new(kind, self.finished_jobs.clone());
-            let objects = ObjectWatch::new(self.api.client().clone(), &path, Some(WATCHED_OBJECTS), limits)
+            let objects = ObjectWatch::new(self.api.client().clone(), &path, Some(selector), limits)
                 .accepting(if index.follows_health() { Accept::Object } else { Accept::Metadata });
             let pods = self.pod_times.as_ref().filter(|_| kind.id == Kind::Pod).map(PodTimes::add_watch);
-            let watch = HealthWatch { api: self.api.clone(), path, objects, index, pods, changed: changed.clone() };
+            let watch =
+                HealthWatch { api: self.api.clone(), path, selector, objects, index, pods, changed: changed.clone() };
             watch.run(kind.kind)
         });
         join_all(watches).await;
@@ -75,6 +91,7 @@ fn watch_paths(kind: &AllowedKind, namespaces: &[String]) -> Vec<String> {
 struct HealthWatch {
     api: Api,
     path: String,
+    selector: &'static str,
     objects: ObjectWatch,
     index: HealthIndex,
     /// Only for pods that are measured.
@@ -129,7 +146,7 @@ impl HealthWatch {
     async fn list_objects(&mut self) -> Result<(), Error> {
         let session = self.api.for_session(None, SendDeadline::unlimited(), Duration::from_secs(10));
         let accept = if self.index.follows_health() { Accept::Object } else { Accept::MetadataList };
-        let call = Call::get(&self.path, &[("labelSelector", WATCHED_OBJECTS)], accept);
+        let call = Call::get(&self.path, &[("labelSelector", self.selector)], accept);
         let list = session.send(&call).await?.body;
         if let Some(pods) = &self.pods {
             pods.replace_pods(view::list(&list, "/items"), Timestamp::now());

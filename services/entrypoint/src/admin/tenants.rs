@@ -23,6 +23,8 @@ use crate::{EntrypointService, visible::tenant_not_found};
 /// Names that no other tenant may have: those of the tenants of `marea up` and of the configured administrator, and
 /// those in the keys of [leases](state::ServiceLease), also of earlier versions.
 const RESERVED_NAMES: [&str; 4] = ["local", "platform", "marea-sweep", "marea-refold"];
+/// Maximum number of tasks that the refusal to delete a tenant names.
+const MAX_NAMED_TASKS: usize = 20;
 
 /// Maximum number of extra kinds of a tenant. Each is watched in the cluster.
 const MAX_EXTRA_KINDS: usize = 20;
@@ -146,8 +148,15 @@ pub async fn delete_tenant(
     caller.require_scope(Scope::Admin)?;
     let namespaces = service.read_namespaces(&name).await?.ok_or_else(|| tenant_not_found(&name))?;
     service.known_tasks.relist_repeated(&name);
-    if service.has_tasks(&name, 1).await? {
-        let detail = format!("tenant `{name}` still has tasks; delete them first");
+    let mut tasks = service.list_task_names(&name, MAX_NAMED_TASKS + 1).await?;
+    if !tasks.is_empty() {
+        let more = if tasks.len() > MAX_NAMED_TASKS { " and more" } else { "" };
+        tasks.truncate(MAX_NAMED_TASKS);
+        let detail = format!(
+            "tenant `{name}` still has tasks, which may be finished runs: {}{more}; delete them first, with a token of \
+             this tenant",
+            tasks.join(", ")
+        );
         return Err(HttpError::conflict("tenant-in-use", detail));
     }
     service.delete_tenant(&name, &namespaces).await?;

@@ -2,16 +2,19 @@
 
 use std::{
     collections::HashMap,
+    sync::Arc,
     time::{Duration, Instant},
 };
 
 use axum::http::StatusCode;
 use bootstrap::HttpError;
-use domain::{Tenant, TenantName};
+use domain::{Problem, Rendered, Revision, SourceFile, TaskId, Tenant, TenantName};
+use manifests::{Defaults, Occasion, list_growth, render_revision};
 use parking_lot::Mutex;
 use pieces::format::format_cost;
+use tasks::History;
 
-use crate::EntrypointService;
+use crate::{EntrypointService, request_files::process_files};
 
 /// Time for which a tenant's cost is not read again.
 const COST_AGE: Duration = Duration::from_secs(10);
@@ -23,7 +26,39 @@ pub struct KnownCosts(Mutex<HashMap<TenantName, (Instant, f64)>>);
 impl EntrypointService {
     /// Returns 403 if the tenant has a budget and has used it.
     pub(crate) async fn check_budget(&self, tenant: &Tenant) -> Result<(), HttpError> {
-        let Some(budget) = tenant.monthly_budget else { return Ok(()) };
+        let spent = self.describe_spent_budget(tenant).await?;
+        spent.map_or(Ok(()), |spent| Err(refuse_work(&spent, "start tasks and runs")))
+    }
+
+    /// Returns 403 if the tenant has used its budget, and these files add Jobs to a task or raise its requests.
+    pub(crate) async fn check_growth(
+        &self,
+        tenant: &Arc<Tenant>,
+        task: TaskId,
+        history: &History<'_>,
+        files: &[SourceFile],
+    ) -> Result<(), HttpError> {
+        let Some(spent) = self.describe_spent_budget(tenant).await? else { return Ok(()) };
+        let live = history.live_below(Revision::MAX).await?;
+        let occasion = if live.is_some() { Occasion::Upgrade } else { Occasion::Install };
+        let tenant = tenant.clone();
+        let render = move |files: Vec<SourceFile>| render_revision(&files, &tenant, task, Defaults::Add, occasion);
+        // `yaml-manager` rejects files with errors.
+        let Some(next) = process_files(files.to_vec(), render).await.rendered else { return Ok(()) };
+        let mut growth = list_growth(&Rendered::default(), &next);
+        // The last accepted revision may be on its way, or need only a correction to become live.
+        for revision in history.accepted_below(Revision::MAX).first().copied().into_iter().chain(live) {
+            let Some(earlier) = history.rendered(revision).await?.filter(|_| !growth.is_empty()) else { continue };
+            growth = list_growth(&earlier, &next);
+        }
+        let Some(first) = growth.first() else { return Ok(()) };
+        let refusal = refuse_work(&spent, &format!("add Jobs or raise requests, as this revision does: {first}"));
+        Err(refusal.with_problems(growth.into_iter().map(|text| Problem::error("budget_exceeded", text)).collect()))
+    }
+
+    /// Returns the beginning of a refusal if the tenant has a budget and has used it.
+    async fn describe_spent_budget(&self, tenant: &Tenant) -> Result<Option<String>, HttpError> {
+        let Some(budget) = tenant.monthly_budget else { return Ok(None) };
         let known = self.known_costs.0.lock().get(&tenant.name).copied();
         let cost = match known.filter(|(read_at, _)| read_at.elapsed() < COST_AGE) {
             Some((_, cost)) => cost,
@@ -34,14 +69,15 @@ impl EntrypointService {
             }
         };
         if cost < budget as f64 {
-            return Ok(());
+            return Ok(None);
         }
         let (cost, budget) = (format_cost(cost, &self.currency), format_cost(budget as f64, &self.currency));
-        let detail = format!(
-            "tenant `{}` has used {cost} of its monthly budget of {budget}, so it cannot start tasks and runs; ask an \
-             administrator for a higher budget, or wait for the next month",
-            tenant.name
-        );
-        Err(HttpError::new(StatusCode::FORBIDDEN, "budget-exceeded", detail))
+        Ok(Some(format!("tenant `{}` has used {cost} of its monthly budget of {budget}", tenant.name)))
     }
+}
+
+fn refuse_work(spent: &str, work: &str) -> HttpError {
+    let detail =
+        format!("{spent}, so it cannot {work}; ask an administrator for a higher budget, or wait for the next month");
+    HttpError::new(StatusCode::FORBIDDEN, "budget-exceeded", detail)
 }

@@ -85,7 +85,8 @@ async fn a_tenant_is_not_deleted_while_it_has_the_task_of_a_repeated_request() {
     let harness = Harness::new().await;
     let (_, token) = harness.create_tenant("acme", &[Scope::Write]).await;
     let first = submit_task(&harness, &token).await;
-    assert_eq!(send(harness.delete("/tenants/acme")).await.0, 409);
+    let (status, refusal) = send(harness.delete("/tenants/acme")).await;
+    assert!(status == 409 && refusal["detail"].to_string().contains(&format!(": {};", first.name)), "{refusal}");
     // Another process stores a task under the id of the first request.
     let repeated = store_older_task(&harness, &first, SignedDuration::from_hours(2)).await;
     delete_task(&harness, &first).await;

@@ -120,6 +120,16 @@ resource "google_container_cluster" "this" {
       maximum       = var.auto_provisioning.memory_gib_max
     }
 
+    # With auto-provisioning, the limits also apply to the pools of this module.
+    dynamic "resource_limits" {
+      for_each = length(local.gpu_machines) > 0 ? [1] : []
+      content {
+        resource_type = local.gpu_type
+        minimum       = 0
+        maximum       = sum([for pool in values(var.pools) : pool.max if pool.gpu])
+      }
+    }
+
     auto_provisioning_defaults {
       service_account = google_service_account.nodes.email
       oauth_scopes    = ["https://www.googleapis.com/auth/cloud-platform"]

@@ -34,8 +34,15 @@ variable "subnetwork" {
 }
 
 variable "pools" {
-  description = "Node pools by name: true for spot nodes, minimum and maximum number of nodes in all zones, and cores and GiB of memory per node."
-  type        = map(object({ spot = bool, min = number, max = number, cpu = number, memory = number }))
+  description = "Node pools by name: true for spot nodes, minimum and maximum number of nodes in all zones, and cores and GiB of memory per node, and true for one GPU per node."
+  type        = map(object({ spot = bool, min = number, max = number, cpu = number, memory = number, gpu = optional(bool, false) }))
+  nullable    = false
+}
+
+variable "gpu_zones" {
+  description = "Zones of the region that have machines with GPUs."
+  type        = list(string)
+  default     = []
   nullable    = false
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use domain::{ObjectRef, Problem};
+use manifests::annotations::QUEUE_LABEL;
 use schema::kinds::Kind;
 use serde_json::{Value, json};
 
@@ -22,6 +23,7 @@ use crate::{
     jobs,
     ownership::{Owner, find_owner, other_writer},
     parent::owner_reference,
+    queue::find_coordinator_queue,
     records::{JobRecord, TaskNamespace},
     replicas::{self, Replicas},
     secrets, settings,
@@ -152,8 +154,13 @@ impl ObjectWriter {
         }
         let replicas = replicas::decide(desired, live.as_ref(), &self.cluster.task.manager());
         let warnings = replicas.warning(desired, live.as_ref()).into_iter().collect();
-        let out =
+        let mut out =
             self.prepare_outgoing(desired, live.as_ref(), &replicas, Some(&owner_reference(&task_namespace.parent)));
+        if let Some(queue) = self.queue.as_ref().filter(|_| live.is_none() && fair_share::is_coordinator(desired))
+            && let Some(name) = find_coordinator_queue(&self.cluster.api, queue, &desired.object.namespace).await?
+        {
+            out.manifest["metadata"]["labels"][QUEUE_LABEL] = name.into();
+        }
         Ok(WriteAttempt::Sent {
             response: send_object(&self.cluster, desired, out, WriteMode::Persist).await,
             uid,

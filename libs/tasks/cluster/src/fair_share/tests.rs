@@ -103,3 +103,15 @@ fn workers_of_computations_have_classes_of_their_own() {
         assert_eq!(read_priority(&written["spec"]["template"]), priority);
     }
 }
+
+#[test]
+fn a_job_stays_in_the_queue_in_which_it_has_started() {
+    let queue_of = |job, live: &str| {
+        let live = json!({"metadata": {"labels": {QUEUE_LABEL: live}}});
+        view::label(&label(Kind::Job, job, Some(&live)), QUEUE_LABEL).to_owned()
+    };
+    assert_eq!(queue_of(describe_coordinator("0"), "marea-coordinators"), "marea-coordinators");
+    assert_eq!(queue_of(describe_coordinator("1"), "marea"), "marea");
+    // Kueue has set this label, and keeps it.
+    assert_eq!(queue_of(describe_coordinator("1"), "default"), "");
+}

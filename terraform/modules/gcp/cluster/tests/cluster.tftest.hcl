@@ -37,3 +37,27 @@ run "the_temporary_pool_fits_the_quota_of_a_new_project" {
     error_message = "Expected one temporary node per zone. Another number would also replace existing clusters."
   }
 }
+
+run "a_pool_with_gpus_has_a_driver_a_limit_and_only_zones_that_offer_them" {
+  command = plan
+
+  variables {
+    gpu_zones = ["europe-west1-b"]
+    pools     = { gpu = { spot = false, min = 0, max = 2, cpu = 8, memory = 32, gpu = true } }
+  }
+
+  assert {
+    condition     = google_container_node_pool.this["gpu"].node_locations == toset(["europe-west1-b"]) && google_container_node_pool.this["gpu"].node_config[0].machine_type == "g2-standard-8"
+    error_message = "Expected machines with GPUs, in the zones that have them."
+  }
+
+  assert {
+    condition     = google_container_node_pool.this["gpu"].node_config[0].guest_accelerator[0].gpu_driver_installation_config[0].gpu_driver_version == "DEFAULT"
+    error_message = "Without a driver, the node offers no GPU."
+  }
+
+  assert {
+    condition     = [for limit in google_container_cluster.this.cluster_autoscaling[0].resource_limits : limit.maximum if limit.resource_type == "nvidia-l4"] == [2]
+    error_message = "The autoscaler adds no node with a GPU beyond the limit of the cluster."
+  }
+}

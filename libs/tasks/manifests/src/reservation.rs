@@ -4,14 +4,12 @@ use domain::api::Reserved;
 use schema::quantity::Quantity;
 use serde_json::Value;
 
-use crate::view;
-
 const GIB: f64 = (1_u64 << 30) as f64;
 /// Resources that count as GPUs.
 const GPU_RESOURCES: [&str; 2] = ["nvidia.com/gpu", "amd.com/gpu"];
 
 /// Returns what a pod, or each pod of a template, reserves.
-pub(crate) fn read_reserved(pod: &Value) -> Reserved {
+pub fn read_reserved(pod: &Value) -> Reserved {
     Reserved {
         cpu: sum_requests(pod, "cpu"),
         gib: sum_requests(pod, "memory") / GIB,
@@ -19,8 +17,13 @@ pub(crate) fn read_reserved(pod: &Value) -> Reserved {
     }
 }
 
-fn read_amount(amount: &Value) -> Option<f64> {
+pub(crate) fn read_amount(amount: &Value) -> Option<f64> {
     amount.as_f64().or_else(|| amount.as_str().and_then(Quantity::parse).map(Quantity::to_f64))
+}
+
+/// Returns the items of a list; none for any other value.
+pub(crate) fn list_items(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
 }
 
 /// A limit without a request is also the request.
@@ -31,14 +34,14 @@ fn read_request(container: &Value, resource: &str) -> Option<f64> {
 fn sum_requests(pod: &Value, resource: &str) -> f64 {
     let mut sidecars = 0.0;
     let mut peak: f64 = 0.0;
-    for container in view::list(pod, "/spec/initContainers") {
+    for container in list_items(&pod["spec"]["initContainers"]) {
         let request = read_request(container, resource).unwrap_or_default();
         peak = peak.max(sidecars + request);
         if container["restartPolicy"] == "Always" {
             sidecars += request;
         }
     }
-    let containers: f64 = view::list(pod, "/spec/containers").iter().filter_map(|c| read_request(c, resource)).sum();
+    let containers: f64 = list_items(&pod["spec"]["containers"]).filter_map(|c| read_request(c, resource)).sum();
     let of_pod = read_amount(&pod["spec"]["resources"]["requests"][resource]).unwrap_or_default();
     peak.max(sidecars + containers).max(of_pod) + read_amount(&pod["spec"]["overhead"][resource]).unwrap_or_default()
 }

@@ -12,7 +12,7 @@ use axum::{
 use client::Error;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-use crate::{page, session::read_token};
+use crate::{page, session::read_account};
 
 /// An error that is answered with a page. `show_errors` renders it, because the page depends on the request.
 #[derive(Debug)]
@@ -32,12 +32,13 @@ impl IntoResponse for PageError {
 
 /// Renders the page of each [`PageError`]. Without a valid token, redirects to the login page.
 pub async fn show_errors(request: Request, next: Next) -> Response {
-    let (wanted, signed_in) = (find_wanted_page(&request), read_token(request.headers()).is_some());
+    let wanted = find_wanted_page(&request);
+    let signed_in = read_account(request.headers());
     // A reload does not send a form again, and some forms have an address without a page.
     let can_reload = request.method().is_safe();
     let mut response = next.run(request).await;
     match response.extensions_mut().remove::<Arc<Error>>() {
-        Some(error) => render_error(&error, wanted.as_ref(), can_reload, signed_in),
+        Some(error) => render_error(&error, wanted.as_ref(), can_reload, signed_in.as_deref()),
         None => response,
     }
 }
@@ -51,7 +52,7 @@ fn find_wanted_page(request: &Request) -> Option<PathAndQuery> {
     form_page.into_parts().path_and_query
 }
 
-fn render_error(error: &Error, wanted: Option<&PathAndQuery>, can_reload: bool, signed_in: bool) -> Response {
+fn render_error(error: &Error, wanted: Option<&PathAndQuery>, can_reload: bool, signed_in: Option<&str>) -> Response {
     match error {
         Error::Refused(refusal) if refusal.body.status == 401 => Redirect::to(&login_address(wanted)).into_response(),
         Error::Refused(refusal) => {

@@ -7,6 +7,8 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use client::Client;
+use domain::TenantName;
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 
 use crate::{ConsoleService, page};
 
@@ -15,28 +17,56 @@ mod tests;
 
 /// Name of the cookie that holds the token.
 const COOKIE: &str = "marea_token";
+/// Name of the cookie that says whom the token belongs to, so that no page has to ask.
+const ACCOUNT_COOKIE: &str = "marea_account";
+/// Time for which a browser keeps both: 30 days.
+const COOKIE_SECONDS: u32 = 2_592_000;
+/// Maximum length of the name in the page's header. The note of a token can be much longer.
+const MAX_SHOWN_NAME_CHARS: usize = 80;
 
 /// Person who reads the page.
 pub struct PageReader {
     /// Client of the API with the person's token.
     pub client: Client,
-    /// True if there is a token, so that the page offers to sign out.
-    pub signed_in: bool,
+    account: Option<String>,
+}
+
+impl PageReader {
+    /// Returns the name of the reader if there is a token, so that the page offers to sign out.
+    pub fn signed_in(&self) -> Option<&str> {
+        self.account.as_deref()
+    }
 }
 
 impl FromRequestParts<ConsoleService> for PageReader {
     type Rejection = std::convert::Infallible;
 
     async fn from_request_parts(parts: &mut Parts, service: &ConsoleService) -> Result<Self, Self::Rejection> {
-        let token = read_token(&parts.headers);
-        let signed_in = token.is_some();
-        Ok(Self { client: service.client.with_token(token), signed_in })
+        Ok(Self {
+            client: service.client.with_token(read_token(&parts.headers)),
+            account: read_account(&parts.headers),
+        })
     }
 }
 
 /// Returns the token from the request's cookies.
 pub fn read_token(headers: &HeaderMap) -> Option<String> {
     cookie_value(headers, COOKIE)
+}
+
+/// Returns the name of the reader, if the request has a token. The name is only shown, so it needs no signature.
+pub fn read_account(headers: &HeaderMap) -> Option<String> {
+    let name = read_token(headers).map(|_| cookie_value(headers, ACCOUNT_COOKIE).unwrap_or_default())?;
+    Some(percent_decode_str(&name).decode_utf8_lossy().into_owned())
+}
+
+/// Returns the cookie that stores whom a token belongs to, or deletes it for `None`.
+pub fn account_cookie(account: Option<(&str, &TenantName)>, secure: bool) -> HeaderValue {
+    let text = account.map(|(name, tenant)| {
+        let name: String = name.chars().take(MAX_SHOWN_NAME_CHARS).collect();
+        utf8_percent_encode(&format!("{name} · {tenant}"), NON_ALPHANUMERIC).to_string()
+    });
+    format_cookie(ACCOUNT_COOKIE, text.as_deref(), secure)
 }
 
 /// Returns the value of a cookie.
@@ -50,22 +80,23 @@ pub fn cookie_value(headers: &HeaderMap, wanted: &str) -> Option<String> {
 /// person follows a link from another site, but not with scripts' requests, POST forms and frames of that site. Returns
 /// `None` if the text cannot be a token.
 pub fn token_cookie(token: Option<&str>, secure: bool) -> Option<HeaderValue> {
+    let is_token = |token: &str| token.bytes().all(|b| b.is_ascii_alphanumeric() || b"_-.~".contains(&b));
+    token.is_none_or(is_token).then(|| format_cookie(COOKIE, token, secure))
+}
+
+fn format_cookie(name: &str, value: Option<&str>, secure: bool) -> HeaderValue {
+    let seconds = if value.is_some() { COOKIE_SECONDS } else { 0 };
     let secure = if secure { "; Secure" } else { "" };
-    let text = match token {
-        Some(token) if token.bytes().all(|b| b.is_ascii_alphanumeric() || b"_-.~".contains(&b)) => {
-            format!("{COOKIE}={token}; HttpOnly; SameSite=Lax; Path=/; Max-Age=2592000{secure}")
-        }
-        Some(_) => return None,
-        None => format!("{COOKIE}=; HttpOnly; SameSite=Lax; Path=/; Max-Age=0{secure}"),
-    };
-    HeaderValue::from_str(&text).ok()
+    let text =
+        format!("{name}={}; HttpOnly; SameSite=Lax; Path=/; Max-Age={seconds}{secure}", value.unwrap_or_default());
+    HeaderValue::from_str(&text).expect("the callers escape the value")
 }
 
 /// Rejects forms from other sites. The cookie's SameSite attribute does that too, but not where no token is needed.
 pub async fn reject_foreign_forms(request: Request, next: Next) -> Response {
     if *request.method() == Method::POST && is_foreign(request.headers()) {
-        let signed_in = read_token(request.headers()).is_some();
-        let markup = page::failure(403, "This form was sent from another site.", &[], false, signed_in);
+        let signed_in = read_account(request.headers());
+        let markup = page::failure(403, "This form was sent from another site.", &[], false, signed_in.as_deref());
         return (StatusCode::FORBIDDEN, markup).into_response();
     }
     next.run(request).await

@@ -45,7 +45,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::sessions::Sessions;
 pub use crate::{
-    sessions::{GroupRule, Issuer},
+    sessions::{GroupRule, LoginParameters, ProviderUrl},
     usage::Prices,
 };
 
@@ -73,16 +73,29 @@ bootstrap::settings! {
         /// Currency of prices and budgets.
         currency: String = "USD".into(),
         /// Address of the OpenID Connect provider at which people log in; empty for none.
-        oidc_issuer: Issuer = Issuer::default(),
+        oidc_issuer: ProviderUrl = ProviderUrl::default(),
         /// Id of Marea's client at the provider.
         oidc_client_id: String = "marea".into(),
         /// Secret of that client; empty for a public client.
         oidc_client_secret: Secret = Secret::default(),
+        /// Whether secrets are sent in the body of requests, instead of the header `Authorization`.
+        oidc_secret_in_body: bool = false,
+        /// Id of a separate client for `marea login`, which uses the device flow; empty to use the first client.
+        oidc_device_client_id: String = String::new(),
+        /// Secret of that client; empty for a public client.
+        oidc_device_client_secret: Secret = Secret::default(),
+        /// Address at which the device flow begins, if the provider does not publish it.
+        oidc_device_url: ProviderUrl = ProviderUrl::default(),
+        /// Further parameters of the request that begins a login, as `access_type=offline,prompt=consent`.
+        oidc_parameters: LoginParameters = LoginParameters::default(),
+        /// Audiences that an ID token may have in addition to Marea's client.
+        oidc_audiences: Vec<String> = vec![],
         /// Scopes to ask the provider for, in addition to `openid`.
         oidc_scopes: Vec<String> = vec!["profile".into(), "email".into()],
-        /// Claim of the ID token that lists a person's groups.
+        /// Claim of the ID token, or else of the user info, that lists a person's groups.
         oidc_groups_claim: String = "groups".into(),
-        /// What the members of groups may do, each as `GROUP=TENANT:read+write`.
+        /// What people may do, each as `GROUP=TENANT:read+write`. `email:ADDRESS` or `domain:DOMAIN` may replace the
+        /// group.
         oidc_groups: Vec<GroupRule> = vec![],
         /// Seconds within which a person loses access after the provider has removed them; at least 4.
         oidc_check_seconds: u64 = 300,

@@ -3,9 +3,11 @@
 //! A login ends in an ordinary token that expires within minutes, and that [`renewal`] extends while the provider
 //! confirms the person. So no other service knows the provider, or needs it.
 
-mod groups;
+mod person;
 mod provider;
 mod renewal;
+mod rules;
+mod settings;
 mod transport;
 
 use std::time::Duration;
@@ -16,7 +18,7 @@ use axum::{
     http::{HeaderMap, StatusCode, header},
 };
 use bootstrap::{
-    AccessError, Context, HttpError,
+    AccessError, Caller, Context, HttpError,
     http::{
         Json as Body, NoParameters, Query,
         error_responses::{Denied, Invalid, RefusedBody},
@@ -26,15 +28,21 @@ use bootstrap::{
 use domain::{
     TenantName,
     access::Token,
-    api::{BrowserLogin, DeviceLogin, LoginProof, LoginProvider, RedirectRequest, Session, SessionRequest},
+    api::{
+        BrowserLogin, CurrentSession, DeviceLogin, LoginProof, LoginProvider, RedirectRequest, Session, SessionRequest,
+    },
 };
 use jiff::Timestamp;
 use records::Login;
 use tls::SealingKey;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use self::provider::{Person, Provider, refuse_login};
-pub use self::{groups::GroupRule, provider::Issuer, renewal::renew_regularly};
+use self::provider::{Completion, Provider, refuse_login};
+pub use self::{
+    renewal::renew_regularly,
+    rules::GroupRule,
+    settings::{LoginParameters, ProviderUrl, warn_about_settings},
+};
 use crate::{Config, EntrypointService, error_responses::LoginErrors};
 
 /// Longest session, and longest time between two checks.
@@ -60,7 +68,7 @@ pub fn routes() -> OpenApiRouter<EntrypointService> {
         .routes(routes!(begin_in_browser))
         .routes(routes!(begin_on_device))
         .routes(routes!(create_session))
-        .routes(routes!(end_session))
+        .routes(routes!(read_session, end_session))
 }
 
 /// Get the login provider
@@ -125,13 +133,30 @@ async fn create_session(
     let sessions = service.sessions()?;
     let asked = Timestamp::now();
     let connection = sessions.provider.connect().await?;
-    let (person, refresh) = match proof {
+    let completion = match proof {
         LoginProof::Browser { code, state, verifier, redirect_uri } => {
             connection.complete_in_browser(code, &state, verifier, redirect_uri).await?
         }
         LoginProof::Device(code) => connection.complete_on_device(&code).await?,
     };
-    Ok((StatusCode::CREATED, Json(sessions.open_session(person, refresh, tenant, asked).await?)))
+    Ok((StatusCode::CREATED, Json(sessions.open_session(completion, tenant, asked).await?)))
+}
+
+/// Get the sender
+///
+/// Returns the person or the token that has sent the request.
+#[utoipa::path(
+    get, path = "/sessions/current", tag = "login", operation_id = "read_session",
+    responses((status = 200, description = "The sender.", body = CurrentSession), Denied, Invalid),
+)]
+async fn read_session(
+    State(service): State<EntrypointService>,
+    caller: Caller,
+    Query(NoParameters {}): Query<NoParameters>,
+) -> Result<Json<CurrentSession>, HttpError> {
+    let token_name = service.context.records.read_token_note(&caller.actor).await?;
+    let tenant = caller.tenant.name.clone();
+    Ok(Json(CurrentSession { person: caller.actor, token_name, tenant, scopes: caller.scopes }))
 }
 
 /// Log out
@@ -157,18 +182,6 @@ async fn end_session(
     Ok(StatusCode::NO_CONTENT)
 }
 
-/// Warns about settings with which logins have no effect.
-pub fn warn_about_settings(context: &Context, config: &Config) {
-    match (config.oidc_issuer.is_set(), config.oidc_groups.is_empty()) {
-        (true, true) => tracing::warn!("nobody can log in, because the setting `oidc_groups` is empty"),
-        (false, false) => tracing::warn!("nobody can log in, because the setting `oidc_issuer` is empty"),
-        (true, false) if context.access.allows_missing_tokens() => {
-            tracing::warn!("nobody has to log in, because requests need no token; set `admin_token`");
-        }
-        _ => {}
-    }
-}
-
 impl EntrypointService {
     fn sessions(&self) -> Result<&Sessions, HttpError> {
         let absent =
@@ -192,14 +205,13 @@ impl Sessions {
     /// Stores a token and a login for a person whom the provider has confirmed after `confirmed`.
     async fn open_session(
         &self,
-        person: Person,
-        refresh: Option<String>,
+        Completion { person, refresh, has_device_client }: Completion,
         wanted: Option<TenantName>,
         confirmed: Timestamp,
     ) -> Result<Session, HttpError> {
         let mut tenants = vec![];
         let mut missing = None;
-        for name in groups::list_tenants(&self.rules, &person.groups) {
+        for name in rules::list_tenants(&self.rules, &person.membership) {
             if self.context.access.find_tenant(name).await?.is_some() {
                 tenants.push(name.clone());
             } else {
@@ -212,17 +224,25 @@ impl Sessions {
             return Err(refuse_login(reason));
         }
         let Some(place) = tenants.iter().position(|name| wanted.as_ref().is_none_or(|wanted| wanted == name)) else {
-            return Err(refuse_login(groups::explain_refusal(&person, wanted.as_ref(), &tenants)));
+            return Err(refuse_login(rules::explain_refusal(&self.rules, &person, wanted.as_ref(), &tenants)));
         };
         let tenant = tenants.remove(place);
-        let scopes = groups::collect_scopes(&self.rules, &person.groups, &tenant);
+        let scopes = rules::collect_scopes(&self.rules, &person.membership, &tenant);
         let ends = confirmed + if refresh.is_some() { self.length } else { self.check_time };
         let expires = Some(ends.min(confirmed + self.check_time));
         let (token, secret) = issue_token(tenant.clone(), scopes.iter().copied(), expires, String::new());
         let token = Token { person: Some(person.name.clone()), ..token };
         let sealed_refresh = refresh.map(|refresh| self.derive_key(&token.id).seal(refresh.into_bytes()));
         // The login comes first, because renewal deletes a token only with its login.
-        let login = Login { token: token.id.clone(), subject: person.subject, sealed_refresh, confirmed, ends };
+        let login = Login {
+            token: token.id.clone(),
+            subject: person.subject,
+            sealed_refresh,
+            confirmed,
+            ends,
+            membership: person.membership,
+            has_device_client,
+        };
         self.context.records.put_login(&login).await?;
         self.context.records.put_token(&token).await?;
         self.context.access.refresh();

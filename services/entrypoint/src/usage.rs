@@ -138,8 +138,22 @@ impl EntrypointService {
             Some(name) => self.context.access.find_tenant(name).await?.and_then(|tenant| tenant.monthly_budget),
             None => None,
         };
-        let rows = by_cells.into_values().map(price).collect();
+        let mut rows: Vec<_> = by_cells.into_values().map(price).collect();
+        self.name_tokens(&mut rows).await?;
         Ok(UsageReport { from, to, by, currency: self.currency.clone(), rows, total: price(total), monthly_budget })
+    }
+
+    /// Adds the names of the tokens that have sent tasks.
+    async fn name_tokens(&self, rows: &mut [UsageRow]) -> Result<(), HttpError> {
+        let mut names = BTreeMap::new();
+        for row in rows {
+            let Some(person) = &row.person else { continue };
+            if !names.contains_key(person) {
+                names.insert(person.clone(), self.context.records.read_token_note(person).await?);
+            }
+            row.token_name.clone_from(&names[person]);
+        }
+        Ok(())
     }
 
     /// Returns a tenant's usage in this month.
@@ -165,14 +179,18 @@ fn format_csv(report: &UsageReport) -> String {
     let has_tasks = report.by.contains(&UsageColumn::Task);
     let amounts = ["cpu_hours", "gib_hours", "gpu_hours", "spot_cpu_hours", "spot_gib_hours", "spot_gpu_hours"];
     let columns = report.by.iter().map(|column| column.as_str()).chain(has_tasks.then_some("task_id"));
-    let heading = csv_line(columns.chain(amounts).chain(["cost", "currency"]));
+    let has_persons = report.by.contains(&UsageColumn::Person);
+    let heading =
+        csv_line(columns.chain(amounts).chain(["cost", "currency"]).chain(has_persons.then_some("token_name")));
     let lines = report.rows.iter().map(|row| {
         let UsageRow { hours, spot_hours: spot, cost, .. } = row;
         let texts = report.by.iter().map(|column| escape_formula(&row.format_cell(*column)).into_owned());
         let numbers = [hours.cpu, hours.gib, hours.gpu, spot.cpu, spot.gib, spot.gpu].map(Some);
         let numbers = numbers.into_iter().chain([*cost]).map(|n| n.map(|n| format!("{n:.6}")).unwrap_or_default());
         let cells: Vec<_> = texts.chain(row.task_id.map(|id| id.to_string())).chain(numbers).collect();
-        csv_line(cells.iter().map(String::as_str).chain([&*escape_formula(&report.currency)]))
+        let currency = escape_formula(&report.currency);
+        let token_name = has_persons.then(|| escape_formula(row.token_name.as_deref().unwrap_or_default()));
+        csv_line(cells.iter().map(String::as_str).chain([&*currency]).chain(token_name.as_deref()))
     });
     std::iter::once(heading).chain(lines).map(|line| line + "\n").collect()
 }

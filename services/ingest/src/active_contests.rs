@@ -10,6 +10,8 @@ mod gates;
 mod organized;
 mod outage_log;
 mod problem;
+#[cfg(test)]
+mod tests;
 mod withdrawals;
 
 use std::{
@@ -53,6 +55,17 @@ const LAST_BEATS_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Contests by name.
 type ContestsByName = HashMap<String, Arc<ActiveContest>>;
+
+/// Why a contest is not in force.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ContestAbsence {
+    /// This process has not read all contests yet.
+    Loading,
+    /// It is stored, but its file is not in the folder.
+    Withdrawn,
+    /// There is no such contest.
+    Missing,
+}
 
 /// The contests whose definitions are in force, whether they are open or not. [`ActiveContests::follow_changes`] keeps
 /// them up to date.
@@ -109,8 +122,18 @@ impl ActiveContests {
         }
     }
 
-    /// Returns a contest by name.
-    pub fn find_contest(&self, name: &str) -> Option<Arc<ActiveContest>> {
+    /// Returns a contest by name, or why it is not in force.
+    pub fn look_up(&self, name: &str) -> Result<Arc<ActiveContest>, ContestAbsence> {
+        // Read first: a refresh puts the contests in force before it sets this, and may end right after the search.
+        let is_loaded = self.is_loaded();
+        self.find_contest(name).ok_or_else(|| match is_loaded {
+            false => ContestAbsence::Loading,
+            true if self.withdrawals.is_withdrawn(name) => ContestAbsence::Withdrawn,
+            true => ContestAbsence::Missing,
+        })
+    }
+
+    fn find_contest(&self, name: &str) -> Option<Arc<ActiveContest>> {
         self.contests.load().get(name).cloned()
     }
 
@@ -120,11 +143,6 @@ impl ActiveContests {
             self.contests.load().values().filter(|c| c.definition.audience.is_some()).cloned().collect();
         public.sort_by(|one, other| one.definition.name.cmp(&other.definition.name));
         public
-    }
-
-    /// Returns true if the contest is stored, but its file is not in the folder.
-    pub fn is_withdrawn(&self, name: &str) -> bool {
-        self.withdrawals.is_withdrawn(name)
     }
 
     /// Returns the errors of files and of storing their definitions.
@@ -151,7 +169,7 @@ impl ActiveContests {
     }
 
     /// Returns true once a full refresh has found the store available.
-    pub fn is_loaded(&self) -> bool {
+    fn is_loaded(&self) -> bool {
         *self.loaded.borrow()
     }
 

@@ -8,7 +8,7 @@ use domain::access::Scope;
 use http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
 
 use crate::{
-    active_contests::{ActiveContest, WITHDRAWAL_REASON},
+    active_contests::{ActiveContest, ContestAbsence, WITHDRAWAL_REASON},
     refusal::Refusal,
     service::Ingest,
     voters::{Peer, Sender, find_client},
@@ -74,32 +74,13 @@ impl Ingest {
             ContestState::Upcoming => Err(not_open(name, "not open yet")),
             ContestState::Closed => Err(not_open(name, "closed")),
             // Does not occur here: withdrawals are stored separately from gates, and only tally combines the two.
-            ContestState::Withdrawn => Err(self.missing_contest(name).into()),
+            ContestState::Withdrawn => Err(explain_absence(name, ContestAbsence::Withdrawn).into()),
         }
     }
 
     /// Returns a contest in force.
     fn require_contest(&self, name: &str) -> Result<Arc<ActiveContest>, HttpError> {
-        let find = || self.0.contests.find_contest(name);
-        // Looks again, because the contests may have been loaded between the first look and the choice of the error.
-        find().ok_or_else(|| self.missing_contest(name)).or_else(|error| find().ok_or(error))
-    }
-
-    /// Returns the error for a contest that is missing, withdrawn or not loaded yet.
-    pub(crate) fn missing_contest(&self, name: &str) -> HttpError {
-        if !self.0.contests.is_loaded() {
-            let detail = "the contests are still loading; nothing was accepted, try again";
-            return HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "not-accepted", detail);
-        }
-        // Unlike below, the name needs no shortening: withdrawn contests are stored, so their names are valid and
-        // short.
-        if self.0.contests.is_withdrawn(name) {
-            return HttpError::not_found(format!(
-                "the contest `{name}` accepts no ballots, because {WITHDRAWAL_REASON}"
-            ));
-        }
-        let shown: String = name.chars().take(40).collect();
-        HttpError::not_found(format!("there is no contest `{shown}`; GET /contests lists all"))
+        self.0.contests.look_up(name).map_err(|absence| explain_absence(name, absence))
     }
 
     /// Returns the tenant of the caller's token, or an empty name without one.
@@ -156,6 +137,24 @@ impl Ingest {
     /// Counts the faults of a refused ballot.
     pub(crate) fn count_faults(&self, faults: &[BallotFault]) {
         faults.iter().for_each(|fault| self.0.commit.meters.count_rejection(fault.code));
+    }
+}
+
+/// Returns the error for a contest that is not in force.
+pub(crate) fn explain_absence(name: &str, absence: ContestAbsence) -> HttpError {
+    match absence {
+        ContestAbsence::Loading => {
+            let detail = "the contests are still loading; nothing was accepted, try again";
+            HttpError::new(StatusCode::SERVICE_UNAVAILABLE, "not-accepted", detail)
+        }
+        // Withdrawn contests are stored, so their names are valid and short.
+        ContestAbsence::Withdrawn => {
+            HttpError::not_found(format!("the contest `{name}` accepts no ballots, because {WITHDRAWAL_REASON}"))
+        }
+        ContestAbsence::Missing => {
+            let shown: String = name.chars().take(40).collect();
+            HttpError::not_found(format!("there is no contest `{shown}`; GET /contests lists all"))
+        }
     }
 }
 

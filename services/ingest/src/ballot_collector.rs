@@ -6,6 +6,7 @@ use contests::{
     Ballot, BallotFault, BallotId,
     api::Rejected,
     batch::{self, Segment},
+    strike::Ruling,
 };
 use uuid::{Builder, Uuid, fmt::Hyphenated};
 
@@ -104,7 +105,7 @@ impl Ingest {
     ) -> Result<UnconfirmedBallot, Refusal> {
         let request = generate_request_id();
         let client_id = ballot.id.as_deref().map(str::to_owned);
-        let ballot = if contest.definition.has_drawn_fields() {
+        let ballot = if contest.definition.has_drawn_fields() && Ruling::of_tenant(tenant).is_none() {
             let id = client_id.as_deref().map_or(BallotId::Request(request), BallotId::Client);
             self.draw_missing_fields(contest, tenant, &id, ballot)
         } else {

@@ -13,6 +13,7 @@ mod response;
 mod round;
 mod routes;
 mod stream;
+mod strike;
 
 pub use audience::audience_routes;
 pub use cors::answer_preflight;

@@ -20,7 +20,7 @@ use std::{
 use ballots::{BallotLog, Error, KeyDigest};
 use contests::{
     Definition, LedgerEntry,
-    ledger::{MAX_VERSIONS, VERSIONS},
+    ledger::{MAX_RULINGS, MAX_VERSIONS, RULINGS, VERSIONS},
     spelling::stored_spellings,
 };
 use parking_lot::Mutex;
@@ -83,6 +83,7 @@ impl KeyLimits {
     /// Registers new keys. Moves the increments of keys that do not fit to the "others" of their tally.
     pub(crate) async fn limit_keys(&self, definition: &Definition, entry: &mut LedgerEntry) -> Result<(), Error> {
         if definition.voters.corrections {
+            self.limit_tally(RULINGS, Some(MAX_RULINGS), entry).await?;
             return self.limit_tally(VERSIONS, Some(MAX_VERSIONS), entry).await;
         }
         // A tally without fields has a single key, so no limit is too low for it.

@@ -12,6 +12,7 @@ mod log;
 mod organize;
 mod show;
 mod standings;
+mod strike;
 
 use cli_base::{
     CommandResult,
@@ -35,6 +36,7 @@ pub async fn run(command: ContestCommand, global: &GlobalOptions, ui: &mut Ui) -
         ContestCommand::Copy(options) => organize::copy(&create_client(global)?, &options, ui).await,
         ContestCommand::Clear(options) => evening::clear(&create_client(global)?, &options, ui).await,
         ContestCommand::Jury { contest } => evening::show_jury(&create_client(global)?, &contest, ui).await,
+        ContestCommand::Strike(options) => strike::run(&create_client(global)?, &options, ui).await,
         ContestCommand::Reveal(options) => evening::reveal(&create_client(global)?, &options, ui).await,
         ContestCommand::Codes(options) => codes::run(&create_client(global)?, &options, ui).await,
         ContestCommand::Withdraw { contest } => organize::withdraw(&create_client(global)?, &contest, ui).await,

@@ -9,5 +9,5 @@ pub use contest::{
 };
 pub use organizer::{
     ApplyContestOptions, ChoiceOptions, ClearOptions, CodesOptions, CopyOptions, CreateContestOptions, RenameOptions,
-    RevealOptions,
+    RevealOptions, StrikeOptions,
 };

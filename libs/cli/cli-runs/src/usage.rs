@@ -61,7 +61,7 @@ fn create_table(report: &UsageReport) -> Table {
         table.row(texts.into_iter().chain(hours).chain(cost).map(Cell::from).collect());
     };
     for row in &report.rows {
-        add(report.by.iter().map(|column| row.format_cell(*column)).collect(), row);
+        add(report.by.iter().map(|column| row.format_label(*column)).collect(), row);
     }
     if report.rows.len() > 1 {
         add((0..names.len()).map(|at| if at == 0 { "total" } else { "" }.to_owned()).collect(), &report.total);

@@ -17,14 +17,15 @@ const BASE_STYLES: &str = include_str!("assets/base.css");
 pub(crate) static PHONE_STYLES: LazyLock<String> = LazyLock::new(|| join_styles(include_str!("assets/phone.css")));
 pub(crate) static SCREEN_STYLES: LazyLock<String> = LazyLock::new(|| join_styles(include_str!("assets/screen.css")));
 pub(crate) const RECEIPT_SCRIPT: &str = include_str!("assets/receipt.js");
+pub(crate) const SHEET_SCRIPT: &str = include_str!("assets/sheet.js");
 pub(crate) const SCREEN_SCRIPT: &str = include_str!("assets/screen.js");
 
-/// Allows the two scripts, and nothing from other sites. Bars have their lengths in attributes.
+/// Allows these scripts, and nothing from other sites. Bars have their lengths in attributes.
 static POLICY: LazyLock<HeaderValue> = LazyLock::new(|| {
-    let [receipt, screen] =
-        [RECEIPT_SCRIPT, SCREEN_SCRIPT].map(|script| BASE64_STANDARD.encode(Sha256::digest(script)));
+    let allow = |script| format!("'sha256-{}'", BASE64_STANDARD.encode(Sha256::digest(script)));
+    let scripts = [RECEIPT_SCRIPT, SCREEN_SCRIPT, SHEET_SCRIPT].map(allow).join(" ");
     let policy = format!(
-        "default-src 'none'; style-src 'unsafe-inline'; script-src 'sha256-{receipt}' 'sha256-{screen}'; \
+        "default-src 'none'; style-src 'unsafe-inline'; script-src {scripts}; \
          connect-src 'self'; img-src data:; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"
     );
     policy.parse().expect("it is ASCII")

@@ -104,6 +104,10 @@ pub enum Notice {
     OtherJudge,
     /// An answer on a sheet is wrong.
     WrongAnswer,
+    /// The organizer has struck the judge of a sheet.
+    JudgeStruck,
+    /// The organizer has struck one of its scores.
+    ScoreStruck,
 }
 
 impl Notice {
@@ -120,6 +124,8 @@ impl Notice {
             Self::SheetUnavailable => &texts.sheet_unavailable,
             Self::OtherJudge => &texts.other_judge,
             Self::WrongAnswer => &texts.not_saved,
+            Self::JudgeStruck => &texts.judge_struck,
+            Self::ScoreStruck => &texts.score_struck,
         };
         html! { p.notice.good[self == Self::Saved].wait[self == Self::VotedHere] role="alert" { (message) } }
     }
@@ -180,7 +186,9 @@ impl<'a> Form<'a> {
     }
 
     fn render_fault(&self, texts: &Texts, field: &str) -> Markup {
-        html! { @if self.wrong_fields.iter().any(|name| name == field) { span.fault role="alert" { (texts.check_answer) } } }
+        // The focus makes the browser scroll to the first one.
+        let is_wrong = self.wrong_fields.iter().any(|name| name == field);
+        html! { @if is_wrong { span.fault role="alert" tabindex="-1" autofocus { (texts.check_answer) } } }
     }
 
     fn render_field(&self, texts: &Texts, field: &BallotField) -> Markup {

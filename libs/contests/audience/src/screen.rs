@@ -52,12 +52,15 @@ impl Screen<'_> {
         let head = html! { noscript { meta http-equiv="refresh" content="3"; } };
         let body = html! {
             h1 dir="auto" style=(count_letters(&definition.title)) { (definition.title) }
-            aside {
-                h2 { (texts.scan) }
-                (draw_qr_code(&url))
-                p.address { @for (position, part) in short.split('/').enumerate() { @if position > 0 { wbr; "/" } (part) } }
-                @if definition.audience.is_some_and(|audience| audience.voters == VoterProof::Code) { p { (texts.needs_code) } }
-                @if is_local_url(&url) { p.warning { (texts.local_address) } }
+            // Only the organizer invites judges.
+            @if !definition.voters.is_jury {
+                aside {
+                    h2 { (texts.scan) }
+                    (draw_qr_code(&url))
+                    p.address { @for (position, part) in short.split('/').enumerate() { @if position > 0 { wbr; "/" } (part) } }
+                    @if definition.audience.is_some_and(|audience| audience.voters == VoterProof::Code) { p { (texts.needs_code) } }
+                    @if is_local_url(&url) { p.warning { (texts.local_address) } }
+                }
             }
             (self.render_live(texts).markup)
             p #offline.warning hidden { (texts.offline) }
@@ -75,7 +78,7 @@ impl Screen<'_> {
         let has_ended = matches!(standings.state, ContestState::Closed | ContestState::Withdrawn);
         let ballots = if standings.kind == ContestKind::Scores { &texts.scores } else { &texts.ballots };
         let markup = html! {
-            main.ended[has_ended] data-frame={ (self.base_url) " " (self.definition.title) } {
+            main.ended[has_ended].wide[self.definition.voters.is_jury] data-frame={ (self.base_url) " " (self.definition.title) } {
                 div #headline { (self.render_headline(texts, &rows)) }
                 ol style=(format!("--rows:{height};--columns:{columns}")) {
                     @for (position, row) in rows.iter().enumerate() { (self.render_row(row, position)) }

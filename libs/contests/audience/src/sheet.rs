@@ -8,11 +8,11 @@ use contests::{
     corrections::BallotVersion,
     definition::{BallotField, FieldType, JUDGE_FIELD, VoterProof},
 };
-use maud::{Markup, html};
+use maud::{Markup, PreEscaped, html};
 
 use crate::{
     Answers, Notice, Page, Texts,
-    document::PHONE_STYLES,
+    document::{PHONE_STYLES, SHEET_SCRIPT},
     form::{choose_input, describe_limits, find_title, format_value, read_value},
     vote_path,
 };
@@ -33,6 +33,11 @@ pub fn has_sheet(definition: &Definition) -> bool {
     let is_number = |field: &BallotField| matches!(field.field_type, FieldType::Integer { .. });
     let has_numbers = list_score_fields(definition).next().is_some() && list_score_fields(definition).all(is_number);
     voters.corrections && voters.per.is_some() && definition.needs_proof() && has_numbers
+}
+
+/// Returns the key under which a browser keeps the unsaved changes of a sheet.
+pub(crate) fn name_draft(definition: &Definition) -> String {
+    format!("marea-sheet:{}", definition.name)
 }
 
 /// Returns the fields that have an input in each row.
@@ -101,6 +106,14 @@ impl Sheet<'_> {
         Answers(answers.0.iter().filter(is_change).cloned().collect())
     }
 
+    /// Returns true if a sent sheet differs from the one that was shown.
+    pub fn has_changes(answers: &Answers) -> bool {
+        let is_change = |(input, text): &(String, String)| {
+            !input.starts_with('_') && text.trim() != answers.get(&format!("{SAVED_PREFIX}{input}"))
+        };
+        answers.0.iter().any(is_change)
+    }
+
     /// Returns the voter whose sheet was sent; `None` for any other form.
     pub fn find_owner(answers: &Answers) -> Option<&str> {
         Some(answers.get(OWNER)).filter(|owner| !owner.is_empty())
@@ -166,9 +179,9 @@ impl Sheet<'_> {
                     @for field in definition.fields.iter().filter(|field| field.name == JUDGE_FIELD) {
                         // A code has a number by which the organizer knows the judge.
                         @let is_required = !(has_codes && field.optional);
-                        label.text {
+                        label.text.changed[self.is_changed(JUDGE_FIELD)] {
                             b { (find_label(field)) } @if !is_required { small { (texts.optional) } }
-                            (self.render_input(texts, field, "", is_required, wrong_inputs))
+                            (self.render_input(texts, field, (find_label(field), ""), is_required, wrong_inputs))
                         }
                     }
                     p.question {
@@ -183,15 +196,20 @@ impl Sheet<'_> {
                     @for (choice, row) in list_rows(definition) {
                         @if has_several { h2 { bdi { (choice) } } }
                         @for field in list_score_fields(definition) {
-                            label.score {
+                            @let label = if has_several { format!("{choice}, {}", find_label(field)) } else { choice.to_owned() };
+                            label.score.changed[self.is_changed(&name_input(field, row))] {
                                 bdi { (if has_several { find_label(field) } else { choice }) }
-                                (self.render_input(texts, field, row, false, wrong_inputs))
+                                (self.render_input(texts, field, (&label, row), false, wrong_inputs))
                             }
                         }
                     }
-                    button disabled[notice == Some(Notice::Preview)] { (texts.save) }
+                    button disabled[notice == Some(Notice::Preview)] { (texts.save) small {} }
                 }
                 @if has_codes { p { a href={ (vote_path(&definition.name)) "?other=1" } { (texts.other_code) } } }
+                @if notice != Some(Notice::Preview) {
+                    script data-draft=(name_draft(definition)) data-owner={ (self.round) " " (self.voter) }
+                        data-count=(texts.unsaved_count) data-notice=(texts.has_unsaved) { (PreEscaped(SHEET_SCRIPT)) }
+                }
             }
         };
         Page::new(texts, &definition.title, &PHONE_STYLES, &html! {}, &body)
@@ -201,7 +219,7 @@ impl Sheet<'_> {
         &self,
         texts: &Texts,
         field: &BallotField,
-        row: &str,
+        (label, row): (&str, &str),
         is_required: bool,
         wrong: &[String],
     ) -> Markup {
@@ -210,7 +228,13 @@ impl Sheet<'_> {
         let typed = self.answers.get(&name);
         let saved = self.read_saved(&name);
         html! {
-            input name=(name) value=(typed) inputmode=(mode) maxlength=(length) required[is_required];
+            input name=(name) value=(typed) inputmode=(mode) maxlength=(length) required[is_required]
+                data-saved=(saved) data-label=(label) aria-invalid=[wrong.contains(&name).then_some("true")]
+                autofocus[wrong.first() == Some(&name)];
+            span.unsaved {
+                @if saved.is_empty() || field.name == JUDGE_FIELD { (texts.unsaved) }
+                @else { (texts.unsaved_instead.replace("{score}", saved)) }
+            }
             @if !saved.is_empty() { input type="hidden" name={ (SAVED_PREFIX) (name) } value=(saved); }
             @if wrong.contains(&name) {
                 span.fault role="alert" {

@@ -2,13 +2,15 @@
 
 use axum::http::StatusCode;
 use contests::{Definition, FieldValue, gate::ContestState};
-use maud::{PreEscaped, html};
+use maud::{Markup, PreEscaped, html};
 
 use crate::{
     Page, ReceiptLink, Texts,
-    document::{PHONE_STYLES, RECEIPT_SCRIPT},
+    document::{PHONE_STYLES, RECEIPT_SCRIPT, SHEET_SCRIPT},
     form::{find_title, format_value},
-    screen_path, vote_path,
+    screen_path,
+    sheet::{has_sheet, name_draft},
+    vote_path,
 };
 
 /// Seconds after which a page that waits for the contest or for Marea loads again.
@@ -29,6 +31,8 @@ pub enum Outcome {
     VotedBefore,
     /// A later one of its voter counts.
     Replaced,
+    /// The organizer has struck it.
+    Struck,
     /// The round has reached its limit of ballots.
     Full,
     /// The votes were cleared afterwards.
@@ -51,6 +55,7 @@ pub fn show_outcome(
         Outcome::AlreadyVoted => ("bad", "!", &texts.already_voted, &texts.already_voted_detail),
         Outcome::VotedBefore => ("wait", "✓", &texts.already_voted, &texts.voted_before_detail),
         Outcome::Replaced => ("wait", "!", &texts.replaced, &texts.replaced_detail),
+        Outcome::Struck => ("bad", "!", &texts.full, &texts.struck_detail),
         Outcome::Full => ("bad", "!", &texts.full, &texts.full_detail),
         Outcome::Cleared => ("bad", "!", &texts.restarted, &texts.restarted_detail),
     };
@@ -78,7 +83,9 @@ pub fn show_outcome(
             }
             p { (detail) }
             @if let Some(path) = &awaited {
-                script data-next=(path) { (PreEscaped(RECEIPT_SCRIPT)) }
+                // The broker has the changes of a sheet now.
+                @let draft = matches!(outcome, Outcome::Received(link) if link.scores > 0).then(|| name_draft(definition));
+                script data-next=(path) data-draft=[draft] { (PreEscaped(RECEIPT_SCRIPT)) }
             } @else {
                 @if let Some(label) = again { a.button href=(vote_path(&definition.name)) { (label) } }
                 @if has_results(definition, state) {
@@ -110,14 +117,40 @@ pub fn show_message(texts: &Texts, contest: Option<(&Definition, ContestState)>,
         main.message {
             @if let Some((definition, _)) = contest { p.question dir="auto" { (definition.title) } }
             h1 { (heading) }
-            @if let Some((definition, state @ ContestState::Closed)) = contest {
-                @if has_results(definition, state) {
-                    a.button href=(screen_path(&definition.name)) { (texts.see_standings) }
-                }
-            }
+            @if let Some((definition, ContestState::Closed)) = contest { (render_close(texts, definition)) }
         }
     };
     Page::new(texts, heading, &PHONE_STYLES, &head, &body).with_status(status)
+}
+
+/// Returns the page for a form that has arrived while its contest was not open. It does not reload, so that it is read.
+pub fn show_late_form(texts: &Texts, definition: &Definition, state: ContestState) -> Page {
+    let is_upcoming = state == ContestState::Upcoming;
+    let body = html! {
+        main.message role="alert" {
+            p.question dir="auto" { (definition.title) }
+            div.mark.bad aria-hidden="true" { "!" }
+            h1 { (texts.full) }
+            p { b { (if is_upcoming { &texts.upcoming } else { &texts.closed }) } }
+            p { (texts.too_late) }
+            @if is_upcoming { a.button href=(vote_path(&definition.name)) { (texts.next) } }
+            @else { (render_close(texts, definition)) }
+        }
+    };
+    Page::new(texts, &texts.full, &PHONE_STYLES, &html! {}, &body).with_status(StatusCode::CONFLICT)
+}
+
+/// Renders the changes that a judge has not saved, and the way to the results.
+fn render_close(texts: &Texts, definition: &Definition) -> Markup {
+    html! {
+        @if has_sheet(definition) {
+            div #lost .notice hidden { (texts.lost_changes) }
+            script data-draft=(name_draft(definition)) { (PreEscaped(SHEET_SCRIPT)) }
+        }
+        @if has_results(definition, ContestState::Closed) {
+            a.button href=(screen_path(&definition.name)) { (texts.see_standings) }
+        }
+    }
 }
 
 /// Returns links to the forms of contests. Without any, the page waits for one.

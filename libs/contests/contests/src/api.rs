@@ -36,7 +36,7 @@ pub struct BallotRow {
     /// Time at which it was cast.
     #[schema(value_type = String, format = DateTime)]
     pub time: Timestamp,
-    /// `counted`, `over_limit` or `replaced`.
+    /// `counted`, `over_limit`, `replaced` or `struck`; for an organizer's entry, `strike` or `restore`.
     pub verdict: &'static str,
     /// Voter.
     #[serde(skip_serializing_if = "Option::is_none")]

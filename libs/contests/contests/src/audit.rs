@@ -60,7 +60,7 @@ pub struct Audit {
     pub contest: String,
     /// Ballots that ingest accepted.
     pub accepted: u64,
-    /// Valid ballots that arrived: counted + duplicate + over limit + replaced.
+    /// Valid ballots that arrived: counted + duplicate + over limit + replaced + struck + rulings.
     pub received: u64,
     /// Ballots by verdict.
     #[serde(flatten)]

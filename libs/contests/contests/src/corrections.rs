@@ -1,12 +1,14 @@
-//! Decides which ballots count in a contest with `voters.corrections`: each voter's last one, per value of `voters.per`.
+//! Decides which ballots count in a contest with `voters.corrections`: each voter's last one, per value of `voters.per`,
+//! unless the organizer has struck it.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 pub use crate::ledger::versions::BallotVersion;
 use crate::{
     Definition,
-    ledger::{KEY_SEPARATOR, OTHERS_KEY, VERSIONS, count_tally},
+    ledger::{KEY_SEPARATOR, OTHERS_KEY, RULINGS, VERSIONS, count_tally},
     spelling::normalized,
+    strike::Ruling,
 };
 
 #[cfg(test)]
@@ -21,11 +23,22 @@ pub enum LogVerdict {
     OverLimit,
     /// A later ballot of its voter counts instead.
     Replaced,
+    /// The organizer has struck the score, or its judge.
+    Struck,
+    /// The entry is no ballot, but the organizer's.
+    Ruling(Ruling),
 }
 
 impl LogVerdict {
     /// All verdicts.
-    pub const ALL: [Self; 3] = [Self::Counted, Self::OverLimit, Self::Replaced];
+    pub const ALL: [Self; 6] = [
+        Self::Counted,
+        Self::OverLimit,
+        Self::Replaced,
+        Self::Struck,
+        Self::Ruling(Ruling::Strike),
+        Self::Ruling(Ruling::Restore),
+    ];
 
     /// Returns the name, as in JSON.
     pub fn as_str(self) -> &'static str {
@@ -33,6 +46,9 @@ impl LogVerdict {
             Self::Counted => "counted",
             Self::OverLimit => "over_limit",
             Self::Replaced => "replaced",
+            Self::Struck => "struck",
+            Self::Ruling(Ruling::Strike) => "strike",
+            Self::Ruling(Ruling::Restore) => "restore",
         }
     }
 }
@@ -42,6 +58,10 @@ impl LogVerdict {
 pub struct Corrections<'c> {
     /// Ballots that count, oldest first.
     pub current: Vec<BallotVersion<'c>>,
+    /// Ballots that would count if the organizer had not struck them, oldest first.
+    pub struck: Vec<BallotVersion<'c>>,
+    /// Voters of whom no ballot counts.
+    pub struck_voters: BTreeSet<&'c str>,
     /// Verdicts by tenant and id.
     verdicts: HashMap<(&'c str, &'c str), LogVerdict>,
     /// Number of ballots beyond [`MAX_VERSIONS`](crate::ledger::MAX_VERSIONS), which do not count.
@@ -51,38 +71,39 @@ pub struct Corrections<'c> {
 impl<'c> Corrections<'c> {
     /// Reads the counters of a contest with corrections.
     pub fn read(definition: &Definition, counters: &'c BTreeMap<String, i64>) -> Self {
-        let prefix = format!("{VERSIONS}{KEY_SEPARATOR}");
-        let own = counters.range(prefix.clone()..);
-        // Keys begin with the time, so these are the oldest copy of each ballot, and the number of its counted copies.
-        let mut by_id: HashMap<(&str, &str), (BallotVersion<'c>, i64)> = HashMap::new();
-        let mut excess = 0;
-        for (key, amount) in own.map_while(|(counter, amount)| Some((counter.strip_prefix(&prefix)?, *amount))) {
-            if key == OTHERS_KEY {
-                excess = amount.unsigned_abs();
-            } else if let Some(version) = BallotVersion::parse(definition, key) {
-                by_id.entry(version.id).or_insert((version, 0)).1 += amount;
-            }
-        }
-        let logged = by_id.into_values().filter(|(_, counted)| *counted > 0);
-        let mut versions: Vec<BallotVersion<'c>> = logged.map(|(version, _)| version).collect();
-        versions.sort_unstable_by_key(|version| version.order);
+        let (versions, excess) = read_versions(definition, counters);
         let mut verdicts = HashMap::new();
         let mut last_ids = HashMap::new();
+        let mut struck_voters = BTreeSet::new();
         for version in &versions {
-            verdicts.insert(version.id, LogVerdict::Counted);
-            if let Some(earlier) =
-                last_ids.insert((version.voter, version.find_text(definition.voters.per)), version.id)
-            {
-                verdicts.insert(earlier, LogVerdict::Replaced);
+            let place = (version.voter, version.find_text(definition.voters.per));
+            let Some(ruling) = Ruling::of_tenant(version.id.0) else {
+                verdicts.insert(version.id, LogVerdict::Counted);
+                verdicts.extend(last_ids.insert(place, version.id).map(|earlier| (earlier, LogVerdict::Replaced)));
+                continue;
+            };
+            verdicts.insert(version.id, LogVerdict::Ruling(ruling));
+            match (ruling, place.1) {
+                (Ruling::Strike, None) => _ = struck_voters.insert(version.voter),
+                (Ruling::Restore, None) => _ = struck_voters.remove(version.voter),
+                (Ruling::Strike, Some(_)) => verdicts.extend(last_ids.get(&place).map(|id| (*id, LogVerdict::Struck))),
+                (Ruling::Restore, Some(_)) => {
+                    verdicts.extend(last_ids.get(&place).map(|id| (*id, LogVerdict::Counted)))
+                }
             }
         }
-        versions.retain(|version| verdicts[&version.id] == LogVerdict::Counted);
-        Self { current: versions, verdicts, excess }
+        let of_struck_voters = last_ids.into_iter().filter(|((voter, _), _)| struck_voters.contains(voter));
+        verdicts.extend(of_struck_voters.map(|(_, id)| (id, LogVerdict::Struck)));
+        let last = versions
+            .into_iter()
+            .filter(|version| matches!(verdicts[&version.id], LogVerdict::Counted | LogVerdict::Struck));
+        let (current, struck) = last.partition(|version| verdicts[&version.id] == LogVerdict::Counted);
+        Self { current, struck, struck_voters, verdicts, excess }
     }
 
-    /// Returns the number of ballots that a later one has replaced.
-    pub fn count_replaced(&self) -> u64 {
-        (self.verdicts.len() - self.current.len()) as u64
+    /// Returns the number of entries with such a verdict.
+    pub(crate) fn count_verdicts(&self, is_wanted: impl Fn(LogVerdict) -> bool) -> u64 {
+        self.verdicts.values().filter(|verdict| is_wanted(**verdict)).count() as u64
     }
 
     /// Returns the verdict on a ballot; `None` if the counters do not contain it yet.
@@ -97,4 +118,25 @@ impl<'c> Corrections<'c> {
         let increments = definition.tallies.iter().flat_map(|tally| count_tally(tally, &definition.fields, ballots()));
         increments.map(|increment| (normalized(&increment.counter_name()).into_owned(), increment.amount)).collect()
     }
+}
+
+/// Returns the ballots and rulings in the order in which they were accepted, and the number of those without a counter.
+fn read_versions<'c>(definition: &Definition, counters: &'c BTreeMap<String, i64>) -> (Vec<BallotVersion<'c>>, u64) {
+    // Keys begin with the time, so these are the oldest copy of each ballot, and the number of its counted copies.
+    let mut by_id: HashMap<(&str, &str), (BallotVersion<'c>, i64)> = HashMap::new();
+    let mut excess = 0;
+    for prefix in [VERSIONS, RULINGS].map(|name| format!("{name}{KEY_SEPARATOR}")) {
+        let own = counters.range(prefix.clone()..);
+        for (key, amount) in own.map_while(|(counter, amount)| Some((counter.strip_prefix(&prefix)?, *amount))) {
+            if key == OTHERS_KEY {
+                excess += amount.unsigned_abs();
+            } else if let Some(version) = BallotVersion::parse(definition, key) {
+                by_id.entry(version.id).or_insert((version, 0)).1 += amount;
+            }
+        }
+    }
+    let logged = by_id.into_values().filter(|(_, counted)| *counted > 0);
+    let mut versions: Vec<BallotVersion<'c>> = logged.map(|(version, _)| version).collect();
+    versions.sort_unstable_by_key(|version| version.order);
+    (versions, excess)
 }

@@ -6,7 +6,12 @@ use document::amounts::format_phrase;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{Definition, FieldValue, corrections::Corrections, definition::JUDGE_FIELD};
+use crate::{
+    Definition, FieldValue,
+    corrections::Corrections,
+    definition::{JUDGE_FIELD, VoterProof},
+    strike::StrikeCommand,
+};
 
 /// Begins the voter's name of a judge with a code. The code's number, a hyphen and a pseudonym follow.
 pub const CODE_PREFIX: &str = "code-";
@@ -24,6 +29,21 @@ pub struct Jury {
     pub absent: u32,
     /// Number of judges beyond `voters.judges`. Their scores count.
     pub surplus: u32,
+    /// Judges and single scores that the organizer has struck. Such a judge is not among `judges`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub struck: Vec<StruckScores>,
+}
+
+/// Scores that do not count.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct StruckScores {
+    /// Name of their judge, for people.
+    pub name: String,
+    /// Voter in the log.
+    pub voter: String,
+    /// Choice of a single score; absent for all scores of the judge.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub choice: Option<String>,
 }
 
 /// One judge.
@@ -45,23 +65,42 @@ impl Jury {
         let name_field = definition.field_position(JUDGE_FIELD);
         let measured = definition.tallies[definition.board].measure.field();
         let mut by_voter = BTreeMap::<&str, Judge>::new();
-        for version in &corrections.current {
+        let struck_versions = corrections.struck.iter().map(|version| (version, false));
+        let mut versions: Vec<_> =
+            corrections.current.iter().map(|version| (version, true)).chain(struck_versions).collect();
+        versions.sort_unstable_by_key(|(version, _)| version.order);
+        for (version, counts) in versions {
             let voter = version.voter;
             let new = || Judge { name: name_judge(voter, None), voter: voter.to_owned(), missing: choices.to_vec() };
             let judge = by_voter.entry(voter).or_insert_with(new);
             if let Some(typed) = version.find_text(name_field) {
                 judge.name = name_judge(voter, Some(typed));
             }
-            if measured.is_none_or(|field| version.values[field] != FieldValue::Missing) {
+            if counts && measured.is_none_or(|field| version.values[field] != FieldValue::Missing) {
                 judge.missing.retain(|choice| version.find_text(Some(per)) != Some(choice));
             }
         }
-        let mut judges: Vec<Judge> = by_voter.into_values().collect();
+        let describe = |voter: &str, choice: Option<&str>| StruckScores {
+            name: by_voter.get(voter).map_or_else(|| name_judge(voter, None), |judge| judge.name.clone()),
+            voter: voter.to_owned(),
+            choice: choice.map(str::to_owned),
+        };
+        let is_struck = |voter: &str| corrections.struck_voters.contains(voter);
+        let single = corrections.struck.iter().filter(|version| !is_struck(version.voter));
+        let single = single.map(|version| describe(version.voter, version.find_text(Some(per))));
+        let struck = corrections.struck_voters.iter().map(|voter| describe(voter, None)).chain(single).collect();
+        let mut judges: Vec<Judge> = by_voter.into_values().filter(|judge| !is_struck(&judge.voter)).collect();
         judges.sort_by(|one, other| one.name.cmp(&other.name));
         let present = u32::try_from(judges.len()).unwrap_or(u32::MAX);
         let absent = definition.voters.judges.map_or(0, |expected| expected.saturating_sub(present));
         let surplus = definition.voters.judges.map_or(0, |expected| present.saturating_sub(expected));
-        Some(Self { choices: choices.len(), judges, absent, surplus })
+        Some(Self { choices: choices.len(), judges, absent, surplus, struck })
+    }
+
+    /// Returns true if the command has taken effect, or would change nothing.
+    pub fn reflects(&self, command: &StrikeCommand) -> bool {
+        let is_named = |struck: &StruckScores| struck.voter == command.voter && struck.choice == command.choice;
+        self.struck.iter().any(is_named) != command.undo
     }
 
     /// Returns one sentence for each judge who lacks a score. Empty if all scores are there.
@@ -84,9 +123,20 @@ impl Jury {
     }
 }
 
+impl Definition {
+    /// Returns true for a jury that anybody with its address can join.
+    pub fn has_open_jury(&self) -> bool {
+        self.voters.is_jury && self.audience.is_some_and(|audience| audience.voters != VoterProof::Code)
+    }
+}
+
+/// Returns the number of the code of a voter who has one.
+pub fn find_code_number(voter: &str) -> Option<&str> {
+    voter.strip_prefix(CODE_PREFIX)?.split_once('-').map(|(number, _)| number)
+}
+
 fn name_judge(voter: &str, typed: Option<&str>) -> String {
-    let number = voter.strip_prefix(CODE_PREFIX).and_then(|rest| rest.split_once('-')).map(|(number, _)| number);
-    match (typed, number) {
+    match (typed, find_code_number(voter)) {
         (Some(name), Some(number)) => format!("{name} (code {number})"),
         (None, Some(number)) => format!("Code {number}"),
         (name, None) => name.unwrap_or(voter).to_owned(),

@@ -15,7 +15,7 @@ pub(crate) mod versions;
 
 pub use from_verdicts::BatchMismatch;
 pub(crate) use from_verdicts::count_tally;
-pub use versions::{MAX_VERSIONS, VERSIONS};
+pub use versions::{MAX_RULINGS, MAX_VERSIONS, RULINGS, VERSIONS};
 
 /// Separates the parts of a counter's key. In the counter's name, it also separates the tally from the key. No text of
 /// a ballot contains it.

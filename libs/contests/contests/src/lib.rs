@@ -25,6 +25,7 @@ pub mod round;
 pub mod samples;
 pub mod spelling;
 pub mod standings;
+pub mod strike;
 pub mod templates;
 
 pub use audit::Audit;

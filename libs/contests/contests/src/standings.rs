@@ -51,6 +51,12 @@ pub struct Totals {
     /// Ballots that a later one of the same voter has replaced; absent if there are none.
     #[serde(default, skip_serializing_if = "crate::api::is_zero")]
     pub replaced: u64,
+    /// Scores that the organizer has struck; absent if there are none.
+    #[serde(default, skip_serializing_if = "crate::api::is_zero")]
+    pub struck: u64,
+    /// Entries by which the organizer has struck or restored scores; absent if there are none.
+    #[serde(default, skip_serializing_if = "crate::api::is_zero")]
+    pub rulings: u64,
 }
 
 /// Standings of one contest.

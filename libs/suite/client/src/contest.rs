@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use std::time::Duration;
+
 use contests::{
     Audit, ContestKind, Definition, Gate, Round, Standings,
     api::{ContestFiles, GateCommand, RevealCommand, RoundCommand, SharedAddress},
@@ -9,6 +11,7 @@ use contests::{
     gate,
     jury::Jury,
     standings::{Reveal, StandingsWithHistory},
+    strike::StrikeCommand,
     templates::TemplateAnswers,
 };
 use jiff::Timestamp;
@@ -17,6 +20,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, value::RawValue};
 
 use crate::{CastAnswer, Client, Codes, Error, GateChange, Lines, LogPage, StoredContest, VerifyResult};
+
+/// Longest wait until a strike is counted.
+const STRIKE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Pause between two looks meanwhile.
+const STRIKE_PAUSE: Duration = Duration::from_millis(100);
 
 /// A contest, from a list or alone. Only the fields that every server sends have types; the others are passed on.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -253,6 +261,18 @@ impl Client {
     pub async fn start_round(&self, contest: &str, round: Round) -> Result<GateChange, Error> {
         let url = self.build_url(&["contests", contest, "round"], &[])?;
         self.request_json(Method::PUT, url, |r| r.json(&RoundCommand { round })).await
+    }
+
+    /// Strikes a judge or a score, or takes that back. Returns true if the jury shows it within some seconds.
+    pub async fn strike(&self, contest: &str, command: &StrikeCommand) -> Result<bool, Error> {
+        let url = self.build_url(&["contests", contest, "strikes"], &[])?;
+        self.send(&Method::POST, &url, |r| r.json(command)).await?;
+        let counted = async {
+            while !self.jury(contest).await.is_ok_and(|jury| jury.reflects(command)) {
+                tokio::time::sleep(STRIKE_PAUSE).await;
+            }
+        };
+        Ok(tokio::time::timeout(STRIKE_TIMEOUT, counted).await.is_ok())
     }
 
     /// Reveals a place and all worse ones.

@@ -1,11 +1,16 @@
 //! Requests by which people log in and out.
 
-use domain::api::{BrowserLogin, DeviceLogin, LoginProvider, RedirectRequest, Session, SessionRequest};
+use domain::api::{BrowserLogin, CurrentSession, DeviceLogin, LoginProvider, RedirectRequest, Session, SessionRequest};
 use reqwest::Method;
 
 use crate::{Client, Error};
 
 impl Client {
+    /// Returns whose token this client sends.
+    pub async fn get_session(&self) -> Result<CurrentSession, Error> {
+        self.get_json(self.build_url(&["sessions", "current"], &[])?).await
+    }
+
     /// Returns the provider at which people log in. The error is 404 if there is none.
     pub async fn get_login_provider(&self) -> Result<LoginProvider, Error> {
         self.get_json(self.build_url(&["sessions", "provider"], &[])?).await

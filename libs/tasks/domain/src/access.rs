@@ -197,7 +197,7 @@ pub enum Scope {
     Write,
     /// Cast ballots in contests that require a token.
     Ballots,
-    /// Manage tenants, tokens and dead letters; read and manage all contests.
+    /// Manage all tenants, tokens and dead letters; read and manage all contests.
     Admin,
     /// Read contests, and create and manage those of the tenant.
     Contests,

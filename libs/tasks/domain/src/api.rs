@@ -19,7 +19,9 @@ pub use admin::{AuditEntry, AuditPage, CreatedToken, DeadLetter, NamespaceState,
 pub use explanation::{Explanation, ObjectPods, PodStatus};
 pub use plan::{Change, ChangeKind, DryRunResult, FieldChange};
 pub use queue::{Priority, QueuedTask};
-pub use session::{BrowserLogin, DeviceLogin, LoginProof, LoginProvider, RedirectRequest, Session, SessionRequest};
+pub use session::{
+    BrowserLogin, CurrentSession, DeviceLogin, LoginProof, LoginProvider, RedirectRequest, Session, SessionRequest,
+};
 pub use usage::{Reserved, UsageColumn, UsageReport, UsageRow};
 
 use crate::{Action, Command, Problem, Revision, State, TaskId, TaskName, TaskStatus};

@@ -8,6 +8,7 @@ pub(crate) const TENANTS: &str = "_access/tenants/";
 pub(crate) const TOKENS: &str = "_access/tokens/";
 pub(crate) const NAMESPACES: &str = "_access/namespaces/";
 pub(crate) const LOGINS: &str = "_access/logins/";
+pub(crate) const REVOKED_NOTES: &str = "_access/revoked/";
 pub(crate) const AUDIT_LOG: &str = "_audit/";
 pub(crate) const USAGE: &str = "_usage/";
 pub(crate) const SECRETS: &str = "_secrets/";

@@ -37,7 +37,7 @@ use std::sync::Arc;
 
 use blobs::{Blobs, Error, MeasuredBlobs, PROBE_KEY, json::encode};
 pub use claims::{IdempotencyClaim, NameClaim};
-pub use logins::Login;
+pub use logins::{Login, Membership};
 pub use namespaces::{CLAIM_TAKEOVER_AGE, NamespaceClaim};
 pub use scaling::RecordingBlock;
 pub use secrets::SealedSecrets;

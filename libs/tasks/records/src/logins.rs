@@ -4,7 +4,12 @@ use blobs::Error;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::{Records, access::key_of_token, keys::LOGINS};
+use crate::{
+    Records,
+    access::key_of_token,
+    keys::{LOGINS, REVOKED_NOTES},
+    skip_invalid,
+};
 
 /// Login of a person.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +24,25 @@ pub struct Login {
     pub confirmed: Timestamp,
     /// Time after which the token is not extended.
     pub ends: Timestamp,
+    /// What the provider has last said about the person. Logins of earlier versions have none.
+    #[serde(default)]
+    pub membership: Membership,
+    /// True if the refresh token belongs to the separate client for the device flow.
+    #[serde(default)]
+    pub has_device_client: bool,
+}
+
+/// The facts about a person that the rules for logins look at.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Membership {
+    /// Groups, as the provider names them.
+    pub groups: Vec<String>,
+    /// True if the groups come from the user info, and not from an ID token.
+    pub has_user_info_groups: bool,
+    /// Verified email address, in lower case.
+    pub address: Option<String>,
+    /// Domain of that address, if the account belongs to it.
+    pub domain: Option<String>,
 }
 
 impl Records {
@@ -37,9 +61,22 @@ impl Records {
         Ok(self.blobs.get(&format!("{LOGINS}{token}")).await?.is_some())
     }
 
-    /// Deletes a token, and its login if it has one.
+    /// Returns the note of a token, also of a revoked one.
+    pub async fn read_token_note(&self, id: &str) -> Result<Option<String>, Error> {
+        let Some(kept) = key_of_token(REVOKED_NOTES, id) else { return Ok(None) };
+        let note = match skip_invalid(self.read_token(id).await)?.flatten() {
+            Some(token) => Some(token.note),
+            None => skip_invalid(self.blobs.read_json(&kept).await)?.flatten(),
+        };
+        Ok(note.filter(|note| !note.is_empty()))
+    }
+
+    /// Deletes a token, and its login if it has one. Its note stays for the reports of usage.
     pub async fn revoke_token(&self, id: &str) -> Result<(), Error> {
         let Some(login) = key_of_token(LOGINS, id) else { return Ok(()) };
+        if let Some(token) = skip_invalid(self.read_token(id).await)?.flatten().filter(|token| !token.note.is_empty()) {
+            self.blobs.put_json(&format!("{REVOKED_NOTES}{id}"), &token.note).await?;
+        }
         // A renewal writes the login, then the token, and then deletes both if the login is gone.
         self.blobs.delete(&login).await?;
         self.delete_token(id).await?;

@@ -1,8 +1,8 @@
 //! Keycloak, as a provider of OpenID Connect.
 //!
 //! Its realm `marea` has the public client `marea`, with the code flow and the device flow. Both require PKCE. ID tokens
-//! list the user's groups in the claim `groups`: `team-a`, `team-b` or `admins`. The users are `user-a`, `user-b`,
-//! `user-ab` (both teams) and `user-none`. A password is the user's name followed by `-password`.
+//! list the paths of the user's groups in the claim `groups`. The users are `user-a` in `/team-a`, `user-b` in
+//! `/team-b`, `user-ab` in both, and `user-none` in `/admins/team-a`. A password is the user's name followed by `-password`.
 
 mod browser;
 

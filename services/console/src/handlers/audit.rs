@@ -18,7 +18,7 @@ pub async fn show_page(
     let client = &reader.client;
     let (audit, waiting, contest) =
         tokio::join!(client.audit(&name), count_waiting_ballots(client), client.contest(&name));
-    Ok(page::audit(&audit?, waiting, contest.ok().as_ref(), asked.page, Timestamp::now(), reader.signed_in))
+    Ok(page::audit(&audit?, waiting, contest.ok().as_ref(), asked.page, Timestamp::now(), reader.signed_in()))
 }
 
 /// Returns the live part of the page as a response to the script.

@@ -27,7 +27,7 @@ pub async fn show_page(
 ) -> Result<Response, PageError> {
     let (contest, definition) = reader.client.contest_defined(&name).await?;
     if definition.is_secret() {
-        return Ok(page::render_secret_log(&definition, contest.state, reader.signed_in).into_response());
+        return Ok(page::render_secret_log(&definition, contest.state, reader.signed_in()).into_response());
     }
     let cursor = asked.iter().find(|(name, value)| name == "cursor" && !value.is_empty()).map(|(_, c)| c.clone());
     let asked = parse_filters(&definition, asked);
@@ -46,7 +46,7 @@ pub async fn show_page(
     }
     let (status, found) = explain_refusal(answer)?;
     let log = BallotLog { definition, state: contest.state, asked, cursor, found };
-    Ok((status, page::ballots(&log, reader.signed_in)).into_response())
+    Ok((status, page::ballots(&log, reader.signed_in())).into_response())
 }
 
 /// Returns the filters of a query, each once. Drops filters by hidden fields, so that no page repeats them.

@@ -14,7 +14,7 @@ use crate::{error::PageError, page, session::PageReader};
 
 pub async fn show_delete_form(reader: PageReader, Path(id): Path<String>) -> Result<Markup, PageError> {
     let task = reader.client.get_status(&id).await?;
-    Ok(page::confirm_delete(&task, reader.signed_in))
+    Ok(page::confirm_delete(&task, reader.signed_in()))
 }
 
 pub async fn delete_task(reader: PageReader, Path(id): Path<String>) -> Result<Redirect, PageError> {
@@ -69,7 +69,7 @@ pub async fn show_revert_form(
     Query(asked): Query<RevertQuery>,
 ) -> Result<Markup, PageError> {
     let task = reader.client.get_status(&id).await?;
-    Ok(page::confirm_revert(&task, asked.to, reader.signed_in))
+    Ok(page::confirm_revert(&task, asked.to, reader.signed_in()))
 }
 
 pub async fn revert_task(

@@ -68,7 +68,7 @@ impl ConsoleService {
     /// Returns the client that reads standings. In a frame on another site, the browser sends no login cookie, so the
     /// client with `embed_token` reads them, if there is one.
     pub(super) fn choose_client(&self, reader: &PageReader, layout: ContestLayout) -> Client {
-        let is_frame = layout == ContestLayout::Embedded && !reader.signed_in;
+        let is_frame = layout == ContestLayout::Embedded && reader.signed_in().is_none();
         self.frame_client.as_ref().filter(|_| is_frame).unwrap_or(&reader.client).clone()
     }
 }
@@ -97,7 +97,7 @@ pub async fn show_page(
     let policy =
         (shown.layout == ContestLayout::Embedded).then_some((header::CONTENT_SECURITY_POLICY, service.frame_policy));
     let version = hash_live_part(&page::contest_live(&shown));
-    Ok((HeaderMap::from_iter(policy), page::contest(&shown, &version, reader.signed_in)).into_response())
+    Ok((HeaderMap::from_iter(policy), page::contest(&shown, &version, reader.signed_in())).into_response())
 }
 
 /// Returns only the live part, for a script without event stream.
@@ -131,5 +131,5 @@ pub async fn show_tally(
     if standings.hidden && defined.1.has_reveal() && view.layout() != ContestLayout::Private {
         return Ok(Redirect::to(&format!("/standings/{}", standings.contest)).into_response());
     }
-    Ok(page::tally(&defined.1, &standings, &tally, asked.page, reader.signed_in).into_response())
+    Ok(page::tally(&defined.1, &standings, &tally, asked.page, reader.signed_in()).into_response())
 }

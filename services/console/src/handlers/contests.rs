@@ -52,7 +52,7 @@ fn place_of(state: ContestState) -> u8 {
 }
 
 pub async fn show_page(reader: PageReader, Query(asked): Query<TableQuery>) -> Result<Markup, PageError> {
-    Ok(page::contests(&read_contests(&reader, asked.page).await?, reader.signed_in))
+    Ok(page::contests(&read_contests(&reader, asked.page).await?, reader.signed_in()))
 }
 
 /// Returns the live part of the page as a response to the script.

@@ -7,7 +7,7 @@ use maud::Markup;
 use crate::{error::PageError, page, session::PageReader};
 
 pub async fn show_page(reader: PageReader, Query(asked): Query<UsageSelection>) -> Result<Markup, PageError> {
-    Ok(page::render_costs(&reader.client.get_usage(&asked).await?, &asked.tenant, reader.signed_in))
+    Ok(page::render_costs(&reader.client.get_usage(&asked).await?, &asked.tenant, reader.signed_in()))
 }
 
 pub async fn send_csv(reader: PageReader, Query(asked): Query<UsageSelection>) -> Result<impl IntoResponse, PageError> {

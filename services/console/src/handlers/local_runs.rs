@@ -107,7 +107,7 @@ fn read_view(run: &RunFolder) -> pieces::Result<RunView> {
 pub async fn show_page(reader: PageReader, runs: VisibleRuns, Path(key): Path<String>) -> Result<Markup, PageError> {
     let run = runs.find(&reader.client, &key).await?;
     let (view, folder) = read_files(move || Ok((read_view(&run)?, run.read_working_folder()?))).await?;
-    Ok(page::local_run(&view, &folder.to_string(), reader.signed_in))
+    Ok(page::local_run(&view, &folder.to_string(), reader.signed_in()))
 }
 
 pub async fn show_table(
@@ -120,7 +120,7 @@ pub async fn show_table(
     let base = format!("/runs/{}", run.key());
     let read = move || Ok((results::read_sorted_table(&run.open_data()?, &order)?, order, run.read_status()?.name));
     let (table, order, name) = read_files(read).await?;
-    Ok(page::piece_table(&table, &order, (&name, &base, &base), reader.signed_in))
+    Ok(page::piece_table(&table, &order, (&name, &base, &base), reader.signed_in()))
 }
 
 pub async fn show_changes(

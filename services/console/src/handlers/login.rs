@@ -6,7 +6,7 @@ use axum::{
     Form,
     extract::{Query, State},
     http::{StatusCode, header},
-    response::{IntoResponse, Redirect, Response},
+    response::{AppendHeaders, IntoResponse, Redirect, Response},
 };
 use client::{Client, Error};
 use maud::Markup;
@@ -55,8 +55,16 @@ pub async fn log_in(State(service): State<ConsoleService>, Form(login): Form<Log
     let Some(cookie) = session::token_cookie(Some(token), service.secure_cookie).filter(|_| !token.is_empty()) else {
         return reject_token(&service, "This is not a token. Tokens start with mrt_.", &login.next).await;
     };
-    match find_first_page(&service.client.with_token(Some(token.to_owned())), keep_local(&login.next)).await {
-        Ok(address) => ([(header::SET_COOKIE, cookie)], Redirect::to(address)).into_response(),
+    let client = service.client.with_token(Some(token.to_owned()));
+    match find_first_page(&client, keep_local(&login.next)).await {
+        Ok(address) => {
+            // An installation without tasks has no such route.
+            let sender = tokio::time::timeout(PROVIDER_TIMEOUT, client.get_session()).await.ok().and_then(Result::ok);
+            let sender = sender.map(|sender| (format!("Token {}", sender.format_name()), sender.tenant));
+            let account = sender.as_ref().map(|(name, tenant)| (name.as_str(), tenant));
+            let cookies = [cookie, session::account_cookie(account, service.secure_cookie)];
+            (AppendHeaders(cookies.map(|cookie| (header::SET_COOKIE, cookie))), Redirect::to(address)).into_response()
+        }
         Err(Error::Refused(refusal)) if matches!(refusal.body.status, 401 | 403) => {
             let why = "The token is unknown, has expired, or may read neither tasks nor contests.";
             reject_token(&service, why, &login.next).await
@@ -98,7 +106,7 @@ async fn reject_token(service: &ConsoleService, why: &str, next: &str) -> Respon
 
 /// Revokes the reader's token, if it is that of a login at the provider.
 pub(super) async fn end_session(reader: &PageReader) {
-    if reader.signed_in {
+    if reader.signed_in().is_some() {
         // The cookie is replaced or deleted in any case, and then nobody has the token.
         let _ = tokio::time::timeout(PROVIDER_TIMEOUT, reader.client.end_session()).await;
     }
@@ -107,5 +115,6 @@ pub(super) async fn end_session(reader: &PageReader) {
 pub async fn log_out(State(service): State<ConsoleService>, reader: PageReader) -> Response {
     end_session(&reader).await;
     let cookie = session::token_cookie(None, service.secure_cookie).expect("it is ASCII");
-    ([(header::SET_COOKIE, cookie)], Redirect::to("/login")).into_response()
+    let cookies = [cookie, session::account_cookie(None, service.secure_cookie)];
+    (AppendHeaders(cookies.map(|cookie| (header::SET_COOKIE, cookie))), Redirect::to("/login")).into_response()
 }

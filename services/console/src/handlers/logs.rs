@@ -103,7 +103,7 @@ pub async fn show_page(
 ) -> Result<Markup, PageError> {
     let task = reader.client.get_status(&id).await?;
     let lines = read_lines(&reader.client, &id, &asked).await?;
-    Ok(page::logs(&task, &LogPart { object: asked.object, lines }, reader.signed_in))
+    Ok(page::logs(&task, &LogPart { object: asked.object, lines }, reader.signed_in()))
 }
 
 /// Returns the live part of the page, for a script without event stream.

@@ -57,7 +57,7 @@ pub async fn show_page(
     }
     // A reload shows the present states, for example after somebody has deleted a failed task.
     let overview = Box::pin(read_overview(&service, &reader.client, runs, Duration::ZERO)).await?;
-    Ok(page::overview(&overview, reader.signed_in).into_response())
+    Ok(page::overview(&overview, reader.signed_in()).into_response())
 }
 
 /// Returns the live part of the page as a response to the script.

@@ -18,7 +18,7 @@ use crate::{
     ConsoleService,
     error::PageError,
     page::{self, LoginPage},
-    session::{PageReader, cookie_value, token_cookie},
+    session::{PageReader, account_cookie, cookie_value, token_cookie},
 };
 
 /// Path to which the provider sends the browser.
@@ -95,8 +95,9 @@ pub async fn complete_login(
     end_session(&reader).await;
     let client = service.client.with_token(Some(session.token.clone()));
     let next = find_first_page(&client, keep_local(&next)).await.unwrap_or("/");
-    let cookies =
-        token_cookie(Some(&session.token), service.secure_cookie).into_iter().chain([create_cookie(&service, "", 0)]);
+    let account = account_cookie(Some((&session.person, &session.tenant)), service.secure_cookie);
+    let cookies = token_cookie(Some(&session.token), service.secure_cookie).into_iter();
+    let cookies = cookies.chain([account, create_cookie(&service, "", 0)]);
     let cookies = AppendHeaders(cookies.map(|cookie| (header::SET_COOKIE, cookie)));
     match request.tenant.is_none() && !session.other_tenants.is_empty() {
         true => (cookies, page::render_tenant_choice(&session, next)).into_response(),

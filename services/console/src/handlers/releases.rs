@@ -65,7 +65,7 @@ pub async fn show_board(
     reader: PageReader,
     Query(asked): Query<BoardQuery>,
 ) -> Result<Markup, PageError> {
-    Ok(page::releases(&read_board(&reader.client, &asked).await?, service.is_simulated, reader.signed_in))
+    Ok(page::releases(&read_board(&reader.client, &asked).await?, service.is_simulated, reader.signed_in()))
 }
 
 /// Returns the live part of the board as a response to the script.
@@ -157,7 +157,7 @@ async fn read_service(client: &Client, name: &str) -> Result<ServiceDetails, Pag
 }
 
 pub async fn show_service(reader: PageReader, Path(name): Path<String>) -> Result<Markup, PageError> {
-    Ok(page::service(&read_service(&reader.client, &name).await?, reader.signed_in))
+    Ok(page::service(&read_service(&reader.client, &name).await?, reader.signed_in()))
 }
 
 /// Returns the live part of a service's page as a response to the script.

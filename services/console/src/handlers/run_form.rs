@@ -46,7 +46,7 @@ pub async fn show_form(
     Query(query): Query<FormQuery>,
 ) -> Result<Response, PageError> {
     let render =
-        |form: RunForm| page::render_run_form(&RunForm { is_simulated, ..form }, reader.signed_in).into_response();
+        |form: RunForm| page::render_run_form(&RunForm { is_simulated, ..form }, reader.signed_in()).into_response();
     let Some(task) = query.task else {
         let computations = list_computations(&reader.client).await;
         let texts = [("key".to_owned(), Uuid::now_v7().to_string())].into();
@@ -115,7 +115,7 @@ async fn find_namesake(reader: &PageReader, form: &RunForm, error: &Error) -> Op
 }
 
 fn show_form_again(form: RunForm, problems: Vec<Problem>, status: StatusCode, reader: &PageReader) -> Response {
-    (status, page::render_run_form(&RunForm { problems, ..form }, reader.signed_in)).into_response()
+    (status, page::render_run_form(&RunForm { problems, ..form }, reader.signed_in())).into_response()
 }
 
 /// Replaces the message about a taken name, which explains requests to the API.

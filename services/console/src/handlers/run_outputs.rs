@@ -45,7 +45,7 @@ pub async fn show_table(
     let task = reader.client.get_status(&id).await?;
     let table = reader.client.get_sorted_table(&task.id.to_string(), &order).await?;
     let page = format!("/tasks/{}", task.id);
-    Ok(page::piece_table(&table, &order, (task.name.as_str(), &format!("{page}/run"), &page), reader.signed_in))
+    Ok(page::piece_table(&table, &order, (task.name.as_str(), &format!("{page}/run"), &page), reader.signed_in()))
 }
 
 /// Last part of the path of a download.

@@ -35,7 +35,7 @@ pub async fn show_list(
         asked.page,
         Timestamp::now(),
         service.is_simulated,
-        reader.signed_in,
+        reader.signed_in(),
     ))
 }
 
@@ -70,7 +70,7 @@ pub async fn show_rule(
     Path(name): Path<String>,
     Query(asked): Query<RuleQuery>,
 ) -> Result<Markup, PageError> {
-    Ok(page::rule(&read_rule(&reader, &name, asked.since).await?, service.is_simulated, reader.signed_in))
+    Ok(page::rule(&read_rule(&reader, &name, asked.since).await?, service.is_simulated, reader.signed_in()))
 }
 
 /// Returns the live part of a rule's page as a response to the script.

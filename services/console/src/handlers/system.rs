@@ -21,7 +21,7 @@ const PROCESS_PAUSE_MILLIS: u32 = 900;
 const PROMETHEUS_PAUSE_MILLIS: u32 = 2_500;
 
 pub async fn show_page(reader: PageReader) -> Result<Markup, PageError> {
-    Ok(page::system::render_page(&reader.client.get_flow(true).await?, reader.signed_in))
+    Ok(page::system::render_page(&reader.client.get_flow(true).await?, reader.signed_in()))
 }
 
 /// Returns the live part of the page as a response to the script.
@@ -37,9 +37,11 @@ pub async fn show_changes(reader: PageReader) -> Result<(HeaderMap, Markup), Pag
 
 /// Shows a runbook. They are part of the public manual, so this needs no token.
 pub async fn show_runbook(reader: PageReader, Path(name): Path<String>) -> (StatusCode, Markup) {
-    match page::system::render_runbook(&name, reader.signed_in) {
+    match page::system::render_runbook(&name, reader.signed_in()) {
         Some(runbook) => (StatusCode::OK, runbook),
-        None => (StatusCode::NOT_FOUND, page::failure(404, "No runbook has this name.", &[], false, reader.signed_in)),
+        None => {
+            (StatusCode::NOT_FOUND, page::failure(404, "No runbook has this name.", &[], false, reader.signed_in()))
+        }
     }
 }
 

@@ -32,7 +32,7 @@ pub async fn show_page(
 ) -> Result<Markup, PageError> {
     let task = reader.client.get_status(&id).await?;
     let details = read_details(&reader.client, &task, TaskDetails::default()).await;
-    Ok(page::task(&task, &details, &asked.object_choice(), Timestamp::now(), reader.signed_in))
+    Ok(page::task(&task, &details, &asked.object_choice(), Timestamp::now(), reader.signed_in()))
 }
 
 /// Reads the pods, and the run or the result of a task. Keeps the known pods if the cluster does not respond soon enough.
@@ -118,7 +118,7 @@ pub async fn show_manifests(
         sources: none_if_absent(sources)?.unwrap_or_default(),
         rendered: none_if_absent(rendered)?,
     };
-    Ok(page::manifests(&task, &shown, which.page, reader.signed_in))
+    Ok(page::manifests(&task, &shown, which.page, reader.signed_in()))
 }
 
 /// Shows all revisions of a task.
@@ -127,7 +127,7 @@ pub async fn show_history(
     Path(id): Path<String>,
     Query(asked): Query<TableQuery>,
 ) -> Result<Markup, PageError> {
-    Ok(page::task_history(&reader.client.get_status(&id).await?, asked.page, reader.signed_in))
+    Ok(page::task_history(&reader.client.get_status(&id).await?, asked.page, reader.signed_in()))
 }
 
 /// Returns `None` for a revision that has no source, or is not rendered.

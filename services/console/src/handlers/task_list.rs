@@ -45,7 +45,7 @@ async fn read_tasks(reader: &PageReader, asked: ListQuery) -> Result<TaskList, P
 
 pub async fn show_page(reader: PageReader, Query(asked): Query<ListQuery>) -> Result<Markup, PageError> {
     let list = read_tasks(&reader, asked).await?;
-    Ok(page::task_list(&list, Timestamp::now(), reader.signed_in))
+    Ok(page::task_list(&list, Timestamp::now(), reader.signed_in()))
 }
 
 /// Returns the live part of the page as a response to the script.

@@ -26,7 +26,7 @@ use crate::{
 const CHECK_TIMEOUT: Duration = Duration::from_secs(5);
 
 pub async fn show_form(reader: PageReader) -> Markup {
-    page::upload(&UploadForm { key: Uuid::now_v7().to_string(), ..UploadForm::default() }, reader.signed_in)
+    page::upload(&UploadForm { key: Uuid::now_v7().to_string(), ..UploadForm::default() }, reader.signed_in())
 }
 
 pub async fn submit_task(reader: PageReader, multipart: Multipart) -> Response {
@@ -51,7 +51,7 @@ pub async fn show_replace_form(reader: PageReader, Path(id): Path<String>) -> Re
     let text = read_last_text(&reader.client, &id).await.unwrap_or_default();
     let replaces = Some((task.id.to_string(), task.name.to_string()));
     let form = UploadForm { text, replaces, ..UploadForm::default() };
-    Ok(page::upload(&form, reader.signed_in))
+    Ok(page::upload(&form, reader.signed_in()))
 }
 
 pub async fn replace_task(reader: PageReader, Path(id): Path<String>, multipart: Multipart) -> Response {
@@ -124,13 +124,13 @@ async fn check_files(client: &Client, task: Option<&str>, upload: &Upload) -> Op
 
 fn show_form_again(form: UploadForm, problems: Vec<Problem>, reader: &PageReader) -> Response {
     let form = UploadForm { problems, ..form };
-    (StatusCode::UNPROCESSABLE_ENTITY, page::upload(&form, reader.signed_in)).into_response()
+    (StatusCode::UNPROCESSABLE_ENTITY, page::upload(&form, reader.signed_in())).into_response()
 }
 
 /// Shows the form again after a failed request.
 fn show_failure(form: UploadForm, error: Error, reader: &PageReader) -> Response {
     let (status, problems) = explain_failure(error);
-    (status, page::upload(&UploadForm { problems, ..form }, reader.signed_in)).into_response()
+    (status, page::upload(&UploadForm { problems, ..form }, reader.signed_in())).into_response()
 }
 
 /// Reads `name`, `text` and the options of the revision into the form, and returns the chosen `files`. Reads all parts

@@ -62,7 +62,7 @@ pub async fn show_page(
         let shown = SentBallot { definition, contest: contest.state, state, is_repeat: sent.is_repeat, receipt };
         return Ok(match asked.changes {
             Some(_) => (change_headers(&shown), page::sent_live(&shown)).into_response(),
-            None => page::sent(&shown, reader.signed_in).into_response(),
+            None => page::sent(&shown, reader.signed_in()).into_response(),
         });
     }
     if asked.changes.is_some() {
@@ -74,7 +74,7 @@ pub async fn show_page(
     let choices = read_choices(&reader.client, &definition).await;
     let form =
         VoteForm { without_cookie: asked.sent.is_some(), choices, ..new_form(contest.state, definition, ballot.id) };
-    Ok(([(header::SET_COOKIE, cookie)], page::vote(&form, reader.signed_in)).into_response())
+    Ok(([(header::SET_COOKIE, cookie)], page::vote(&form, reader.signed_in())).into_response())
 }
 
 /// Returns headers with the script's next step: ask again after a pause, or stop because the outcome is final.
@@ -188,7 +188,7 @@ fn keep_ballot(typed: &BTreeMap<String, String>, error: Error, reader: &PageRead
         }
         _ => return Err(error.into()),
     };
-    Ok((status, page::unsent(typed, reason, reader.signed_in)).into_response())
+    Ok((status, page::unsent(typed, reason, reader.signed_in())).into_response())
 }
 
 /// Shows the form again with a new id. A ballot without an id could count twice.
@@ -254,5 +254,5 @@ async fn show_refusal(form: VoteForm, error: Error, reader: &PageReader) -> Resu
 
 async fn show_form_again(form: VoteForm, status: StatusCode, reader: &PageReader) -> Response {
     let choices = read_choices(&reader.client, &form.definition).await;
-    (status, page::vote(&VoteForm { choices, ..form }, reader.signed_in)).into_response()
+    (status, page::vote(&VoteForm { choices, ..form }, reader.signed_in())).into_response()
 }

@@ -25,7 +25,7 @@ pub fn audit(
     contest: Option<&Contest>,
     number: usize,
     now: Timestamp,
-    signed_in: bool,
+    signed_in: Option<&str>,
 ) -> Markup {
     let title = format!("Audit of {}", contest.map_or(&audit.contest, |contest| &contest.title));
     let state = contest.map_or(ContestState::Open, |contest| contest.state);
@@ -67,6 +67,10 @@ fn render_totals(audit: &Audit, waiting: Option<u64>) -> Markup {
             div { dt { "of which conflicting" } dd { (format_number(totals.conflicting)) } }
             div { dt { "Over limit" } dd { (format_number(totals.over_limit)) } }
             @if totals.replaced > 0 { div { dt { "Replaced" } dd { (format_number(totals.replaced)) } } }
+            @if totals.rulings > 0 {
+                div { dt { "Struck" } dd { (format_number(totals.struck)) } }
+                div { dt { "Rulings of the organizer" } dd { (format_number(totals.rulings)) } }
+            }
             div { dt { "Dead letters" } dd { (format_number(totals.dead)) } }
             div { dt { "In flight" } dd { (format_interval(audit.in_flight, waiting)) } }
             div { dt { "Lost" } dd { @if audit.lost > 0 { strong.bad { (format_number(audit.lost)) } } @else { "0" } } }
@@ -75,7 +79,9 @@ fn render_totals(audit: &Audit, waiting: Option<u64>) -> Markup {
         p.hint {
             "Always: received " (format_number(audit.received)) " = counted " (format_number(totals.counted)) " + duplicate "
             (format_number(totals.duplicate)) " + over limit " (format_number(totals.over_limit))
-            @if totals.replaced > 0 { " + replaced " (format_number(totals.replaced)) } ". Once settled: accepted = received + dead letters."
+            @if totals.replaced > 0 { " + replaced " (format_number(totals.replaced)) }
+            @if totals.rulings > 0 { " + struck " (format_number(totals.struck)) " + rulings " (format_number(totals.rulings)) }
+            ". Once settled: accepted = received + dead letters."
         }
     }
 }

@@ -62,7 +62,7 @@ impl BallotLog {
 }
 
 /// Renders the log page.
-pub fn ballots(log: &BallotLog, signed_in: bool) -> Markup {
+pub fn ballots(log: &BallotLog, signed_in: Option<&str>) -> Markup {
     let name = &log.definition.name;
     let content = html! {
         h1 { "Log of " (log.definition.title) }
@@ -82,7 +82,7 @@ pub fn ballots(log: &BallotLog, signed_in: bool) -> Markup {
 
 /// Renders the log page of a contest whose voters are devices or codes. It lists no ballots, because their ids, times and
 /// order could identify voters.
-pub fn render_secret_log(definition: &Definition, state: ContestState, signed_in: bool) -> Markup {
+pub fn render_secret_log(definition: &Definition, state: ContestState, signed_in: Option<&str>) -> Markup {
     let title = format!("Log of {}", definition.title);
     let content = html! {
         h1 { (title) }
@@ -109,7 +109,9 @@ fn render_search(log: &BallotLog) -> Markup {
             div {
                 label for="q-verdict" { "Verdict" }
                 @let other = if log.definition.voters.corrections { ("replaced", "replaced") } else { ("over_limit", "over limit") };
-                (render_select("verdict", &[("counted", "counted"), other], log.filter_value("verdict")))
+                @let struck = log.definition.voters.is_jury.then_some(("struck", "struck"));
+                @let verdicts: Vec<_> = [("counted", "counted"), other].into_iter().chain(struck).collect();
+                (render_select("verdict", &verdicts, log.filter_value("verdict")))
             }
             (render_time_filter(log, "since", "Since (UTC)"))
             (render_time_filter(log, "until", "Until (UTC)"))

@@ -14,7 +14,7 @@ use super::{
 };
 
 /// Renders the confirmation page for deleting a task.
-pub fn confirm_delete(task: &TaskStatus, signed_in: bool) -> Markup {
+pub fn confirm_delete(task: &TaskStatus, signed_in: Option<&str>) -> Markup {
     let has_claims = task.objects.iter().any(|status| status.object.kind == "PersistentVolumeClaim");
     let content = html! {
         h1 { "Delete " (task.name) "?" }
@@ -49,7 +49,7 @@ fn render_objects(task: &TaskStatus) -> Markup {
 }
 
 /// Renders the confirmation page for a revert.
-pub fn confirm_revert(task: &TaskStatus, to: Revision, signed_in: bool) -> Markup {
+pub fn confirm_revert(task: &TaskStatus, to: Revision, signed_in: Option<&str>) -> Markup {
     let content = html! {
         h1 { "Revert " (task.name) " to revision " (to) "?" }
         p { "This applies revision " (to) " again, as a new revision. Objects that it does not contain are deleted." }

@@ -57,7 +57,7 @@ pub(super) fn section_links(contest: &str, state: ContestState, shown: Section) 
 }
 
 /// Renders the page of a contest. `version` is that of its live part.
-pub fn contest(page: &ContestPage, version: &str, signed_in: bool) -> Markup {
+pub fn contest(page: &ContestPage, version: &str, signed_in: Option<&str>) -> Markup {
     let standings = &page.standings;
     let path = |what| format!("/standings/{}/{what}?{}after=", standings.contest, page.layout.query());
     let live = html! {
@@ -136,6 +136,7 @@ fn render_totals(page: &ContestPage) -> Markup {
             }
             div { dt { "Over limit" } dd { (format_number(totals.over_limit)) } }
             @if totals.replaced > 0 { div { dt { "Replaced" } dd { (format_number(totals.replaced)) } } }
+            @if totals.struck > 0 { div { dt { "Struck" } dd { (format_number(totals.struck)) } } }
             div { dt { "Dead letters" } dd { (format_number(totals.dead)) } }
             div { dt { "Still being counted" } dd { (waiting) } }
         }
@@ -159,7 +160,13 @@ fn render_tally(standings: &Standings, tally: TitledTally<'_>) -> Markup {
 }
 
 /// Renders a page of one tally.
-pub fn tally(definition: &Definition, standings: &Standings, name: &str, number: usize, signed_in: bool) -> Markup {
+pub fn tally(
+    definition: &Definition,
+    standings: &Standings,
+    name: &str,
+    number: usize,
+    signed_in: Option<&str>,
+) -> Markup {
     let title = titles::tally_title(definition, name);
     let content = html! {
         h1 { span #whole { (standings.title) ": " (title) } }

@@ -39,7 +39,7 @@ pub struct ContestList {
 }
 
 /// Renders the list of contests.
-pub fn contests(list: &ContestList, signed_in: bool) -> Markup {
+pub fn contests(list: &ContestList, signed_in: Option<&str>) -> Markup {
     let content = html! {
         h1 { "Contests" }
         (render_new_button())

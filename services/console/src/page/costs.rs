@@ -19,7 +19,7 @@ const VIEWS: [(&str, &str); 5] = [
 ];
 
 /// Renders a report. `tenant` is the only one that was asked for, or empty.
-pub fn render_costs(report: &UsageReport, tenant: &str, signed_in: bool) -> Markup {
+pub fn render_costs(report: &UsageReport, tenant: &str, signed_in: Option<&str>) -> Markup {
     let by = report.by.iter().map(|column| column.as_str()).collect::<Vec<_>>().join(",");
     let csv = format!(
         "/costs/csv?from={}&to={}&by={by}&tenant={}",
@@ -82,7 +82,7 @@ fn render_table(report: &UsageReport) -> Markup {
                 } }
                 tbody {
                     @for row in rows.into_iter().take(MAX_ROWS) { tr {
-                        @for column in &report.by { th scope="row" { (row.format_cell(*column)) } }
+                        @for column in &report.by { th scope="row" { (row.format_label(*column)) } }
                         @for amount in row.cost.into_iter().chain([row.hours.cpu, row.spot_hours.cpu, row.hours.gib, row.hours.gpu]) {
                             td.number { (format_decimal(amount)) }
                         }

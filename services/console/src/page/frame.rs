@@ -25,8 +25,8 @@ pub(super) struct Frame<'a> {
     /// Title of the page, without the name of the program.
     pub title: &'a str,
     pub place: NavigationItem,
-    /// True to offer to sign out.
-    pub signed_in: bool,
+    /// Name of the reader, if they have signed in. It is empty if their browser has only the token.
+    pub signed_in: Option<&'a str>,
     /// Seconds after which the page reloads without script.
     pub refresh: Option<u32>,
     /// Style sheet that only some pages need.
@@ -34,7 +34,7 @@ pub(super) struct Frame<'a> {
 }
 
 impl<'a> Frame<'a> {
-    pub(super) fn new(title: &'a str, place: NavigationItem, signed_in: bool) -> Self {
+    pub(super) fn new(title: &'a str, place: NavigationItem, signed_in: Option<&'a str>) -> Self {
         Self { title, place, signed_in, refresh: None, more_styles: None }
     }
 
@@ -86,8 +86,11 @@ impl<'a> Frame<'a> {
                             li { a href="/releases" aria-current=[current(NavigationItem::Versions)] { "Versions" } }
                         }
                     }
-                    @if self.signed_in {
-                        form method="post" action="/logout" { button type="submit" { "Sign out" } }
+                    @if let Some(name) = self.signed_in {
+                        form.account method="post" action="/logout" {
+                            @if !name.is_empty() { span { span.skip { "Signed in as " } (name) } }
+                            button type="submit" { "Sign out" }
+                        }
                     }
                 }
             }
@@ -96,7 +99,7 @@ impl<'a> Frame<'a> {
 }
 
 /// Renders an error page. With `retry` it reloads after a few seconds.
-pub fn failure(status: u16, text: &str, errors: &[Problem], retry: bool, signed_in: bool) -> Markup {
+pub fn failure(status: u16, text: &str, errors: &[Problem], retry: bool, signed_in: Option<&str>) -> Markup {
     let title = match status {
         403 => "Not allowed",
         404 => "Not found",

@@ -52,7 +52,7 @@ pub fn render_login(page: &LoginPage) -> Markup {
             div { button.primary[provider.is_none()] type="submit" { "Sign in" } }
         }
     };
-    Frame::new("Sign in", NavigationItem::Elsewhere, false).around(&content)
+    Frame::new("Sign in", NavigationItem::Elsewhere, None).around(&content)
 }
 
 /// Renders the page for a person who has signed in, and may act for several tenants.
@@ -67,5 +67,5 @@ pub fn render_tenant_choice(session: &Session, next: &str) -> Markup {
             }
         }
     };
-    Frame::new("Choose a tenant", NavigationItem::Elsewhere, true).around(&content)
+    Frame::new("Choose a tenant", NavigationItem::Elsewhere, Some(&session.person)).around(&content)
 }

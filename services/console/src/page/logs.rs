@@ -23,7 +23,7 @@ pub struct LogPart {
 }
 
 /// Renders the page with the logs of a task.
-pub fn logs(task: &TaskStatus, part: &LogPart, signed_in: bool) -> Markup {
+pub fn logs(task: &TaskStatus, part: &LogPart, signed_in: Option<&str>) -> Markup {
     let object = utf8_percent_encode(&part.object, NON_ALPHANUMERIC);
     let path = |what| format!("/tasks/{}/logs/{what}?object={object}&after=", task.id);
     let content = html! {

@@ -39,7 +39,7 @@ struct TextPart<'a> {
 }
 
 /// Renders a page of the manifests of a revision.
-pub fn manifests(task: &TaskStatus, shown: &RevisionManifests, number: usize, signed_in: bool) -> Markup {
+pub fn manifests(task: &TaskStatus, shown: &RevisionManifests, number: usize, signed_in: Option<&str>) -> Markup {
     let RevisionManifests { revision, sources, rendered } = shown;
     let objects = rendered.as_ref().map(|rendered| rendered.objects.as_slice()).unwrap_or_default();
     let yaml: Vec<_> = objects.iter().map(|object| manifests::to_yaml(&object.manifest)).collect();

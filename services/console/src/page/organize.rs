@@ -15,6 +15,7 @@ pub use confirm::{confirm_clear, confirm_close};
 pub use edit_form::{EditForm, find_choice_field, render_edit_form};
 pub use file_form::{ContestFileForm, render_file_form, render_warnings};
 pub use gate::{MAX_MINUTES, ManagedContest, manage_live};
+pub use jury::confirm_strike;
 pub use manage::render_manage_page;
 use maud::{Markup, html};
 pub use new_form::{NewContestForm, render_new_form};
@@ -42,7 +43,7 @@ pub(super) fn render_new_button() -> Markup {
     html! { p.actions { a.button.primary href=(NEW_PATH) { "New contest" } } }
 }
 
-fn render_page(title: &str, signed_in: bool, content: &Markup) -> Markup {
+fn render_page(title: &str, signed_in: Option<&str>, content: &Markup) -> Markup {
     Frame { more_styles: Some(&CONTEST_STYLES), ..Frame::new(title, NavigationItem::Contests, signed_in) }
         .around(content)
 }

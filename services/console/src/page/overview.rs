@@ -87,7 +87,7 @@ pub struct Overview {
 }
 
 /// Renders the overview.
-pub fn overview(overview: &Overview, signed_in: bool) -> Markup {
+pub fn overview(overview: &Overview, signed_in: Option<&str>) -> Markup {
     let content = html! {
         h1 { "Overview" }
         div #live data-changes="/changes/overview" { (overview_live(overview)) }

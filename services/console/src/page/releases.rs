@@ -83,7 +83,7 @@ fn build_url(path: &str, selection: &BoardSelection, number: usize) -> String {
 }
 
 /// Renders the board.
-pub fn releases(page: &BoardPage, is_simulated: bool, signed_in: bool) -> Markup {
+pub fn releases(page: &BoardPage, is_simulated: bool, signed_in: Option<&str>) -> Markup {
     let (changes, events) = (page.live_url("/changes/releases"), page.live_url("/changes/releases/events"));
     let content = html! {
         h1 { "Versions" }

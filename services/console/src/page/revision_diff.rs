@@ -56,7 +56,7 @@ enum DiffLine {
 }
 
 /// Renders the page with the differences.
-pub fn revision_diff(task: &TaskStatus, pair: &RevisionPair, signed_in: bool) -> Markup {
+pub fn revision_diff(task: &TaskStatus, pair: &RevisionPair, signed_in: Option<&str>) -> Markup {
     let title = format!("Changes to {} between revisions {} and {}", task.name, pair.from, pair.to);
     let content = html! {
         p { a href={ "/tasks/" (task.id) "#history" } { "← Task " (task.name) } }

@@ -37,7 +37,7 @@ pub(super) fn render_history_link(task: &TaskStatus) -> Markup {
 }
 
 /// Renders a page of the whole history.
-pub fn task_history(task: &TaskStatus, number: usize, signed_in: bool) -> Markup {
+pub fn task_history(task: &TaskStatus, number: usize, signed_in: Option<&str>) -> Markup {
     let page = TablePage::new(number, PAGE_SIZE, task.revisions.len());
     let title = format!("History of {}", task.name);
     let content = html! {

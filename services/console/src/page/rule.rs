@@ -82,7 +82,7 @@ pub struct RuleDetails {
 }
 
 /// Renders the page of a rule.
-pub fn rule(details: &RuleDetails, is_simulated: bool, signed_in: bool) -> Markup {
+pub fn rule(details: &RuleDetails, is_simulated: bool, signed_in: Option<&str>) -> Markup {
     let RuleDetails { rule, period, .. } = details;
     let path = rule_path(&rule.name);
     let content = html! {
@@ -186,13 +186,13 @@ fn render_decision(recorded: &RecordedDecision, now: Timestamp) -> Markup {
 }
 
 /// Renders the forms that pause and resume the rule. They are outside of the live part, which would reset them.
-fn render_forms(rule: &RuleStatus, path: &str, signed_in: bool) -> Markup {
+fn render_forms(rule: &RuleStatus, path: &str, signed_in: Option<&str>) -> Markup {
     let is_held = rule.pause.is_some() || rule.manual.is_some();
     html! {
         h2 { "Pause" }
         @if rule.mode == Mode::Paused { p.hint { "The rule's file has " code { "mode: paused" } "." } }
         // The name of a tenant's rule has a slash.
-        @if signed_in && !rule.name.contains('/') {
+        @if signed_in.is_some() && !rule.name.contains('/') {
             p.hint { "This rule belongs to the administrator. Only administrators can pause or resume it." }
         }
         form.row method="post" action={ (path) "/pause" } {

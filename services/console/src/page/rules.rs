@@ -29,7 +29,13 @@ pub fn rule_path(name: &str) -> String {
 }
 
 /// Renders a page of the list of scaling rules.
-pub fn rules(all: &ScalingOverview, number: usize, now: Timestamp, is_simulated: bool, signed_in: bool) -> Markup {
+pub fn rules(
+    all: &ScalingOverview,
+    number: usize,
+    now: Timestamp,
+    is_simulated: bool,
+    signed_in: Option<&str>,
+) -> Markup {
     let content = html! {
         h1 { "Scaling rules" }
         (super::render_simulation_note(is_simulated))

@@ -94,7 +94,7 @@ fn phase_badge(phase: Phase) -> Markup {
 }
 
 /// Renders the page of a run on this computer.
-pub fn local_run(view: &RunView, folder: &str, signed_in: bool) -> Markup {
+pub fn local_run(view: &RunView, folder: &str, signed_in: Option<&str>) -> Markup {
     let name = &view.status.name;
     let content = html! {
         h1 { (name) }

@@ -88,7 +88,7 @@ pub fn runs_computation(task: &TaskStatus) -> bool {
 }
 
 /// Renders the page with the form.
-pub fn render_run_form(form: &RunForm, signed_in: bool) -> Markup {
+pub fn render_run_form(form: &RunForm, signed_in: Option<&str>) -> Markup {
     let last = form.last_run.as_ref();
     let title = last.map_or("Run a computation".to_owned(), |last| format!("Run {} again", last.computation.name));
     let content = html! {

@@ -22,7 +22,7 @@ use crate::{assets::SYSTEM_STYLES, time::format_exact};
 const REFRESH: u32 = 5;
 
 /// Renders the page.
-pub fn render_page(flow: &Flow, signed_in: bool) -> Markup {
+pub fn render_page(flow: &Flow, signed_in: Option<&str>) -> Markup {
     let content = html! {
         h1 { "System" }
         div #live data-changes="/changes/system" { (render_live(flow)) }

@@ -43,7 +43,7 @@ pub fn task(
     details: &TaskDetails,
     chosen: &ObjectChoice,
     now: Timestamp,
-    signed_in: bool,
+    signed_in: Option<&str>,
 ) -> Markup {
     let run = if details.run.is_some() { "run=true&" } else { "" };
     let path = |what| format!("/tasks/{}/{what}?{}{run}after=", task.id, chosen.query());

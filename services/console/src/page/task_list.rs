@@ -47,7 +47,7 @@ impl TaskList {
 }
 
 /// Renders the list of tasks.
-pub fn task_list(list: &TaskList, now: Timestamp, signed_in: bool) -> Markup {
+pub fn task_list(list: &TaskList, now: Timestamp, signed_in: Option<&str>) -> Markup {
     let changes = list.page_url("/changes", list.cursor.as_deref());
     let content = html! {
         h1 { "Tasks" }

@@ -77,18 +77,18 @@ fn pages() -> Vec<(&'static str, String)> {
     let source = SourceFile { name: EVIL.into(), content: format!("</pre></textarea>{EVIL}") };
     let shown = RevisionManifests { revision: 2, sources: vec![source], rendered: Some(rendered()) };
     vec![
-        ("list", task_list(&list_of, now, true).into_string()),
+        ("list", task_list(&list_of, now, Some("")).into_string()),
         (
             "task",
-            super::task(&task, &TaskDetails::default(), &ObjectChoice(Some(EVIL.into())), now, true).into_string(),
+            super::task(&task, &TaskDetails::default(), &ObjectChoice(Some(EVIL.into())), now, Some("")).into_string(),
         ),
-        ("manifests", manifests(&task, &shown, 0, true).into_string()),
-        ("history", task_history(&task, 0, true).into_string()),
-        ("upload", upload(&form, true).into_string()),
-        ("delete", confirm_delete(&task, true).into_string()),
-        ("revert", confirm_revert(&task, 1, true).into_string()),
-        ("failure", failure(404, EVIL, &form.problems, true, true).into_string()),
-        ("costs", render_costs(&create_usage(), EVIL, true).into_string()),
+        ("manifests", manifests(&task, &shown, 0, Some("")).into_string()),
+        ("history", task_history(&task, 0, Some("")).into_string()),
+        ("upload", upload(&form, Some("")).into_string()),
+        ("delete", confirm_delete(&task, Some("")).into_string()),
+        ("revert", confirm_revert(&task, 1, Some("")).into_string()),
+        ("failure", failure(404, EVIL, &form.problems, true, Some("")).into_string()),
+        ("costs", render_costs(&create_usage(), EVIL, Some("")).into_string()),
         (
             "login",
             render_login(&LoginPage {
@@ -134,8 +134,8 @@ fn scaling_pages() -> [(&'static str, String); 2] {
         now: Timestamp::UNIX_EPOCH,
     };
     [
-        ("rules", super::rules(&all, 0, Timestamp::UNIX_EPOCH, false, true).into_string()),
-        ("rule", super::rule(&details, false, true).into_string()),
+        ("rules", super::rules(&all, 0, Timestamp::UNIX_EPOCH, false, Some("")).into_string()),
+        ("rule", super::rule(&details, false, Some("")).into_string()),
     ]
 }
 
@@ -185,12 +185,12 @@ fn every_field_has_its_label_and_ids_are_unique() {
 #[test]
 fn an_unfinished_task_reloads_without_script_and_a_finished_one_does_not() {
     let mut task = status("fine");
-    let page = super::task(&task, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, false)
+    let page = super::task(&task, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, None)
         .into_string();
     assert!(page.contains("<noscript><meta http-equiv=\"refresh\""));
     task.state = domain::State::Done;
     assert!(
-        !super::task(&task, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, false)
+        !super::task(&task, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, None)
             .into_string()
             .contains("http-equiv")
     );
@@ -203,7 +203,7 @@ fn a_task_shows_objects_history_problems_and_a_link_to_revert() {
         &TaskDetails::default(),
         &ObjectChoice::default(),
         Timestamp::UNIX_EPOCH,
-        false,
+        None,
     )
     .into_string();
     for part in [
@@ -226,11 +226,11 @@ fn a_superseded_revision_names_its_successor_and_the_list_has_no_filter_for_its_
     let facts =
         [fact(1, 0, submitted()), fact(1, 20, started), fact(2, 900, FactBody::RollbackRequested { actor: None })];
     let task = compute_status(&facts).expect("facts");
-    let page = super::task(&task, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, false)
+    let page = super::task(&task, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, None)
         .into_string();
     assert!(page.contains("<span class=\"badge soft\">SUPERSEDED</span> by revision 2"), "{page}");
     let list =
-        task_list(&TaskList { tasks: vec![task], ..TaskList::default() }, Timestamp::UNIX_EPOCH, false).into_string();
+        task_list(&TaskList { tasks: vec![task], ..TaskList::default() }, Timestamp::UNIX_EPOCH, None).into_string();
     assert!(!list.contains("SUPERSEDED"), "{list}");
 }
 
@@ -239,7 +239,7 @@ fn the_list_distinguishes_tasks_of_one_name_and_shows_an_id_suffix_once() {
     let named = status("");
     let generated = TaskStatus { name: domain::TaskName::generated(named.id), ..named.clone() };
     let page = |task: TaskStatus| {
-        task_list(&TaskList { tasks: vec![task], ..TaskList::default() }, Timestamp::UNIX_EPOCH, false).into_string()
+        task_list(&TaskList { tasks: vec![task], ..TaskList::default() }, Timestamp::UNIX_EPOCH, None).into_string()
     };
     assert!(page(named).contains("…0001"));
     let page = page(generated);
@@ -254,7 +254,7 @@ fn the_list_keeps_its_filter_on_the_next_page() {
         state: Some(domain::State::Failed),
         ..TaskList::default()
     };
-    let page = task_list(&of, Timestamp::UNIX_EPOCH, false).into_string();
+    let page = task_list(&of, Timestamp::UNIX_EPOCH, None).into_string();
     assert!(page.contains("href=\"/tasks?state=FAILED&amp;cursor=a%2Fb\""), "{page}");
     assert!(page.contains("<option value=\"FAILED\" selected"), "{page}");
 }
@@ -269,7 +269,7 @@ fn a_task_with_many_objects_is_summarized_with_unhealthy_objects_first() {
     task.objects = (0..500).map(one).collect();
     let page = |chosen: &str| {
         let chosen = ObjectChoice(Some(chosen.to_owned()));
-        super::task(&task, &TaskDetails::default(), &chosen, Timestamp::UNIX_EPOCH, false).into_string()
+        super::task(&task, &TaskDetails::default(), &chosen, Timestamp::UNIX_EPOCH, None).into_string()
     };
     let rows = |page: &str| page.matches("<th scope=\"row\" role=\"rowheader\">Deployment/web-").count();
     let summary = page("");

@@ -32,7 +32,7 @@ pub struct UploadForm {
 }
 
 /// Renders the page with the form.
-pub fn upload(form: &UploadForm, signed_in: bool) -> Markup {
+pub fn upload(form: &UploadForm, signed_in: Option<&str>) -> Markup {
     let (title, action) = match &form.replaces {
         Some((id, name)) => (format!("New revision of {name}"), format!("/tasks/{id}/replace")),
         None => ("Send files".to_owned(), "/upload".to_owned()),

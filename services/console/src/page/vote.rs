@@ -72,7 +72,7 @@ fn page_title(definition: &Definition) -> String {
 }
 
 /// Renders the page with the form.
-pub fn vote(form: &VoteForm, signed_in: bool) -> Markup {
+pub fn vote(form: &VoteForm, signed_in: Option<&str>) -> Markup {
     let title = page_title(&form.definition);
     let content = html! {
         h1 { (title) }

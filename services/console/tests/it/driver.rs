@@ -207,7 +207,12 @@ impl Browser {
 
     /// Shows the open page in a window of this width, below 600 pixels on a phone.
     pub async fn resize(&mut self, width: u32) {
-        let size = json!({ "width": width, "height": WINDOW_HEIGHT, "deviceScaleFactor": 1, "mobile": width < 600 });
+        self.resize_to(width, WINDOW_HEIGHT).await;
+    }
+
+    /// Does the same with another height, such as the part of a phone's screen that its keyboard leaves.
+    pub async fn resize_to(&mut self, width: u32, height: u32) {
+        let size = json!({ "width": width, "height": height, "deviceScaleFactor": 1, "mobile": width < 600 });
         self.call("Emulation.setDeviceMetricsOverride", size).await;
     }
 

@@ -32,7 +32,7 @@ impl Installation {
         up.args(["up", "--listen", &address, "--admin-token", ADMIN, "--data"]).arg(folder.path().join("data"));
         up.env("MAREA_OIDC_ISSUER", keycloak.issuer())
             .env("MAREA_OIDC_CHECK_SECONDS", CHECK_TIME.as_secs().to_string());
-        up.env("MAREA_OIDC_GROUPS", "team-a=alpha:read+write,team-b=beta:read+write")
+        up.env("MAREA_OIDC_GROUPS", "/team-a=alpha:read+write,/team-b=beta:read+write")
             .env("XDG_STATE_HOME", folder.path());
         up.env_remove("MAREA_SCREENSHOTS");
         let process = Process::start("marea", up, &folder.path().join("log"));
@@ -131,7 +131,7 @@ async fn check_command_line(marea: &Installation) {
     let other_server = marea.server.replace("127.0.0.1", "localhost");
     assert!(!marea.run("user-a", &["list", "--server", &other_server]).await.status.success());
     let (is_logged_in, said) = marea.log_in("user-none").await;
-    assert!(!is_logged_in && said.contains("the provider names no group"), "{said}");
+    assert!(!is_logged_in && said.contains("no group of user-none@example.org (/admins/team-a)"), "{said}");
 }
 
 async fn check_browser(marea: &Installation, browser: &mut Browser) {
@@ -140,6 +140,8 @@ async fn check_browser(marea: &Installation, browser: &mut Browser) {
     sign_in(browser, marea, "user-a").await;
     let text = browser.text().await;
     assert!(text.contains("of-alpha") && !text.contains("of-beta"), "{text}");
+    browser.await_true("document.querySelector('header').innerText.includes('user-a@example.org · alpha')").await;
+    browser.picture_on_request(390, "signed-in").await;
     browser.click("Sign out").await;
     browser.await_true("location.pathname === '/login'").await;
 

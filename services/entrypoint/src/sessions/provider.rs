@@ -7,25 +7,36 @@ use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use bootstrap::{HttpError, Secret};
 use domain::api::{BrowserLogin, DeviceLogin};
 use openidconnect::{
-    AdditionalProviderMetadata, AuthorizationCode, ClientId, ClientSecret, CsrfToken, DeviceAuthorizationUrl,
-    EndpointMaybeSet, EndpointNotSet, EndpointSet, ErrorResponse, IssuerUrl, Nonce, OAuth2TokenResponse as _,
-    PkceCodeChallenge, PkceCodeVerifier, ProviderMetadata, RedirectUrl, RefreshToken, RequestTokenError, Scope,
-    TokenResponse as _, core as oidc, url::Host,
+    AdditionalClaims, AdditionalProviderMetadata, AuthType, AuthorizationCode, ClientId, ClientSecret, CsrfToken,
+    DeviceAuthorizationUrl, EndpointMaybeSet, EndpointNotSet, EndpointSet, ErrorResponse, IssuerUrl, Nonce,
+    OAuth2TokenResponse as _, PkceCodeChallenge, PkceCodeVerifier, ProviderMetadata, RedirectUrl, RefreshToken,
+    RequestTokenError, Scope, SubjectIdentifier, TokenResponse as _, UserInfoError, core as oidc,
 };
+use records::{Login, Membership};
 use serde::{Deserialize, Serialize};
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
 use tokio::sync::{Notify, Semaphore, SemaphorePermit};
 
-use super::transport::Transport;
+use super::{
+    person::{Claims, Person},
+    rules::GroupRule,
+    transport::Transport,
+};
 use crate::Config;
 
 /// Maximum number of logins that talk to the provider at the same time. Anybody can begin one.
 const MAX_CONNECTIONS: usize = 32;
-/// Maximum length of a person's name in characters.
-const MAX_NAME_CHARS: usize = 200;
-/// The part of them for a user name.
-const MAX_USER_NAME_CHARS: usize = 64;
+/// Errors of a refresh that are about the client, such as a wrong secret. They must not end every login. Providers do
+/// not agree on the others: Dex answers a dropped token with `invalid_request`, Entra ID with `interaction_required`.
+const CLIENT_ERRORS: [&str; 6] = [
+    "invalid_client",
+    "invalid_scope",
+    "server_error",
+    "temporarily_unavailable",
+    "unauthorized_client",
+    "unsupported_grant_type",
+];
 
 #[derive(Debug, Clone, Serialize, Deserialize)]
 struct DeviceEndpoint {
@@ -33,6 +44,11 @@ struct DeviceEndpoint {
 }
 
 impl AdditionalProviderMetadata for DeviceEndpoint {}
+
+#[derive(Debug, Serialize, Deserialize)]
+struct OtherClaims(Map<String, Value>);
+
+impl AdditionalClaims for OtherClaims {}
 
 type Metadata = ProviderMetadata<
     DeviceEndpoint,
@@ -51,64 +67,26 @@ type Metadata = ProviderMetadata<
 type Client =
     oidc::CoreClient<EndpointSet, EndpointNotSet, EndpointNotSet, EndpointNotSet, EndpointSet, EndpointMaybeSet>;
 
-/// Address of a provider; may be empty.
-#[derive(Debug, Clone, Default, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
-pub struct Issuer(Option<IssuerUrl>);
-
-impl TryFrom<String> for Issuer {
-    type Error = &'static str;
-
-    fn try_from(text: String) -> Result<Self, Self::Error> {
-        if text.is_empty() {
-            return Ok(Self(None));
-        }
-        let is_safe = |issuer: &IssuerUrl| match (issuer.url().scheme(), issuer.url().host()) {
-            ("https", _) | ("http", Some(Host::Domain("localhost"))) => true,
-            ("http", Some(Host::Ipv4(address))) => address.is_loopback(),
-            _ => false,
-        };
-        let issuer = IssuerUrl::new(text).ok().filter(is_safe);
-        Ok(Self(Some(issuer.ok_or("expected an address with https://, or with http:// on this computer")?)))
-    }
-}
-
-impl Issuer {
-    pub(crate) fn is_set(&self) -> bool {
-        self.0.is_some()
-    }
-}
-
-impl From<Issuer> for String {
-    fn from(issuer: Issuer) -> Self {
-        issuer.0.map(|url| url.as_str().to_owned()).unwrap_or_default()
-    }
-}
-
-/// What an ID token says about a person.
-pub struct Person {
-    /// The provider's id, which never changes.
-    pub subject: String,
-    /// Verified email address, or else user name and id.
-    pub name: String,
-    pub groups: Vec<String>,
+/// A login that the provider has completed.
+pub struct Completion {
+    pub person: Person,
+    pub refresh: Option<String>,
+    /// True if the refresh token belongs to the separate client for the device flow.
+    pub has_device_client: bool,
 }
 
 /// The provider's answer to a refresh token.
 pub struct Confirmation {
-    /// What its ID token says, if it has sent one.
-    pub person: Result<Option<Person>, HttpError>,
+    /// The person's groups and address; `None` if the answer is about somebody else.
+    pub membership: Result<Option<Membership>, HttpError>,
     /// Refresh token that replaces the last one.
     pub refresh: Option<String>,
 }
 
-/// The provider, and Marea's client there.
+/// The provider, and Marea's clients there.
 pub struct Provider {
     issuer: IssuerUrl,
-    client_id: ClientId,
-    client_secret: Secret,
-    scopes: Vec<Scope>,
-    groups_claim: String,
+    config: Config,
     transport: Transport,
     connections: Semaphore,
 }
@@ -117,6 +95,8 @@ pub struct Provider {
 pub struct Connection<'a> {
     provider: &'a Provider,
     client: Box<Client>,
+    /// The separate client for the device flow, if there is one.
+    device_client: Option<Box<Client>>,
     device_endpoint: Option<DeviceAuthorizationUrl>,
     _slot: SemaphorePermit<'a>,
 }
@@ -157,10 +137,7 @@ impl Provider {
     pub fn new(config: &Config) -> Option<Self> {
         Some(Self {
             issuer: config.oidc_issuer.0.clone()?,
-            client_id: ClientId::new(config.oidc_client_id.clone()),
-            client_secret: config.oidc_client_secret.clone(),
-            scopes: config.oidc_scopes.iter().filter(|name| *name != "openid").cloned().map(Scope::new).collect(),
-            groups_claim: config.oidc_groups_claim.clone(),
+            config: config.clone(),
             transport: Transport::new(),
             connections: Semaphore::new(MAX_CONNECTIONS),
         })
@@ -179,16 +156,31 @@ impl Provider {
         let metadata = metadata.map_err(|error| report_outage(&error))?;
         let missing = || report_outage(&std::io::Error::other("it has no token endpoint"));
         let token_endpoint = metadata.token_endpoint().cloned().ok_or_else(missing)?;
-        let device_endpoint = metadata.additional_metadata().device_authorization_endpoint.clone();
-        let secret =
-            (!self.client_secret.is_empty()).then(|| ClientSecret::new(self.client_secret.expose().to_owned()));
-        let client = oidc::CoreClient::from_provider_metadata(metadata, self.client_id.clone(), secret);
+        let config = &self.config;
+        let named_endpoint = config.oidc_device_url.0.as_ref().map(|url| url.url().clone());
+        let published_endpoint = || metadata.additional_metadata().device_authorization_endpoint.clone();
+        let create_client = |id: &String, secret: &Secret| {
+            let secret = (!secret.is_empty()).then(|| ClientSecret::new(secret.expose().to_owned()));
+            let client = oidc::CoreClient::from_provider_metadata(metadata.clone(), ClientId::new(id.clone()), secret);
+            let method = if config.oidc_secret_in_body { AuthType::RequestBody } else { AuthType::BasicAuth };
+            Box::new(client.set_token_uri(token_endpoint.clone()).set_auth_type(method))
+        };
         Ok(Connection {
             provider: self,
-            client: Box::new(client.set_token_uri(token_endpoint)),
-            device_endpoint,
+            client: create_client(&config.oidc_client_id, &config.oidc_client_secret),
+            device_client: (!config.oidc_device_client_id.is_empty())
+                .then(|| create_client(&config.oidc_device_client_id, &config.oidc_device_client_secret)),
+            device_endpoint: named_endpoint.map(DeviceAuthorizationUrl::from_url).or_else(published_endpoint),
             _slot: slot,
         })
+    }
+
+    fn list_scopes(&self) -> impl Iterator<Item = Scope> {
+        self.config.oidc_scopes.iter().filter(|name| *name != "openid").cloned().map(Scope::new)
+    }
+
+    fn list_parameters(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.config.oidc_parameters.0.iter()
     }
 }
 
@@ -199,19 +191,20 @@ impl Connection<'_> {
         let (state, nonce) = (derive_value("state", &verifier), derive_value("nonce", &verifier));
         let flow = oidc::CoreAuthenticationFlow::AuthorizationCode;
         let request = self.client.authorize_url(flow, || CsrfToken::new(state), || Nonce::new(nonce));
-        let request = request.add_scopes(self.provider.scopes.clone()).set_pkce_challenge(challenge);
+        let request = request.add_scopes(self.provider.list_scopes()).set_pkce_challenge(challenge);
+        let request =
+            self.provider.list_parameters().fold(request, |all, (name, value)| all.add_extra_param(name, value));
         let (url, _, _) = request.set_redirect_uri(Cow::Owned(parse_redirect(redirect)?)).url();
         Ok(BrowserLogin { url: url.into(), verifier })
     }
 
-    /// Returns the person and their refresh token.
     pub async fn complete_in_browser(
         &self,
         code: String,
         state: &str,
         verifier: String,
         redirect: String,
-    ) -> Result<(Person, Option<String>), HttpError> {
+    ) -> Result<Completion, HttpError> {
         if state != derive_value("state", &verifier) {
             return Err(refuse_login("this browser has not asked for this login; log in again"));
         }
@@ -220,15 +213,16 @@ impl Connection<'_> {
         let request = request.set_pkce_verifier(PkceCodeVerifier::new(verifier));
         let request = request.set_redirect_uri(Cow::Owned(parse_redirect(redirect)?));
         let tokens = request.request_async(&self.provider.transport).await.map_err(convert_error)?;
-        self.require_person(&tokens, Some(&nonce))
+        self.complete_login(false, &tokens, Some(&nonce)).await
     }
 
     pub async fn begin_on_device(&self) -> Result<DeviceLogin, HttpError> {
         let missing = || refuse_login("the provider has no device flow; ask an administrator for a token");
-        let client = Box::new(
-            self.client.clone().set_device_authorization_url(self.device_endpoint.clone().ok_or_else(missing)?),
-        );
-        let request = client.exchange_device_code().add_scopes(self.provider.scopes.clone());
+        let endpoint = self.device_endpoint.clone().ok_or_else(missing)?;
+        let client = Box::new(self.choose_client(true).clone().set_device_authorization_url(endpoint));
+        let request = client.exchange_device_code().add_scopes(self.provider.list_scopes());
+        let request =
+            self.provider.list_parameters().fold(request, |all, (name, value)| all.add_extra_param(name, value));
         // Keycloak demands PKCE here, too, if the client has it. Other providers ignore these parameters.
         let (challenge, verifier) = PkceCodeChallenge::new_random_sha256();
         let request = request.add_extra_param("code_challenge", challenge.as_str());
@@ -245,8 +239,8 @@ impl Connection<'_> {
         })
     }
 
-    /// Asks once whether the person has confirmed the login. Returns the person and their refresh token.
-    pub async fn complete_on_device(&self, code: &str) -> Result<(Person, Option<String>), HttpError> {
+    /// Asks once whether the person has confirmed the login.
+    pub async fn complete_on_device(&self, code: &str) -> Result<Completion, HttpError> {
         let (verifier, code) = code.split_once('.').ok_or_else(|| refuse_login("this is not the code of a login"))?;
         // The library wants the provider's first answer, and uses only its code and its time limit.
         let begun =
@@ -257,71 +251,106 @@ impl Connection<'_> {
             would_wait.notify_one();
             std::future::pending()
         };
-        let request = self.client.exchange_device_access_token(&begun).add_extra_param("code_verifier", verifier);
-        tokio::select! {
-            tokens = request.request_async(&self.provider.transport, wait, None) => {
-                self.require_person(&tokens.map_err(convert_error)?, None)
+        let request = self.choose_client(true).exchange_device_access_token(&begun);
+        let request = request.add_extra_param("code_verifier", verifier);
+        let tokens = tokio::select! {
+            tokens = request.request_async(&self.provider.transport, wait, None) => tokens.map_err(convert_error)?,
+            () = would_wait.notified() => {
+                return Err(HttpError::conflict("login-pending", "the person has not confirmed the login yet"));
             }
-            () = would_wait.notified() => Err(HttpError::conflict("login-pending", "the person has not confirmed the login yet")),
-        }
+        };
+        self.complete_login(self.device_client.is_some(), &tokens, None).await
     }
 
-    /// Lets the provider confirm a person again. The error is `login-refused` if the login has ended.
-    pub async fn confirm_person(&self, refresh: String) -> Result<Confirmation, HttpError> {
+    /// Lets the provider confirm the person of a login again. The error is `login-refused` if the login has ended.
+    pub async fn confirm_person(&self, login: &Login, refresh: String) -> Result<Confirmation, HttpError> {
+        let client = self.choose_client(login.has_device_client);
         let refresh = RefreshToken::new(refresh);
-        let tokens = self.client.exchange_refresh_token(&refresh).request_async(&self.provider.transport).await;
+        let tokens = client.exchange_refresh_token(&refresh).request_async(&self.provider.transport).await;
         let tokens = tokens.map_err(|error| match &error {
-            // Other errors are about the client, such as a wrong secret, and must not end every login.
-            RequestTokenError::ServerResponse(answer)
-                if *answer.error() == oidc::CoreErrorResponseType::InvalidGrant =>
-            {
+            RequestTokenError::ServerResponse(answer) if !CLIENT_ERRORS.contains(&answer.error().as_ref()) => {
                 convert_error(error)
             }
             _ => report_outage(&error),
         })?;
-        Ok(Confirmation {
-            person: self.read_person(&tokens, None),
+        let membership = async {
+            let id_token = self.check_id_token(client, &tokens, None)?;
+            if !id_token.is_null() && id_token["sub"] != login.subject {
+                return Ok(None);
+            }
+            let claims = self.add_user_info(id_token, &tokens, &login.subject).await?;
+            Ok(Some(claims.update_membership(&login.membership)))
+        };
+        let refresh = tokens.refresh_token().map(|token| token.secret().clone());
+        Ok(Confirmation { membership: membership.await, refresh })
+    }
+
+    fn choose_client(&self, is_device: bool) -> &Client {
+        self.device_client.as_ref().filter(|_| is_device).unwrap_or(&self.client)
+    }
+
+    async fn complete_login(
+        &self,
+        has_device_client: bool,
+        tokens: &oidc::CoreTokenResponse,
+        nonce: Option<&str>,
+    ) -> Result<Completion, HttpError> {
+        let id_token = self.check_id_token(self.choose_client(has_device_client), tokens, nonce)?;
+        let subject = id_token["sub"].as_str().ok_or_else(|| refuse_login("the provider has sent no ID token"))?;
+        let subject = subject.to_owned();
+        let person = self.add_user_info(id_token, tokens, &subject).await?.read_person(subject);
+        Ok(Completion {
+            person,
             refresh: tokens.refresh_token().map(|token| token.secret().clone()),
+            has_device_client,
         })
     }
 
-    fn require_person(
+    /// Checks the ID token's signature, issuer, audiences, expiry and nonce. Returns its claims, or null without one.
+    fn check_id_token(
         &self,
+        client: &Client,
         tokens: &oidc::CoreTokenResponse,
         nonce: Option<&str>,
-    ) -> Result<(Person, Option<String>), HttpError> {
-        let person =
-            self.read_person(tokens, nonce)?.ok_or_else(|| refuse_login("the provider has sent no ID token"))?;
-        Ok((person, tokens.refresh_token().map(|token| token.secret().clone())))
-    }
-
-    /// Checks the ID token's signature, issuer, audience, expiry and nonce, and returns its person.
-    fn read_person(&self, tokens: &oidc::CoreTokenResponse, nonce: Option<&str>) -> Result<Option<Person>, HttpError> {
-        let Some(token) = tokens.id_token() else { return Ok(None) };
+    ) -> Result<Value, HttpError> {
+        let Some(token) = tokens.id_token() else { return Ok(Value::Null) };
         let check_nonce = |found: Option<&Nonce>| match nonce {
             Some(nonce) if found.is_none_or(|found| found.secret() != nonce) => {
                 Err("it is for another login".to_owned())
             }
             _ => Ok(()),
         };
-        let claims = token.claims(&self.client.id_token_verifier(), check_nonce);
-        let claims = claims.map_err(|error| refuse_login(format!("the provider's ID token is not valid: {error}")))?;
-        let subject = claims.subject().to_string();
-        let email = claims.email().filter(|_| claims.email_verified() == Some(true)).map(|email| email.as_str());
-        // People may choose their user names, so one alone could pass for somebody else.
-        let user = claims.preferred_username().map_or("user", |name| name.as_str());
-        let user: String = user.chars().take(MAX_USER_NAME_CHARS).collect();
-        let name = email.map_or_else(|| format!("{user} ({subject})"), str::to_owned);
-        let name = name.chars().filter(|c| !c.is_control()).take(MAX_NAME_CHARS).collect();
-        Ok(Some(Person { subject, name, groups: read_groups(&token.to_string(), &self.provider.groups_claim) }))
+        let audiences = &self.provider.config.oidc_audiences;
+        let verifier = client.id_token_verifier().set_other_audience_verifier_fn(|found| audiences.contains(found));
+        let checked = token.claims(&verifier, check_nonce);
+        checked.map_err(|error| refuse_login(format!("the provider's ID token is not valid: {error}")))?;
+        let payload = token.to_string().split('.').nth(1).and_then(|payload| URL_SAFE_NO_PAD.decode(payload).ok());
+        Ok(serde_json::from_slice(&payload.unwrap_or_default()).unwrap_or_default())
     }
-}
 
-/// Returns the groups in a checked ID token. The claim is a text or a list, and may be nested: `realm_access.roles`.
-fn read_groups(token: &str, claim: &str) -> Vec<String> {
-    let payload = token.split('.').nth(1).and_then(|payload| URL_SAFE_NO_PAD.decode(payload).ok());
-    let claims: Value = serde_json::from_slice(&payload.unwrap_or_default()).unwrap_or_default();
-    let groups = claims.get(claim).unwrap_or_else(|| claim.split('.').fold(&claims, |value, key| &value[key]));
-    let groups = groups.as_array().map_or(std::slice::from_ref(groups), Vec::as_slice);
-    groups.iter().filter_map(Value::as_str).map(str::to_owned).collect()
+    /// Asks for the user info if the ID token lacks something that the rules look at.
+    async fn add_user_info(
+        &self,
+        id_token: Value,
+        tokens: &oidc::CoreTokenResponse,
+        subject: &str,
+    ) -> Result<Claims<'_>, HttpError> {
+        let Provider { issuer, config, transport, .. } = self.provider;
+        let claims = Claims { issuer, groups_claim: &config.oidc_groups_claim, id_token, user_info: Value::Null };
+        let is_known =
+            |rule: &GroupRule| if rule.group().is_some() { claims.has_groups() } else { claims.has_address() };
+        let request =
+            self.client.user_info(tokens.access_token().clone(), Some(SubjectIdentifier::new(subject.into())));
+        let Some(request) = request.ok().filter(|_| !config.oidc_groups.iter().all(is_known)) else {
+            return Ok(claims);
+        };
+        match request.request_async::<OtherClaims, _, oidc::CoreGenderClaim>(transport).await {
+            Ok(info) => Ok(Claims { user_info: json!(info), ..claims }),
+            Err(error @ UserInfoError::Request(_)) => Err(report_outage(&error)),
+            Err(error) => {
+                tracing::warn!(%error, "user info not usable");
+                Ok(claims)
+            }
+        }
+    }
 }

@@ -15,8 +15,8 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     Sessions,
-    groups::collect_scopes,
     provider::{Confirmation, Connection},
+    rules::collect_scopes,
 };
 
 /// Number of logins that are confirmed at the same time.
@@ -99,29 +99,29 @@ impl Sessions {
             return self.end_login(&login, "the administrator's token has changed").await;
         };
         let confirmed = Timestamp::now();
-        let Confirmation { person, refresh } = match connection.confirm_person(refresh).await {
+        let Confirmation { membership, refresh } = match connection.confirm_person(&login, refresh).await {
             Err(error) if error.code() == "login-refused" => return self.end_login(&login, error.detail()).await,
             answer => answer?,
         };
         let sealed_refresh = refresh.map(|refresh| key.seal(refresh.into_bytes())).or(login.sealed_refresh);
-        let login =
-            Login { sealed_refresh, confirmed: if person.is_ok() { confirmed } else { login.confirmed }, ..login };
+        let login = Login { sealed_refresh, ..login };
+        let login = match membership {
+            Ok(Some(membership)) => Login { confirmed, membership, ..login },
+            Ok(None) => return self.end_login(&login, "the person has changed").await,
+            // The keys may have rotated during this round, so an invalid ID token only fails this attempt.
+            Err(error) => {
+                records.put_login(&login).await?;
+                return Err(error);
+            }
+        };
         records.put_login(&login).await?;
-        // The keys may have rotated during this round, so an invalid ID token only fails this attempt.
-        let person = person?;
         // Read last, so that a token stays revoked.
         let Some(token) = records.read_token(&login.token).await? else {
             return self.end_login(&login, "it is revoked").await;
         };
-        let scopes = match person {
-            Some(person) if person.subject != login.subject => {
-                return self.end_login(&login, "the person has changed").await;
-            }
-            Some(person) => collect_scopes(&self.rules, &person.groups, &token.tenant),
-            None => token.scopes.clone(),
-        };
+        let scopes = collect_scopes(&self.rules, &login.membership, &token.tenant);
         if scopes.is_empty() {
-            return self.end_login(&login, "the person has left the tenant's groups").await;
+            return self.end_login(&login, "no rule admits the person to the tenant any more").await;
         }
         let expires = Some(login.ends.min(confirmed + self.check_time));
         records.put_token(&Token { scopes, expires, ..token }).await?;

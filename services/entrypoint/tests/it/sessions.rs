@@ -14,9 +14,17 @@ use crate::{
 const CALLBACK: &str = "https://marea.example.org/login/callback";
 
 async fn start() -> (Harness, Provider) {
+    start_with(
+        json!({"oidc_groups": ["gone=deleted:read", "team-a=acme:read", "team-b=bank:read", "leads=acme:write"]}),
+    )
+    .await
+}
+
+async fn start_with(mut config: Value) -> (Harness, Provider) {
     let provider = Provider::start().await;
-    let groups = ["gone=deleted:read", "team-a=acme:read", "team-b=bank:read", "leads=acme:write"];
-    let config = json!({"oidc_issuer": provider.issuer(), "oidc_groups": groups, "oidc_check_seconds": 4});
+    config["oidc_issuer"] = json!(provider.issuer());
+    config["oidc_device_url"] = json!(format!("{}/device", provider.issuer()));
+    config["oidc_check_seconds"] = json!(4);
     let config = serde_json::from_value(config).expect("valid");
     let harness = Harness::start(HarnessOptions { tokens: true, config, ..HarnessOptions::default() }).await;
     for name in ["acme", "bank"] {
@@ -154,12 +162,159 @@ async fn logging_out_revokes_a_login_but_no_other_token() {
     }
 }
 
+async fn await_logins(harness: &Harness, expected: usize) {
+    let wait = async {
+        while harness.context.records.list_logins().await.expect("listed").len() != expected {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(30), wait).await.unwrap_or_else(|_| panic!("never {expected} logins"));
+}
+
+/// Waits until the provider has confirmed the only login again.
+async fn await_renewal(harness: &Harness) {
+    let since = jiff::Timestamp::now();
+    let wait = async {
+        while harness.context.records.list_logins().await.expect("listed")[0].confirmed < since {
+            tokio::time::sleep(Duration::from_millis(100)).await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(30), wait).await.expect("renewed");
+}
+
+#[tokio::test]
+async fn only_a_rule_for_platform_makes_administrators_of_all_tenants() {
+    let (harness, provider) =
+        start_with(json!({"oidc_groups": ["leads=acme:admin", "/operators=platform:admin"]})).await;
+    harness.create_tenant("platform", &[]).await;
+    provider.0.lock().claims = json!({"groups": ["leads", "/physics/operators"]});
+    let token = get_token(&harness).await;
+    await_renewal(&harness).await;
+    let (_, sender) = send(harness.get("/sessions/current").bearer_auth(&token)).await;
+    let scopes = ["read", "write", "ballots", "contests"];
+    assert_eq!(sender, json!({"person": "user-a (1)", "token_name": null, "tenant": "acme", "scopes": scopes}));
+    for path in ["/tenants", "/tokens", "/usage?tenant=bank"] {
+        assert_eq!(send(harness.get(path).bearer_auth(&token)).await.0, 403, "{path}");
+    }
+    assert_eq!(log_in(&harness, Some("platform")).await.0, 401);
+    provider.0.lock().claims = json!({"groups": ["/operators"]});
+    assert_eq!(send(harness.get("/tenants").bearer_auth(get_token(&harness).await)).await.0, 200);
+}
+
+#[tokio::test]
+async fn rules_name_addresses_and_domains_which_count_only_if_they_are_verified() {
+    let rules = ["email:User-A@example.org=acme:write", "domain:example.org=acme:read"];
+    let (harness, provider) = start_with(json!({ "oidc_groups": rules })).await;
+    let cases = [
+        (json!({"email": "user-a@Example.org", "email_verified": true}), json!(["read", "write"])),
+        (json!({"email_verified": "true"}), json!(["read"])),
+        (json!({"email": "user-a@example.org", "email_verified": false}), Value::Null),
+        (json!({"email": "user-a@example.org"}), Value::Null),
+        (json!({"email": "user-a@not-example.org", "email_verified": true}), Value::Null),
+        (json!({"groups": ["email:user-a@example.org", "domain:example.org"]}), Value::Null),
+    ];
+    for (claims, scopes) in cases {
+        provider.0.lock().claims = claims.clone();
+        assert_eq!(log_in(&harness, None).await.1["scopes"], scopes, "{claims}");
+    }
+    provider.0.lock().claims = json!({"groups": null});
+    let refusal = "the provider has not verified an address of user-a (1); ask an administrator for access";
+    assert_eq!(log_in(&harness, None).await.1["detail"], refusal);
+}
+
+#[tokio::test]
+async fn a_separate_client_begins_completes_and_renews_a_login_on_a_device() {
+    let (harness, provider) = start_with(json!({
+        "oidc_groups": ["team-a=acme:read"], "oidc_client_secret": "of-page", "oidc_secret_in_body": true,
+        "oidc_device_client_id": "terminal", "oidc_device_client_secret": "of-terminal",
+        "oidc_parameters": {"access_type": "offline"}, "oidc_audiences": ["project"],
+    }))
+    .await;
+    let (_, begun) = post(&harness, "/sessions/redirect", json!({"redirect_uri": CALLBACK})).await;
+    let url = begun["url"].to_string();
+    assert!(url.contains("client_id=marea&") && url.contains("&access_type=offline"), "{url}");
+    assert_eq!(post(&harness, "/sessions/device", json!({})).await.1["user_code"], "AB-CD");
+    provider.0.lock().error = Some((428, "authorization_pending"));
+    assert_eq!(log_in(&harness, None).await.0, 409);
+    provider.0.lock().error = None;
+    for audiences in [json!("marea"), json!(["terminal", "other"])] {
+        provider.0.lock().claims = json!({ "aud": audiences });
+        assert_eq!(log_in(&harness, None).await.0, 401);
+    }
+    provider.0.lock().claims = json!({"aud": ["terminal", "project"], "updated_at": "2026-01-02T03:04:05.678Z"});
+    get_token(&harness).await;
+    await_renewal(&harness).await;
+    let requests = provider.0.lock().requests.clone();
+    assert_eq!((requests.len(), requests["device"]["access_type"].as_str()), (3, "offline"));
+    for fields in requests.values() {
+        let client = [&fields["client_id"], &fields["client_secret"]];
+        assert!(client == ["terminal", "of-terminal"] && !fields.contains_key("authorization"), "{fields:?}");
+    }
+}
+
+#[tokio::test]
+async fn the_secret_of_the_page_is_not_sent_for_a_public_device_client() {
+    let config =
+        json!({"oidc_groups": ["team-a=acme:read"], "oidc_client_secret": "s", "oidc_device_client_id": "marea"});
+    let (harness, provider) = start_with(config).await;
+    get_token(&harness).await;
+    await_renewal(&harness).await;
+    let fields = provider.0.lock().requests["refresh_token"].clone();
+    assert_eq!(fields.keys().collect::<Vec<_>>(), ["client_id", "grant_type", "refresh_token"]);
+}
+
+#[tokio::test]
+async fn groups_come_from_the_user_info_if_the_id_token_lacks_them() {
+    let (harness, provider) = start().await;
+    provider.0.lock().claims = json!({"groups": null, "_claim_names": {"groups": "src1"}});
+    assert!(log_in(&harness, None).await.1["detail"].to_string().contains("has too many groups"));
+    provider.0.lock().claims = json!({"groups": null});
+    provider.0.lock().user_info = json!({"groups": ["team-a"], "sub": "somebody else"});
+    assert_eq!(log_in(&harness, None).await.0, 401);
+    provider.0.lock().user_info = json!({"groups": ["team-a"]});
+    get_token(&harness).await;
+    await_renewal(&harness).await;
+    provider.0.lock().user_info = json!({"groups": ["guests"]});
+    await_logins(&harness, 0).await;
+}
+
+#[tokio::test]
+async fn a_removed_rule_takes_effect_also_if_a_refresh_brings_no_id_token() {
+    let (harness, provider) = start().await;
+    provider.0.lock().omits_id_token = true;
+    let secret = get_token(&harness).await;
+    // A rule that is gone has given the token a further scope.
+    let records = &harness.context.records;
+    let id = records.list_logins().await.expect("listed").remove(0).token;
+    let mut token = records.read_token(&id).await.expect("read").expect("stored");
+    token.scopes.insert(Scope::Admin);
+    records.put_token(&token).await.expect("stored");
+    await_renewal(&harness).await;
+    await_renewal(&harness).await;
+    await_status(&harness, &secret, 200).await;
+    assert_eq!(records.read_token(&id).await.expect("read").expect("stored").scopes, [Scope::Read].into());
+}
+
+#[tokio::test]
+async fn a_refresh_token_that_dex_has_dropped_ends_the_login_but_a_wrong_secret_does_not() {
+    let (harness, provider) = start().await;
+    let token = get_token(&harness).await;
+    provider.0.lock().error = Some((401, "invalid_client"));
+    await_status(&harness, &token, 401).await;
+    await_logins(&harness, 1).await;
+    provider.0.lock().error = Some((400, "invalid_request"));
+    await_logins(&harness, 0).await;
+}
+
 #[test]
 fn settings_refuse_a_provider_without_encryption_and_incomplete_rules() {
     for config in [
         json!({"oidc_issuer": "http://login.example.org"}),
         json!({"oidc_groups": ["a=acme"]}),
         json!({"oidc_groups": ["a=acme:all"]}),
+        json!({"oidc_groups": ["domain:*.example.org=acme:read"]}),
+        json!({"oidc_groups": ["email:example.org=acme:read"]}),
+        json!({"oidc_parameters": {"redirect_uri": "https://other.example"}}),
     ] {
         assert!(serde_json::from_value::<entrypoint::Config>(config.clone()).is_err(), "{config}");
     }

@@ -1,6 +1,6 @@
 //! Reports on usage, and budgets.
 
-use domain::{TaskId, Tenant, TenantName, access::Scope, api::Reserved};
+use domain::{SourceFile, TaskId, TaskKey, Tenant, TenantName, access::Scope, api::Reserved};
 use jiff::{SignedDuration, Timestamp, civil::Date, tz::TimeZone};
 use records::{PodEnd, PodUsage};
 use serde_json::{Value, json};
@@ -73,10 +73,10 @@ async fn each_pod_counts_once_at_its_price_and_a_tenant_sees_only_its_own() {
     let (_, csv) = ask("&from=2026-01-30&by=task,person&format=csv", &token).await;
     let lines: Vec<_> = csv.as_str().expect("text").lines().collect();
     let amounts = "cpu_hours,gib_hours,gpu_hours,spot_cpu_hours,spot_gib_hours,spot_gpu_hours";
-    assert_eq!((lines[0], lines.len()), (&*format!("person,task,task_id,{amounts},cost,currency"), 3));
+    assert_eq!((lines[0], lines.len()), (&*format!("person,task,task_id,{amounts},cost,currency,token_name"), 3));
     assert_eq!(
         lines[1],
-        format!("'=one,sums,{},2.000000,4.000000,0.000000,0.000000,0.000000,0.000000,6.000000,EUR", steady.task)
+        format!("'=one,sums,{},2.000000,4.000000,0.000000,0.000000,0.000000,0.000000,6.000000,EUR,", steady.task)
     );
     for invalid in ["&from=2026-02-01", "&from=2025-01-30", "&by=color", "&from=yesterday"] {
         assert_eq!(ask(invalid, &admin).await.0, 400, "{invalid}");
@@ -119,6 +119,67 @@ async fn beyond_its_budget_a_tenant_starts_nothing_but_can_change_and_delete_its
     assert!(status == 403 && refusal["type"].to_string().contains("budget-exceeded"), "{refusal}");
     assert_eq!(send(harness.put(id, "", CONFIG_MAP.replace("k: v", "k: w")).bearer_auth(&token)).await.0, 202);
     assert_eq!(send(harness.delete(&format!("/yaml/{id}")).bearer_auth(&token)).await.0, 202);
+}
+
+#[tokio::test]
+async fn beyond_its_budget_a_tenant_adds_no_job_and_raises_no_request_but_changes_images_and_reverts() {
+    let harness = start_with_prices().await;
+    let (_, admin) = harness.create_tenant("operators", &[Scope::Admin]).await;
+    let (acme, token) = harness.create_tenant("acme", &[Scope::Read, Scope::Write]).await;
+    let today = TimeZone::UTC.to_datetime(Timestamp::now()).date();
+    store_page(&harness, "page", &create_pod("a", &acme, "one", today)).await;
+    let describe_pod = |image: &str, cpu: u32, restart: &str| {
+        let container = json!({"name": "app", "image": image, "resources": {"requests": {"cpu": cpu}}});
+        json!({"metadata": {"labels": {"app": "a"}}, "spec": {"restartPolicy": restart, "containers": [container]}})
+    };
+    let server = |image: &str, cpu| {
+        let spec = json!({"selector": {"matchLabels": {"app": "a"}}, "template": describe_pod(image, cpu, "Always")});
+        json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": "web"}, "spec": spec}).to_string()
+    };
+    let (_, task) = send(harness.post("", server("web:1", 2)).bearer_auth(&token)).await;
+    let id = task["id"].as_str().expect("an id");
+    // This is the work of `yaml-manager`.
+    let records = &harness.context.records;
+    let tenant = records.read_tenant(&acme).await.expect("read").expect("stored");
+    let key = TaskKey { tenant: acme, id: id.parse().expect("an id") };
+    let files = [SourceFile { name: "web.yaml".to_owned(), content: server("web:1", 2) }];
+    let rendered = manifests::render(&files, &tenant, key.id, manifests::Defaults::Add).rendered.expect("valid");
+    records.put_rendered(&key, 1, &rendered).await.expect("stored");
+    let request = harness.http.put(format!("{}/tenants/acme", harness.url)).bearer_auth(&admin);
+    assert_eq!(send(request.json(&Tenant { monthly_budget: Some(6), ..tenant })).await.0, 200);
+
+    let job = json!({"apiVersion": "batch/v1", "kind": "Job", "metadata": {"name": "batch"},
+        "spec": {"template": describe_pod("batch:1", 1, "Never")}});
+    let with_job = format!("{}\n---\n{job}", server("web:1", 2));
+    for (files, reason) in [(with_job, "Job/batch would start new pods"), (server("web:1", 3), "may request more CPU")]
+    {
+        for query in ["", "?dry_run=true"] {
+            let (status, refusal) = send(harness.put(id, query, files.clone()).bearer_auth(&token)).await;
+            assert!(status == 403 && refusal["detail"].to_string().contains(reason), "{refusal}");
+        }
+    }
+    for files in [server("web:2", 2), server("web:2", 1)] {
+        let (status, answer) = send(harness.put(id, "", files).bearer_auth(&token)).await;
+        assert_eq!(status, 202, "{answer}");
+    }
+    let (status, answer) = send(harness.put(id, "?revision=1", "").bearer_auth(&token)).await;
+    assert_eq!(status, 202, "{answer}");
+}
+
+#[tokio::test]
+async fn the_usage_of_a_token_has_its_name_also_when_it_is_revoked() {
+    let harness = start_with_prices().await;
+    let (acme, reader) = harness.create_tenant("acme", &[Scope::Read]).await;
+    let (token, _) = bootstrap::issue_token(acme.clone(), [Scope::Write], None, "=nightly build".to_owned());
+    harness.context.records.put_token(&token).await.expect("stored");
+    store_page(&harness, "page", &create_pod("a", &acme, &token.id, Date::constant(2026, 1, 30))).await;
+    let ask = async |format: &str| {
+        send(harness.get(&format!("/usage?to=2026-01-31&by=person&format={format}")).bearer_auth(&reader)).await.1
+    };
+    assert_eq!(list_cells(&ask("json").await, "token_name"), json!([["=nightly build", 6.0]]));
+    harness.context.records.revoke_token(&token.id).await.expect("revoked");
+    let csv = ask("csv").await;
+    assert!(csv.as_str().expect("text").ends_with(",EUR,'=nightly build\n"), "{csv}");
 }
 
 #[tokio::test]

@@ -34,7 +34,11 @@ impl Ingest {
 
     /// Returns the start page of a listener for phones: the open contests, or a redirect if there is only one.
     pub fn show_open_contests(&self, headers: &HeaderMap) -> Response {
-        let all = self.0.contests.list_public_contests();
+        let mut all = self.0.contests.list_public_contests();
+        // The audience of another contest must not be led into a jury that asks for no code.
+        if all.iter().any(|contest| !contest.definition.voters.is_jury) {
+            all.retain(|contest| !contest.definition.has_open_jury());
+        }
         let open = all.iter().filter(|contest| contest.current_state() == ContestState::Open);
         match open.map(|contest| &contest.definition).collect::<Vec<_>>().as_slice() {
             [only] => Redirect::to(&vote_path(&only.name)).into_response(),
@@ -62,7 +66,7 @@ async fn show_form(
     // For a link, a contest that is not open is no error.
     let keep_link_valid =
         |page: Page| if page.status == StatusCode::CONFLICT { page.with_status(StatusCode::OK) } else { page };
-    let visit = Visit::begin(&ingest, &name, peer, &headers).map_err(keep_link_valid)?;
+    let visit = Visit::begin(&ingest, &name, peer, &headers, None).map_err(keep_link_valid)?;
     let parameters = Answers::parse(query.unwrap_or_default().as_bytes());
     let show = if has_sheet(&visit.contest.definition) { sheet::open } else { ballot::show_form };
     Ok(show(&visit, &parameters))
@@ -77,7 +81,8 @@ async fn cast_form(
 ) -> Result<Response, Page> {
     // First, because the contest may close while the body arrives.
     let body = axum::body::to_bytes(body, MAX_FORM_BYTES).await;
-    let visit = Visit::begin(&ingest, &name, peer, &headers)?;
+    let answers = body.as_deref().map(Answers::parse).unwrap_or_default();
+    let visit = Visit::begin(&ingest, &name, peer, &headers, Some(&answers))?;
     let Ok(body) = body else {
         return Ok(ballot::show_again(
             &visit,
@@ -87,7 +92,6 @@ async fn cast_form(
             StatusCode::BAD_REQUEST,
         ));
     };
-    let answers = Answers::parse(&body);
     Ok(match Sheet::find_owner(&answers).filter(|_| has_sheet(&visit.contest.definition)) {
         Some(owner) => sheet::cast(&ingest, &visit, owner, &answers, &body).await,
         None => ballot::cast(&ingest, &visit, &answers, &body).await,

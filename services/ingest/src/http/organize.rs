@@ -25,7 +25,9 @@ use utoipa::IntoParams;
 
 use super::gate::PROPAGATION_TIME;
 use crate::{
+    active_contests::ContestAbsence,
     active_contests::{ContestChange, refuse_contest},
+    admission::explain_absence,
     service::Ingest,
 };
 
@@ -108,8 +110,12 @@ async fn read_definition(
     let parsed = if is_template {
         let answers = serde_json::from_str::<TemplateAnswers>(text);
         let mut answers = answers.map_err(|error| HttpError::bad_request("invalid-json", error.to_string()))?;
-        if let Some(existing) = ingest.0.contests.find_contest(name).filter(|_| !must_be_new) {
-            answers.keep_rules_of(&existing.definition);
+        match ingest.0.contests.look_up(name) {
+            _ if must_be_new => {}
+            Ok(existing) => answers.keep_rules_of(&existing.definition),
+            // The contest may exist, and would lose its rules.
+            Err(ContestAbsence::Loading) => return Err(explain_absence(name, ContestAbsence::Loading)),
+            Err(ContestAbsence::Withdrawn | ContestAbsence::Missing) => {}
         }
         answers.to_definition(name).map(|definition| (definition, vec![]))
     } else {

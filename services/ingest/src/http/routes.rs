@@ -11,8 +11,10 @@ use contests::api::{CastAnswer, Ids, Rejected};
 use utoipa::OpenApi;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-use super::{audience_routes, gate, organize, response::BallotProblem, round};
-use crate::{refusal::Refusal, service::Ingest, voters::Peer};
+use super::{audience_routes, gate, organize, response::BallotProblem, round, strike};
+use crate::{
+    active_contests::ContestAbsence, admission::explain_absence, refusal::Refusal, service::Ingest, voters::Peer,
+};
 
 /// Schemas of response bodies that `IntoResponses` does not add.
 #[derive(OpenApi)]
@@ -29,6 +31,7 @@ pub fn routes(ingest: &Ingest) -> OpenApiRouter {
         .routes(routes!(scores_in))
         .routes(routes!(gate::put_gate))
         .routes(routes!(round::put_round))
+        .routes(routes!(strike::post_strike))
         .routes(routes!(organize::put_contest, organize::withdraw_contest))
         .routes(routes!(organize::list_codes))
         .routes(routes!(organize::list_file_problems))
@@ -92,7 +95,7 @@ async fn cast_ballots(ingest: Ingest, request: Request) -> Response {
             ingest.cast_over_http(target, peer, Box::new(head), body).await
         }
         // The name of the contest is empty, as in /contests//ballots.
-        None => Refusal::from(ingest.missing_contest("")).into_response(),
+        None => Refusal::from(explain_absence("", ContestAbsence::Missing)).into_response(),
     }
 }
 

@@ -333,7 +333,7 @@ const SCALING_EXAMPLES: [(&str, &str); 6] = [
     ("replay", "  marea scaling replay new-rules.yaml --since 7d --start-up 2m"),
 ];
 
-const CONTEST_EXAMPLES: [(&str, &str); 25] = [
+const CONTEST_EXAMPLES: [(&str, &str); 26] = [
     (
         "create",
         "  marea contest create lunch --title 'Where do we eat?' --choice Tacos --choice Pizza
@@ -350,6 +350,12 @@ const CONTEST_EXAMPLES: [(&str, &str); 25] = [
     ("copy", "  marea contest copy gala final --title 'The final'"),
     ("clear", "  marea contest clear gala --yes"),
     ("jury", "  marea contest jury gala"),
+    (
+        "strike",
+        "  marea contest strike gala 4                the judge with code 4
+  marea contest strike gala 2 --choice Luna  one score
+  marea contest strike gala 4 --undo",
+    ),
     (
         "reveal",
         "  marea contest reveal gala            the next place

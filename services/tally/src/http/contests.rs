@@ -160,7 +160,8 @@ pub async fn show_contest(
 /// Audit a contest
 ///
 /// Accounts for every accepted ballot, from one snapshot of the ledger: `received` is always counted + duplicate + over
-/// limit + replaced, and once `settled`, `accepted` is `received` + dead. With several instances, it may take a second or two to
+/// limit + replaced + struck + rulings, and once `settled`, `accepted` is `received` + dead. With several instances, it
+/// may take a second or two to
 /// prove that no ballots are in flight.
 #[utoipa::path(
     get, path = "/contests/{contest}/audit", tag = "contests", operation_id = "audit",

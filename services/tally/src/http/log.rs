@@ -17,6 +17,7 @@ use contests::{
     decimal,
     definition::{ExpectedValue, FieldType},
     spelling::{fold_case, normalized},
+    strike::Ruling,
 };
 use jiff::Timestamp;
 
@@ -32,14 +33,15 @@ const FIELD_PREFIX: &str = "fields.";
 ///
 /// Lists ballots, newest first, in pages. Each visible field of the contest is also a filter, for example
 /// `?faculty=agronomy`. If a field is named like a parameter, add `fields.`, for example `?fields.limit=3`. Every
-/// logged ballot appears once, whether it counts, exceeded its voter's limit or was replaced. Duplicates are not listed.
+/// logged ballot appears once, whether it counts or not, and so does each strike by the organizer. Duplicates are not
+/// listed.
 #[utoipa::path(
     get, path = "/contests/{contest}/ballots", tag = "contests", operation_id = "ballots",
     params(
         ("contest" = String, Path, description = "Name of the contest."),
         ("id" = Option<String>, Query, description = "Only the ballot with this id.", nullable = false),
         ("voter" = Option<String>, Query, description = "Only ballots of this voter. Not available if voters are hidden.", nullable = false),
-        ("verdict" = Option<String>, Query, description = "Only ballots with this verdict: `counted`, `over_limit` or `replaced`. `outcome=counted` has the same effect, unless the contest has a field `outcome` that lists this value. `fields.outcome=counted` always filters by the field.", nullable = false),
+        ("verdict" = Option<String>, Query, description = "Only ballots with this verdict: `counted`, `over_limit`, `replaced`, `struck`, `strike` or `restore`. `outcome=counted` has the same effect, unless the contest has a field `outcome` that lists this value. `fields.outcome=counted` always filters by the field.", nullable = false),
         ("since" = Option<String>, Query, description = "Only ballots cast at or after this time (RFC 3339).", nullable = false),
         ("until" = Option<String>, Query, description = "Only ballots cast before this time (RFC 3339).", nullable = false),
         ("of.round" = Option<u32>, Query, description = "Number of a round, from 1. Default: the current one. `round` has the same effect, unless the contest has a field of that name.", nullable = false),
@@ -84,6 +86,7 @@ pub async fn list_ballots(
     let corrections = Corrections::read(definition, &counts.counters);
     let judge = |row: ballots::LoggedBallot| {
         let logged = if row.counted { LogVerdict::Counted } else { LogVerdict::OverLimit };
+        let logged = Ruling::of_tenant(&row.tenant).map_or(logged, LogVerdict::Ruling);
         let found = corrections.find_verdict(&row.tenant, &row.id).unwrap_or(logged);
         verdict.is_none_or(|wanted| wanted == found).then(|| show_ballot(definition, row, found))
     };
@@ -143,7 +146,9 @@ fn parse_time(name: &str, value: &str) -> Result<Timestamp, HttpError> {
 
 fn parse_verdict(name: &str, value: &str) -> Result<LogVerdict, HttpError> {
     let found = LogVerdict::ALL.into_iter().find(|verdict| verdict.as_str() == value);
-    found.ok_or_else(|| HttpError::invalid_parameter(name, "expected counted, over_limit or replaced"))
+    found.ok_or_else(|| {
+        HttpError::invalid_parameter(name, "expected counted, over_limit, replaced, struck, strike or restore")
+    })
 }
 
 /// Returns the name of a field and the value that it must have.

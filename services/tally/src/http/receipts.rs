@@ -77,6 +77,7 @@ pub async fn show_receipt(
         Some(_) if scores > 0 && find_state(&contest) == ContestState::Open => {
             render_sheet(&contest, &corrections, Some(Notice::Saved), &headers)
         }
+        Some(verdicts) if verdicts.contains(&LogVerdict::Struck) => show(Outcome::Struck, &[]),
         Some(verdicts) if verdicts.contains(&LogVerdict::Replaced) => show(Outcome::Replaced, &[]),
         Some(_) => {
             let id = receipt.ballot_id();
@@ -117,6 +118,11 @@ fn render_sheet(
         return show_sheet_link(texts, definition, None);
     };
     let voter = key.name_voter(definition.voters.is_jury);
+    let notice = match corrections.struck_voters.contains(voter.as_str()) {
+        true => Some(Notice::JudgeStruck),
+        false if corrections.struck.iter().any(|version| version.voter == voter) => Some(Notice::ScoreStruck),
+        false => notice,
+    };
     let answers =
         Sheet::fill_in(definition, texts, corrections.current.iter().filter(|version| version.voter == voter));
     Sheet { definition, round: contest.gate.round, voter: &voter, answers: &answers }.render(texts, notice, &[])

@@ -13,7 +13,7 @@ use cli_base::{
     ui::{Tone, Ui, escape_controls, format_count},
 };
 use client::Client;
-use contests::{Standings, gate::ContestState};
+use contests::{Standings, gate::ContestState, strike::describe_scores};
 use serde_json::json;
 
 use super::{check_answer, gate::set_gate};
@@ -69,14 +69,23 @@ pub async fn show_jury(client: &Client, name: &str, ui: &mut Ui) -> CommandResul
     if ui.print_json_or_yaml(&jury)? {
         return Ok(());
     }
-    let mut table = Table::new(&["JUDGE", "SCORED", "MISSING"]);
+    let mut table = Table::new(&["JUDGE", "SCORED", "MISSING", "VOTER"]);
     for judge in &jury.judges {
         let tone = if judge.missing.is_empty() { Tone::Good } else { Tone::Busy };
         let scored = format!("{} of {}", jury.choices - judge.missing.len(), jury.choices);
-        table.row(vec![(&judge.name).into(), cell(tone, scored), judge.missing.join(", ").into()]);
+        table.row(vec![
+            (&judge.name).into(),
+            cell(tone, scored),
+            judge.missing.join(", ").into(),
+            (&judge.voter).into(),
+        ]);
     }
     if !jury.judges.is_empty() {
         table.print(ui)?;
+    }
+    for struck in &jury.struck {
+        let scores = describe_scores(struck.choice.as_deref(), &struck.name);
+        ui.print_line(format_args!("struck: {}", escape_controls(&scores)))?;
     }
     Ok(jury.describe_attendance().into_iter().try_for_each(|absent| ui.print_line(absent))?)
 }

@@ -16,6 +16,7 @@ use contests::{
     Definition,
     definition::{BallotField, VoterProof},
     spelling::is_same_text,
+    templates::Template,
 };
 use domain::Problem;
 use serde::Serialize;
@@ -43,7 +44,15 @@ pub async fn create(client: &Client, options: &CreateContestOptions, ui: &mut Ui
         Err(error) if error.has_code("name-taken") => return Err(Failure::from(error).hint("choose another name")),
         Err(error) => return Err(contest_failure(client, name, error).await),
     };
-    if options.dry_run && matches!(ui.format, OutputFormat::Table | OutputFormat::Wide) {
+    let prints_file = options.dry_run && matches!(ui.format, OutputFormat::Table | OutputFormat::Wide);
+    // `print_stored` warns about a jury.
+    if answers.template == Template::Judges
+        && answers.voters != VoterProof::Code
+        && (prints_file || !definition.voters.is_jury)
+    {
+        warn_about_spectators();
+    }
+    if prints_file {
         // Only the file goes to stdout, so that it can be saved, edited and applied.
         report!("would create {name} from this file:");
         return Ok(ui.print_text(&answers.to_file(name))?);
@@ -88,6 +97,13 @@ fn refuse_file(problems: Vec<Problem>, ui: &mut Ui) -> CommandResult {
     Err(Failure::reported())
 }
 
+fn warn_about_spectators() {
+    report!(
+        "warning: anybody who finds the address can score as a judge; give each judge a code, with --voters code or \
+         `voters: code` under `audience`"
+    );
+}
+
 async fn print_stored(
     client: &Client,
     stored: &StoredContest,
@@ -96,6 +112,9 @@ async fn print_stored(
     ui: &mut Ui,
 ) -> CommandResult {
     stored.warnings.iter().for_each(|warning| report!("{}", format_problem(warning, ui)));
+    if definition.has_open_jury() {
+        warn_about_spectators();
+    }
     let name = definition.name.as_str();
     let mut lines = vec![match (dry_run, stored.created) {
         (true, true) => format!("would create {name}"),

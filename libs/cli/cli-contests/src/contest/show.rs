@@ -79,7 +79,7 @@ pub async fn audit(client: &Client, name: &str, round: Option<Round>, ui: &mut U
     ui.print_line(format_args!("{}{round}: {settled}", escape_controls(&audit.contest)))?;
     audit_rows(&audit)
         .into_iter()
-        .filter(|(what, _)| *what != "replaced" || audit.totals.replaced > 0)
+        .filter(|(what, number)| !matches!(*what, "replaced" | "struck" | "rulings") || number != "0")
         .try_for_each(|(what, number)| ui.print_line(format_args!("  {what:<12} {number:>12}")))?;
     if audit.lost > 0 {
         let lost = format_phrase(
@@ -92,7 +92,7 @@ pub async fn audit(client: &Client, name: &str, round: Option<Round>, ui: &mut U
     Ok(())
 }
 
-fn audit_rows(audit: &Audit) -> [(&'static str, String); 10] {
+fn audit_rows(audit: &Audit) -> [(&'static str, String); 12] {
     let totals = &audit.totals;
     let at_least = audit.in_flight.at_least;
     let in_flight = match audit.in_flight.at_most {
@@ -108,6 +108,8 @@ fn audit_rows(audit: &Audit) -> [(&'static str, String); 10] {
         ("conflicting", totals.conflicting.to_string()),
         ("over limit", totals.over_limit.to_string()),
         ("replaced", totals.replaced.to_string()),
+        ("struck", totals.struck.to_string()),
+        ("rulings", totals.rulings.to_string()),
         ("dead", totals.dead.to_string()),
         ("in flight", in_flight),
         ("abandoned", audit.abandoned.to_string()),

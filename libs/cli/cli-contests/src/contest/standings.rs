@@ -162,6 +162,7 @@ fn format_heading(standings: &Standings, tally: &str, asks_for_round: bool, ui: 
         (totals.duplicate, "duplicate"),
         (totals.over_limit, "over limit"),
         (totals.replaced, "replaced"),
+        (totals.struck, "struck"),
         (totals.dead, "dead"),
     ]
     .into_iter()

@@ -13,7 +13,7 @@ use jiff::Timestamp;
 
 use super::{
     ApplyContestOptions, ChoiceOptions, ClearOptions, CodesOptions, CopyOptions, CreateContestOptions, RenameOptions,
-    RevealOptions,
+    RevealOptions, StrikeOptions,
 };
 
 /// Default of `--top`.
@@ -52,6 +52,8 @@ pub enum ContestCommand {
         /// Name of the contest.
         contest: String,
     },
+    /// Strike a judge or one score, so that it does not count. The log keeps the scores, and gets an entry for this.
+    Strike(StrikeOptions),
     /// Reveal the next place of a closed contest on the big screen, from the last one to the winner.
     Reveal(RevealOptions),
     /// Print single-use codes for a contest with `voters: code`, as CSV: number, code and address.
@@ -118,7 +120,7 @@ pub enum ContestCommand {
     /// If voters are devices or codes and no jury, ballots have no id and no time and are sorted by their content,
     /// so that nobody can link a voter to a choice.
     Log(BallotLogOptions),
-    /// Show what became of every accepted ballot: counted, duplicate, over the limit, replaced, or still queued.
+    /// Show what became of every accepted ballot: counted, duplicate, over the limit, replaced, struck, or still queued.
     Audit {
         /// Name of the contest.
         contest: String,
@@ -261,7 +263,7 @@ pub struct BallotLogOptions {
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub until: Option<Timestamp>,
     /// Only ballots with this verdict.
-    #[arg(long, value_parser = ["counted", "over_limit", "replaced"])]
+    #[arg(long, value_parser = ["counted", "over_limit", "replaced", "struck", "strike", "restore"])]
     pub verdict: Option<String>,
     /// Maximum number of ballots, 0 for all [default: 50; in CSV, all].
     #[arg(long, value_parser = parse_limit)]

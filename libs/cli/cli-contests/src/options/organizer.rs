@@ -175,6 +175,21 @@ pub struct ClearOptions {
     pub yes: bool,
 }
 
+/// Options of `contest strike`.
+#[derive(Debug, Args)]
+pub struct StrikeOptions {
+    /// Name of the contest.
+    pub contest: String,
+    /// Name or voter of the judge, as `contest jury` shows them, or the number of the code.
+    pub judge: String,
+    /// Strike only the score for this choice; the judge may then send another one.
+    #[arg(long, value_name = "TEXT")]
+    pub choice: Option<String>,
+    /// Take back such a strike.
+    #[arg(long)]
+    pub undo: bool,
+}
+
 /// Options of `contest reveal`.
 #[derive(Debug, Args)]
 pub struct RevealOptions {

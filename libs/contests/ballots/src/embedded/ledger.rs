@@ -198,7 +198,7 @@ pub(super) fn sum_ledger(db: &Connection, contest: &str) -> rusqlite::Result<Led
             conflicting: read_count(row, 3)?,
             over_limit: read_count(row, 4)?,
             dead: read_count(row, 5)?,
-            replaced: 0,
+            ..Totals::default()
         })
     })?;
     // SQLite takes the other columns from the row with max(place).

@@ -77,7 +77,7 @@ impl ProducerSums {
                 conflicting: ledger::read_number(row, "conflicting")?,
                 over_limit: ledger::read_number(row, "over_limit")?,
                 dead: ledger::read_number(row, "dead")?,
-                replaced: 0,
+                ..Totals::default()
             },
             ballots: ledger::read_number(row, "ballots")?,
             confirmed: ledger::read_number(row, "confirmed")?,

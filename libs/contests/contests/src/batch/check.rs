@@ -2,9 +2,10 @@
 
 use super::{Batch, BatchHeader, DecodedBallot, FieldHeader};
 use crate::{
-    ballot::{BallotFault, find_value_fault, missing_fault, parse_voter},
+    ballot::{BallotFault, FieldValue, find_value_fault, missing_fault, parse_voter},
     definition::{BallotField, Definition, FieldType},
     round::strip_round,
+    strike::Ruling,
 };
 
 impl Definition {
@@ -30,7 +31,9 @@ impl Definition {
     /// # Errors
     /// All faults of the ballot.
     pub fn check_ballot(&self, batch: &Batch<'_>, ballot: &DecodedBallot<'_>) -> Result<(), Vec<BallotFault>> {
+        let is_ruling = self.voters.is_jury && Ruling::of_tenant(ballot.tenant).is_some();
         let values = self.fields.iter().zip(batch.values(ballot));
+        let values = values.filter(|(_, value)| !is_ruling || **value != FieldValue::Missing);
         let mut faults: Vec<_> = values.filter_map(|(field, value)| find_value_fault(field, value)).collect();
         match ballot.voter.map_or(Ok(None), parse_voter) {
             Err(fault) => faults.push(fault),

@@ -2,6 +2,7 @@ use jiff::Timestamp;
 use uuid::Uuid;
 
 use crate::{
+    Ballot,
     BallotVerdict::{self, Counted, Duplicate},
     Batch, Definition, LedgerEntry, Standings,
     batch::{BatchHeader, append_single_ballot},
@@ -11,6 +12,7 @@ use crate::{
     jury::Jury,
     ledger::VERSIONS,
     standings::{Counts, StandingsFilter, StandingsStatus},
+    strike::StrikeCommand,
 };
 
 /// Id, judge, band and score.
@@ -34,8 +36,17 @@ fn accept(
     verdict: BallotVerdict,
 ) -> LedgerEntry {
     let json = serde_json::json!({"id": id, "voter": voter, "band": band, "score": score}).to_string();
+    accept_entry(definition, second, ("", &definition.parse_ballot(json.as_bytes(), None).unwrap()), verdict)
+}
+
+fn accept_entry(
+    definition: &Definition,
+    second: i64,
+    (tenant, ballot): (&str, &Ballot<'_>),
+    verdict: BallotVerdict,
+) -> LedgerEntry {
     let mut segments = Vec::new();
-    append_single_ballot(&mut segments, "", Uuid::nil(), &definition.parse_ballot(json.as_bytes(), None).unwrap());
+    append_single_ballot(&mut segments, tenant, Uuid::now_v7(), ballot);
     let header = BatchHeader {
         batch: Uuid::now_v7(),
         contest: definition.name.clone(),
@@ -52,7 +63,10 @@ fn accept(
         time: Timestamp::from_second(second).unwrap(),
         fields: definition.field_headers(),
     };
-    LedgerEntry::from_verdicts(definition, &Batch::decode(&header.encode(&segments)).unwrap(), &[verdict]).unwrap()
+    let body = header.encode(&segments);
+    let batch = Batch::decode(&body).unwrap();
+    definition.check_ballot(&batch, &batch.ballots[0]).unwrap();
+    LedgerEntry::from_verdicts(definition, &batch, &[verdict]).unwrap()
 }
 
 fn add_up<'e>(entries: impl IntoIterator<Item = &'e LedgerEntry>) -> Counts {
@@ -172,4 +186,39 @@ fn rules_that_contradict_corrections_are_refused() {
         let problems = Definition::parse(&valid.replacen('{', &format!("{{{rules}, "), 1)).unwrap_err();
         assert_eq!(problems.iter().map(|problem| problem.field.as_str()).collect::<Vec<_>>(), [field]);
     }
+}
+
+#[test]
+fn a_struck_judge_stays_out_but_a_struck_score_can_be_given_again() {
+    let contest = create_contest("", JURY);
+    let score = |second, score| accept(&contest, second, score, Counted);
+    let rule = |second, voter: &str, choice: Option<&str>, undo| {
+        let command = StrikeCommand { voter: voter.to_owned(), choice: choice.map(str::to_owned), undo, round: None };
+        accept_entry(&contest, second, (command.ruling().tenant(), &command.to_entry(&contest).unwrap()), Counted)
+    };
+    let steps = [
+        (score(0, ("1", "a", "Luna", 6.0)), "6.00,1"),
+        (score(1, ("2", "a", "Luna", 7.0)), "7.00,1"),
+        (score(2, ("3", "guest", "Luna", 0.0)), "3.50,2"),
+        (rule(3, "guest", None, false), "7.00,1"),
+        (score(4, ("4", "guest", "Luna", 1.0)), "7.00,1"),
+        // The score that it had replaced does not return.
+        (rule(5, "a", Some("Luna"), false), ",0"),
+        (rule(6, "a", Some("Luna"), true), "7.00,1"),
+        (rule(7, "a", Some("Luna"), false), ",0"),
+        (score(8, ("5", "a", "Luna", 9.0)), "9.00,1"),
+        (rule(9, "guest", None, true), "5.00,2"),
+    ];
+    for (last, (_, expected)) in steps.iter().enumerate() {
+        let counts = add_up(steps[..=last].iter().rev().map(|(entry, _)| entry));
+        assert!(export(&contest, &counts).contains(&format!("Luna,{expected}\n")), "step {last}");
+        assert_eq!(rank(&contest, &counts).totals.received(), last as u64 + 1);
+    }
+    let counts = add_up(steps[..6].iter().map(|(entry, _)| entry));
+    let totals = rank(&contest, &counts).totals;
+    assert_eq!([totals.counted, totals.replaced, totals.struck, totals.rulings], [0, 2, 2, 2]);
+    let jury = Jury::review(&contest, &Corrections::read(&contest, &counts.counters)).unwrap();
+    let struck: Vec<_> = jury.struck.iter().map(|struck| (&*struck.name, struck.choice.as_deref())).collect();
+    assert_eq!(struck, [("guest", None), ("a", Some("Luna"))]);
+    assert_eq!(jury.describe_gaps(), ["a has not scored Luna, Sol, Mar", "2 judges have not sent any score"]);
 }

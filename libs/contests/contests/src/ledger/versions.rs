@@ -7,12 +7,17 @@ use crate::{
     ballot::FieldValue,
     batch::{Batch, DecodedBallot},
     definition::{Definition, FieldType, JUDGE_FIELD},
+    strike::Ruling,
 };
 
 /// Name under which these counters take the place of all tallies. No tally can have it.
 pub const VERSIONS: &str = "!";
 /// Maximum number of these counters per round, because standings read all of them after each change.
 pub const MAX_VERSIONS: usize = 50_000;
+/// The name for an organizer's strikes, which must also work in a round that a flood of ballots has filled.
+pub const RULINGS: &str = "!!";
+/// Maximum number of these per round.
+pub const MAX_RULINGS: usize = 10_000;
 
 /// One accepted copy of a ballot.
 #[derive(Debug, Clone)]
@@ -50,7 +55,8 @@ pub(super) fn list_versions(definition: &Definition, batch: &Batch<'_>, verdicts
             };
             parts.extend([definition.fields[*field].name.clone(), value]);
         }
-        Some(Increment { tally: VERSIONS.to_owned(), key: parts.join(&KEY_SEPARATOR.to_string()), amount })
+        let tally = if Ruling::of_tenant(ballot.tenant).is_some() { RULINGS } else { VERSIONS };
+        Some(Increment { tally: tally.to_owned(), key: parts.join(&KEY_SEPARATOR.to_string()), amount })
     };
     batch.ballots.iter().zip(verdicts).enumerate().filter_map(to_increment).collect()
 }

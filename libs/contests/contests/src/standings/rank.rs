@@ -8,7 +8,7 @@ use super::{
 };
 use crate::{
     Round,
-    corrections::Corrections,
+    corrections::{Corrections, LogVerdict},
     decimal,
     definition::{BallotField, Definition, Measure, Order, Tally},
     gate::ContestState,
@@ -17,18 +17,23 @@ use crate::{
 };
 
 impl Totals {
-    /// Returns the number of valid ballots that arrived: counted, duplicate, over limit or replaced. The ballot log
-    /// may hold fewer, because it has no duplicates.
+    /// Returns the number of valid ballots and rulings that arrived, whether they count or not. The ballot log may
+    /// hold fewer, because it has no duplicates.
     pub fn received(&self) -> u64 {
-        self.counted + self.duplicate + self.over_limit + self.replaced
+        self.counted + self.duplicate + self.over_limit + self.replaced + self.struck + self.rulings
     }
 
     /// Moves the ballots that do not count out of `counted`. The ledger has them there, because its entries never change.
     pub fn apply_corrections(&mut self, corrections: &Corrections<'_>) {
-        self.replaced = corrections.count_replaced().min(self.counted);
-        let excess = corrections.excess.min(self.counted - self.replaced);
-        self.counted -= self.replaced + excess;
-        self.over_limit += excess;
+        let mut take = |wanted: u64| {
+            let taken = wanted.min(self.counted);
+            self.counted -= taken;
+            taken
+        };
+        self.replaced = take(corrections.count_verdicts(|verdict| verdict == LogVerdict::Replaced));
+        self.struck = take(corrections.struck.len() as u64);
+        self.rulings = take(corrections.count_verdicts(|verdict| matches!(verdict, LogVerdict::Ruling(_))));
+        self.over_limit += take(corrections.excess);
     }
 
     /// Adds one entry.
@@ -40,7 +45,7 @@ impl Totals {
             conflicting: entry.conflicting,
             over_limit: entry.over_limit,
             dead: entry.dead,
-            replaced: 0,
+            ..Self::default()
         });
     }
 

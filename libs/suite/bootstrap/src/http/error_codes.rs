@@ -78,7 +78,7 @@ pub const ERROR_CODES: &[ErrorCode] = &[
         "unknown-queue",
         "The message came from a queue that no longer exists. `detail` says how to bring the queue back.",
     ),
-    code(409, "wrong-round", "The round is neither the current one nor the next."),
+    code(409, "wrong-round", "The round is not the current one, nor the next one when the votes are cleared."),
     code(412, "precondition-failed", "The task has a newer revision than `If-Match` names. Read it again."),
     code(413, "too-large", "The body is above the limit. `detail` names the limit."),
     code(415, "unsupported-media-type", "The header `Content-Type` names a format that this path does not accept."),

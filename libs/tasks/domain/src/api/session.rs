@@ -100,3 +100,29 @@ pub struct Session {
     #[cfg_attr(feature = "openapi", schema(value_type = String, format = DateTime))]
     pub ends: Timestamp,
 }
+
+/// The sender of a request.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct CurrentSession {
+    /// A person, the id of a token, or `local`.
+    pub person: String,
+    /// Note of that token, if it has one.
+    pub token_name: Option<String>,
+    /// Tenant that the token acts for.
+    pub tenant: TenantName,
+    /// Permissions of the token.
+    pub scopes: BTreeSet<Scope>,
+}
+
+impl CurrentSession {
+    /// Returns the name of the sender for people.
+    pub fn format_name(&self) -> String {
+        format_sender(&self.person, self.token_name.as_deref())
+    }
+}
+
+/// Returns the name of a person, or the id of a token with its name: `ci (3f9a0c51d2e7)`.
+pub(super) fn format_sender(person: &str, token_name: Option<&str>) -> String {
+    token_name.map_or_else(|| person.to_owned(), |name| format!("{name} ({person})"))
+}

@@ -3,6 +3,7 @@
 use jiff::civil::Date;
 use serde::{Deserialize, Serialize};
 
+use super::session::format_sender;
 use crate::{TaskId, TaskName, TenantName};
 
 /// What pods reserve.
@@ -75,6 +76,9 @@ pub struct UsageRow {
     /// A person, the id of a token, or `local`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub person: Option<String>,
+    /// Note of that token, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub token_name: Option<String>,
     /// Name of the task.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub task: Option<TaskName>,
@@ -99,6 +103,11 @@ impl UsageRow {
             UsageColumn::Task => self.task.as_ref().map(ToString::to_string),
         };
         text.unwrap_or_default()
+    }
+
+    /// Returns the row's value in a column for people, who know a token by its name.
+    pub fn format_label(&self, column: UsageColumn) -> String {
+        format_sender(&self.format_cell(column), self.token_name.as_deref().filter(|_| column == UsageColumn::Person))
     }
 }
 

@@ -51,10 +51,11 @@ pub async fn show_sheet(
     let contest = reader.client.contest(&name).await?;
     let codes = reader.client.get_codes(&name, from, count).await?;
     let base_url = audience::find_base_url(codes.public_url.as_deref().unwrap_or_default(), &headers, &uri);
-    let (sheet, signed_in) = (CodeSheet { contest, codes, base_url }, reader.signed_in);
+    let sheet = CodeSheet { contest, codes, base_url };
     let texts = audience::Texts::for_request(&headers);
     // Hundreds of QR codes would delay the votes that share this thread in `marea up`.
-    let rendered = tokio::task::spawn_blocking(move || organize::render_code_sheet(&sheet, texts, signed_in)).await;
+    let rendered =
+        tokio::task::spawn_blocking(move || organize::render_code_sheet(&sheet, texts, reader.signed_in())).await;
     Ok(rendered.expect("rendering does not panic").into_response())
 }
 

@@ -37,7 +37,7 @@ pub async fn show_form(reader: PageReader) -> Result<Markup, PageError> {
     // Leads to the login before anything is typed.
     reader.client.contests().await?;
     let form = NewContestForm { opens_at_once: true, ..NewContestForm::default() };
-    Ok(organize::render_new_form(&form, &[], reader.signed_in))
+    Ok(organize::render_new_form(&form, &[], reader.signed_in()))
 }
 
 /// Shows the form that phones will get. Stores nothing.
@@ -92,7 +92,8 @@ fn check_form(form: &NewContestForm) -> Result<(TemplateAnswers, Definition), Ve
         }
     }
     let name = if form.name.trim().is_empty() { derive_name(&title) } else { form.name.trim().to_owned() };
-    let (template, voters, standings) = (form.template, form.voters, form.standings);
+    let NewContestForm { template, standings, .. } = *form;
+    let voters = form.jury_voters.filter(|_| template == Template::Judges).unwrap_or(form.voters);
     let mut judges = None;
     if template == Template::Judges && voters != VoterProof::Anyone && !form.judges.trim().is_empty() {
         match parse_number(&form.judges, MAX_JUDGES) {
@@ -161,5 +162,5 @@ async fn is_repeat(client: &Client, answers: &TemplateAnswers, name: &str, opens
 }
 
 fn show_form_again(form: &NewContestForm, status: StatusCode, problems: &[Problem], reader: &PageReader) -> Response {
-    (status, organize::render_new_form(form, problems, reader.signed_in)).into_response()
+    (status, organize::render_new_form(form, problems, reader.signed_in())).into_response()
 }

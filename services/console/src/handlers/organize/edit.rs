@@ -26,7 +26,7 @@ pub async fn show_form(reader: PageReader, Path(name): Path<String>) -> Result<M
         names: find_choice_field(&definition).map(|field| field.field_type.values().to_vec()).unwrap_or_default(),
         ..EditForm::default()
     };
-    Ok(organize::render_edit_form(&name, &form, &[], reader.signed_in))
+    Ok(organize::render_edit_form(&name, &form, &[], reader.signed_in()))
 }
 
 pub async fn rename_choices(
@@ -38,7 +38,7 @@ pub async fn rename_choices(
     match Box::pin(store_names(&reader, &name, &form)).await {
         Ok(()) => Redirect::to(&organize::manage_path(&name)).into_response(),
         Err((status, problems)) => {
-            (status, organize::render_edit_form(&name, &form, &problems, reader.signed_in)).into_response()
+            (status, organize::render_edit_form(&name, &form, &problems, reader.signed_in())).into_response()
         }
     }
 }

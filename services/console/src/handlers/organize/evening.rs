@@ -1,8 +1,12 @@
-//! Clears, copies and reveals a contest.
+//! Clears, copies and reveals a contest, and strikes scores.
 
-use axum::{Form, extract::Path, response::Redirect};
+use axum::{
+    Form,
+    extract::{Path, Query},
+    response::{IntoResponse as _, Redirect, Response},
+};
 use client::{ContestSource, PutContestOptions};
-use contests::api::RoundCommand;
+use contests::{api::RoundCommand, strike::StrikeCommand};
 use maud::Markup;
 use serde::Deserialize;
 
@@ -23,7 +27,7 @@ pub async fn show_clear_form(reader: PageReader, Path(name): Path<String>) -> Re
     let (contest, standings) =
         tokio::join!(reader.client.contest(&name), reader.client.standings(&name, &[("top", "1")]));
     let counted = standings.ok().map(|standings| standings.totals.counted);
-    Ok(organize::confirm_clear(&contest?, counted, reader.signed_in))
+    Ok(organize::confirm_clear(&contest?, counted, reader.signed_in()))
 }
 
 /// The form names the new round, so a double click clears once.
@@ -33,6 +37,32 @@ pub async fn clear_votes(
     Form(RoundCommand { round }): Form<RoundCommand>,
 ) -> Result<Redirect, PageError> {
     reader.client.start_round(&name, round).await?;
+    Ok(Redirect::to(&manage_path(&name)))
+}
+
+pub async fn show_strike_form(
+    reader: PageReader,
+    Path(name): Path<String>,
+    Query(asked): Query<StrikeCommand>,
+) -> Result<Response, PageError> {
+    let ((contest, definition), jury) =
+        tokio::try_join!(reader.client.contest_defined(&name), reader.client.jury(&name))?;
+    Ok(match jury.judges.iter().find(|judge| judge.voter == asked.voter) {
+        Some(judge) => {
+            organize::confirm_strike(&definition, judge, contest.gate().round, reader.signed_in()).into_response()
+        }
+        // The judge was struck meanwhile, or the votes were cleared.
+        None => Redirect::to(&manage_path(&name)).into_response(),
+    })
+}
+
+/// If the strike is counted late, the live part of the next page shows it then.
+pub async fn strike_scores(
+    reader: PageReader,
+    Path(name): Path<String>,
+    Form(command): Form<StrikeCommand>,
+) -> Result<Redirect, PageError> {
+    reader.client.strike(&name, &command).await?;
     Ok(Redirect::to(&manage_path(&name)))
 }
 

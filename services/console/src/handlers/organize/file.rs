@@ -20,7 +20,7 @@ use crate::{
 pub async fn show_form(reader: PageReader) -> Result<Markup, PageError> {
     // Leads to the login before anything is typed.
     reader.client.contests().await?;
-    Ok(organize::render_file_form(&ContestFileForm::default(), &[], reader.signed_in))
+    Ok(organize::render_file_form(&ContestFileForm::default(), &[], reader.signed_in()))
 }
 
 pub async fn store_file(reader: PageReader, multipart: Multipart) -> Response {
@@ -35,13 +35,14 @@ pub async fn store_file(reader: PageReader, multipart: Multipart) -> Response {
                     return Redirect::to(&organize::manage_path(&definition.name)).into_response();
                 }
                 Ok(stored) => {
-                    return organize::render_warnings(&definition, &stored.warnings, reader.signed_in).into_response();
+                    return organize::render_warnings(&definition, &stored.warnings, reader.signed_in())
+                        .into_response();
                 }
                 Err(error) => explain_failure(error),
             }
         }
     };
-    (status, organize::render_file_form(&form, &problems, reader.signed_in)).into_response()
+    (status, organize::render_file_form(&form, &problems, reader.signed_in())).into_response()
 }
 
 /// Reads the form. A chosen file replaces the pasted text, so that its errors can be corrected on the page.

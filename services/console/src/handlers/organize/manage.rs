@@ -59,7 +59,7 @@ pub(super) async fn show_with_problems(
     let managed = Box::pin(read_contest(&reader.client, name)).await?;
     let base_url = audience::find_base_url(managed.contest.public_url().unwrap_or_default(), headers, uri);
     let status = if problems.is_empty() { StatusCode::OK } else { StatusCode::UNPROCESSABLE_ENTITY };
-    Ok((status, organize::render_manage_page(&managed, &base_url, problems, reader.signed_in)).into_response())
+    Ok((status, organize::render_manage_page(&managed, &base_url, problems, reader.signed_in())).into_response())
 }
 
 /// Returns the live part of the page as a response to the script.
@@ -96,7 +96,9 @@ pub async fn set_gate(
         // Most contests have no jury, and any contest must close even if `tally` does not answer.
         let jury = tokio::time::timeout(GATE_TIMEOUT, reader.client.jury(&name)).await.ok().and_then(Result::ok);
         if let Some(gaps) = jury.map(|jury| jury.describe_gaps()).filter(|gaps| !gaps.is_empty()) {
-            return Ok(organize::confirm_close(&name, &gaps, form.minutes.as_deref(), reader.signed_in).into_response());
+            return Ok(
+                organize::confirm_close(&name, &gaps, form.minutes.as_deref(), reader.signed_in()).into_response()
+            );
         }
     }
     change_gate(&reader.client, &name, form.open, at).await?;

@@ -39,7 +39,7 @@ pub async fn show_form(
         ],
     };
     let texts = texts.into_iter().map(|(name, text)| (name.to_owned(), text)).collect();
-    Ok(page::render_command_form(&RunForm { texts, is_simulated, ..RunForm::default() }, reader.signed_in)
+    Ok(page::render_command_form(&RunForm { texts, is_simulated, ..RunForm::default() }, reader.signed_in())
         .into_response())
 }
 
@@ -94,7 +94,7 @@ pub async fn run_command(
             }
         },
     };
-    (status, page::render_command_form(&RunForm { problems, ..form }, reader.signed_in)).into_response()
+    (status, page::render_command_form(&RunForm { problems, ..form }, reader.signed_in())).into_response()
 }
 
 async fn find_namesake(client: &Client, form: &RunForm, error: &Error) -> Option<TaskId> {

@@ -8,7 +8,7 @@ use super::{manage_path, render_page};
 use crate::page::format_count;
 
 /// Renders the question whether to clear the votes. `counted` is `None` if the standings cannot be read.
-pub fn confirm_clear(contest: &Contest, counted: Option<u64>, signed_in: bool) -> Markup {
+pub fn confirm_clear(contest: &Contest, counted: Option<u64>, signed_in: Option<&str>) -> Markup {
     let path = manage_path(&contest.name);
     let content = html! {
         h1 { "Clear the votes of " (contest.title) "?" }
@@ -31,7 +31,7 @@ pub fn confirm_clear(contest: &Contest, counted: Option<u64>, signed_in: bool) -
 }
 
 /// Renders the question whether to close although a jury has these gaps. `minutes` is the time until the close.
-pub fn confirm_close(contest: &str, gaps: &[String], minutes: Option<&str>, signed_in: bool) -> Markup {
+pub fn confirm_close(contest: &str, gaps: &[String], minutes: Option<&str>, signed_in: Option<&str>) -> Markup {
     let path = manage_path(contest);
     let content = html! {
         h1 { "Scores are missing" }

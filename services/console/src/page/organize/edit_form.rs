@@ -43,7 +43,7 @@ pub fn find_choice_field(definition: &Definition) -> Option<&BallotField> {
 }
 
 /// Renders the page with the form.
-pub fn render_edit_form(contest: &str, form: &EditForm, problems: &[Problem], signed_in: bool) -> Markup {
+pub fn render_edit_form(contest: &str, form: &EditForm, problems: &[Problem], signed_in: Option<&str>) -> Markup {
     let [title, choices, added] = FIELDS.map(|(name, label, hint)| Field { name, label, hint, problems });
     let path = manage_path(contest);
     let content = html! {

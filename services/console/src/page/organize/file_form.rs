@@ -20,7 +20,7 @@ pub struct ContestFileForm {
 }
 
 /// Renders the page with the form.
-pub fn render_file_form(form: &ContestFileForm, problems: &[Problem], signed_in: bool) -> Markup {
+pub fn render_file_form(form: &ContestFileForm, problems: &[Problem], signed_in: Option<&str>) -> Markup {
     let content = html! {
         h1 { "Contest from a file" }
         p.hint { "For a simple question, " a href=(NEW_PATH) { "use a template" } "." }
@@ -52,7 +52,7 @@ pub fn render_file_form(form: &ContestFileForm, problems: &[Problem], signed_in:
 }
 
 /// Renders the warnings about a file that was stored.
-pub fn render_warnings(definition: &Definition, warnings: &[Problem], signed_in: bool) -> Markup {
+pub fn render_warnings(definition: &Definition, warnings: &[Problem], signed_in: Option<&str>) -> Markup {
     let content = html! {
         h1 { (definition.title) }
         p role="status" { "The contest is stored, with " (format_count(warnings.len(), "warning")) "." }

@@ -79,7 +79,10 @@ pub fn manage_live(managed: &ManagedContest) -> Markup {
         } @else {
             p.soft { "Only the organizers of this contest and administrators can open and close it." }
         }
-        @if let Some(jury) = &managed.jury { (render_jury(jury)) }
+        @if let Some(jury) = &managed.jury {
+            @let can_strike = managed.contest.is_manageable() && !managed.is_withdrawn();
+            (render_jury(&managed.definition, jury, can_strike.then_some(managed.gate.round)))
+        }
     }
 }
 

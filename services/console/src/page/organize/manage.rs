@@ -15,13 +15,20 @@ use crate::page::{
 
 /// Number of codes that the form suggests.
 const DEFAULT_CODES: u32 = 60;
+/// The same for a jury of unknown size.
+const DEFAULT_JUDGES: u32 = 5;
 /// Number of cleared rounds that have links.
 const MAX_EARLIER_ROUNDS: usize = 5;
 /// Name and label of each field.
 const FIELDS: [(&str, &str); 3] = [("minutes", "Minutes"), ("from", "First number"), ("count", "How many")];
 
 /// Renders the page. `base_url` is the address at which phones reach Marea.
-pub fn render_manage_page(managed: &ManagedContest, base_url: &str, problems: &[Problem], signed_in: bool) -> Markup {
+pub fn render_manage_page(
+    managed: &ManagedContest,
+    base_url: &str,
+    problems: &[Problem],
+    signed_in: Option<&str>,
+) -> Markup {
     let ManagedContest { contest, definition, .. } = managed;
     let (path, can_change) = (manage_path(&contest.name), contest.is_manageable() && !managed.is_withdrawn());
     let has_codes = definition.audience.is_some_and(|audience| audience.voters == VoterProof::Code);
@@ -37,11 +44,11 @@ pub fn render_manage_page(managed: &ManagedContest, base_url: &str, problems: &[
         div.parts.managed {
             section.part {
                 h2 { "Audience" }
-                @if definition.audience.is_some() { (render_address(&contest.name, base_url)) }
+                @if definition.audience.is_some() { (render_address(definition, base_url)) }
                 @else { p.hint { "This contest has no page for phones, because its file lacks the key " code { "audience" } "." } }
                 p.actions { a.button.primary href=(screen) target="_blank" rel="noopener" { "Big screen" } }
             }
-            @if has_codes && can_change { section.part { (render_codes_form(&path)) } }
+            @if has_codes && can_change { section.part { (render_codes_form(definition, &path)) } }
             section.part { (render_downloads(definition, managed.gate.round, &path)) }
             @if can_change { section.part { (render_changes(managed, &path)) } }
         }
@@ -49,16 +56,19 @@ pub fn render_manage_page(managed: &ManagedContest, base_url: &str, problems: &[
     render_page(&format!("Manage {}", definition.title), signed_in, &content)
 }
 
-fn render_address(contest: &str, base_url: &str) -> Markup {
-    let url = format!("{base_url}{}", audience::vote_path(contest));
+fn render_address(definition: &Definition, base_url: &str) -> Markup {
+    let url = format!("{base_url}{}", audience::vote_path(&definition.name));
     html! {
         p { "Phones vote at " a #address href=(url) target="_blank" rel="noopener" { code { (url) } } }
         (render_local_warning(&url))
-        p.hint { "The big screen shows this address and its QR code. It needs no login." }
+        @if definition.voters.is_jury { p.hint { "Give it only to the judges. The big screen does not show it, and needs no login." } }
+        @else { p.hint { "The big screen shows this address and its QR code. It needs no login." } }
     }
 }
 
-fn render_codes_form(path: &str) -> Markup {
+fn render_codes_form(definition: &Definition, path: &str) -> Markup {
+    let count =
+        definition.voters.judges.unwrap_or(if definition.voters.is_jury { DEFAULT_JUDGES } else { DEFAULT_CODES });
     html! {
         h2 { "Codes" }
         p.hint {
@@ -73,7 +83,7 @@ fn render_codes_form(path: &str) -> Markup {
             }
             div {
                 label for="f-count" { "How many" }
-                input #f-count .narrow type="number" name="count" value=(DEFAULT_CODES) min="1" max=(MAX_EXPORTED_CODES) required;
+                input #f-count .narrow type="number" name="count" value=(count) min="1" max=(MAX_EXPORTED_CODES) required;
             }
             button type="submit" { "Print codes" }
             button type="submit" formaction={ (path) "/codes.csv" } { "Codes as CSV" }

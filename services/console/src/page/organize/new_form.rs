@@ -30,19 +30,25 @@ const VOTERS: [RadioButton<VoterProof>; 3] = [
     (VoterProof::Code, "code", "Once per code", "You print codes and hand them out. Only this stops a script."),
     (VoterProof::Anyone, "anyone", "Anyone, any number of times", "Every ballot counts."),
 ];
+const JUDGES: [RadioButton<VoterProof>; 3] = [
+    (VoterProof::Code, "code", "One code per judge", "You print the codes and hand them out. Nobody else can score."),
+    (VoterProof::Device, "device", "Any device", "A spectator who finds the address becomes a judge."),
+    (VoterProof::Anyone, "anyone", "Anyone, without a sheet", "Every score counts, and nobody can correct one."),
+];
 const STANDINGS: [RadioButton<Visibility>; 3] = [
     (Visibility::Live, "live", "Live", "While people vote. After the close, you reveal them."),
     (Visibility::AfterClose, "after_close", "After the close", "Only the number of ballots, until you reveal them."),
     (Visibility::Never, "never", "Never", "Only for people with a token, unless you reveal them."),
 ];
 /// Name, label and hint of each field.
-const FIELDS: [(&str, &str, &str); 8] = [
+const FIELDS: [(&str, &str, &str); 9] = [
     ("title", "Question", ""),
     ("choices", "Choices", "One per line."),
     ("template", "Template", ""),
     ("max_choices", "Most choices per ballot", "Optional. By default, a voter may tick all."),
     ("judges", "Number of judges", "Optional. You are then warned if a judge has sent nothing."),
     ("voters", "Who may vote", ""),
+    ("jury_voters", "Who may score", ""),
     ("standings", "When standings are public", ""),
     ("name", "Short name", "Optional. It ends the address for phones: lower-case letters, digits and hyphens."),
 ];
@@ -65,6 +71,8 @@ pub struct NewContestForm {
     pub drop_extremes: bool,
     /// What identifies a voter.
     pub voters: VoterProof,
+    /// What identifies a judge. It replaces `voters` for the template of judges.
+    pub jury_voters: Option<VoterProof>,
     /// When people without a token see the standings.
     pub standings: Visibility,
     /// Name of the contest; empty to derive it from the question.
@@ -74,8 +82,8 @@ pub struct NewContestForm {
 }
 
 /// Renders the page with the form.
-pub fn render_new_form(form: &NewContestForm, problems: &[Problem], signed_in: bool) -> Markup {
-    let [title, choices, template, max_choices, judges, voters, standings, name] =
+pub fn render_new_form(form: &NewContestForm, problems: &[Problem], signed_in: Option<&str>) -> Markup {
+    let [title, choices, template, max_choices, judges, voters, jury_voters, standings, name] =
         FIELDS.map(|(name, label, hint)| Field { name, label, hint, problems });
     let content = html! {
         h1 { "New contest" }
@@ -91,7 +99,8 @@ pub fn render_new_form(form: &NewContestForm, problems: &[Problem], signed_in: b
                 input #f-drop type="checkbox" name="drop_extremes" value="true" checked[form.drop_extremes];
                 label for="f-drop" { "Drop the highest and the lowest score" }
             }
-            (voters.render_radios(&VOTERS, &form.voters))
+            div.public { (voters.render_radios(&VOTERS, &form.voters)) }
+            div.judged { (jury_voters.render_radios(&JUDGES, &form.jury_voters.unwrap_or(VoterProof::Code))) }
             (standings.render_radios(&STANDINGS, &form.standings))
             (name.render_line(&form.name))
             div.tick {

@@ -28,7 +28,7 @@ pub struct ServiceDetails {
 }
 
 /// Renders the page of a service.
-pub fn service(details: &ServiceDetails, signed_in: bool) -> Markup {
+pub fn service(details: &ServiceDetails, signed_in: Option<&str>) -> Markup {
     let name = details.service.row.name.as_str();
     let content = html! {
         p { a href=(PATH) { "← All services" } }

@@ -29,8 +29,7 @@ fn details(decisions: Vec<RecordedDecision>, points: serde_json::Value) -> RuleD
 
 #[test]
 fn replicas_change_in_steps_between_their_limits() {
-    let page =
-        rule(&details(vec![decision(2_700, 8, 4), decision(1_800, 6, 8)], json!([])), false, false).into_string();
+    let page = rule(&details(vec![decision(2_700, 8, 4), decision(1_800, 6, 8)], json!([])), false, None).into_string();
     assert!(page.contains(r#"<path d="M0 40.0H500.0V20.0H750.0V60.0H1000.0">"#), "{page}");
     assert!(page.contains(r#"<path class="limit" d="M0 0.0H500.0V0.0H750.0V0.0H1000.0">"#), "{page}");
     assert!(page.contains("Replicas: 4 to 8 replicas") && page.contains("8 → 4"), "{page}");
@@ -38,7 +37,7 @@ fn replicas_change_in_steps_between_their_limits() {
 
 #[test]
 fn a_quiet_period_shows_the_current_number() {
-    let page = rule(&details(vec![], json!([])), false, false).into_string();
+    let page = rule(&details(vec![], json!([])), false, None).into_string();
     assert!(page.contains(r#"d="M0 50.0H833.3V50.0H1000.0""#), "{page}");
 }
 
@@ -46,7 +45,7 @@ fn a_quiet_period_shows_the_current_number() {
 fn zero_set_by_hand_is_explained_and_can_be_ended() {
     let mut details = details(vec![], json!([]));
     details.rule.manual = Some(ManualReplicas::Zero);
-    let page = rule(&details, false, false).into_string();
+    let page = rule(&details, false, None).into_string();
     assert!(page.contains("until a person scales up") && page.contains(">Resume</button>"), "{page}");
 }
 
@@ -55,7 +54,7 @@ fn the_chart_of_a_metric_without_a_name_has_its_unit_as_title() {
     let caption = |name: &str, unit: &str| {
         let mut details = details(vec![], json!([]));
         (details.series[0].name, details.series[0].unit) = (name.to_owned(), unit.to_owned());
-        let page = rule(&details, false, false).into_string();
+        let page = rule(&details, false, None).into_string();
         page.rsplit("<figcaption>").next().and_then(|rest| rest.split("</figcaption>").next()).map(str::to_owned)
     };
     let expected = |text: &str| Some(text.to_owned());
@@ -71,7 +70,7 @@ fn missing_values_are_gaps_in_a_chart() {
         {"at": at(0), "value": 10.0}, {"at": at(900), "value": 20.0}, {"at": at(1_800), "value": null},
         {"at": at(2_700), "value": 5.0}, {"at": at(3_600), "value": 0.0},
     ]);
-    let page = rule(&details(vec![], points), false, false).into_string();
+    let page = rule(&details(vec![], points), false, None).into_string();
     assert!(page.contains(r#"d="M0.0 50.0L250.0 0.0M750.0 75.0L1000.0 100.0""#), "{page}");
 }
 
@@ -79,7 +78,7 @@ fn missing_values_are_gaps_in_a_chart() {
 fn the_charts_of_a_new_rule_begin_at_its_first_measurement() {
     let at = |second: i64| Timestamp::from_second(second).expect("a time");
     let points = json!([{"at": at(3_000), "value": 10.0}, {"at": at(3_600), "value": 5.0}]);
-    let page = rule(&details(vec![decision(3_300, 6, 8)], points), false, false).into_string();
+    let page = rule(&details(vec![decision(3_300, 6, 8)], points), false, None).into_string();
     assert!(page.contains(r#"d="M0.0 0.0L1000.0 50.0""#), "{page}");
     assert!(page.contains(r#"<path d="M0 40.0H500.0V20.0H1000.0">"#), "{page}");
     assert_eq!(page.matches("10\u{a0}min ago</time></span>").count(), 2, "{page}");
@@ -87,6 +86,6 @@ fn the_charts_of_a_new_rule_begin_at_its_first_measurement() {
 
 #[test]
 fn the_links_of_a_tenant_s_rule_escape_its_slash() {
-    let page = rule(&details(vec![], json!([])), false, false).into_string();
+    let page = rule(&details(vec![], json!([])), false, None).into_string();
     assert!(page.contains(r#"action="/autoscaling/demo%2Fgateway/pause""#), "{page}");
 }

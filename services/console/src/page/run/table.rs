@@ -21,7 +21,7 @@ pub fn piece_table(
     table: &SortedTable,
     order: &TableOrder,
     (name, base, back): (&str, &str, &str),
-    signed_in: bool,
+    signed_in: Option<&str>,
 ) -> Markup {
     let content = html! {
         h1 { "Pieces of " a href=(back) { (name) } }

@@ -18,7 +18,7 @@ use crate::page::{
 pub const COMMAND_PATH: &str = "/upload/command";
 
 /// Renders the page with the form.
-pub fn render_command_form(form: &RunForm, signed_in: bool) -> Markup {
+pub fn render_command_form(form: &RunForm, signed_in: Option<&str>) -> Markup {
     let is_again = !form.text("task").is_empty();
     let title = if is_again { format!("Run {} again", form.text("name")) } else { "Run a command".to_owned() };
     let uses_more = MORE_COMMAND_INPUTS

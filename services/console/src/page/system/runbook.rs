@@ -30,7 +30,7 @@ pub fn find_runbook_path(file: &str) -> Option<String> {
 }
 
 /// Renders a page by its name.
-pub fn render_runbook(name: &str, signed_in: bool) -> Option<Markup> {
+pub fn render_runbook(name: &str, signed_in: Option<&str>) -> Option<Markup> {
     let (_, text) = RUNBOOKS.iter().find(|(known, _)| *known == name)?;
     let content = html! {
         p { a href="/system" { "← System" } }

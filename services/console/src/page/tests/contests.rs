@@ -62,14 +62,14 @@ pub(super) fn contest_pages() -> [(&'static str, String); 8] {
     let circumstances = AuditContext { now: Timestamp::UNIX_EPOCH, complete: true };
     let audit = Audit::from_summaries(EVIL, &[], Totals::default(), circumstances);
     [
-        ("contests", page::contests(&list, true).into_string()),
+        ("contests", page::contests(&list, Some("")).into_string()),
         ("contest", contest_page(&form.definition, &standings, ContestLayout::Page)),
-        ("tally", tally(&form.definition, &standings, "names", 0, true).into_string()),
-        ("ballots", ballots(&log, true).into_string()),
-        ("vote", vote(&form, true).into_string()),
-        ("sent", page::sent(&sent, true).into_string()),
-        ("unsent", page::unsent(&[(EVIL.to_owned(), EVIL.to_owned())].into(), EVIL, true).into_string()),
-        ("audit", page::audit(&audit, None, Some(&contest), 0, Timestamp::UNIX_EPOCH, true).into_string()),
+        ("tally", tally(&form.definition, &standings, "names", 0, Some("")).into_string()),
+        ("ballots", ballots(&log, Some("")).into_string()),
+        ("vote", vote(&form, Some("")).into_string()),
+        ("sent", page::sent(&sent, Some("")).into_string()),
+        ("unsent", page::unsent(&[(EVIL.to_owned(), EVIL.to_owned())].into(), EVIL, Some("")).into_string()),
+        ("audit", page::audit(&audit, None, Some(&contest), 0, Timestamp::UNIX_EPOCH, Some("")).into_string()),
     ]
 }
 
@@ -83,7 +83,7 @@ fn contest_page(definition: &Definition, standings: &Standings, layout: ContestL
     };
     let (definition, standings) = (definition.clone(), standings.clone());
     let page = ContestPage { definition, standings, history: Some(history), waiting: None, layout };
-    page::contest(&page, EVIL, true).into_string()
+    page::contest(&page, EVIL, Some("")).into_string()
 }
 
 #[test]
@@ -120,7 +120,7 @@ fn each_column_and_each_filter_of_a_log_has_a_title_of_its_own() {
     let ballot = serde_json::json!({ "id": "a", "verdict": "counted", "fields": { "outcome": "winner" } });
     let found = Ok(LogPage { ballots: ballot.as_object().cloned().into_iter().collect(), next: None });
     let (definition, state) = (contests::samples::olympics(), gate::ContestState::Open);
-    let html = ballots(&BallotLog { definition, state, asked: vec![], cursor: None, found }, false).into_string();
+    let html = ballots(&BallotLog { definition, state, asked: vec![], cursor: None, found }, None).into_string();
     for title in [">Outcome</th>", ">Verdict</th>", ">Outcome</label>", ">Verdict</label>"] {
         assert_eq!(html.matches(title).count(), 1, "{title}: {html}");
     }
@@ -153,7 +153,7 @@ fn render_form(definition: Definition, typed: &str) -> String {
         trouble: None,
         without_cookie: false,
     };
-    vote(&form, false).into_string()
+    vote(&form, None).into_string()
 }
 
 #[test]

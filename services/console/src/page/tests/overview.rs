@@ -68,7 +68,7 @@ fn example() -> Overview {
 
 /// The overview, made of hostile text.
 pub fn overview_page() -> (&'static str, String) {
-    ("overview", overview(&example(), true).into_string())
+    ("overview", overview(&example(), Some("")).into_string())
 }
 
 #[test]
@@ -104,7 +104,7 @@ fn tasks_that_need_attention_come_first_and_deleted_ones_last() {
         task("refused", State::Rejected, Health::Healthy),
     ];
     let all = Overview { tasks: Ok(TaskPage { tasks, next: None }), unresponsive_servers: vec![], ..example() };
-    let page = overview(&all, false).into_string();
+    let page = overview(&all, None).into_string();
     let places = ["broken", "refused", "starting", "newest", "gone"].map(|name| page.find(&format!(">{name}</a>")));
     assert!(places.iter().all(Option::is_some) && places.is_sorted(), "{places:?}: {page}");
     assert!(page.contains("ROLLED_BACK</span> <span class=\"soft\">deleted</span></td>"), "{page}");
@@ -117,7 +117,7 @@ fn a_task_with_a_broken_image_needs_attention_before_it_fails() {
     broken.objects = vec![object("web", Health::Progressing, "ready 0/1")];
     let page = |task: &domain::TaskStatus| {
         let tasks = Ok(TaskPage { tasks: vec![task.clone()], next: None });
-        overview(&Overview { tasks, ..example() }, false).into_string()
+        overview(&Overview { tasks, ..example() }, None).into_string()
     };
     assert!(page(&broken).contains("No task needs attention"), "a slow start is no problem");
     broken.objects[0].reason = "ImagePullBackOff".into();
@@ -129,7 +129,7 @@ fn a_task_with_a_broken_image_needs_attention_before_it_fails() {
 #[test]
 fn a_broken_image_is_explained_in_plain_words_above_the_message_of_the_cluster() {
     let page = |shown| {
-        task(&shown, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, false).into_string()
+        task(&shown, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, None).into_string()
     };
     let mut shown = status("");
     let message = "container `web`: Back-off pulling image";
@@ -155,7 +155,7 @@ fn a_silent_part_is_reported_and_the_others_are_shown() {
         unresponsive_servers: vec![],
         ..example()
     };
-    let page = overview(&all, false).into_string();
+    let page = overview(&all, None).into_string();
     assert!(page.contains("swj-demo") && page.contains("Not responding") && page.contains("no permission"), "{page}");
     assert!(!page.contains("Open contests") && page.contains("not installed"), "{page}");
     assert!(announce_overview(&all).ends_with("; 1 of Marea's parts not responding"), "{}", announce_overview(&all));
@@ -163,7 +163,7 @@ fn a_silent_part_is_reported_and_the_others_are_shown() {
 
 #[test]
 fn an_unready_workload_of_marea_itself_is_named_and_ready_ones_are_counted() {
-    let page = |own_workloads| overview(&Overview { own_workloads, ..example() }, false).into_string();
+    let page = |own_workloads| overview(&Overview { own_workloads, ..example() }, None).into_string();
     let ready = page(vec![workload("ingest", ""), workload("tally", "")]);
     assert!(ready.contains("<a href=\"/releases/marea\">2 workloads</a> <span class=\"badge good\">ready"), "{ready}");
     let broken = page(vec![workload("ingest", ""), workload("tally", "1 of 2 ready")]);

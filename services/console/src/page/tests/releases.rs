@@ -56,12 +56,15 @@ pub fn version_pages() -> [(&'static str, String); 2] {
         history: vec![serde_json::from_value(deployment).expect("a deployment")],
         now: Timestamp::UNIX_EPOCH,
     };
-    [("releases", releases(&board(1), false, true).into_string()), ("service", service(&details, true).into_string())]
+    [
+        ("releases", releases(&board(1), false, Some("")).into_string()),
+        ("service", service(&details, Some("")).into_string()),
+    ]
 }
 
 #[test]
 fn the_board_shows_letters_reasons_gaps_and_what_would_go_live() {
-    let page = releases(&board(1), false, false).into_string();
+    let page = releases(&board(1), false, None).into_string();
     for part in ["rolling out 1 of 3", ">A</span>", ">B</span>", "–", "11 days behind dev", "what would go live?"] {
         assert!(page.contains(part), "{part}: {page}");
     }
@@ -75,7 +78,7 @@ fn a_reported_version_without_a_workload_is_not_running() {
     let mut show = |cell: Value| {
         let cell = serde_json::from_value(cell).expect("a cell");
         page.board.services[0].cells.insert("pro".parse().expect("a name"), cell);
-        releases(&page, false, false).into_string()
+        releases(&page, false, None).into_string()
     };
     let mut cell = json!({
         "state": "rolling_out", "text": "waiting for 1.3.0", "version": "1.3.0", "wanted": "1.3.0", "letter": "A",
@@ -87,9 +90,9 @@ fn a_reported_version_without_a_workload_is_not_running() {
 
 #[test]
 fn a_long_board_has_pages_that_keep_the_filters() {
-    let page = releases(&board(101), false, false).into_string();
+    let page = releases(&board(101), false, None).into_string();
     assert!(page.contains("service-0099") && !page.contains("service-0100"));
     assert!(page.contains("&amp;page=1\" rel=\"next\""), "{page}");
-    let second = releases(&BoardPage { number: 1, ..board(101) }, false, false).into_string();
+    let second = releases(&BoardPage { number: 1, ..board(101) }, false, None).into_string();
     assert!(second.contains("service-0100") && !second.contains("service-0099") && second.contains("rel=\"prev\""));
 }

@@ -59,12 +59,12 @@ pub fn task_pages() -> [(&'static str, String); 6] {
     let without_result = TaskDetails { result: Some(Err(EVIL.into())), ..TaskDetails::default() };
     let part = |lines| LogPart { object: EVIL.into(), lines };
     [
-        ("pods", task(&shown, &of, &ObjectChoice::default(), now, true).into_string()),
-        ("no result", task(&shown, &without_result, &ObjectChoice::default(), now, true).into_string()),
-        ("run", render_run_form(&run_form(), true).into_string()),
-        ("logs", logs(&shown, &part(Ok(vec![EVIL.into()])), true).into_string()),
-        ("no logs", logs(&shown, &part(Err(EVIL.into())), true).into_string()),
-        ("diff", revision_diff(&shown, &pair(Rendered::default(), rendered()), true).into_string()),
+        ("pods", task(&shown, &of, &ObjectChoice::default(), now, Some("")).into_string()),
+        ("no result", task(&shown, &without_result, &ObjectChoice::default(), now, Some("")).into_string()),
+        ("run", render_run_form(&run_form(), Some("")).into_string()),
+        ("logs", logs(&shown, &part(Ok(vec![EVIL.into()])), Some("")).into_string()),
+        ("no logs", logs(&shown, &part(Err(EVIL.into())), Some("")).into_string()),
+        ("diff", revision_diff(&shown, &pair(Rendered::default(), rendered()), Some("")).into_string()),
     ]
 }
 
@@ -74,7 +74,7 @@ fn pods_are_listed_below_their_replica_set_with_the_broken_ones_first() {
         pod("worker-b-1", "ReplicaSet/worker-b", ""),
         pod("worker-b-2", "ReplicaSet/worker-b", "ImagePullBackOff"),
     ]);
-    let page = task(&status(""), &of, &ObjectChoice::default(), Timestamp::UNIX_EPOCH, false).into_string();
+    let page = task(&status(""), &of, &ObjectChoice::default(), Timestamp::UNIX_EPOCH, None).into_string();
     let parts = [
         ">Deployment/worker<",
         ">ReplicaSet/worker-b<",
@@ -90,7 +90,7 @@ fn pods_are_listed_below_their_replica_set_with_the_broken_ones_first() {
 #[test]
 fn pods_of_a_stateful_set_have_no_level_in_between() {
     let of = pods(vec![pod("worker-0", "Deployment/worker", "")]);
-    let page = task(&status(""), &of, &ObjectChoice::default(), Timestamp::UNIX_EPOCH, false).into_string();
+    let page = task(&status(""), &of, &ObjectChoice::default(), Timestamp::UNIX_EPOCH, None).into_string();
     assert!(page.contains("<th class=\"child\" scope=\"row\" role=\"rowheader\">Pod/worker-0</th>"), "{page}");
     assert!(!page.contains("pods ready"), "{page}");
 }
@@ -98,7 +98,7 @@ fn pods_of_a_stateful_set_have_no_level_in_between() {
 #[test]
 fn one_sentence_explains_what_is_not_healthy() {
     let page = |shown| {
-        task(&shown, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, false).into_string()
+        task(&shown, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, None).into_string()
     };
     let mut shown = status("image not found");
     assert!(page(shown.clone()).contains("Deployment/other is not healthy: image not found</p>"));
@@ -116,7 +116,7 @@ fn a_missed_deadline_does_not_hide_why_the_pods_cannot_run() {
     shown.objects = vec![object("worker", Health::Degraded, "no progress")];
     shown.objects[0].reason = "ProgressDeadlineExceeded".into();
     let page = |details: &TaskDetails| {
-        task(&shown, details, &ObjectChoice::default(), Timestamp::UNIX_EPOCH, false).into_string()
+        task(&shown, details, &ObjectChoice::default(), Timestamp::UNIX_EPOCH, None).into_string()
     };
     let known = page(&pods(vec![pod("worker-b-1", "ReplicaSet/worker-b", "ImagePullBackOff")]));
     assert!(known.contains("Deployment/worker is not healthy: the image cannot be pulled"), "{known}");
@@ -134,20 +134,20 @@ fn the_difference_of_two_revisions_shows_changed_lines_with_their_surroundings()
     let of = |objects| Rendered { objects, ..Rendered::default() };
     let (old, new) =
         (of(vec![config("a", 1), config("b", 1)]), of(vec![config("a", 2), config("b", 1), config("c", 1)]));
-    let page = revision_diff(&status(""), &pair(old.clone(), new), false).into_string();
+    let page = revision_diff(&status(""), &pair(old.clone(), new), None).into_string();
     assert!(page.contains("2 objects changed") && page.contains("  colour: blue\n"), "{page}");
     assert_eq!((page.matches("<del>").count(), page.contains("ConfigMap/b")), (1, false), "{page}");
-    let page = revision_diff(&status(""), &pair(old.clone(), old.clone()), false).into_string();
+    let page = revision_diff(&status(""), &pair(old.clone(), old.clone()), None).into_string();
     assert!(page.contains("No differences"), "{page}");
     let rejected = RevisionPair { new: None, ..pair(old.clone(), old) };
-    let page = revision_diff(&status(""), &rejected, false).into_string();
+    let page = revision_diff(&status(""), &rejected, None).into_string();
     assert!(page.contains("Revision 2 was never applied"), "{page}");
 }
 
 #[test]
 fn a_deleted_task_explains_the_volume_claims_that_it_keeps() {
     let page = |shown| {
-        task(&shown, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, false).into_string()
+        task(&shown, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, None).into_string()
     };
     let mut kept = object("data-db-0", Health::Healthy, "").object;
     let mut shown = TaskStatus { state: State::RolledBack, kept: vec![kept.clone()], ..status("") };
@@ -163,10 +163,10 @@ fn a_long_history_has_pages_of_its_own() {
     let newest = shown.revisions[0].clone();
     shown.revisions = (1..=250).rev().map(|revision| RevisionStatus { revision, ..newest.clone() }).collect();
     let page =
-        task(&shown, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, false).into_string();
+        task(&shown, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, None).into_string();
     assert_eq!(page.matches("<h3>Revision ").count(), 20, "{page}");
     assert!(page.contains("/history\">All 250 revisions</a>"), "{page}");
-    let history = task_history(&shown, 1, false).into_string();
+    let history = task_history(&shown, 1, None).into_string();
     assert!(history.contains("<h3>Revision 150:") && !history.contains("<h3>Revision 151:"), "{history}");
     assert!(history.contains("rel=\"prev\"") && history.contains("rel=\"next\""), "{history}");
 }
@@ -177,7 +177,7 @@ fn the_history_tells_new_credentials_from_a_revert() {
     shown.revisions[0].command = CommandKind::Revert;
     let mut heading = |to, rotate_credentials| {
         (shown.revisions[0].to, shown.revisions[0].rotate_credentials) = (to, rotate_credentials);
-        let page = task_history(&shown, 1, false).into_string();
+        let page = task_history(&shown, 1, None).into_string();
         let (_, heading) = page.split_once("<h3>Revision 2: ").expect("the newest revision");
         heading.split(" <").next().expect("a text").to_owned()
     };
@@ -188,7 +188,7 @@ fn the_history_tells_new_credentials_from_a_revert() {
 
 #[test]
 fn the_form_says_that_a_simulated_cluster_runs_no_program() {
-    let page = |is_simulated| render_run_form(&RunForm { is_simulated, ..RunForm::default() }, false).into_string();
+    let page = |is_simulated| render_run_form(&RunForm { is_simulated, ..RunForm::default() }, None).into_string();
     assert!(page(true).contains("marea up --kube-context NAME") && !page(false).contains("simulated"));
 }
 
@@ -196,7 +196,7 @@ fn the_form_says_that_a_simulated_cluster_runs_no_program() {
 fn a_picture_is_shown_below_a_link_with_its_name_and_size() {
     let picture = Some(Ok(preview("result.png", PreviewContent::Picture)));
     let details = TaskDetails { result: picture, ..TaskDetails::default() };
-    let page = task(&status(""), &details, &ObjectChoice::default(), Timestamp::UNIX_EPOCH, false).into_string();
+    let page = task(&status(""), &details, &ObjectChoice::default(), Timestamp::UNIX_EPOCH, None).into_string();
     let path = "/tasks/019a0000-0000-7000-8000-000000000001/result?revision=2";
     assert!(page.contains(&format!("<a href=\"{path}\">result.png</a> <span class=\"soft\">34 KiB</span>")), "{page}");
     assert!(page.contains(&format!("<img class=\"result\" src=\"{path}\" alt=\"Result of swj-demo\">")), "{page}");
@@ -227,7 +227,7 @@ fn an_open_page_gets_the_links_to_the_logs_of_a_computation_and_to_run_it_again(
 fn every_problem_of_a_computation_is_below_its_field() {
     let problem = |field: &str, message: &str| Problem::error("x", message).at(field);
     let problems = vec![problem("set.1A", "not a name"), problem("", "the tenant has too many tasks")];
-    let page = render_run_form(&RunForm { problems, ..RunForm::default() }, false).into_string();
+    let page = render_run_form(&RunForm { problems, ..RunForm::default() }, None).into_string();
     assert!(page.contains("<div id=\"set-problems\"><p class=\"bad\">not a name</p></div>"), "{page}");
     assert!(page.contains("aria-describedby=\"set-hint set-problems\""), "{page}");
     let (alert, fields) = page.split_once("<form class=\"stack\"").expect("a form");

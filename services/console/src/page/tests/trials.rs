@@ -12,11 +12,11 @@ fn render_task(shown: &TaskStatus) -> String {
 fn every_form_for_manifests_offers_a_take_over() {
     let mut form = UploadForm::default();
     let replacement = UploadForm { replaces: Some(("id".into(), "shop".into())), ..form.clone() };
-    for page in [upload(&form, false), upload(&replacement, false), confirm_revert(&status(""), 1, false)] {
+    for page in [upload(&form, None), upload(&replacement, None), confirm_revert(&status(""), 1, None)] {
         assert!(page.into_string().contains(r#"name="take_over" value="true">"#));
     }
     form.options.take_over = true;
-    assert!(upload(&form, false).into_string().contains(r#"name="take_over" value="true" checked>"#));
+    assert!(upload(&form, None).into_string().contains(r#"name="take_over" value="true" checked>"#));
 }
 
 #[test]

@@ -51,7 +51,7 @@ pub struct SentBallot {
 }
 
 /// Renders the page after a ballot was accepted.
-pub fn sent(ballot: &SentBallot, signed_in: bool) -> Markup {
+pub fn sent(ballot: &SentBallot, signed_in: Option<&str>) -> Markup {
     let (name, title) = (&ballot.definition.name, page_title(&ballot.definition));
     let waits = ballot.state == BallotState::Waiting;
     let changes = waits.then(|| format!("/standings/{name}/vote?changes="));

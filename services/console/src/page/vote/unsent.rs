@@ -10,7 +10,7 @@ use super::{
 };
 
 /// Renders a form with the typed ballot. The definition of the contest is unknown, so every field is a line of text.
-pub fn unsent(typed: &BTreeMap<String, String>, reason: &str, signed_in: bool) -> Markup {
+pub fn unsent(typed: &BTreeMap<String, String>, reason: &str, signed_in: Option<&str>) -> Markup {
     let content = html! {
         h1 { "Your ballot" }
         p.bad role="alert" { (render_message(reason)) }

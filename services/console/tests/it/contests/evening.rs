@@ -48,7 +48,6 @@ impl Evening {
         self.await_text("Close now").await;
         self.begin_contest("Jury prize").await;
         self.browser.click("Judges' scores").await;
-        self.browser.click("Once per code").await;
         self.fill_in("Number of judges", "3").await;
         save_pictures(&mut self.browser, LAPTOP, "evening-form").await;
         self.browser.click("Create").await;
@@ -83,7 +82,6 @@ impl Evening {
 
     /// Enters scores on the open sheet, saves them, and returns all scores that the sheet then shows.
     async fn score(&mut self, scores: &[(&str, &str)]) -> serde_json::Value {
-        self.browser.value("document.querySelector('.notice')?.remove()").await;
         for (band, score) in scores {
             self.fill_in(band, score).await;
         }
@@ -94,6 +92,40 @@ impl Evening {
 
     async fn read_sheet(&mut self) -> serde_json::Value {
         self.browser.value("[...document.querySelectorAll('.score input:not([type])')].map((one) => one.value)").await
+    }
+
+    /// Changes a saved score without saving it, reloads, and has another one refused.
+    async fn leave_unsaved(&mut self) {
+        self.fill_in("Sol", "9.9").await;
+        for _ in 0..2 {
+            self.await_text("Not saved; 6.5 counts").await;
+            assert!(!self.browser.text().await.contains("Your scores are saved"));
+            self.browser.value("window.isOld = true; location.reload()").await;
+            self.browser.await_true("!window.isOld && document.readyState === 'complete'").await;
+        }
+        assert_eq!(self.read_sheet().await, json!(["8.0", "9.9", ""]));
+        save_pictures(&mut self.browser, PHONE, "evening-unsaved").await;
+        self.browser.resize_to(PHONE, 320).await;
+        self.fill_in("Mar", "11").await;
+        self.browser.value("document.querySelector('button').click()").await;
+        let is_shown = "((box) => box && box.top > 0 && box.bottom < document.querySelector('button').getBoundingClientRect().top)\
+            (document.querySelector('[aria-invalid]')?.getBoundingClientRect())";
+        self.browser.await_true(is_shown).await;
+        self.browser.resize(PHONE).await;
+    }
+
+    /// Strikes the judge with a spare code, and one score by mistake.
+    async fn strike_spectator(&mut self) {
+        self.browser.value("document.querySelector('[aria-label=\"Strike Code 4\"]').click()").await;
+        self.await_text("Strike scores of Code 4").await;
+        save_pictures(&mut self.browser, LAPTOP, "evening-strike").await;
+        self.browser.click("Strike the score for Luna").await;
+        self.await_text("Struck: the score of Code 4 for Luna").await;
+        self.browser.click("Restore").await;
+        self.await_text("Code 4 has not scored Sol").await;
+        self.browser.value("document.querySelector('[aria-label=\"Strike Code 4\"]').click()").await;
+        self.browser.click("Strike this judge").await;
+        self.await_text("Struck: all scores of Code 4").await;
     }
 
     async fn clear_votes(&mut self, manage: &str) {
@@ -124,7 +156,7 @@ async fn an_evening_goes_from_the_rehearsal_to_the_export() {
     sign_in(&mut browser, &organizer).await;
     let mut evening = Evening { laptop: browser.tab(), browser, organizer };
     evening.create_contests().await;
-    let (_, table) = evening.organizer.read(&format!("{JURY}/codes.csv?from=1&count=3")).await;
+    let (_, table) = evening.organizer.read(&format!("{JURY}/codes.csv?from=1&count=4")).await;
     let slips =
         table.lines().skip(1).filter_map(|line| Some(format!("/vote/jury-prize?code={}", line.split(',').nth(1)?)));
     let slips: Vec<String> = slips.collect();
@@ -156,15 +188,27 @@ async fn an_evening_goes_from_the_rehearsal_to_the_export() {
     assert_eq!(evening.score(&[("Luna", "9")]).await, json!(["9.0", "7.0", "7.5"]));
     evening.open_on_new_phone(&slips[1]).await;
     evening.score(&[("Luna", "8.5"), ("Sol", "6"), ("Mar", "8")]).await;
-    evening.open_on_new_phone(&slips[2]).await;
+    let spectator = evening.open_on_new_phone(&slips[3]).await;
+    evening.score(&[("Luna", "0")]).await;
+    let late = evening.open_on_new_phone(&slips[2]).await;
     evening.score(&[("Your name", "Carla"), ("Luna", "8"), ("Sol", "6.5")]).await;
     evening.browser.assert_fits().await;
     save_pictures(&mut evening.browser, PHONE, "evening-sheet").await;
+    evening.leave_unsaved().await;
     evening.assert_no_leader().await;
 
     evening.open_on_laptop(JURY).await;
     evening.await_text("Carla (code 3) has not scored Mar").await;
+    evening.strike_spectator().await;
     save_pictures(&mut evening.browser, LAPTOP, "evening-jury").await;
+    evening.browser.switch_to(&spectator).await;
+    evening.visit("/vote/jury-prize").await;
+    evening.await_text("The organizer has struck your scores").await;
+    evening.browser.resize(PROJECTOR).await;
+    evening.visit("/screen/jury-prize").await;
+    assert!(!evening.browser.text().await.contains("/vote/"));
+    save_pictures(&mut evening.browser, PROJECTOR, "evening-screen").await;
+    evening.browser.switch_to(&evening.laptop).await;
     evening.browser.click("Close now").await;
     evening.await_text("Scores are missing").await;
     save_pictures(&mut evening.browser, LAPTOP, "evening-warning").await;
@@ -172,6 +216,13 @@ async fn an_evening_goes_from_the_rehearsal_to_the_export() {
     evening.await_text("Reveal place 3").await;
     save_pictures(&mut evening.browser, LAPTOP, "evening-closed").await;
     evening.assert_no_leader().await;
+
+    evening.browser.switch_to(&late).await;
+    evening.browser.click("Save scores").await;
+    evening.await_text("so it was not counted").await;
+    save_pictures(&mut evening.browser, PHONE, "evening-late").await;
+    evening.visit("/vote/jury-prize").await;
+    evening.await_text("Sol: 9.9").await;
 
     evening.browser.open_private_tab().await;
     evening.browser.resize(PROJECTOR).await;
@@ -202,9 +253,12 @@ async fn an_evening_goes_from_the_rehearsal_to_the_export() {
     assert_eq!(read(format!("{PUBLIC}/ballots.csv?round=1")).await, "verdict,choice\ncounted,Mar\n");
     let ballots = read(format!("{JURY}/ballots.csv")).await;
     let replaced: Vec<&str> = ballots.lines().filter(|line| line.contains(",replaced,")).collect();
-    assert!(ballots.lines().count() == 10 && replaced.len() == 1 && replaced[0].ends_with(",Luna,0.9,"), "{ballots}");
-    organizer.wait_for("/standings/jury-prize/audit", "+ replaced 1").await;
-    // The browser reports the status with which the form of the rehearsal came back.
-    evening.browser.complaints.retain(|complaint| !complaint.contains("status of 409"));
+    assert!(ballots.lines().count() == 14 && replaced.len() == 1 && replaced[0].ends_with(",Luna,0.9,"), "{ballots}");
+    organizer.wait_for("/standings/jury-prize/audit", "+ replaced 1 + struck 1 + rulings 3").await;
+    // The browser reports the status with which a refused form came back.
+    evening
+        .browser
+        .complaints
+        .retain(|complaint| !complaint.contains("status of 409") && !complaint.contains("status of 422"));
     assert_eq!(evening.browser.complaints, Vec::<String>::new());
 }

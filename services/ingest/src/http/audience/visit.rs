@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use audience::{Notice, Page, SheetKey, Texts, list_cookies, show_message, vote_path};
+use audience::{Answers, Notice, Page, Sheet, SheetKey, Texts, list_cookies, show_late_form, show_message, vote_path};
 use axum::{
     Extension,
     response::{AppendHeaders, IntoResponse, Response},
@@ -11,7 +11,7 @@ use contests::{Ballot, BallotFault, definition::VoterProof, gate::ContestState};
 use http::{HeaderMap, StatusCode, header};
 
 use crate::{
-    active_contests::ActiveContest,
+    active_contests::{ActiveContest, ContestAbsence},
     group_commit::BatchOutcome,
     service::Ingest,
     voters::{Peer, RATE_LIMITED, Sender, UNKNOWN_VOTER, find_client},
@@ -40,19 +40,23 @@ impl<'a> Visit<'a> {
         name: &str,
         peer: Option<Extension<Peer>>,
         headers: &'a HeaderMap,
+        sent: Option<&Answers>,
     ) -> Result<Self, Page> {
         let (texts, contests) = (Texts::for_request(headers), &ingest.0.contests);
-        // Read first, because the contests may be loaded right after the search.
-        let is_loaded = contests.is_loaded();
-        let found = contests.find_contest(&name.to_ascii_lowercase());
-        let Some((proof, contest)) = found.and_then(|contest| Some((contest.definition.audience?.voters, contest)))
-        else {
-            let status = if is_loaded { StatusCode::NOT_FOUND } else { StatusCode::SERVICE_UNAVAILABLE };
-            return Err(show_message(texts, None, status));
-        };
+        let refuse = |status| show_message(texts, None, status);
+        let contest = contests.look_up(&name.to_ascii_lowercase()).map_err(|absence| match absence {
+            ContestAbsence::Loading => refuse(StatusCode::SERVICE_UNAVAILABLE),
+            ContestAbsence::Withdrawn | ContestAbsence::Missing => refuse(StatusCode::NOT_FOUND),
+        })?;
+        let proof = contest.definition.audience.ok_or_else(|| refuse(StatusCode::NOT_FOUND))?.voters;
         let state = contest.current_state();
         if state != ContestState::Open {
-            return Err(show_message(texts, Some((&contest.definition, state)), StatusCode::CONFLICT));
+            return Err(
+                match sent.filter(|answers| Sheet::find_owner(answers).is_none() || Sheet::has_changes(answers)) {
+                    Some(_) => show_late_form(texts, &contest.definition, state),
+                    None => show_message(texts, Some((&contest.definition, state)), StatusCode::CONFLICT),
+                },
+            );
         }
         let cookie = list_cookies(headers, PROOF_COOKIE).find(|value| contest.signer.verify(proof, value).is_some());
         let client = find_client(peer.unwrap_or_default().0, headers, &ingest.0.trusted_proxies);

@@ -109,6 +109,14 @@ fn an_organizer_needs_the_scope_contests() {
     let organizer = token("contests");
     ok(live.run_as(organizer.trim(), CREATE));
     ok(live.run_as(organizer.trim(), "contest close fair"));
+
+    ok(live.run_as(organizer.trim(), "contest create jury --title Jury --choice Plum --template judges --voters code"));
+    for (scope, is_allowed) in [("ballots --scope read --scope write", false), ("contests", true)] {
+        let strike = testkit::http().post(format!("{}/contests/jury/strikes", live.up.server));
+        let strike = strike.bearer_auth(token(scope).trim()).json(&serde_json::json!({"voter": "somebody"}));
+        let status = tokio::runtime::Runtime::new().expect("a runtime").block_on(async { strike.send().await });
+        assert_eq!(status.expect("answered").status() != 403, is_allowed, "{scope}");
+    }
 }
 
 #[test]
@@ -151,4 +159,41 @@ fn a_jury_rehearses_corrects_and_is_revealed_on_the_command_line() {
     assert_eq!(ok(live.run("contest reveal fair")), "place 1: Lime\n");
     assert!(ok(live.run("contest copy fair again")).starts_with("created again\n"));
     live.wait_for("contest standings again -o csv", |ran| ran.out.ends_with("\n,Plum,,0\n,Lime,,0\n"));
+}
+
+#[test]
+fn an_organizer_strikes_a_judge_after_the_close_and_the_standings_equal_the_log() {
+    let live = Live::start(&[]);
+    let open = live.run(&format!("{CREATE} --template judges --dry-run"));
+    assert_eq!(open.err.matches("anybody who finds the address can score").count(), 1, "{}", open.err);
+    let created = live.run(&format!("{CREATE} --template judges --voters code --no-reveal"));
+    assert!(created.code == 0 && !created.err.contains("anybody"), "{}", created.err);
+    let table = live.wait_for("contest codes fair --count 2", |ran| ran.code == 0).out;
+    for (line, score) in table.lines().skip(1).zip([7, 0]) {
+        let code = line.split(',').nth(1).expect("a code");
+        live.wait_for(&format!("score fair choice=Plum score={score} judge=Same --voter {code}"), |ran| ran.code == 0);
+    }
+    let await_final = |average: &str| {
+        live.wait_for("contest standings fair", |ran| ran.out.contains("final") && ran.out.contains(average));
+    };
+    ok(live.run("contest close fair --yes"));
+    await_final("3.50");
+    for (words, reason) in
+        [("Same", "fits several judges"), ("3", "no judge `3`"), ("2 --choice Lime", "has not scored")]
+    {
+        let ran = live.run(&format!("contest strike fair {words}"));
+        assert!(ran.code != 0 && ran.err.contains(reason), "{}", ran.err);
+    }
+    assert!(ok(live.run("contest strike fair 2")).starts_with("struck all scores of Same (code 2)"));
+    await_final("7.00");
+    let log = ok(live.run("contest export fair"));
+    let entries = log.lines().map(|line| serde_json::from_str::<serde_json::Value>(line).expect("JSON"));
+    let mut rows: Vec<_> = entries.map(|entry| format!("{} {}", entry["verdict"], entry["fields"]["score"])).collect();
+    rows.sort_unstable();
+    assert_eq!(rows, [r#""counted" 7.0"#, r#""strike" null"#, r#""struck" 0.0"#], "{log}");
+    ok(live.run("contest rebuild fair"));
+    ok(live.run("contest verify fair"));
+    await_final("7.00");
+    ok(live.run("contest strike fair 2 --undo"));
+    await_final("3.50");
 }

@@ -14,7 +14,7 @@ fn page(bands: &[&str], typed: &str) -> String {
         trouble: None,
         without_cookie: false,
     };
-    vote(&form, false).into_string()
+    vote(&form, None).into_string()
 }
 
 #[test]

@@ -68,10 +68,11 @@ fn the_settings_and_the_lock_file_of_a_script_count_and_those_of_a_project_do_no
     let Some(mut user) = create_user() else { return };
     // uv reads the settings of a project only without a file of its own.
     user.variables[1] = ("UV_NO_CACHE", "1".to_owned());
+    user.variables.push(("UV_FIND_LINKS", cache_folder().join("wheels").display().to_string()));
     user.write("pyproject.toml", "[tool.uv]\nconstraint-dependencies = ['xxhash<1']\n");
     let run = |settings: &str| {
-        let wheels = format!("# no-index = true\n# find-links = [{:?}]", cache_folder().join("wheels"));
-        let metadata = format!("# /// script\n# dependencies = ['xxhash']\n# [tool.uv]\n{wheels}\n# {settings}\n# ///");
+        let metadata =
+            format!("# /// script\n# dependencies = ['xxhash']\n# [tool.uv]\n# no-index = true\n# {settings}\n# ///");
         user.write("hash.py", format!("{metadata}\n{SCRIPT}"));
         user.run("run hashes --range 1..2 -- python3 hash.py")
     };

@@ -78,7 +78,7 @@ pub fn confirm_strike(definition: &Definition, judge: &Judge, round: Round, sign
             p.hint { "The judge can enter another one until the close." }
             p.actions {
                 @for choice in choices.iter().filter(|choice| !judge.missing.contains(choice)) {
-                    button type="submit" name="choice" value=(choice) { "Strike the score for " bdi { (choice) } }
+                    button type="submit" name="choice" value=(choice) { span { "Strike the score for " bdi { (choice) } } }
                 }
             }
         }

@@ -101,4 +101,11 @@ pub(super) async fn check_extra_kind(user: &User) {
     })
     .await;
     gamma.marea("delete operated --wait").await.expect_success();
+
+    gamma.kubectl(&format!("run stray --image {BUSYBOX_IMAGE} --restart Never -- sleep 3")).await;
+    await_ok("a pod without an owner is measured", async || {
+        let usage = gamma.marea("usage --by task").await.expect_success();
+        if usage.contains("other-pods") { Ok(()) } else { Err(usage) }
+    })
+    .await;
 }

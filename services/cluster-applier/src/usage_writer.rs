@@ -22,6 +22,9 @@ const ROUND_INTERVAL: Duration = Duration::from_secs(1);
 const LAST_ROUND_TIME: Duration = Duration::from_secs(3);
 /// Maximum number of ended pods that wait for blob storage, at some 300 bytes each. Further ones are not counted.
 const MAX_WAITING_PODS: usize = 100_000;
+/// Id and name under which the pods without a task are stored.
+const NO_TASK_ID: &str = "00000000-0000-0000-0000-000000000000";
+const NO_TASK_NAME: &str = "other-pods";
 
 /// Stores the usage of all clusters whose pods are measured, until `shutdown`.
 pub(crate) async fn record_usage(context: Context, clusters: &Clusters, shutdown: CancellationToken) {
@@ -117,7 +120,8 @@ impl<'a> UsageWriter<'a> {
         failure.map_or(Ok(()), Err)
     }
 
-    /// Finds the task of a pod by its labels, or else by its owners.
+    /// Finds the task of a pod by its labels, or else by its owners. An operator's pod may lead to none, and then counts
+    /// for the tenant of its namespace.
     async fn identify_pod(&self, pod: &PodTime, look_ups: &mut LookUps) -> anyhow::Result<Option<PodUsage>> {
         if let Some(key) = &pod.task
             && let Some(usage) = self.describe_pod(pod, key, look_ups).await?
@@ -128,11 +132,35 @@ impl<'a> UsageWriter<'a> {
             look_ups.tenants = self.context.records.list_tenants().await?;
         }
         let tenant = look_ups.tenants.iter().find(|tenant| tenant.namespaces.contains(&pod.namespace));
-        let Some(tenant) = tenant else { return Ok(None) };
-        match self.engine.find_owning_task(pod, tenant).await? {
-            Some(key) => self.describe_pod(pod, &key, look_ups).await,
-            None => Ok(None),
+        let Some(tenant) = tenant.cloned() else { return Ok(None) };
+        if let Some(key) = self.engine.find_owning_task(pod, &tenant).await?
+            && let Some(usage) = self.describe_pod(pod, &key, look_ups).await?
+        {
+            return Ok(Some(usage));
         }
+        if tenant.extra_kinds.is_empty() {
+            return Ok(None);
+        }
+        Ok(Some(PodUsage {
+            uid: pod.uid.clone(),
+            tenant: tenant.name,
+            task: NO_TASK_ID.parse()?,
+            name: NO_TASK_NAME.parse()?,
+            revision: 0,
+            person: String::new(),
+            reserved: pod.reserved,
+            is_spot: self.is_on_spot_node(pod, look_ups).await?,
+            from: pod.started,
+            until: pod.until,
+            end: PodEnd::Open,
+        }))
+    }
+
+    async fn is_on_spot_node(&self, pod: &PodTime, look_ups: &mut LookUps) -> anyhow::Result<bool> {
+        if !look_ups.spot_nodes.contains_key(&pod.node) {
+            look_ups.spot_nodes.insert(pod.node.clone(), self.engine.is_spot_node(&pod.node).await?);
+        }
+        Ok(look_ups.spot_nodes[&pod.node])
     }
 
     /// Finds the revision, the sender and the kind of node of a pod; `None` if it cannot belong to this task.
@@ -156,15 +184,11 @@ impl<'a> UsageWriter<'a> {
         if !look_ups.commands.get(key).is_some_and(is_known) {
             look_ups.commands.insert(key.clone(), self.read_commands(key, latest).await?);
         }
+        let is_spot = self.is_on_spot_node(pod, look_ups).await?;
         let commands = &look_ups.commands[key];
         let Some(command) = commands.iter().find(|command| command.created < latest).or(commands.last()) else {
             return Ok(None);
         };
-        let is_spot = match look_ups.spot_nodes.get(&pod.node) {
-            Some(is_spot) => *is_spot,
-            None => self.engine.is_spot_node(&pod.node).await?,
-        };
-        look_ups.spot_nodes.insert(pod.node.clone(), is_spot);
         Ok(Some(PodUsage {
             uid: pod.uid.clone(),
             tenant: command.tenant.clone(),

@@ -50,7 +50,7 @@ impl Ingest {
 
     /// Returns a contest that the caller may manage.
     pub(crate) fn find_managed_contest(&self, name: &str, caller: &Caller) -> Result<Arc<ActiveContest>, HttpError> {
-        caller.require_scope(Scope::Contests).or_else(|_| caller.require_scope(Scope::Admin))?;
+        caller.require_organizer()?;
         let contest = self.require_contest(name)?;
         if caller.may_manage(contest.owner.as_ref()) { Ok(contest) } else { Err(foreign_contest(name)) }
     }

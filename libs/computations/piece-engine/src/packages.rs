@@ -128,7 +128,9 @@ impl UvCall<'_> {
     /// Runs uv with words that spaces separate, and further arguments. Returns its output.
     fn run_uv(&self, words: &str, arguments: &[&Path]) -> Result<Option<String>> {
         let PythonEnvironment { folder, uv, is_in_image, .. } = self.environment;
-        let options = ["--quiet", "--color=never"].into_iter().chain(is_in_image.then_some("--no-cache"));
+        // This option also silences the answers of the other commands.
+        let quiet = (words.starts_with("venv") || words.starts_with("pip install")).then_some("--quiet");
+        let options = ["--color=never"].into_iter().chain(quiet).chain(is_in_image.then_some("--no-cache"));
         let mut command = vec![uv.as_path(), "--project".as_ref(), folder];
         command.extend(options.chain(words.split(' ')).map(Path::new).chain(arguments.iter().copied()));
         self.run_program(&command)

@@ -173,7 +173,8 @@ impl Sheet<'_> {
             main {
                 h1 dir="auto" { (definition.title) }
                 @if let Some(notice) = notice { (notice.render(texts)) }
-                form.sheet method="post" action=(vote_path(&definition.name)) autocomplete="off" {
+                form.sheet method="post" action=(vote_path(&definition.name)) autocomplete="off"
+                    hidden[notice == Some(Notice::JudgeStruck)] {
                     (self.answers.render_hidden(self.round))
                     input type="hidden" name=(OWNER) value=(self.voter);
                     @for field in definition.fields.iter().filter(|field| field.name == JUDGE_FIELD) {
@@ -238,7 +239,8 @@ impl Sheet<'_> {
             @if !saved.is_empty() { input type="hidden" name={ (SAVED_PREFIX) (name) } value=(saved); }
             @if wrong.contains(&name) {
                 span.fault role="alert" {
-                    (if typed.trim().is_empty() && !saved.is_empty() { &texts.keep_score } else { &texts.check_answer })
+                    @if typed.trim().is_empty() && !saved.is_empty() { (texts.keep_score) }
+                    @else { (texts.check_answer) " " (describe_limits(texts, field)) }
                 }
             }
         }

@@ -87,6 +87,7 @@ pub fn show_outcome(
                 @let draft = matches!(outcome, Outcome::Received(link) if link.scores > 0).then(|| name_draft(definition));
                 script data-next=(path) data-draft=[draft] { (PreEscaped(RECEIPT_SCRIPT)) }
             } @else {
+                @if state == ContestState::Closed { (render_lost(texts, definition, false)) }
                 @if let Some(label) = again { a.button href=(vote_path(&definition.name)) { (label) } }
                 @if has_results(definition, state) {
                     p { a href=(screen_path(&definition.name)) { (texts.see_standings) } }
@@ -117,7 +118,7 @@ pub fn show_message(texts: &Texts, contest: Option<(&Definition, ContestState)>,
         main.message {
             @if let Some((definition, _)) = contest { p.question dir="auto" { (definition.title) } }
             h1 { (heading) }
-            @if let Some((definition, ContestState::Closed)) = contest { (render_close(texts, definition)) }
+            @if let Some((definition, ContestState::Closed)) = contest { (render_close(texts, definition, false)) }
         }
     };
     Page::new(texts, heading, &PHONE_STYLES, &head, &body).with_status(status)
@@ -134,19 +135,28 @@ pub fn show_late_form(texts: &Texts, definition: &Definition, state: ContestStat
             p { b { (if is_upcoming { &texts.upcoming } else { &texts.closed }) } }
             p { (texts.too_late) }
             @if is_upcoming { a.button href=(vote_path(&definition.name)) { (texts.next) } }
-            @else { (render_close(texts, definition)) }
+            @else { (render_close(texts, definition, true)) }
         }
     };
     Page::new(texts, &texts.full, &PHONE_STYLES, &html! {}, &body).with_status(StatusCode::CONFLICT)
 }
 
-/// Renders the changes that a judge has not saved, and the way to the results.
-fn render_close(texts: &Texts, definition: &Definition) -> Markup {
+/// Renders the changes that a judge has not saved. `is_late` says that the last form was refused; otherwise, only its
+/// answer may have been lost.
+fn render_lost(texts: &Texts, definition: &Definition, is_late: bool) -> Markup {
+    let unconfirmed = (!is_late).then_some(&texts.unconfirmed_changes);
     html! {
         @if has_sheet(definition) {
             div #lost .notice hidden { (texts.lost_changes) }
-            script data-draft=(name_draft(definition)) { (PreEscaped(SHEET_SCRIPT)) }
+            script data-draft=(name_draft(definition)) data-unconfirmed=[unconfirmed] { (PreEscaped(SHEET_SCRIPT)) }
         }
+    }
+}
+
+/// Renders those changes, and the way to the results.
+fn render_close(texts: &Texts, definition: &Definition, is_late: bool) -> Markup {
+    html! {
+        (render_lost(texts, definition, is_late))
         @if has_results(definition, ContestState::Closed) {
             a.button href=(screen_path(&definition.name)) { (texts.see_standings) }
         }

@@ -116,7 +116,12 @@ impl Jury {
             let present = self.judges.len();
             return Some(format!("{present} judges have sent scores, {} more than expected; all count", self.surplus));
         }
+        let has_struck_judge = self.struck.iter().any(|struck| struck.choice.is_none());
         match self.absent {
+            absent @ 1.. if has_struck_judge => {
+                Some(format!("{} missing or struck", format_phrase(absent, "judge is", "judges are")))
+            }
+            0 if has_struck_judge => self.judges.is_empty().then(|| "All judges are struck".to_owned()),
             0 => self.judges.is_empty().then(|| "No judge has sent a score".to_owned()),
             absent => Some(format!("{} not sent any score", format_phrase(absent, "judge has", "judges have"))),
         }

@@ -139,12 +139,15 @@ fn find_queue_problem(desired: &DesiredObject) -> Option<Problem> {
     })
 }
 
-/// Searches the metadata of an object and of all templates in it.
+/// Searches the metadata of an object and of all templates in it, and fields of extra kinds such as `podLabels`.
 fn find_kueue_key(value: &Value) -> Option<&str> {
     match value {
         Value::Array(items) => items.iter().find_map(find_kueue_key),
         Value::Object(fields) => {
-            let maps = ["labels", "annotations"].into_iter().filter_map(|map| value["metadata"][map].as_object());
+            let is_metadata = |name: &str| {
+                name != "matchLabels" && ["labels", "annotations"].iter().any(|end| name.to_lowercase().ends_with(end))
+            };
+            let maps = fields.iter().filter(|(name, _)| is_metadata(name)).filter_map(|(_, map)| map.as_object());
             let own = maps.flat_map(|map| map.keys()).find(|key| key.starts_with(KUEUE_PREFIX));
             own.map(String::as_str).or_else(|| fields.values().find_map(find_kueue_key))
         }

@@ -38,7 +38,7 @@ impl Engine {
                 Err(error) if error.is_not_found() => break,
                 Err(error) if error.refusal().is_some() => {
                     let kind = view::text(&reference, "/kind");
-                    tracing::warn!(%error, kind, tenant = %tenant.name, "pod not measured, because its owner cannot be read");
+                    tracing::warn!(%error, kind, tenant = %tenant.name, "task of a pod unknown, because its owner cannot be read");
                     break;
                 }
                 owner => owner?,

@@ -6,15 +6,19 @@ use domain::{Rendered, SourceFile, api::Reserved};
 use serde_json::Value;
 
 use crate::{
-    annotations::{ROLE, SCALING_RULES},
+    annotations::SCALING_RULES,
     parse_objects, read_reserved,
     reservation::{list_items, read_amount},
+    rollouts::is_check,
 };
 
 /// Fields by which an object of an extra kind shows that its operator starts pods.
 const POD_FIELDS: [&str; 6] = ["containers", "image", "instances", "parallelism", "replicas", "resources"];
 /// Ends of the names of such an object's fields with numbers of pods, or with what they reserve.
-const AMOUNT_FIELDS: [&str; 7] = ["cores", "instances", "limits", "memory", "parallelism", "replicas", "requests"];
+const AMOUNT_FIELDS: [&str; 8] =
+    ["completions", "cores", "instances", "limits", "memory", "parallelism", "replicas", "requests"];
+/// Replicas that KEDA allows without `maxReplicaCount`.
+const KEDA_MAX_REPLICAS: f64 = 100.0;
 /// Sums of fractions differ in their last digits.
 const TOLERANCE: f64 = 1e-9;
 
@@ -64,13 +68,17 @@ fn explain_growth(old: Option<&Value>, new: &Value, is_extra: bool) -> Option<&'
     if !(runs_once || is_cron || is_extra && has_pod_field(spec)) {
         return None;
     }
+    // A check belongs to the trial of each revision.
+    let was_check = old.is_some_and(is_check);
     let Some(old) = old.map(|old| &old["spec"]).filter(|old| !is_cron || old["suspend"] != true) else {
         return Some("would start new pods");
     };
-    // A check belongs to the trial of each revision.
-    let is_check = ["labels", "annotations"].iter().any(|map| new["metadata"][map][ROLE] == "check");
-    if runs_once && !is_check && old != spec {
+    if runs_once && (was_check != is_check(new) || !was_check && old != spec) {
         return Some("would run again, because it has changed");
+    }
+    let read_deadline = |spec: &Value| spec["activeDeadlineSeconds"].as_u64().unwrap_or(u64::MAX);
+    if was_check && read_deadline(spec) > read_deadline(old) {
+        return Some("may run longer");
     }
     if is_cron && old["schedule"] != spec["schedule"] {
         return Some("has another schedule");
@@ -159,8 +167,11 @@ fn list_replica_bounds(object: &Value) -> Vec<ReplicaBounds> {
     };
     let spec = &object["spec"];
     if let Some(workload) = spec.get("scaleTargetRef") {
-        let fields = [("minReplicas", "maxReplicas"), ("minReplicaCount", "maxReplicaCount")];
-        return fields.map(|(min, max)| read(workload, &spec[min], &spec[max])).into();
+        if object["kind"] != "ScaledObject" {
+            return vec![read(workload, &spec["minReplicas"], &spec["maxReplicas"])];
+        }
+        let max = spec["maxReplicaCount"].as_f64().unwrap_or(KEDA_MAX_REPLICAS);
+        return vec![read(workload, &spec["minReplicaCount"], &max.into())];
     }
     let files = object["data"].as_object().filter(|_| !object["metadata"]["labels"][SCALING_RULES].is_null());
     let mut bounds = vec![];

@@ -153,8 +153,8 @@ pub async fn delete_tenant(
         let more = if tasks.len() > MAX_NAMED_TASKS { " and more" } else { "" };
         tasks.truncate(MAX_NAMED_TASKS);
         let detail = format!(
-            "tenant `{name}` still has tasks, which may be finished runs: {}{more}; delete them first, with a token of \
-             this tenant",
+            "tenant `{name}` still has tasks, which may be finished runs: {}{more}; delete them first with `marea delete`, \
+             and a token from `marea token create --tenant {name} --scope read --scope write`",
             tasks.join(", ")
         );
         return Err(HttpError::conflict("tenant-in-use", detail));

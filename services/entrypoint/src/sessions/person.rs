@@ -39,6 +39,12 @@ impl Claims<'_> {
         find_address(&self.id_token).is_some()
     }
 
+    /// Returns true if only the user info can confirm a person's `last` groups or address.
+    pub fn needs_user_info(&self, last: &Membership) -> bool {
+        let lacks_address = !self.id_token.is_null() && self.id_token["email"].is_null();
+        last.has_user_info_groups && !self.has_groups() || last.address.is_some() && lacks_address
+    }
+
     /// Returns the person of a new login.
     pub fn read_person(&self, subject: String) -> Person {
         let sources = [&self.id_token, &self.user_info];

@@ -29,7 +29,9 @@ use crate::Config;
 const MAX_CONNECTIONS: usize = 32;
 /// Errors of a refresh that are about the client, such as a wrong secret. They must not end every login. Providers do
 /// not agree on the others: Dex answers a dropped token with `invalid_request`, Entra ID with `interaction_required`.
-const CLIENT_ERRORS: [&str; 6] = [
+const CLIENT_ERRORS: [&str; 7] = [
+    // Auth0's answer to a wrong secret.
+    "access_denied",
     "invalid_client",
     "invalid_scope",
     "server_error",
@@ -278,7 +280,7 @@ impl Connection<'_> {
             if !id_token.is_null() && id_token["sub"] != login.subject {
                 return Ok(None);
             }
-            let claims = self.add_user_info(id_token, &tokens, &login.subject).await?;
+            let claims = self.add_user_info(id_token, &tokens, &login.subject, &login.membership).await?;
             Ok(Some(claims.update_membership(&login.membership)))
         };
         let refresh = tokens.refresh_token().map(|token| token.secret().clone());
@@ -298,7 +300,7 @@ impl Connection<'_> {
         let id_token = self.check_id_token(self.choose_client(has_device_client), tokens, nonce)?;
         let subject = id_token["sub"].as_str().ok_or_else(|| refuse_login("the provider has sent no ID token"))?;
         let subject = subject.to_owned();
-        let person = self.add_user_info(id_token, tokens, &subject).await?.read_person(subject);
+        let person = self.add_user_info(id_token, tokens, &subject, &Membership::default()).await?.read_person(subject);
         Ok(Completion {
             person,
             refresh: tokens.refresh_token().map(|token| token.secret().clone()),
@@ -328,12 +330,14 @@ impl Connection<'_> {
         Ok(serde_json::from_slice(&payload.unwrap_or_default()).unwrap_or_default())
     }
 
-    /// Asks for the user info if the ID token lacks something that the rules look at.
+    /// Asks for the user info if the ID token lacks something that the rules look at. Without a usable answer, it fails
+    /// if the `last` groups or address would be lost, because that would end the login for good.
     async fn add_user_info(
         &self,
         id_token: Value,
         tokens: &oidc::CoreTokenResponse,
         subject: &str,
+        last: &Membership,
     ) -> Result<Claims<'_>, HttpError> {
         let Provider { issuer, config, transport, .. } = self.provider;
         let claims = Claims { issuer, groups_claim: &config.oidc_groups_claim, id_token, user_info: Value::Null };
@@ -347,6 +351,7 @@ impl Connection<'_> {
         match request.request_async::<OtherClaims, _, oidc::CoreGenderClaim>(transport).await {
             Ok(info) => Ok(Claims { user_info: json!(info), ..claims }),
             Err(error @ UserInfoError::Request(_)) => Err(report_outage(&error)),
+            Err(error) if claims.needs_user_info(last) => Err(report_outage(&error)),
             Err(error) => {
                 tracing::warn!(%error, "user info not usable");
                 Ok(claims)

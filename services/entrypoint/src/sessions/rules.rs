@@ -104,6 +104,11 @@ impl GroupRule {
         self.scopes.contains(&Scope::Admin) && self.tenant.as_str() != PLATFORM
     }
 
+    /// Returns true if the rule makes a whole domain administrators of Marea.
+    pub(super) fn has_domain_of_admins(&self) -> bool {
+        matches!(self.people, People::Domain(_)) && self.list_scopes().contains(&Scope::Admin)
+    }
+
     fn list_scopes(&self) -> BTreeSet<Scope> {
         if self.has_tenant_admin() { TENANT_SCOPES.into() } else { self.scopes.clone() }
     }

@@ -98,7 +98,13 @@ fn list_warnings(config: &Config, allows_missing_tokens: bool) -> Vec<String> {
                  Marea, name `platform:admin`"
             ));
         }
-        if has_keycloak_groups && rule.group().is_some_and(|group| !group.starts_with('/')) {
+        if rule.has_domain_of_admins() {
+            warnings.push(format!("the rule `{rule}` makes everybody in that domain an administrator of all tenants"));
+        }
+        // Google's groups have addresses as names, and some providers pass them on.
+        if rule.group().is_some_and(|group| group.contains('@') && !group.starts_with('/')) {
+            warnings.push(format!("the rule `{rule}` names a group; for a person's address, write `email:{rule}`"));
+        } else if has_keycloak_groups && rule.group().is_some_and(|group| !group.starts_with('/')) {
             warnings.push(format!(
                 "the rule `{rule}` also admits subgroups of that name in Keycloak; turn on \"Full group path\" there, \
                  and name the path, as in `/{rule}`"

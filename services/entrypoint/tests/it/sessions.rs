@@ -272,7 +272,11 @@ async fn groups_come_from_the_user_info_if_the_id_token_lacks_them() {
     provider.0.lock().user_info = json!({"groups": ["team-a"], "sub": "somebody else"});
     assert_eq!(log_in(&harness, None).await.0, 401);
     provider.0.lock().user_info = json!({"groups": ["team-a"]});
-    get_token(&harness).await;
+    let token = get_token(&harness).await;
+    // An unusable answer is an outage, which the login outlasts.
+    provider.0.lock().user_info = json!({"sub": "somebody else"});
+    await_status(&harness, &token, 401).await;
+    provider.0.lock().user_info = json!({"groups": ["team-a"]});
     await_renewal(&harness).await;
     provider.0.lock().user_info = json!({"groups": ["guests"]});
     await_logins(&harness, 0).await;

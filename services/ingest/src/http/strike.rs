@@ -21,8 +21,8 @@ const ENTRY_BYTES: usize = 8 << 10;
 /// Strike a judge or a score
 ///
 /// For contests with `voters.jury`, also after the close. Adds an entry to the log, and deletes nothing. A struck judge's
-/// scores do not count in this round, even later ones. The jury lists the strike once it is counted. Sending it again
-/// does no harm.
+/// scores do not count in this round, even later ones. The jury lists the strike once it is counted. With `choice`,
+/// it strikes the score that counts at that moment, so a repeated request also strikes the judge's correction.
 ///
 /// Needs the scope `admin`, or `contests` for a contest of the token's tenant.
 #[utoipa::path(
@@ -57,7 +57,8 @@ pub(super) async fn post_strike(
     let entry = command.to_entry(&contest.definition);
     let entry = entry
         .map_err(|fault| HttpError::bad_request("invalid-json", format!("`{}`: {}", fault.field, fault.message)))?;
-    let unconfirmed = || HttpError::unavailable("the broker has not confirmed the entry; send it again");
+    let unconfirmed =
+        || HttpError::unavailable("the broker has not confirmed the entry; send it again, unless the jury lists it");
     let added =
         ingest.add_single_ballot(&contest, command.ruling().tenant(), ENTRY_BYTES, entry).map_err(|_| unconfirmed())?;
     if added.ticket.wait().await != BatchOutcome::Confirmed {

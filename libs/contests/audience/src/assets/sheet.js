@@ -1,5 +1,5 @@
 // Marks the unsaved scores of a sheet, and keeps them in this browser. After the close, it lists those that were lost.
-/** @typedef {{owner: string, changes: {name: string, label: string, typed: string}[]}} Draft */
+/** @typedef {{owner?: string, isSent?: boolean, changes: {name: string, label: string, typed: string}[]}} Draft */
 const settings = document.currentScript?.dataset ?? {};
 const key = settings.draft ?? "";
 const inputs = [...document.querySelectorAll("input")].filter((input) => "saved" in input.dataset);
@@ -30,18 +30,25 @@ function markChanges() {
   }
   return changed;
 }
-function storeChanges() {
-  const changes = markChanges().map((input) => ({ name: input.name, label: input.dataset.label ?? "", typed: input.value }));
+/** @param {Draft} draft */
+function writeDraft(draft) {
   try {
-    if (changes.length) localStorage.setItem(key, JSON.stringify({ owner: settings.owner, changes }));
+    if (draft.changes.length) localStorage.setItem(key, JSON.stringify(draft));
     else localStorage.removeItem(key);
   } catch {
     // The marks work without storage.
   }
 }
+/** @param {Event} [event] */
+function storeChanges(event) {
+  const changes = markChanges().map((input) => ({ name: input.name, label: input.dataset.label ?? "", typed: input.value }));
+  writeDraft({ owner: settings.owner, isSent: event?.type === "submit", changes });
+}
 const kept = readDraft();
 const lost = document.getElementById("lost");
 if (lost) {
+  if (kept?.isSent && settings.unconfirmed) lost.textContent = settings.unconfirmed;
+  else if (kept) writeDraft({ ...kept, isSent: false });
   for (const { label, typed } of kept?.changes ?? []) {
     lost.appendChild(document.createElement("p")).textContent = `${label}: ${typed}`;
     lost.hidden = false;
@@ -53,6 +60,7 @@ if (lost) {
   }
   storeChanges();
   addEventListener("input", storeChanges);
+  addEventListener("submit", storeChanges);
   addEventListener("pageshow", markChanges);
   document.querySelector("[aria-invalid]")?.scrollIntoView({ block: "center" });
 }

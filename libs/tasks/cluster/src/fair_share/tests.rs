@@ -78,6 +78,11 @@ fn labels_of_users_are_refused_only_where_marea_chooses_the_queue() {
         find_queue_problems(Some("marea"), &pairs)[0].message.contains("remove kueue.x-k8s.io/pod-suspending-parent")
     );
     assert_eq!(find_queue_problems(None, &pairs), []);
+    let count = |field: &str| {
+        let pairs = [(desire(Kind::Job, &json!({"spec": {"executor": {field: {QUEUE_LABEL: "other"}}}})), None)];
+        find_queue_problems(Some("marea"), &pairs).len()
+    };
+    assert_eq!(["labels", "podLabels", "matchLabels"].map(count), [1, 1, 0]);
 }
 
 #[test]

@@ -2,6 +2,7 @@ use domain::{ExtraKind, record::RenderedObject};
 use serde_json::json;
 
 use super::*;
+use crate::annotations::ROLE;
 
 fn compare(earlier: &[Value], next: &[Value]) -> Vec<String> {
     let render = |objects: &[Value]| {
@@ -43,6 +44,8 @@ fn a_server_may_change_move_and_shrink_but_not_grow() {
     let autoscaler = |max| json!({"kind": "HorizontalPodAutoscaler", "spec": {"scaleTargetRef": {"name": "web"}, "maxReplicas": max}});
     assert_eq!(compare(&[web(), autoscaler(5)], &[web(), autoscaler(4)]), [""; 0]);
     assert_eq!(compare(&[web(), autoscaler(5)], &[web(), autoscaler(6)]), more);
+    let unbounded = json!({"kind": "ScaledObject", "spec": {"scaleTargetRef": {"name": "web"}}});
+    assert_eq!(compare(&[web(), autoscaler(99)], &[web(), unbounded]), more);
     let rules = |max| {
         let text = format!("rules:\n- workload: {{name: web}}\n  replicas: {{max: 2}}\n  schedule: [{{max: {max}}}]\n");
         json!({"kind": "ConfigMap", "metadata": {"labels": {SCALING_RULES: "true"}}, "data": {"rules.yaml": text}})
@@ -64,6 +67,12 @@ fn a_job_may_only_stay_as_it_is_unless_it_is_a_check() {
     };
     assert_eq!(compare(&[check("a", "1")], &[check("b", "1")]), [""; 0]);
     assert_eq!(compare(&[check("a", "1")], &[check("a", "2")]), ["Job/test requests more"]);
+    let renamed = compare(&[describe("Job", "test", "a", "1")], &[check("a", "1")]);
+    assert_eq!(renamed, ["Job/test would run again, because it has changed"]);
+    for (field, reason) in [("activeDeadlineSeconds", "may run longer"), ("completions", "requests more")] {
+        let [old, new] = [60, 61].map(|amount| [change(check("a", "1"), field, json!(amount))]);
+        assert_eq!(compare(&old, &new), [format!("Job/test {reason}")]);
+    }
 }
 
 #[test]

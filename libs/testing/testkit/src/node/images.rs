@@ -123,13 +123,15 @@ impl Node {
         self.load_image(name, &config, &[&self.create_layer(BUSYBOX_IMAGE), &self.create_layer(PYTHON_IMAGE), &layer]);
     }
 
-    /// Loads [`PYTHON_IMAGE`] under another name, with the package `own` in a virtual environment, and with a script in
-    /// the folder where GKE mounts NVIDIA's driver.
+    /// Loads [`PYTHON_IMAGE`] under another name, with a virtual environment whose package `own` has a program that needs
+    /// `xxhash`, and with a script in the folder where GKE mounts NVIDIA's driver.
     pub fn load_lab_python(&self, name: &str) {
         self.load_python();
         let layer = self.create_layer(name);
         run_command(Command::new(PYTHON).args(["-m", "venv", "--without-pip"]).arg(layer.join("opt/venv")));
-        let script = "cd opt/venv/lib/*/site-packages; mkdir own-1.0.dist-info; echo 'NAME = \"own\"' >own.py
+        let script = "cd opt/venv/lib/*/site-packages; mkdir own-1.0.dist-info
+            echo 'def main(): import xxhash; print(__name__)' >own.py
+            printf '[console_scripts]\\nown = own:main\\n' >own-1.0.dist-info/entry_points.txt
             printf 'Metadata-Version: 2.1\\nName: own\\nVersion: 1.0\\n' >own-1.0.dist-info/METADATA; cd -
             mkdir -p usr/local/nvidia/bin usr/local/nvidia/lib64; cd usr/local/nvidia/bin
             printf '#!/bin/sh\\necho $LD_LIBRARY_PATH\\n' >nvidia-smi; chmod +x nvidia-smi";

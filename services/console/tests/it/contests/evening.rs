@@ -188,6 +188,8 @@ async fn an_evening_goes_from_the_rehearsal_to_the_export() {
     assert_eq!(evening.score(&[("Luna", "9")]).await, json!(["9.0", "7.0", "7.5"]));
     evening.open_on_new_phone(&slips[1]).await;
     evening.score(&[("Luna", "8.5"), ("Sol", "6"), ("Mar", "8")]).await;
+    let forgetful = evening.browser.tab();
+    evening.fill_in("Mar", "9").await;
     let spectator = evening.open_on_new_phone(&slips[3]).await;
     evening.score(&[("Luna", "0")]).await;
     let late = evening.open_on_new_phone(&slips[2]).await;
@@ -204,6 +206,7 @@ async fn an_evening_goes_from_the_rehearsal_to_the_export() {
     evening.browser.switch_to(&spectator).await;
     evening.visit("/vote/jury-prize").await;
     evening.await_text("The organizer has struck your scores").await;
+    assert!(!evening.browser.text().await.contains("Save scores"));
     evening.browser.resize(PROJECTOR).await;
     evening.visit("/screen/jury-prize").await;
     assert!(!evening.browser.text().await.contains("/vote/"));
@@ -217,12 +220,17 @@ async fn an_evening_goes_from_the_rehearsal_to_the_export() {
     save_pictures(&mut evening.browser, LAPTOP, "evening-closed").await;
     evening.assert_no_leader().await;
 
+    evening.browser.switch_to(&forgetful).await;
+    evening.browser.value("location.reload()").await;
+    evening.await_text("Mar: 9").await;
+    save_pictures(&mut evening.browser, PHONE, "evening-forgotten").await;
     evening.browser.switch_to(&late).await;
     evening.browser.click("Save scores").await;
     evening.await_text("so it was not counted").await;
     save_pictures(&mut evening.browser, PHONE, "evening-late").await;
     evening.visit("/vote/jury-prize").await;
     evening.await_text("Sol: 9.9").await;
+    evening.await_text("so they do not count").await;
 
     evening.browser.open_private_tab().await;
     evening.browser.resize(PROJECTOR).await;

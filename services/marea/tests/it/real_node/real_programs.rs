@@ -224,6 +224,6 @@ pub async fn the_packages_of_an_image_and_the_driver_of_a_gpu_are_found(user: &U
     user.kubectl(&format!("patch {} --subresource status --type merge --patch {status}", node.trim()));
     user.write("lab.txt", "own\nxxhash\n");
     let words = "run lab --range 1..1 --image lab:1 --gpu 1 --requirements lab.txt --shell";
-    let printed = ok(user.run(words, &["python3 -c 'import own, xxhash; print(own.NAME)'; nvidia-smi {}"]).await);
+    let printed = ok(user.run(words, &["own; nvidia-smi {}"]).await);
     assert_eq!(printed, "own\n/usr/local/nvidia/lib64\n");
 }

@@ -220,5 +220,5 @@ fn a_struck_judge_stays_out_but_a_struck_score_can_be_given_again() {
     let jury = Jury::review(&contest, &Corrections::read(&contest, &counts.counters)).unwrap();
     let struck: Vec<_> = jury.struck.iter().map(|struck| (&*struck.name, struck.choice.as_deref())).collect();
     assert_eq!(struck, [("guest", None), ("a", Some("Luna"))]);
-    assert_eq!(jury.describe_gaps(), ["a has not scored Luna, Sol, Mar", "2 judges have not sent any score"]);
+    assert_eq!(jury.describe_gaps(), ["a has not scored Luna, Sol, Mar", "2 judges are missing or struck"]);
 }

@@ -59,6 +59,7 @@ pub async fn check_teams(user: &User, programs: &Path) {
     user.cluster.load_marea(programs, TAG);
     step("one command installs Marea and Kueue", install_with_kueue(user)).await;
     let (alpha, beta) = step("one command adds a team, or changes it", adding::add_teams(user)).await;
+    step("the pods of an extra kind keep the limit and are measured", manifests::check_extra_kind(user)).await;
     step("a run without options keeps shares and teams", check_second_run(user)).await;
     let watch = PodWatch::start(user);
     step("a short run gets past a full cluster", shares::check_short_run(&alpha, &beta)).await;
@@ -71,7 +72,6 @@ pub async fn check_teams(user: &User, programs: &Path) {
     step("the services are killed", usage::kill_services(&alpha)).await;
     step("the preempted run is exact", shares::check_long_result(&alpha)).await;
     step("usage matches the times of the pods", usage::check_usage(&watch, [&alpha, &beta])).await;
-    step("the pods of an extra kind keep the limit and are measured", manifests::check_extra_kind(user)).await;
     step("a server comes before its team's workers", manifests::check_server_first(&alpha)).await;
 }
 

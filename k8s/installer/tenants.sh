@@ -57,8 +57,8 @@ read_quota() {
 
 # Prints a patch that writes `worker_memory` into a LimitRange. Kubernetes would keep the old amount as the default.
 describe_limits() {
-  echo "[{op: add, path: /spec/limits/0/max, value: {memory: \"$worker_memory\"}},"
-  echo " {op: add, path: /spec/limits/0/default, value: {memory: \"$worker_memory\"}}]"
+  echo "- {op: add, path: /spec/limits/0/max, value: {memory: \"$worker_memory\"}}"
+  echo "- {op: add, path: /spec/limits/0/default, value: {memory: \"$worker_memory\"}}"
 }
 
 quote_or_null() { if [[ -n $1 ]]; then echo "\"$1\""; else echo null; fi; }

@@ -88,7 +88,7 @@ pub(super) async fn check_extra_kind(user: &User) {
         "spec": {"replicas": 5, "template": template}});
     user.write("operated.yaml", &controller.to_string());
     await_ok("the kind is allowed", async || {
-        let ran = gamma.marea("apply -f operated.yaml --wait --timeout 1m").await;
+        let ran = gamma.marea("apply -f operated.yaml --no-check --wait --timeout 1m").await;
         if ran.code == Some(0) { Ok(()) } else { Err(ran.err) }
     })
     .await;

@@ -7,8 +7,17 @@ mock_provider "google" {
   mock_data "google_compute_machine_types" {
     defaults = {
       machine_types = [{
-        name = "g2-standard-8", guest_cpus = 8, memory_mb = 32768, description = "", self_link = "", is_shared_cpus = false
-        maximum_persistent_disks = 128, maximum_persistent_disks_size_gb = 1, accelerators = [], deprecated = [], bundled_local_ssds = []
+        name                             = "g2-standard-8"
+        guest_cpus                       = 8
+        memory_mb                        = 32768
+        description                      = ""
+        self_link                        = ""
+        is_shared_cpus                   = false
+        maximum_persistent_disks         = 128
+        maximum_persistent_disks_size_gb = 1
+        accelerators                     = []
+        deprecated                       = []
+        bundled_local_ssds               = []
       }]
     }
   }

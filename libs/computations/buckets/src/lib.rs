@@ -120,8 +120,8 @@ impl Bucket {
         io::Error::new(kind, Error::invalid(reason, hint).describe())
     }
 
-    /// Passes the content of an object to `take`, and goes on after each break where it was. Returns false if the object
-    /// is not in this version.
+    /// Passes the content of an object to `take`, and resumes after each break. Returns false if the object is not in
+    /// this version.
     async fn read_object(
         &self,
         key: &Path,

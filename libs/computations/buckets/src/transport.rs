@@ -1,4 +1,4 @@
-//! Sends the requests of `object_store`, and adapts what it cannot handle: slow uploads, odd keys, and Google's
+//! Sends the requests of `object_store`, and handles three cases for it: slow uploads, odd keys, and Google's
 //! decompression.
 
 use std::time::Duration;

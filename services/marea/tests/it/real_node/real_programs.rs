@@ -7,7 +7,7 @@ use std::{
     time::{Duration, Instant},
 };
 
-use serde_json::json;
+use serde_json::{Value, json};
 use testkit::{BUSYBOX_IMAGE, Folder, LOOPBACK_ADDRESS, PYTHON_IMAGE, Process, Registry, S3, cache_folder, free_port};
 
 use super::{User, assert_says};
@@ -183,33 +183,33 @@ pub async fn a_failed_installation_is_reported_once_and_keeps_the_result(user: &
     assert_eq!((earlier.code, earlier.out), (1, result));
 }
 
+/// Creates a volume with these fields in its spec, and a claim for it.
+fn create_claim(user: &User<'_>, name: &str, mode: &str, mut volume: Value) {
+    let size = json!({"storage": "1Gi"});
+    volume["capacity"] = size.clone();
+    volume["accessModes"] = json!([mode]);
+    let claim =
+        json!({"resources": {"requests": size}, "accessModes": [mode], "storageClassName": "", "volumeName": name});
+    let object = |kind: &str, spec| json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, "spec": spec});
+    user.apply(&[object("PersistentVolume", volume), object("PersistentVolumeClaim", claim)]);
+}
+
 pub async fn a_claim_is_mounted(user: &User<'_>) {
     let words = format!("run mounted --range 1..2 --image {BUSYBOX_IMAGE} --mount data:/data:ro -- cat /data/{{}}");
     assert_says(&user.run(&words, &[]).await.err, "the tenant has no PersistentVolumeClaim `data`");
     user.write("volume/1", "one\n");
     user.write("volume/2", "two\n");
-    let (size, modes) = (json!({"storage": "1Gi"}), ["ReadWriteMany"]);
-    let volume = json!({"capacity": size, "accessModes": modes, "hostPath": {"path": user.path("volume")}});
-    let claim =
-        json!({"resources": {"requests": size}, "accessModes": modes, "storageClassName": "", "volumeName": "data"});
-    let object =
-        |kind: &str, spec| json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": "data"}, "spec": spec});
-    user.apply(&[object("PersistentVolume", volume), object("PersistentVolumeClaim", claim)]);
+    create_claim(user, "data", "ReadWriteMany", json!({"hostPath": {"path": user.path("volume")}}));
     assert_eq!(ok(user.run(&words, &[]).await), "one\ntwo\n");
 }
 
 /// Unlike a `hostPath`, a local volume gets its group from the kubelet, as a disk of a cloud does.
 pub async fn a_new_volume_is_writable(user: &User<'_>) {
     fs::create_dir(user.path("disk")).expect("created");
-    let (size, modes) = (json!({"storage": "1Gi"}), ["ReadWriteOnce"]);
     let anywhere = json!({"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "Exists"}]});
-    let volume = json!({"capacity": size, "accessModes": modes, "local": {"path": user.path("disk")},
-        "nodeAffinity": {"required": {"nodeSelectorTerms": [anywhere]}}});
-    let claim =
-        json!({"resources": {"requests": size}, "accessModes": modes, "storageClassName": "", "volumeName": "disk"});
-    let object =
-        |kind: &str, spec| json!({"apiVersion": "v1", "kind": kind, "metadata": {"name": "disk"}, "spec": spec});
-    user.apply(&[object("PersistentVolume", volume), object("PersistentVolumeClaim", claim)]);
+    let volume =
+        json!({"local": {"path": user.path("disk")}, "nodeAffinity": {"required": {"nodeSelectorTerms": [anywhere]}}});
+    create_claim(user, "disk", "ReadWriteOnce", volume);
     let words = format!("run written --range 1..1 --image {BUSYBOX_IMAGE} --mount disk:/disk --shell");
     ok(user.run(&words, &["echo one > /disk/{}"]).await);
     assert_eq!(user.read("disk/1"), b"one\n");

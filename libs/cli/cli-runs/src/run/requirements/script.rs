@@ -26,7 +26,7 @@ const PLAIN_SETTINGS: [&str; 7] = [
     "torch-backend",
 ];
 
-/// Lines of requirements, and what they leave out.
+/// Lines of requirements, and the settings that Marea cannot apply.
 #[derive(Debug, Default)]
 pub(super) struct ScriptPackages {
     pub text: String,

@@ -109,6 +109,8 @@ enum Scenario {
     PiecesModel,
     /// `marea run --chunks` with grep over a table of 1 GB, compared with GNU parallel.
     PiecesChunks,
+    /// `marea.Pool` with arrays, tiny calls and requests, compared with joblib and asyncio. Downloads them.
+    PiecesPool,
     /// `marea run --image` with short pieces on a real node, also with --persistent, compared with an Indexed Job. Needs
     /// root.
     PiecesNode,
@@ -204,6 +206,7 @@ async fn measure(scenario: Scenario, cli: &Cli) -> Result<Vec<Row>> {
         Scenario::PiecesReused => pieces::observed::measure_recognition().await,
         Scenario::PiecesModel => pieces::heavy::measure_model().await,
         Scenario::PiecesChunks => pieces::heavy::measure_chunks().await,
+        Scenario::PiecesPool => pieces::pool::measure().await,
         Scenario::PiecesNode => pieces::node::measure().await,
         Scenario::PiecesScale => pieces::scale::measure().await,
         Scenario::Installation => installation::measure(cli.seconds).await,

@@ -3,6 +3,7 @@
 pub mod heavy;
 pub mod node;
 pub mod observed;
+pub mod pool;
 pub mod scale;
 
 use std::{

@@ -12,13 +12,13 @@ import signal
 import subprocess
 import sys
 import tempfile
-import termios
-import tty
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
+from typing import BinaryIO
 
 from ._errors import Error
+from ._progress import Progress, choose_progress
 
 EXIT_INTERRUPTED = 130
 # Ctrl-C in a terminal reaches the program too. It gets this long to stop before it is sent a signal of its own.
@@ -26,6 +26,9 @@ INTERRUPT_GRACE_SECONDS = 1
 # The error message is at the end of standard error.
 MAX_KEPT_CHARACTERS = 64 * 1024
 READ_BYTES = 64 * 1024
+# Large results pass a pipe of this size with fewer turns. Only Linux has the command that sets it.
+OUTPUT_PIPE_BYTES = 1 << 20
+SET_PIPE_SIZE = 1031
 ESCAPE_SEQUENCE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
 
 
@@ -72,16 +75,40 @@ class Program:
         with tempfile.TemporaryFile() as source, tempfile.TemporaryFile() as sink:
             source.write(stdin or b"")
             source.seek(0)
-            reader, writer = open_terminal() if progress and is_terminal() else os.pipe()
+            display = choose_progress() if progress else None
+            reader, writer = display.open_channel() if display else os.pipe()
             try:
                 process = self.spawn(arguments, None if stdin is None else source.fileno(), sink.fileno(), writer)
-                stderr = wait_for_exit(process, reader, progress)
+                stderr = wait_for_exit(process, reader, display)
             finally:
                 os.close(reader)
             if process.returncode in (EXIT_INTERRUPTED, -signal.SIGINT):
                 raise KeyboardInterrupt
             sink.seek(0)
             return Completion(process.returncode, sink.read(), stderr)
+
+    @contextlib.contextmanager
+    def open_output(self, arguments: Sequence[str]) -> Iterator[BinaryIO]:
+        """Yields the standard output of the program while it runs. If the program ends it early, raises its error."""
+        reader, writer = os.pipe()
+        with open(reader, "rb") as output, tempfile.TemporaryFile() as log:
+            try:
+                if sys.platform == "linux":
+                    with contextlib.suppress(OSError):
+                        fcntl.fcntl(writer, SET_PIPE_SIZE, OUTPUT_PIPE_BYTES)
+                process = self.spawn(arguments, subprocess.DEVNULL, writer, os.dup(log.fileno()))
+            finally:
+                os.close(writer)
+            try:
+                yield output
+            except Error:
+                if output.peek(1) or process.wait() == 0:
+                    raise
+                log.seek(0)
+                raise Completion(process.returncode, b"", log.read().decode("utf-8", "replace")).build_error() from None
+            finally:
+                process.kill()
+                process.wait()
 
     def spawn(self, arguments: Sequence[str], stdin: int | None, stdout: int, stderr: int) -> subprocess.Popen[bytes]:
         """Starts the program, and closes this process's copy of `stderr`."""
@@ -96,22 +123,7 @@ class Program:
             os.close(stderr)
 
 
-def is_terminal() -> bool:
-    try:
-        return sys.stderr.isatty() and os.isatty(sys.stderr.fileno())
-    except (AttributeError, OSError, ValueError):
-        return False
-
-
-def open_terminal() -> tuple[int, int]:
-    """Returns a pseudo-terminal of the size of ours, so that the program draws its live progress display."""
-    reader, writer = os.openpty()
-    tty.setraw(writer)
-    fcntl.ioctl(writer, termios.TIOCSWINSZ, fcntl.ioctl(sys.stderr.fileno(), termios.TIOCGWINSZ, bytes(8)))
-    return reader, writer
-
-
-def wait_for_exit(process: subprocess.Popen[bytes], reader: int, progress: bool) -> str:
+def wait_for_exit(process: subprocess.Popen[bytes], reader: int, progress: Progress | None) -> str:
     """Returns the end of the program's standard error. After any exception, stops the program before raising it."""
     try:
         stderr = relay_stderr(reader, progress)
@@ -130,16 +142,14 @@ def wait_for_exit(process: subprocess.Popen[bytes], reader: int, progress: bool)
     return stderr
 
 
-def relay_stderr(reader: int, progress: bool) -> str:
-    """Copies to `sys.stderr`, which in a notebook is not descriptor 2."""
+def relay_stderr(reader: int, progress: Progress | None) -> str:
     decoder = codecs.getincrementaldecoder("utf-8")("replace")
     kept = ""
     while data := read_available(reader):
         text = decoder.decode(data)
         kept = (kept + text)[-MAX_KEPT_CHARACTERS:]
-        if progress and sys.stderr is not None:
-            sys.stderr.write(text)
-            sys.stderr.flush()
+        if progress:
+            progress.write(text)
     return kept
 
 

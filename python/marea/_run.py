@@ -1,4 +1,4 @@
-"""`marea.run`, and the steps of a run that `marea.map` shares."""
+"""`marea.run`, and the steps of a run that `marea.map` and `marea.Pool` share."""
 
 from __future__ import annotations
 
@@ -7,12 +7,14 @@ import json
 import os
 import sys
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
-from typing import Any
+from typing import Any, BinaryIO
 
 from ._errors import Error, Failure, PiecesFailed
 from ._options import build_flags, format_value
 from ._program import Program, find_program
+from ._tables import encode_json_lines, is_table, list_records
 
 EXIT_FAILED = 1
 # An error message lists only the first failures; `PiecesFailed.failures` has all.
@@ -22,12 +24,12 @@ MAX_DESCRIBED_FAILURES = 3
 class Run:
     """A named run in the current folder, on this computer or on a cluster."""
 
-    def __init__(self, name: str, options: Mapping[str, object]) -> None:
+    def __init__(self, name: str, options: Mapping[str, object], variables: Mapping[str, str] | None = None) -> None:
         if name.startswith("-"):
             raise ValueError(f"the name of a run must start with a letter, but got {name!r}")
         self.name = name
         self.options = dict(options)
-        environment = dict(os.environ)
+        environment = {**os.environ, **(variables or {})}
         # In the environment, because other users can read a command line.
         token = self.options.pop("token", None)
         if token is not None:
@@ -39,21 +41,20 @@ class Run:
         self.location = build_flags({"local": not options.get("image"), "server": options.get("server")})
 
     def execute(
-        self, words: Sequence[str], stdin: bytes | None, read_result: Callable[[dict[str, Any]], Any]
-    ) -> list[dict[str, Any]]:
-        """Runs the pieces and returns their rows. `read_result` turns a row into an entry of `PiecesFailed.results`."""
+        self, words: Sequence[str], stdin: bytes | None, read_results: Callable[[list[dict[str, Any]]], list[Any]]
+    ) -> None:
+        """Runs the pieces. If some fail, `read_results` turns the rows into `PiecesFailed.results`."""
         arguments = ["run", self.name, "--output=json", *build_flags(self.options), *(["--", *words] if words else [])]
         completion = self.program.execute(arguments, stdin, progress=True)
         if completion.exit_code == 0:
-            return self.fetch_rows()
+            return
         status = parse_status(completion.stdout)
         # Without failed pieces in the status of this start, the rows may be those of an earlier start.
         if completion.exit_code != EXIT_FAILED or not status.get("failed"):
             raise completion.build_error()
         rows = self.fetch_rows()
         failures = list_failures(status, rows)
-        results = [read_result(row) if row["state"] == "done" else None for row in rows]
-        raise PiecesFailed(describe_failures(status, failures), results, failures, rows)
+        raise PiecesFailed(describe_failures(status, failures), read_results(rows), failures, rows)
 
     def fetch_rows(self) -> list[dict[str, Any]]:
         completion = self.program.execute(["result", self.name, *self.location, "--table=jsonl"])
@@ -61,6 +62,10 @@ class Run:
         if completion.exit_code != 0 and not (completion.exit_code == EXIT_FAILED and completion.stdout):
             raise completion.build_error()
         return [json.loads(line.decode("utf-8", "surrogateescape")) for line in completion.stdout.splitlines()]
+
+    def open_output(self) -> AbstractContextManager[BinaryIO]:
+        """Returns the outputs of the successful pieces."""
+        return self.program.open_output(["result", self.name, *self.location, "--output=-"])
 
     def fetch_result(self, flags: Sequence[str]) -> bytes:
         completion = self.program.execute(["result", self.name, *self.location, *flags])
@@ -82,9 +87,13 @@ class Result:
     output: str = field(repr=False)
     _run: Run = field(repr=False, compare=False)
 
-    def save(self, folder: str | os.PathLike[str], *, overwrite: bool = False) -> None:
-        """Writes the files of the run's latest start into `folder`. `overwrite` also replaces other files."""
-        self._run.fetch_result(build_flags({"save": os.path.abspath(folder), "overwrite": overwrite}))
+    def save(self, folder: str | os.PathLike[str], *, overwrite: bool = False, prune_saved: bool = False) -> None:
+        """Writes the files of the run's latest start into `folder`.
+
+        `overwrite` also replaces other files, and `prune_saved` removes those that the run no longer makes.
+        """
+        options = {"save": os.path.abspath(folder), "overwrite": overwrite, "prune_saved": prune_saved}
+        self._run.fetch_result(build_flags(options))
 
 
 def run(command: str | Sequence[str | os.PathLike[str]] | None = None, *, name: str, **options: object) -> Result:
@@ -92,7 +101,8 @@ def run(command: str | Sequence[str | os.PathLike[str]] | None = None, *, name: 
 
     `command` is a list of words, a string for a shell, or None with `call="FILE.py:FUNCTION"`. Each option of the
     program is a keyword: `each="texts"`, `range=range(1, 5)`, `grid={"rate": [0.1, 0.01]}`, `set={"SEED": 1}`,
-    `from_="earlier"`, `fail_fast=True`. A list repeats its option. Progress goes to `sys.stderr`.
+    `from_="earlier"`, `fail_fast=True`. A list repeats its option. `rows=` also takes dictionaries or a DataFrame.
+    Progress goes to `sys.stderr`.
 
     Raises `PiecesFailed` if pieces fail, and `Error` if the run fails otherwise.
     """
@@ -102,8 +112,13 @@ def run(command: str | Sequence[str | os.PathLike[str]] | None = None, *, name: 
     elif command is not None:
         words = [format_value(word) for word in command]
     reads_stdin = any(isinstance(value, str) and value == "-" for value in options.values())
+    stdin = None if reads_stdin else b""
+    if is_table(options.get("rows")):
+        stdin = encode_json_lines(list_records(options["rows"]))
+        options["rows"] = "-"
     started = Run(name, options)
-    rows = started.execute(words, None if reads_stdin else b"", lambda row: row)
+    started.execute(words, stdin, lambda rows: [row if row["state"] == "done" else None for row in rows])
+    rows = started.fetch_rows()
     # Fetched at once, because the next start with this name replaces it.
     output = started.fetch_result(["--output=-"]).decode("utf-8", "surrogateescape")
     return Result(name, rows, output, started)

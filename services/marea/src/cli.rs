@@ -15,8 +15,8 @@ use cli_platform::options::{
     VersionsOptions,
 };
 use cli_runs::options::{
-    ComputationOptions, DeleteOptions, ExplainOptions, ListOptions, LoginOptions, LogsOptions, QueueOptions,
-    ResultOptions, StatusOptions, StopOptions, UsageOptions,
+    CleanOptions, ComputationOptions, DeleteOptions, ExplainOptions, ListOptions, LoginOptions, LogsOptions,
+    QueueOptions, ResultOptions, StatusOptions, StopOptions, UsageOptions,
 };
 #[cfg(feature = "full")]
 use cli_up::options::{FractalOptions, UpOptions};
@@ -92,6 +92,10 @@ pub enum Command {
     Logs(LogsOptions),
     /// List what a piece of a local run has read and written, and what has changed since.
     Explain(ExplainOptions),
+    /// List the earlier editions of local runs and the runs of folders that are gone; free them with --yes.
+    ///
+    /// The current result of each run stays, and so do saved files.
+    Clean(CleanOptions),
     /// Show the tasks whose pods run or wait on the cluster, and what they wait for.
     ///
     /// An administrator sees all tenants.

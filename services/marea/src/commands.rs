@@ -7,7 +7,7 @@ use cli_contests::{cast, contest, vote};
 use cli_platform::{
     apply, audit_log, check, dead_letter, diff, doctor, get, release, revert, rotate, scaling, tenant, token, versions,
 };
-use cli_runs::{delete, explain, list, login, logs, queue, result, run, runs, status, stop, usage};
+use cli_runs::{clean, delete, explain, list, login, logs, queue, result, run, runs, status, stop, usage};
 #[cfg(feature = "full")]
 use contests::ContestKind;
 
@@ -43,6 +43,7 @@ pub async fn run(command: Command, global: &GlobalOptions, ui: &mut Ui) -> Comma
         Command::Promote(options) => release::promote_images(&create_client(global)?, options, ui).await,
         Command::Logs(options) => logs::run(&options, global, ui).await,
         Command::Explain(options) => explain::run(&options, ui),
+        Command::Clean(options) => clean::run(&options, ui),
         Command::Queue(options) => queue::run(&create_client(global)?, &options, ui).await,
         Command::Usage(options) => usage::run(&create_client(global)?, &options, ui).await,
         Command::Login(options) => login::log_in(options, global, ui).await,

@@ -212,10 +212,10 @@ impl<'t, B: Broker> Coordinator<'t, B> {
             let reason = format!("the first {MAX_EARLY_DEATHS} pieces all died on {worker}, probably out of memory");
             status.end(Phase::Failed, format!("{reason}, so the run was stopped; raise --memory"));
         } else if status.count_unfinished() > 0
-            && self.tracker.has_only_failures()
+            && self.tracker.has_only_failures(&spec.run.options)
             && spec.run.describe(None).work.shares_processes()
         {
-            self.tracker.give_up();
+            self.tracker.give_up(&spec.run.options);
         }
     }
 

@@ -1,6 +1,6 @@
 //! `--rate` over all workers: the coordinator publishes turns at that rate, and a worker takes one for each attempt.
 
-use std::{convert::Infallible, time::Duration};
+use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, Result};
 use futures::StreamExt as _;
@@ -12,6 +12,7 @@ use piece_engine::{Executor, Pacer};
 use tokio::{
     runtime::Handle,
     sync::Mutex,
+    task::JoinHandle,
     time::{MissedTickBehavior, sleep},
 };
 
@@ -63,39 +64,50 @@ pub async fn issue_turns(task: &Task) -> Infallible {
 pub struct QueuePacer {
     task: Task,
     runtime: Handle,
-    queue: Mutex<Option<Queue>>,
+    queue: Arc<Mutex<Option<Queue>>>,
+    /// The wait for the next turn, which continues while other calls run.
+    request: Mutex<Option<JoinHandle<()>>>,
 }
 
 impl QueuePacer {
     pub fn new(task: &Task) -> Self {
-        Self { task: task.clone(), runtime: Handle::current(), queue: Mutex::default() }
+        Self { task: task.clone(), runtime: Handle::current(), queue: Arc::default(), request: Mutex::default() }
     }
 
-    /// Subscribes only while it waits, because a busy worker must not hold a turn.
-    async fn take_turn(&self) -> Result<()> {
-        let mut place = self.queue.lock().await;
-        let queue = match place.take() {
-            Some(queue) => queue,
-            None => connect(&self.task).await?,
-        };
-        let mut consumer = queue.subscribe(TURN_QUEUE, 1).await?;
-        let turn = consumer.next().await.context("the consumer was cancelled")??;
-        queue.cancel(&consumer).await?;
-        return_messages(consumer).await?;
-        limit_time(turn.ack(BasicAckOptions::default())).await?;
-        *place = Some(queue);
-        Ok(())
-    }
-}
-
-impl Pacer for QueuePacer {
-    fn await_turn(&self, executor: &Executor) {
-        let take = async {
-            while let Err(error) = self.take_turn().await {
+    fn request_turn(&self) -> JoinHandle<()> {
+        let task = self.task.clone();
+        let queue = Arc::clone(&self.queue);
+        self.runtime.spawn(async move {
+            while let Err(error) = await_turn(&task, &mut *queue.lock().await).await {
                 eprintln!("RabbitMQ is not available, trying again: {error:#}");
                 sleep(RETRY_PAUSE).await;
             }
-        };
+        })
+    }
+}
+
+/// Subscribes only while it waits, because a busy worker must not hold a turn.
+async fn await_turn(task: &Task, connection: &mut Option<Queue>) -> Result<()> {
+    let queue = match connection.take() {
+        Some(queue) => queue,
+        None => connect(task).await?,
+    };
+    let mut consumer = queue.subscribe(TURN_QUEUE, 1).await?;
+    let turn = consumer.next().await.context("the consumer was cancelled")??;
+    queue.cancel(&consumer).await?;
+    return_messages(consumer).await?;
+    limit_time(turn.ack(BasicAckOptions::default())).await?;
+    *connection = Some(queue);
+    Ok(())
+}
+
+impl Pacer for QueuePacer {
+    fn take_turn(&self, executor: &Executor, may_wait: bool) -> bool {
+        let mut place = self.request.blocking_lock();
+        let request = place.get_or_insert_with(|| self.request_turn());
+        if !may_wait && !request.is_finished() {
+            return false;
+        }
         let await_stop = async {
             while !executor.is_stopped() {
                 sleep(STOP_INTERVAL).await;
@@ -103,9 +115,11 @@ impl Pacer for QueuePacer {
         };
         self.runtime.block_on(async {
             tokio::select! {
-                () = Box::pin(take) => {}
+                _ = request => {}
                 () = await_stop => {}
             }
         });
+        place.take().iter().for_each(JoinHandle::abort);
+        true
     }
 }

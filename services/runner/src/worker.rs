@@ -278,43 +278,68 @@ impl Worker<'_> {
     /// Runs the command, the batch or the pieces of a message. Returns false if the worker has to end.
     async fn run_message(
         &mut self,
-        Message { start, step, pieces }: Message,
+        Message { step, pieces, .. }: Message,
         queue: &Queue,
         subscription: &mut Option<Subscription>,
     ) -> Result<bool> {
         // The next ones are at the end.
-        let mut pending: Vec<Vec<ListedPiece>> = if self.task.spec.run.options.batch.is_some() || pieces.is_empty() {
-            vec![pieces]
-        } else {
-            pieces.into_iter().rev().map(|listed| vec![listed]).collect()
-        };
-        let worker_memory = self.task.spec.find_memory(self.task.size).filter(|_| self.task.size > 0);
-        while let Some(mut pieces) = pending.pop() {
+        let mut pending: Vec<Vec<ListedPiece>> =
+            if self.task.spec.run.options.count_simultaneous_pieces() > 1 || pieces.is_empty() {
+                vec![pieces]
+            } else {
+                pieces.into_iter().rev().map(|listed| vec![listed]).collect()
+            };
+        while let Some(pieces) = pending.pop() {
             let step = pieces.first().map_or(step, |listed| Step::Piece(listed.index));
-            match self.run_step(step, pieces.clone(), queue, subscription).await? {
-                Outcome::Stopped => return Ok(false),
-                Outcome::Halved(half) => pending.extend([pieces.split_off(half), pieces]),
-                Outcome::Ended(records) if self.needs_larger_worker(&records) => {
-                    let mark = self.marks.describe(step, pieces.len());
-                    self.task.store.write_death(Death { mark, cause: DeathCause::Memory }).await?;
-                    self.outbox.give_back(vec![step]);
-                }
-                Outcome::Ended(records) => {
-                    let identify = |(at, record): (usize, Record)| {
-                        let record = Record { start, worker_memory: worker_memory.map(str::to_owned), ..record };
-                        match pieces.get(at) {
-                            Some(listed) => (Step::Piece(listed.index), Record { id: listed.id, ..record }),
-                            None => (step, Record { id: PieceId::JOIN, ..record }),
+            let count = pieces.len();
+            let mut open = Arc::new(pieces);
+            loop {
+                self.marks.set(step, count)?;
+                match self.run_step(step, Arc::clone(&open), queue, subscription).await? {
+                    Outcome::Stopped => return Ok(false),
+                    Outcome::Halved(half) => {
+                        let mut pieces = std::mem::take(Arc::make_mut(&mut open));
+                        pending.extend([pieces.split_off(half), pieces]);
+                    }
+                    Outcome::Ended(records) if count > 0 && self.task.spec.run.options.call.is_some() => {
+                        // Each call has outputs of its own, and the others may still run.
+                        for record in records {
+                            let at = open.iter().position(|listed| listed.id == record.id).context("unknown piece")?;
+                            let listed = Arc::make_mut(&mut open).remove(at);
+                            self.add_results(Step::Piece(listed.index), &[listed], vec![record]).await?;
                         }
-                    };
-                    self.outbox.add(records.into_iter().enumerate().map(identify).collect(), &self.workspace).await?;
+                    }
+                    Outcome::Ended(records) => self.add_results(step, &std::mem::take(&mut open), records).await?,
                 }
-            }
-            if !pending.is_empty() && self.outbox.is_due(u16::MAX) {
-                self.store_results().await?;
+                if !(pending.is_empty() && open.is_empty()) && self.outbox.is_due(u16::MAX) {
+                    self.store_results().await?;
+                }
+                if open.is_empty() {
+                    break;
+                }
             }
         }
         Ok(true)
+    }
+
+    /// Takes the records of one command or call, unless it has to run on a larger worker.
+    async fn add_results(&mut self, step: Step, pieces: &[ListedPiece], records: Vec<Record>) -> Result<()> {
+        if self.needs_larger_worker(&records) {
+            let mark = self.marks.describe(step, pieces.len());
+            self.task.store.write_death(Death { mark, cause: DeathCause::Memory }).await?;
+            self.outbox.give_back(vec![step]);
+            return Ok(());
+        }
+        let Task { spec, size, .. } = self.task;
+        let worker_memory = spec.find_memory(*size).filter(|_| *size > 0);
+        let identify = |(at, record): (usize, Record)| {
+            let record = Record { start: spec.start, worker_memory: worker_memory.map(str::to_owned), ..record };
+            match pieces.get(at) {
+                Some(listed) => (Step::Piece(listed.index), Record { id: listed.id, ..record }),
+                None => (step, Record { id: PieceId::JOIN, ..record }),
+            }
+        };
+        self.outbox.add(records.into_iter().enumerate().map(identify).collect(), &self.workspace).await
     }
 
     /// Returns true if a step has exceeded this worker's memory, and a larger one has a higher limit.
@@ -328,11 +353,10 @@ impl Worker<'_> {
     async fn run_step(
         &mut self,
         step: Step,
-        pieces: Vec<ListedPiece>,
+        pieces: Arc<Vec<ListedPiece>>,
         queue: &Queue,
         subscription: &mut Option<Subscription>,
     ) -> Result<Outcome> {
-        self.marks.set(step, pieces.len())?;
         let workspace = Arc::clone(&self.workspace);
         let mut running = tokio::task::spawn_blocking(move || workspace.run(step, &pieces));
         let mut is_long = false;

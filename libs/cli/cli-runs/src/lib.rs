@@ -3,6 +3,7 @@
 //! They talk to a server only through `client`. Runs on this computer are the work of the crate `pieces`.
 
 mod bucket;
+pub mod clean;
 pub mod delete;
 mod download;
 pub mod explain;

@@ -5,7 +5,8 @@ mod tasks;
 mod teams;
 
 pub use computation::{
-    COMMON_RUN_OPTIONS, ComputationOptions, ExplainOptions, PieceOptions, ResultOptions, SaveOptions, StopOptions,
+    COMMON_RUN_OPTIONS, CleanOptions, ComputationOptions, ExplainOptions, PieceOptions, ResultOptions, SaveOptions,
+    StopOptions,
 };
 pub use tasks::{
     DEFAULT_TIMEOUT, DeleteOptions, FailureReaction, ListOptions, LogsOptions, RevisionOptions, StatusOptions,

@@ -47,6 +47,7 @@ pub async fn run(options: &ResultOptions, global: &GlobalOptions, ui: &mut Ui) -
             escape_controls(&options.task)
         );
     }
+    options.saving.check()?;
     match find_task_or_run(&options.task, options.local, global).await? {
         Found::Local(folder) => deliver_run(&Run::Local(folder.clone()), &folder.read_status()?, options, ui).await,
         Found::Task(client, task) => match client.find_progress(&task).await? {
@@ -80,7 +81,7 @@ async fn deliver_run(run: &Run, status: &RunStatus, options: &ResultOptions, ui:
         _ => run.print(what, ui).await.or_else(Failure::ignore_closed_output)?,
     }
     match &options.saving.save {
-        Some(folder) => run.save(status, folder, options.saving.overwrite, &[]).await?,
+        Some(folder) => run.save(status, folder, &options.saving, &[]).await?,
         None if status.file_count > 0 => {
             report!("the result has {}; write them with --save DIR", format_count(status.file_count, "file"))
         }

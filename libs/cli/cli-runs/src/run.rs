@@ -21,7 +21,7 @@ use buckets::Bucket;
 use cli_base::{CommandResult, connect::create_client, failure::Failure, options::GlobalOptions, report, ui::Ui};
 use document::amounts::choose_form;
 use piece_engine::follow::InputFiles;
-use pieces::{PieceCommands, PieceKind, PieceList, RawText, RunDescription, Work, sources::BucketAddress};
+use pieces::{PieceCommands, PieceKind, PieceList, RawText, RunDescription, sources::BucketAddress};
 
 use crate::{
     bucket::{open_bucket, parse_address},
@@ -56,6 +56,7 @@ pub async fn run(mut options: ComputationOptions, global: &GlobalOptions, ui: &m
     if let Some(path) = options.pieces.saving.save.as_ref().filter(|path| path.exists() && !path.is_dir()) {
         return Err(Failure::usage(format!("--save: `{}` is not a folder", RawText::from(&**path))));
     }
+    options.pieces.saving.check()?;
     let has_text = options.pieces.lines.is_some() || options.pieces.rows.is_some();
     warn_about_options([("--encoding", options.pieces.encoding.is_some() && !has_text)], "without --lines or --rows");
     match &options.image {
@@ -80,6 +81,7 @@ fn check_commands(
     let commands = run.check_commands(kind)?;
     let Some(template) = commands.shared() else { return Ok(commands) };
     template.find_warnings().into_iter().for_each(warn);
+    template.find_careless_loop().filter(|_| run.batch_size() > 1).into_iter().for_each(warn);
     let unused = run.grid.list_names().into_iter().find(|name| !run.work.is_resident() && !template.uses_column(name));
     unused
         .into_iter()
@@ -98,7 +100,7 @@ fn check_commands(
     } else if options.pieces.saving.save.is_some()
         && !template.uses_out()
         && run.options.collect.is_empty()
-        && !matches!(run.work, Work::Call(_))
+        && !run.work.is_call()
         && !run.check_join()?.is_some_and(|join| join.uses_out())
     {
         warn("--save has no files to write, because the command does not use {out}; it prints its result, or needs --collect".to_owned());

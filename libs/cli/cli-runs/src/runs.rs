@@ -21,6 +21,7 @@ use cli_base::{
 use client::{Client, RunOutput};
 use pieces::{Phase, RunStatus, format::format_count, local::RunFolder, results, sources::BucketAddress};
 
+use self::save::has_saved;
 pub use self::{
     follow::{FollowedTask, follow_task},
     local::{delete_local_runs, find_local_run, list_local_runs, open_local_runs, print_run, show_local_run},
@@ -91,7 +92,9 @@ pub async fn finish_run(run: &Run, status: &RunStatus, options: &ComputationOpti
     let saved = match saving.save.as_ref().filter(|_| status.phase != Phase::Interrupted) {
         // The coordinator has written to the bucket.
         Some(place) if matches!(run, Run::Remote(..)) && BucketAddress::is_meant(place) => Ok(()),
-        Some(place) if status.has_files() => run.save(status, place, saving.overwrite, &options.run.set).await,
+        Some(place) if status.has_files() || (status.phase == Phase::Done && has_saved(&status.name, place)) => {
+            run.save(status, place, saving, &options.run.set).await
+        }
         _ => Ok(()),
     };
     print_outcome(run, status, options, ui).await.or_else(Failure::ignore_closed_output)?;

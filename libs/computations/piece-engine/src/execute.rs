@@ -1,6 +1,7 @@
 //! Runs the command of a piece, and collects its outputs in a bundle.
 
 mod collect;
+mod list_limit;
 mod open_files;
 mod pipe_failures;
 mod process;
@@ -28,14 +29,17 @@ use pieces::{
     Result, Template, find_last_lines, remove_folder,
 };
 
-use self::{process::Watched, relatives::Relatives};
+use self::{list_limit::ListCounter, process::Watched, relatives::Relatives};
 use crate::LiveLog;
 
-pub use self::watch::{CommandWatch, PieceTrace, WatchPolicy, WatchSubject};
+pub use self::{
+    list_limit::ListLimit,
+    watch::{CommandWatch, PieceTrace, WatchPolicy, WatchSubject},
+};
 pub(crate) use self::{
-    process::Finished,
-    request::{Protocol, RequestWriter},
-    resident::{Resident, ResidentJob},
+    process::{ErrorLog, Finished},
+    request::{PING, Protocol, RequestWriter},
+    resident::{Received, ReplyHead, ReplyKind, Resident, ResidentJob, Waited},
     watch::Obstacles,
 };
 
@@ -80,6 +84,10 @@ pub struct Job<'j> {
     pub live: Option<&'j LiveLog>,
     /// Observes the command.
     pub watch: Option<&'j CommandWatch>,
+    /// True if an output that lacks its last line break gets one.
+    pub ends_line: bool,
+    /// Ends a command that lists more pieces than this.
+    pub list_limit: Option<ListLimit>,
 }
 
 impl<'j> Job<'j> {
@@ -95,6 +103,8 @@ impl<'j> Job<'j> {
             variables: &[],
             live: None,
             watch: None,
+            ends_line: false,
+            list_limit: None,
         }
     }
 }
@@ -110,6 +120,7 @@ pub struct Executor {
     programs: Mutex<Vec<(OsString, PathBuf)>>,
     relatives: Relatives,
     is_stopped: AtomicBool,
+    created: Instant,
     pauses: Mutex<Pauses>,
     /// Limit of open files that the commands get back, if that of this process was raised.
     open_files: Option<u64>,
@@ -132,6 +143,7 @@ impl Executor {
             programs: Mutex::default(),
             relatives: Relatives::adopt(),
             is_stopped: AtomicBool::new(false),
+            created: Instant::now(),
             pauses: Mutex::default(),
             open_files: None,
             masker: Masker::default(),
@@ -179,6 +191,11 @@ impl Executor {
     fn measure_pauses(&self) -> Duration {
         let pauses = self.pauses.lock();
         pauses.ended + pauses.current.map(|began| began.elapsed()).unwrap_or_default()
+    }
+
+    /// Returns the age of the executor, without its pauses.
+    pub(crate) fn read_clock(&self) -> Duration {
+        self.created.elapsed().saturating_sub(self.measure_pauses())
     }
 
     /// Returns the name of a process that has left its command, and still runs.
@@ -266,6 +283,9 @@ impl Executor {
                 let attempt = job.watch.map(CommandWatch::begin_attempt);
                 let mut finished = self.run_process(job, &invocation, bundle)?;
                 remove_unused_folders(&invocation, job.folders.out);
+                if job.ends_line {
+                    bundle.end_line(begin.offset)?;
+                }
                 if let Some((attempt, finished)) = attempt.zip(finished.as_mut()) {
                     attempt.end(finished, job.folders.out, &self.masker);
                 }
@@ -291,7 +311,10 @@ impl Executor {
             }
         };
         let input = child.stdin.take().zip(job.input);
-        let mut append = |bytes: &[u8]| bundle.append(bytes);
+        let mut counter = job.list_limit.map(ListCounter::new);
+        let mut append = |bytes: &[u8]| {
+            counter.iter_mut().try_for_each(|counter| counter.add(bytes)).and_then(|()| bundle.append(bytes))
+        };
         let watch = || Watched::new(child, self, job.live).finish(job.attempts, &mut append);
         let Some((mut pipe, write_input)) = input else { return watch() };
         // A user's pipes have a total limit, beyond which the usual size stays.

@@ -247,11 +247,12 @@ impl<'f> Follower<'f> {
         self.read_sights(sights, listed.id, earlier, is_log)
     }
 
-    /// Returns the texts in an item of `marea.map`, unless its cell `path` stands for its files.
+    /// Returns the texts in an item of `marea.Pool` or `marea.map`, unless its cell `path` stands for its files.
     fn list_item_texts(&self, piece: &Piece) -> Vec<RawText> {
         let is_map = || self.description.options.set.iter().any(|(name, _)| name == "MAREA_CALL_JSON");
         match &piece.0[..] {
             [item, path] if path.0.is_empty() && is_map() => pieces::list_texts(item),
+            [item, ..] if piece.is_pool_item() => pieces::list_texts(item),
             _ => vec![],
         }
     }

@@ -22,11 +22,13 @@ mod worker;
 mod working_folder;
 
 pub use batch::Batcher;
-pub use execute::{CommandWatch, Executor, InputWriter, Job, PieceTrace, WatchPolicy, WatchSubject, share_threads};
+pub use execute::{
+    CommandWatch, Executor, InputWriter, Job, ListLimit, PieceTrace, WatchPolicy, WatchSubject, share_threads,
+};
 pub use join::run_join;
 pub use live_log::LiveLog;
 pub use object_copy::ObjectSource;
 pub use pacer::Pacer;
 pub use packages::PythonEnvironment;
 pub use tracker::{MAX_REPORTED_RUNNING, MAX_SOUGHT_FILES, MAX_STRAY_FILES, Tracker};
-pub use worker::{MemoryLimit, Outcome, PieceWorker, WorkContext};
+pub use worker::{EndedPieces, MemoryLimit, Outcome, PieceWorker, WorkContext};

@@ -38,6 +38,11 @@ impl LiveLog {
         state.version += 1;
     }
 
+    /// Notes that the attempt has been running for a while.
+    pub(crate) fn backdate(&self, age: std::time::Duration) {
+        self.0.lock().began -= age;
+    }
+
     pub(crate) fn append(&self, stream: Stream, bytes: &[u8]) {
         let state = &mut *self.0.lock();
         if stream == Stream::Stdout { &mut state.tail.stdout } else { &mut state.tail.stderr }.append(bytes);

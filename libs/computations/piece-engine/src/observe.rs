@@ -5,6 +5,7 @@
 //! compares those with the disk.
 
 mod check;
+mod companions;
 mod examine;
 mod kept;
 mod listings;

@@ -9,8 +9,8 @@ use crate::Executor;
 
 /// Keeps the [`Rate`] of all workers of a run.
 pub trait Pacer: Sync {
-    /// Blocks until an attempt may start, or the executor is stopped.
-    fn await_turn(&self, executor: &Executor);
+    /// Returns true if an attempt may start. With `may_wait`, blocks until then, or until the executor is stopped.
+    fn take_turn(&self, executor: &Executor, may_wait: bool) -> bool;
 }
 
 /// Keeps the rate of the workers in this process.
@@ -26,10 +26,12 @@ impl LocalPacer {
 }
 
 impl Pacer for LocalPacer {
-    fn await_turn(&self, executor: &Executor) {
+    fn take_turn(&self, executor: &Executor, may_wait: bool) -> bool {
         // Held during the wait, so that the workers do not all start at once after a pause of the run.
-        let mut next_turn = self.next_turn.lock();
+        let next_turn = if may_wait { Some(self.next_turn.lock()) } else { self.next_turn.try_lock() };
+        let Some(mut next_turn) = next_turn.filter(|next| may_wait || **next <= Instant::now()) else { return false };
         executor.sleep(next_turn.saturating_duration_since(Instant::now()));
         *next_turn = Instant::now() + self.interval;
+        true
     }
 }

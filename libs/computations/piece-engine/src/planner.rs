@@ -1,6 +1,7 @@
 //! Decides which pieces run, and says why. The same for this computer and for a cluster; does no I/O.
 
 mod causes;
+mod collisions;
 mod records;
 #[cfg(test)]
 mod tests;
@@ -8,13 +9,13 @@ mod tests;
 use std::collections::HashSet;
 
 use pieces::{
-    ExitCodes, ListedPiece, Record, Reuse, RunOptions, Start,
+    ExitCodes, ListedPiece, PieceCommands, Record, Reuse, RunDescription, RunOptions, Start,
     format::format_count,
     plan::{Basis, Cause, CauseKind, EditionId, FileView, History, Writers},
 };
 
-use self::causes::Causes;
 pub use self::records::find_joined;
+use self::{causes::Causes, collisions::Collisions};
 
 const UNKNOWN_OUTPUTS: &str = "the reused pieces have printed nothing, and written no file that the command names; \
     if files that they wrote are gone, use --again";
@@ -61,6 +62,7 @@ pub struct Planner {
     needs_observation: bool,
     /// The first pieces of an earlier batch. Their results count only if all others follow.
     open_batch: Vec<(ListedPiece, Decision)>,
+    collisions: Option<Collisions>,
 }
 
 impl Decision {
@@ -132,6 +134,7 @@ impl Planner {
             kept_changes: 0,
             needs_observation: false,
             open_batch: vec![],
+            collisions: None,
         }
     }
 
@@ -139,6 +142,12 @@ impl Planner {
     #[must_use]
     pub fn with_options(self, options: &RunOptions) -> Self {
         Self { ok_exits: ExitCodes::new(&options.ok_exit), pipefail: options.pipefail, ..self }
+    }
+
+    /// Does the same for a run, and looks for files that two of its pieces name.
+    #[must_use]
+    pub fn for_run(self, run: &RunDescription, commands: &PieceCommands) -> Self {
+        Self { collisions: Collisions::new(run, commands), ..self.with_options(&run.options) }
     }
 
     /// Lets only observed results count, because another Marea observes this one. It would not see the files of the others.
@@ -155,6 +164,7 @@ impl Planner {
         earlier: Vec<Record>,
         files: &dyn FileView,
     ) -> Vec<(ListedPiece, Decision)> {
+        self.collisions.iter_mut().for_each(|collisions| collisions.add(&listed));
         let decisions = self.decide_with_batch(listed, earlier, files);
         for record in decisions.iter().filter_map(|(_, decision)| decision.record()) {
             files.note_reuse(record);
@@ -251,6 +261,7 @@ impl Planner {
         if !self.is_explained {
             notes.extend(self.causes.describe(uses_index));
         }
+        notes.extend(self.collisions.and_then(|collisions| collisions.warning));
         (self.writers, notes)
     }
 }

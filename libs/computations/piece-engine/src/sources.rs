@@ -3,6 +3,8 @@
 mod chunks;
 mod earlier;
 mod files;
+mod groups;
+pub(crate) mod heading;
 mod lines;
 mod objects;
 mod own_outputs;
@@ -10,7 +12,6 @@ mod rows;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use chunks::MAX_HEADING_BYTES;
 pub use chunks::list_chunks;
 pub use earlier::list_earlier;
 pub use files::{FileSearch, FoundFiles};

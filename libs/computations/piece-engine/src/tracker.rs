@@ -1,5 +1,7 @@
 //! Computes the status of a run from the records of its pieces.
 
+mod seams;
+
 use std::{
     collections::{BTreeMap, VecDeque},
     time::Duration,
@@ -7,19 +9,24 @@ use std::{
 
 use jiff::Timestamp;
 use pieces::{
-    FailedPiece, LargePieces, ListedPiece, Phase, PipeErrors, RawText, Record, Result, ResultFile, RunStatus,
-    RunningPiece, Start, Step, WorkerSample,
+    FailedPiece, LargePieces, ListedPiece, Phase, PipeErrors, RawText, Record, Result, ResultFile, RunOptions,
+    RunStatus, RunningPiece, Start, Step, WorkerSample,
     format::{format_count, format_number},
     hash_value,
     results::{RunData, visit_files},
 };
 
+use self::seams::Seams;
+
 /// Maximum number of failed pieces and of conflicts in a status.
 const MAX_REPORTED_FAILURES: usize = 20;
 /// Maximum number of running pieces in a status.
 pub const MAX_REPORTED_RUNNING: usize = 20;
-/// Number of failures before any success that ends a run whose pieces share their processes.
+/// Number of failures before any success that ends a run whose pieces share their processes. It is multiplied by
+/// `--concurrency`, because failures are often faster than successes.
 const MAX_EARLY_FAILURES: u32 = 20;
+/// Maximum number of notes in a status that come from records.
+const MAX_RECORD_NOTES: usize = 5;
 /// Maximum number of files in a status.
 const MAX_REPORTED_FILES: usize = 100;
 /// Maximum number of files in a status that pieces have left outside `{out}`.
@@ -49,6 +56,9 @@ pub struct Tracker {
     results: u64,
     /// The latest start in which one of them ran.
     pub newest_start: Start,
+    /// Number of the notes that come from records.
+    record_notes: usize,
+    seams: Seams,
 }
 
 impl Tracker {
@@ -63,6 +73,8 @@ impl Tracker {
             progress: VecDeque::new(),
             results: 0,
             newest_start: 0,
+            record_notes: 0,
+            seams: Seams::default(),
         }
     }
 
@@ -111,6 +123,7 @@ impl Tracker {
         self.status.reused += u32::from(record.start != self.status.start);
         self.cells[cell].0 += 1;
         self.add_outputs(listed.index, record);
+        self.seams.add(listed, record);
         self.add_size(|| listed.piece.label(), record);
         let numbers = [listed.index.into(), listed.id.to_number(), record.start];
         self.results ^= xxhash_rust::xxh3::xxh3_64(numbers.map(u64::to_le_bytes).as_flattened());
@@ -142,6 +155,12 @@ impl Tracker {
     fn add_findings(&mut self, step: Step, label: impl FnOnce() -> String, record: &Record) {
         let status = &mut self.status;
         add_new(&mut status.sought_files, &record.sought_files, MAX_SOUGHT_FILES);
+        for note in &record.notes {
+            if self.record_notes < MAX_RECORD_NOTES && !status.notes.contains(note) {
+                self.record_notes += 1;
+                status.notes.push(note.clone());
+            }
+        }
         if !record.is_success() {
             return;
         }
@@ -245,21 +264,19 @@ impl Tracker {
     }
 
     /// Returns true if so many pieces have failed before any success that the others would fail, too.
-    pub fn has_only_failures(&self) -> bool {
-        self.status.done == 0 && self.status.failed >= MAX_EARLY_FAILURES
+    pub fn has_only_failures(&self, options: &RunOptions) -> bool {
+        self.status.done == 0 && self.status.failed >= MAX_EARLY_FAILURES * options.count_calls()
     }
 
     /// Ends such a run, and keeps only the failures of the most common kind.
-    pub fn give_up(&mut self) {
+    pub fn give_up(&mut self, options: &RunOptions) {
         let failures = &mut self.status.failures;
         let count = |failed: &&FailedPiece| failures.iter().filter(|other| other.is_like(failed)).count();
         if let Some(common) = failures.iter().rev().max_by_key(count).cloned() {
             failures.retain(|other| other.is_like(&common));
         }
-        self.status.end(
-            Phase::Failed,
-            format!("{MAX_EARLY_FAILURES} pieces failed before any succeeded, so the run was stopped"),
-        );
+        let count = format_number(MAX_EARLY_FAILURES * options.count_calls());
+        self.status.end(Phase::Failed, format!("{count} pieces failed before any succeeded, so the run was stopped"));
     }
 
     /// Ends the run for `marea stop`.
@@ -278,6 +295,7 @@ impl Tracker {
     pub fn end_pieces(&mut self, data: &dyn RunData, has_join: bool) -> Result<()> {
         let conflicts = if self.status.file_count > 0 { self.list_merged_files(data)? } else { 0 };
         let status = &mut self.status;
+        status.notes.extend(std::mem::take(&mut self.seams).list_warnings());
         let skipped = if has_join { ", so --join did not run" } else { "" };
         if status.failed > 0 {
             let failed = format_number(status.failed);
@@ -303,11 +321,7 @@ impl Tracker {
             if let Some(conflict) = file.conflict.as_ref().filter(|_| conflicts.len() < MAX_REPORTED_FAILURES) {
                 conflicts.push(format!("{conflict}; the second is kept as {}", file.path));
             }
-            if files.len() < MAX_REPORTED_FILES {
-                let path = file.path.to_string();
-                let place = file.place;
-                files.push(ResultFile { path, bytes: place.bytes, index: file.index, place });
-            }
+            files.extend((files.len() < MAX_REPORTED_FILES).then(|| file.describe()));
             Ok(())
         })?;
         self.status.files = files;

@@ -1,13 +1,14 @@
-//! Runs pieces one after the other, with their retries: on a thread of `marea run`, or in a pod.
+//! Runs pieces with their retries: on a thread of `marea run`, or in a pod.
 
-mod heading;
+mod calls;
+mod objects;
+mod outputs;
 mod resident_pieces;
 
 use std::{
-    borrow::Cow,
     ffi::OsString,
-    fs::File,
-    io::{self, Write},
+    fs,
+    io::Write,
     path::{Path, PathBuf},
     sync::Arc,
     time::Duration,
@@ -15,22 +16,21 @@ use std::{
 
 use back_off::Backoff;
 use pieces::{
-    Attempts, BatchPlace, BundleWriter, Bundles, Ending, Error, Extent, Folders, ListedPiece, OutputJoiner,
-    PieceCommands, PieceInput, PieceKind, Record, Result, RunDescription, Source, Template, WORKER_VARIABLE, Work,
-    hash_value, locate_copy, remove_folder,
+    Attempts, BatchPlace, BundleWriter, Bundles, Ending, Extent, Folders, IoContext as _, ListedPiece, OutputJoiner,
+    PieceCommands, PieceInput, PieceKind, Record, Result, RunDescription, Template, WORKER_VARIABLE, Work, hash_value,
+    remove_folder,
 };
 
-use self::heading::measure_heading;
+use self::{calls::CallState, objects::ObjectFetcher, outputs::inspect_output};
 use crate::{
     CommandWatch, Executor, Job, LiveLog, ObjectSource, Pacer, WatchSubject,
     execute::{Finished, InputWriter, RequestWriter, Resident, ResidentJob},
-    object_copy::ObjectCopy,
 };
+
+pub use self::calls::EndedPieces;
 
 /// Pauses before the retries of a piece.
 const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(60));
-/// Number of pieces in a row for which a worker does not reach the bucket, at which the run ends.
-const MAX_UNREACHED_PIECES: u32 = 3;
 
 /// What all workers of a start share.
 #[derive(Clone, Copy)]
@@ -68,18 +68,35 @@ pub enum Outcome {
     Stopped,
 }
 
-/// One of the workers of a run.
-pub struct PieceWorker {
+/// The folders of one worker.
+struct WorkerFolders {
     out: PathBuf,
     /// Has the folders of earlier pieces, for `--from`.
     inputs: PathBuf,
+}
+
+impl WorkerFolders {
+    fn describe(&self) -> Folders<'_> {
+        Folders { out: &self.out, results: &self.inputs }
+    }
+
+    /// Removes the content of `out`. The folder itself stays, because a resident process may have opened it.
+    fn empty_out(&self) -> Result<()> {
+        fs::read_dir(&self.out).into_iter().flatten().flatten().for_each(|entry| remove_folder(&entry.path()));
+        fs::create_dir_all(&self.out).on_path("create", &self.out)
+    }
+}
+
+/// One of the workers of a run. It runs commands one after the other, and the calls of a function as they are added.
+pub struct PieceWorker {
+    folders: WorkerFolders,
     variables: Vec<(String, OsString)>,
     live: Arc<LiveLog>,
     requests: RequestWriter,
     resident: Option<Resident>,
     remark: Option<String>,
-    /// Number of pieces since the bucket last answered.
-    unreached_pieces: u32,
+    calls: CallState,
+    fetcher: ObjectFetcher,
     /// Observes its commands.
     pub watch: CommandWatch,
 }
@@ -95,14 +112,17 @@ impl PieceWorker {
         watch: CommandWatch,
     ) -> Self {
         Self {
-            out: scratch.join(format!("out-{number}")),
-            inputs: scratch.join(format!("in-{number}")),
+            folders: WorkerFolders {
+                out: scratch.join(format!("out-{number}")),
+                inputs: scratch.join(format!("in-{number}")),
+            },
             variables: vec![(WORKER_VARIABLE.to_owned(), number.to_string().into())],
             live,
             requests: RequestWriter::new(&run.work, kind),
             resident: None,
             remark: None,
-            unreached_pieces: 0,
+            calls: CallState::new(run),
+            fetcher: ObjectFetcher::default(),
             watch,
         }
     }
@@ -154,7 +174,7 @@ impl PieceWorker {
         self.remark.take()
     }
 
-    /// Runs a piece or a batch. The watch has its trace afterwards.
+    /// Runs the command for a piece or a batch. The watch has its trace afterwards.
     ///
     /// # Errors
     /// If the outputs cannot be stored, or no piece can run.
@@ -170,8 +190,8 @@ impl PieceWorker {
         let retries = if pieces.len() == 1 { context.run.attempts.retries.into() } else { 0 };
         let mut cpu_micros = 0;
         let mut attempts = 0;
-        let record = loop {
-            context.pacer.into_iter().for_each(|pacer| pacer.await_turn(context.executor));
+        let mut record = loop {
+            context.pacer.into_iter().for_each(|pacer| _ = pacer.take_turn(context.executor, true));
             attempts += 1;
             let ran = self.run_attempt(context, pieces, subject, attempts, bundle);
             let Some(mut record) = ran.map_err(|error| context.executor.masker.mask_error(error))? else {
@@ -181,7 +201,7 @@ impl PieceWorker {
             if self.watch.must_repeat(subject, !record.is_success()) {
                 attempts -= 1;
                 bundle.truncate(begin.offset)?;
-                self.resident.take().map_or(Ok(()), |mut resident| resident.kill(describe_job(context, &self.live)))?;
+                self.kill_resident(context)?;
                 continue;
             }
             // A shell may report success although a program in its pipe was killed. A resident process has answered.
@@ -201,9 +221,14 @@ impl PieceWorker {
             self.watch.discard_trace();
             return bundle.truncate(begin.offset).map(|()| Outcome::Halved(pieces.len().div_ceil(2)));
         }
-        let heading_bytes =
-            if record.is_success() { measure_heading(context, pieces, record.stdout, bundle)? } else { 0 };
-        Ok(Outcome::Ended(share_record(Record { heading_bytes, ..record }, pieces)))
+        if record.is_success() {
+            inspect_output(context, pieces, &mut record, bundle)?;
+        }
+        Ok(Outcome::Ended(share_record(record, pieces)))
+    }
+
+    fn kill_resident(&mut self, context: WorkContext<'_>) -> Result<()> {
+        self.resident.take().map_or(Ok(()), |mut resident| resident.kill(describe_job(context, &self.live)))
     }
 
     fn run_attempt(
@@ -219,17 +244,13 @@ impl PieceWorker {
         }
         let executor = context.executor;
         self.live.begin(pieces, attempt, &executor.masker);
-        let (_copies, pieces) = match fetch_objects(context, pieces) {
+        let (_copies, pieces) = match self.fetcher.fetch(context, pieces, pieces.len() == 1 && attempt == 1)? {
             Ok(fetched) => fetched,
             Err(_) if executor.is_stopped() => return Ok(None),
-            Err(error) => {
-                // The halves of a batch and the retries of a piece fetch the same object again.
-                self.note_failed_fetch(&error, pieces.len() == 1 && attempt == 1)?;
-                let failure = Finished::without_process(format!("its object cannot be fetched: {error}"));
-                return executor.store_outputs(failure, bundle.end(), None, bundle).map(Some);
+            Err(reason) => {
+                return executor.store_outputs(Finished::without_process(reason), bundle.end(), None, bundle).map(Some);
             }
         };
-        self.unreached_pieces = 0;
         let pieces = &*pieces;
         let template = context.commands.select(&pieces[0].piece).and_then(|template| match context.commands {
             PieceCommands::Listed => context.executor.check_shell(&template).map(|()| template),
@@ -247,25 +268,10 @@ impl PieceWorker {
                 .store_outputs(Finished::without_process(error.describe()), bundle.end(), None, bundle)
                 .map(Some),
         };
-        if matches!(pieces[0].input, Some(PieceInput::Earlier(_))) {
-            remove_folder(&self.inputs);
+        if pieces[0].input.as_ref().is_some_and(|input| !input.list_records().is_empty()) {
+            remove_folder(&self.folders.inputs);
         }
         ran
-    }
-
-    /// Ends the run if the bucket stays out of reach or refuses the key, because each of the remaining pieces would fail.
-    fn note_failed_fetch(&mut self, error: &io::Error, is_new_piece: bool) -> Result<()> {
-        let is_unreached = error.kind() == io::ErrorKind::NotConnected;
-        self.unreached_pieces = if is_unreached { self.unreached_pieces + u32::from(is_new_piece) } else { 0 };
-        if self.unreached_pieces >= MAX_UNREACHED_PIECES || error.kind() == io::ErrorKind::ConnectionRefused {
-            let message = format!("cannot fetch the objects of --each: {error}");
-            return Err(Error::invalid(message, "the same command runs only what is missing"));
-        }
-        Ok(())
-    }
-
-    fn folders(&self) -> Folders<'_> {
-        Folders { out: &self.out, results: &self.inputs }
     }
 
     fn run_command(
@@ -277,7 +283,7 @@ impl PieceWorker {
     ) -> Result<Option<Record>> {
         let inputs = || pieces.iter().filter_map(|listed| Some((listed, listed.input.as_ref()?, context.inputs?)));
         for (listed, input, data) in inputs().filter(|_| template.uses_inputs()) {
-            input.save_files(data, &self.folders().locate_inputs(listed))?;
+            input.save_files(data, &self.folders.describe().locate_inputs(listed))?;
         }
         let write_input = |pipe: &mut dyn Write| {
             let mut joiner = OutputJoiner::default();
@@ -287,36 +293,17 @@ impl PieceWorker {
         let job = Job {
             template,
             pieces,
-            folders: self.folders(),
+            folders: self.folders.describe(),
             attempts: Attempts { time_limit, ..context.run.attempts },
             input: context.inputs.map(|_| &write_input as InputWriter<'_>),
             variables: &self.variables,
             live: Some(&self.live),
             watch: Some(&self.watch),
+            ends_line: context.run.options.output_heading,
+            list_limit: None,
         };
         context.executor.run(job, bundle)
     }
-}
-
-/// Fetches the objects of pieces, and returns the pieces with the paths of the copies as values.
-fn fetch_objects<'p>(
-    context: WorkContext<'_>,
-    pieces: &'p [ListedPiece],
-) -> io::Result<(Vec<ObjectCopy>, Cow<'p, [ListedPiece]>)> {
-    let (Some(source), Source::Objects(address)) = (context.objects, &context.run.source) else {
-        return Ok((vec![], pieces.into()));
-    };
-    let mut pieces = pieces.to_vec();
-    let mut copies = vec![];
-    for listed in &mut pieces {
-        let Some(PieceInput::Object(version)) = &listed.input else { continue };
-        let key = listed.piece.value();
-        let download = |file: &File| source.download(&String::from_utf8_lossy(&key.0), version, file, context.executor);
-        let copy = ObjectCopy::open(locate_copy(&address.bucket, key), version, download)?;
-        listed.piece.0[0] = copy.path.as_path().into();
-        copies.push(copy);
-    }
-    Ok((copies, pieces.into()))
 }
 
 fn describe_job<'j>(context: WorkContext<'j>, live: &'j LiveLog) -> ResidentJob<'j> {

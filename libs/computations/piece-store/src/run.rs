@@ -254,11 +254,12 @@ impl RunStore {
     }
 
     /// Stores the first bytes of a file as a bundle, one part at a time.
-    pub async fn upload_bundle(&self, number: u64, file: &File, bytes: u64) -> io::Result<()> {
+    pub async fn upload_bundle(&self, number: u64, file: &File, place: std::ops::Range<u64>) -> io::Result<()> {
+        let bytes = place.end - place.start;
         let part_bytes = MIN_PART_BYTES.max(bytes.div_ceil(MAX_PARTS));
         let read = |offset: u64| {
             let mut part = vec![0; part_bytes.min(bytes - offset) as usize];
-            file.read_exact_at(&mut part, offset).map(|()| bytes::Bytes::from(part))
+            file.read_exact_at(&mut part, place.start + offset).map(|()| bytes::Bytes::from(part))
         };
         if bytes <= part_bytes {
             return self.write_bundle(number, read(0)?).await;

@@ -85,6 +85,21 @@ impl BundleWriter {
         Ok(())
     }
 
+    /// Ends the text from `offset` on with a line break, unless it is empty or has one.
+    pub fn end_line(&mut self, offset: u64) -> Result<()> {
+        let mut last = *b"\n";
+        if self.length > offset {
+            self.file.read_exact_at(&mut last, self.length - 1).on_path("read", &self.path)?;
+        }
+        if last == *b"\n" { Ok(()) } else { self.append(b"\n") }
+    }
+
+    /// Appends what a reader has.
+    pub fn append_from(&mut self, mut reader: impl Read) -> Result<()> {
+        self.length += io::copy(&mut reader, &mut self.file).on_path("write", &self.path)?;
+        Ok(())
+    }
+
     /// Removes everything from `offset` on.
     pub fn truncate(&mut self, offset: u64) -> Result<()> {
         self.length = offset;
@@ -135,8 +150,9 @@ impl BundleWriter {
                 Ok((about, file)) => (file, about),
                 Err(error) => return Ok(Err(format!("{{out}}/{path} cannot be read: {}", error.kind()))),
             };
-            let bytes = io::copy(&mut file.take(about.len()), &mut self.file).on_path("write", &self.path)?;
-            self.length += bytes;
+            let begin = self.length;
+            self.append_from(file.take(about.len()))?;
+            let bytes = self.length - begin;
             let mode = about.permissions().mode() & PERMISSION_BITS;
             files.push(OutputFile { path, bytes, executable: mode & 0o100 != 0, mode: Some(mode) });
         }
@@ -146,18 +162,20 @@ impl BundleWriter {
     }
 }
 
-/// Leaves out all headings but the first.
+/// Leaves out each heading that repeats the one before it.
 #[derive(Default)]
 pub struct OutputJoiner {
-    /// True once an output has given the heading.
-    pub has_heading: bool,
+    /// [Hash](Record::heading_hash) of the last heading.
+    heading: Option<u64>,
 }
 
 impl OutputJoiner {
     /// Returns the part of the next output that belongs to the result.
-    pub fn select(&mut self, stdout: Extent, heading_bytes: u64) -> Extent {
-        let skipped = if self.has_heading { heading_bytes.min(stdout.bytes) } else { 0 };
-        self.has_heading |= heading_bytes > 0;
+    pub fn select(&mut self, record: &Record) -> Extent {
+        let Record { stdout, heading_bytes, heading_hash, .. } = *record;
+        let before = if heading_bytes > 0 { self.heading.replace(heading_hash) } else { None };
+        let is_repeated = before.is_some_and(|before| before == heading_hash || before == 0 || heading_hash == 0);
+        let skipped = if is_repeated { heading_bytes.min(stdout.bytes) } else { 0 };
         Extent { offset: stdout.offset + skipped, bytes: stdout.bytes - skipped, ..stdout }
     }
 }

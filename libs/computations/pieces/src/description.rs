@@ -11,6 +11,8 @@ use crate::{
 
 /// Maximum number of pieces in a batch.
 pub const MAX_BATCH_PIECES: u32 = 10_000;
+/// Maximum number of calls at once in one process.
+const MAX_CONCURRENCY: u32 = 1_000;
 /// Program that runs the function of `--call`.
 const PYTHON: &str = "python3";
 
@@ -50,7 +52,7 @@ pub enum Source {
     Chunks(ChunkRules),
     /// One piece per piece of the run with this name.
     Earlier(String),
-    /// Only the combinations of the grid.
+    /// Only the combinations of the grid. With `--once`, that is one piece without values.
     Grid,
 }
 
@@ -97,9 +99,9 @@ impl std::fmt::Display for PythonFunction {
 }
 
 impl Work {
-    /// Returns the maximum number of pieces of one command.
-    pub fn batch_size(&self) -> u32 {
-        if let Self::Batch(_, size) = self { *size } else { 1 }
+    /// Returns true for `--call`.
+    pub fn is_call(&self) -> bool {
+        matches!(self, Self::Call(_))
     }
 
     /// Returns true if a worker keeps one process for all its pieces.
@@ -211,7 +213,7 @@ impl RunDescription {
         let split = options.split.as_deref().map(|text| Source::Split(text.into(), options.separator()));
         let objects = options.each.as_deref().and_then(|address| address.parse().ok()).map(Source::Objects);
         let earlier = options.from.as_ref().map(|name| Source::Earlier(name.text().to_owned()));
-        let fallback = if options.grid.is_empty() { Source::Files } else { Source::Grid };
+        let fallback = if options.grid.is_empty() && !options.once { Source::Files } else { Source::Grid };
         let source = range.or(split).or(objects).or(earlier).or(files).unwrap_or(fallback);
         let work = match (options.call.as_ref().and_then(Parsed::value), options.batch) {
             _ if options.commands => Work::Listed,
@@ -222,6 +224,11 @@ impl RunDescription {
         };
         let grid = Grid(options.grid.iter().filter_map(Parsed::value).cloned().collect());
         Self { name, source, grid, work, attempts: options.attempts(), options }
+    }
+
+    /// Returns the maximum number of pieces of one command or call.
+    pub fn batch_size(&self) -> u32 {
+        self.options.batch.unwrap_or(1)
     }
 
     /// Checks the command against the kind of the pieces.
@@ -246,9 +253,27 @@ impl RunDescription {
 
     /// Refuses a source and a kind of work that do not go together.
     pub fn check_combination(&self) -> Result<()> {
+        let options = &self.options;
+        if !(1..=MAX_BATCH_PIECES).contains(&self.batch_size()) {
+            return Err(Error::invalid(format!("--batch: expected 1 to {MAX_BATCH_PIECES} pieces"), ""));
+        } else if !(1..=MAX_CONCURRENCY).contains(&options.count_calls()) {
+            return Err(Error::invalid(format!("--concurrency: expected 1 to {MAX_CONCURRENCY} calls"), ""));
+        }
         let (message, hint) = match (&self.work, &self.source) {
-            (Work::Batch(_, size), _) if !(1..=MAX_BATCH_PIECES).contains(size) => {
-                return Err(Error::invalid(format!("--batch: expected 1 to {MAX_BATCH_PIECES} pieces"), ""));
+            (work, _) if options.concurrency.is_some() && !work.is_call() => {
+                ("--concurrency needs --call", "to run more commands at once, use --workers")
+            }
+            (Work::Call(_), _) if options.count_simultaneous_pieces() > 1 && !options.collect.is_empty() => (
+                "--collect does not go with a function that handles several pieces at once, because it cannot tell \
+                 whose files it finds",
+                "give the function a parameter `out`, and write the files there",
+            ),
+            _ if !options.group_by.is_empty() && options.from.is_none() => {
+                ("--group-by needs --from", "it groups the pieces of an earlier run")
+            }
+            _ if options.once && !options.grid.is_empty() => ("--once does not go with --grid", "leave out --once"),
+            (Work::Persistent(_), _) if options.once => {
+                ("--once does not go with --persistent", "leave out --persistent")
             }
             (work, Source::Chunks(_)) if work.shares_processes() => (
                 "--chunks does not go with --persistent, --call or --batch, because a chunk is a whole standard input",
@@ -301,7 +326,11 @@ impl RunDescription {
                 signature.add("--batch", size);
             }
             Work::Persistent(command) => signature.add(Signature::COMMAND, &("persistent", command)),
-            Work::Call(function) => signature.add(Signature::COMMAND, &("call", function.to_string())),
+            Work::Call(function) => {
+                signature.add(Signature::COMMAND, &("call", function.to_string()));
+                // Each piece has its own result, so the size does not count.
+                self.options.batch.iter().for_each(|_| signature.add("--batch", &()));
+            }
         }
         // Whether the folder is appended depends on the earlier run.
         if commands.shared().is_some_and(Template::uses_inputs) {

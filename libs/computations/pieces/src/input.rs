@@ -1,4 +1,4 @@
-//! What a piece reads besides its values: a chunk of a file, an object, or the result of a piece of an earlier run.
+//! What a piece reads besides its values: a chunk of a file, an object, or results of an earlier run.
 
 use std::{
     io::{self, BufRead as _, BufReader, Read, Write},
@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use xxhash_rust::xxh3::Xxh3Default;
 
 use crate::{
-    Error, Extent, FileSink as _, IoContext as _, ObjectVersion, Record, Result, Saver,
+    Error, Extent, FileMerger, FileSink as _, IoContext as _, ObjectVersion, Record, Result, Saver,
     bundle::{Bundles, OutputJoiner, open_whole},
     hash_value,
     stored::Stored,
@@ -43,15 +43,26 @@ pub enum PieceInput {
     Earlier(Box<Record>),
     /// An object of `--each`, whose key is the value of the piece.
     Object(ObjectVersion),
+    /// The results of the earlier pieces with one value of `--group-by`.
+    Group(Vec<Record>),
 }
 
 impl Stored for PieceInput {}
 
 impl PieceInput {
     /// Keeps what a later step needs of a record.
-    pub fn from_record(record: Record) -> Self {
-        let Record { id, start, stdout, heading_bytes, files, folders, .. } = record;
-        Self::Earlier(Box::new(Record { id, start, stdout, heading_bytes, files, folders, ..Record::default() }))
+    pub fn shorten_record(record: Record) -> Record {
+        let Record { id, start, stdout, heading_bytes, heading_hash, files, folders, .. } = record;
+        Record { id, start, stdout, heading_bytes, heading_hash, files, folders, ..Record::default() }
+    }
+
+    /// Returns the results of the earlier run.
+    pub fn list_records(&self) -> &[Record] {
+        match self {
+            Self::Earlier(record) => std::slice::from_ref(record),
+            Self::Group(records) => records,
+            Self::Chunk(_) | Self::Object(_) => &[],
+        }
     }
 
     /// Returns a number that changes whenever the input does.
@@ -61,6 +72,7 @@ impl PieceInput {
             // A piece counts once per start.
             Self::Earlier(record) => hash_value(&(record.id, record.start)),
             Self::Object(version) => hash_value(version),
+            Self::Group(records) => hash_value(&Vec::from_iter(records.iter().map(|record| (record.id, record.start)))),
         }
     }
 
@@ -68,8 +80,10 @@ impl PieceInput {
     pub fn read_heading(&self, data: &dyn Bundles) -> Result<Vec<u8>> {
         let place = match self {
             Self::Chunk(chunk) => Extent { bytes: chunk.heading_bytes, ..Extent::default() },
-            Self::Earlier(record) => Extent { bytes: record.heading_bytes, ..record.stdout },
-            Self::Object(_) => Extent::default(),
+            _ => {
+                let first = self.list_records().iter().find(|record| record.heading_bytes > 0);
+                first.map(|record| Extent { bytes: record.heading_bytes, ..record.stdout }).unwrap_or_default()
+            }
         };
         let mut heading = vec![];
         open_whole(data, place).and_then(|mut reader| reader.read_to_end(&mut heading)).during(READ_INPUT)?;
@@ -78,14 +92,9 @@ impl PieceInput {
 
     /// Writes the input; of several in a batch, `joiner` keeps one heading. Fails if the file of a chunk has changed since it was cut.
     pub fn write(&self, data: &dyn Bundles, joiner: &mut OutputJoiner, output: &mut dyn Write) -> Result<()> {
-        let chunk = match self {
-            Self::Chunk(chunk) => chunk,
-            Self::Object(_) => return Ok(()),
-            Self::Earlier(record) => {
-                let copied = open_whole(data, joiner.select(record.stdout, record.heading_bytes))
-                    .and_then(|reader| copy(reader, output, &mut |_| {}));
-                return copied.during(READ_INPUT);
-            }
+        let Self::Chunk(chunk) = self else {
+            let copy_output = |record| copy(open_whole(data, joiner.select(record))?, output, &mut |_| {});
+            return self.list_records().iter().try_for_each(copy_output).during(READ_INPUT);
         };
         let mut hash = Xxh3Default::new();
         for (offset, bytes) in [(0, chunk.heading_bytes), (chunk.offset, chunk.bytes)] {
@@ -99,15 +108,23 @@ impl PieceInput {
         Ok(())
     }
 
-    /// Creates a folder with the files of an earlier piece.
+    /// Creates a folder with the files of the earlier pieces. Within a group, a name that is taken gets the position of
+    /// its piece.
     pub fn save_files(&self, data: &dyn Bundles, folder: &Path) -> Result<()> {
-        let Self::Earlier(record) = self else { return Ok(()) };
+        if self.list_records().is_empty() {
+            return Ok(());
+        }
         std::fs::create_dir_all(folder).on_path("create", folder)?;
         let mut saver = Saver::open(folder, false)?;
-        for (file, place) in record.list_files() {
-            saver.save(&file.path, file.permissions(), Some(place), || open_whole(data, place))?;
+        let mut merger = FileMerger::default();
+        for (position, record) in (0..).zip(self.list_records()) {
+            for (file, place) in record.list_files() {
+                let (path, _) = merger.place(position, &file.path);
+                saver.save(&path, file.permissions(), Some(place), || open_whole(data, place))?;
+            }
         }
-        record.folders.iter().try_for_each(|folder| saver.save_folder(&folder.path, folder.mode))?;
+        let mut folders = self.list_records().iter().flat_map(|record| &record.folders);
+        folders.try_for_each(|folder| saver.save_folder(&folder.path, folder.mode))?;
         saver.finish().refusals.first().map_or(Ok(()), |refusal| Err(Error::invalid(refusal, "")))
     }
 }

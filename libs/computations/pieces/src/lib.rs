@@ -50,7 +50,9 @@ pub use frames::FileCursor;
 pub use input::{Chunk, PieceInput};
 pub use journal::{Journal, JournalIndex};
 pub use kind::PieceKind;
-pub use list::{ListedPiece, MAX_PIECES, MAX_VALUE_BYTES, Piece, PieceCounter, PieceId, PieceList, check_count};
+pub use list::{
+    ListedPiece, MAX_LIST_BYTES, MAX_PIECES, MAX_VALUE_BYTES, Piece, PieceCounter, PieceId, PieceList, check_count,
+};
 pub use live::{PieceTail, RunningPiece, StreamTail};
 pub use merge::{Conflict, FileMerger};
 pub use object::{OBJECT_FOLDER, ObjectVersion, locate_copy};

@@ -17,11 +17,13 @@ pub const MAX_PIECES: u32 = 10_000_000;
 /// Maximum size of the values of a piece. Linux allows 128 KiB per argument.
 pub const MAX_VALUE_BYTES: usize = 64 << 10;
 /// Maximum size of a list.
-const MAX_LIST_BYTES: u64 = 4 << 30;
+pub const MAX_LIST_BYTES: u64 = 4 << 30;
 /// Bytes that are collected before they are written.
 const BUFFER_BYTES: usize = 1 << 16;
 /// Maximum characters of a label.
 const MAX_LABEL_CHARACTERS: usize = 200;
+/// Beginning of the last value of an item of `marea.Pool`.
+const POOL_VALUE_MARK: &[u8] = b"marea-pickle:";
 
 const WRITE_LIST: &str = "write the list of pieces to a temporary file";
 
@@ -39,9 +41,19 @@ impl Piece {
         self.0.first().unwrap_or(&EMPTY)
     }
 
+    /// Returns true for an item of `marea.Pool`. Its first value has the texts in that item.
+    pub fn is_pool_item(&self) -> bool {
+        self.0.last().is_some_and(|value| value.0.starts_with(POOL_VALUE_MARK))
+    }
+
     /// Returns a short text by which people recognize the piece.
     pub fn label(&self) -> String {
-        let text = self.0.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        if self.0.is_empty() {
+            return "(once)".to_owned();
+        }
+        // The other values of an item of `marea.Pool` mean nothing to people.
+        let shown = if self.is_pool_item() { 1 } else { usize::MAX };
+        let text = self.0.iter().take(shown).map(ToString::to_string).collect::<Vec<_>>().join(", ");
         match text.char_indices().nth(MAX_LABEL_CHARACTERS) {
             Some((end, _)) => format!("{}…", &text[..end]),
             None => text,

@@ -18,6 +18,7 @@
 //! saved/<hash>      the files that a run has written into one folder
 //! ```
 
+mod clean;
 mod data;
 mod folder;
 mod lock;
@@ -32,6 +33,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+pub use clean::EarlierResults;
 pub use data::{LocalBundles, LocalData, Plan, PlanHead, PlannedPiece};
 pub use folder::{Description, RunFolder, STOP_FILE, sync_folder};
 pub use lock::{RunLock, lacks_locks};

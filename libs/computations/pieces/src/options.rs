@@ -52,7 +52,7 @@ pub struct RunOptions {
     pub shell: Option<String>,
     /// True if each piece is a whole command for a shell, instead of `command`. Needs `split`, or a file as `lines`.
     #[arg(long, help_heading = WORK, conflicts_with_all = [
-        "command", "shell", "call", "persistent", "batch", "each", "rows", "range", "grid", "chunks", "from",
+        "command", "shell", "call", "persistent", "batch", "each", "rows", "range", "grid", "chunks", "from", "once",
     ])]
     #[arg(help = "Run each line of --lines or --split as a whole command for a shell")]
     #[serde(default, skip_serializing_if = "is_default")]
@@ -61,7 +61,7 @@ pub struct RunOptions {
     ///
     /// It gets the value, or the columns as keyword arguments, converted by its annotations; a parameter `out` gets the
     /// folder for its files. A returned text is printed as a line, and anything else as a line of JSON.
-    #[arg(long, value_name = "FILE:FUNCTION", conflicts_with_all = ["command", "shell", "persistent", "batch", "ok_exit"], help_heading = WORK)]
+    #[arg(long, value_name = "FILE:FUNCTION", conflicts_with_all = ["command", "shell", "persistent", "ok_exit"], help_heading = WORK)]
     #[serde(default, skip_serializing_if = "is_default")]
     #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, example = "embed.py:embed"))]
     pub call: Option<Parsed<PythonFunction>>,
@@ -71,12 +71,17 @@ pub struct RunOptions {
     #[arg(long, conflicts_with_all = ["batch", "ok_exit"], help_heading = WORK)]
     #[serde(default, skip_serializing_if = "is_default")]
     pub persistent: bool,
-    /// Give one command up to N pieces.
+    /// Give one command, or one call, up to N pieces.
     ///
-    /// {} becomes several arguments. A failed batch is halved until the bad pieces are known.
+    /// {} becomes several arguments; a function gets a list and returns one. A failed batch is halved until the bad pieces
+    /// are known.
     #[arg(long, value_name = "N", help_heading = WORK)]
     #[serde(default, skip_serializing_if = "is_default")]
     pub batch: Option<u32>,
+    /// Run N calls at once in each process: async functions on one loop, others in threads.
+    #[arg(long, value_name = "N", help_heading = WORK)]
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub concurrency: Option<u32>,
     /// True if zero bytes end the items of `split` or `lines`.
     #[arg(long, short = '0', conflicts_with_all = ["each", "rows", "range", "chunks", "from", "encoding"], help_heading = PIECES)]
     #[arg(help = "Zero bytes end the lines of --lines or --split, as from `find -print0`")]
@@ -111,6 +116,16 @@ pub struct RunOptions {
     #[serde(default, skip_serializing_if = "is_default")]
     #[cfg_attr(feature = "openapi", schema(value_type = Option<String>))]
     pub from: Option<Parsed<RunName>>,
+    /// Make one piece per value of this column of the earlier run; may be repeated.
+    ///
+    /// The piece gets the outputs and the files of all earlier pieces with that value.
+    #[arg(long, value_name = "COLUMN", help_heading = PIECES)]
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub group_by: Vec<String>,
+    /// Run the command once, as a step without a source.
+    #[arg(long, help_heading = PIECES)]
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub once: bool,
     /// Folder or pattern in a bucket. One piece per object.
     #[arg(skip)]
     #[serde(default, skip_serializing_if = "is_default")]
@@ -138,11 +153,12 @@ pub struct RunOptions {
     #[arg(help = "Largest size of a chunk, for example 500K or 64M [default: 4M]")]
     #[serde(default, skip_serializing_if = "is_default")]
     pub chunk_size: Option<u64>,
-    /// Keep groups of this many lines in one chunk, for example 4 for FASTQ.
+    /// Keep groups of this many lines in one chunk [default: a line, a row, or a record of FASTA or FASTQ].
     #[arg(long, value_name = "N", requires = "chunks", help_heading = PIECES)]
     #[serde(default, skip_serializing_if = "is_default")]
     pub chunk_group: Option<u32>,
-    /// Begin each chunk with the first line of the file. Where outputs repeat that line, the result has it once.
+    /// Begin each chunk with the heading of the file and the comments above it. Where outputs repeat that heading, the
+    /// result has it once.
     #[arg(long, requires = "chunks", help_heading = PIECES)]
     #[serde(default, skip_serializing_if = "is_default")]
     pub heading: bool,
@@ -330,9 +346,19 @@ impl RunOptions {
     /// Returns true if the pieces come from exactly one source, or only from the grid. `files` is the number of sources
     /// that are files.
     pub fn has_one_source(&self, files: usize) -> bool {
-        let given = [self.range.is_some(), self.split.is_some(), self.from.is_some(), self.each.is_some()];
+        let given = [self.range.is_some(), self.split.is_some(), self.from.is_some(), self.each.is_some(), self.once];
         let sources = files + given.into_iter().filter(|is_given| *is_given).count();
         sources == 1 || (sources == 0 && !self.grid.is_empty())
+    }
+
+    /// Returns the number of calls that a process runs at once.
+    pub fn count_calls(&self) -> u32 {
+        self.concurrency.unwrap_or(1)
+    }
+
+    /// Returns the maximum number of pieces that a worker runs at once.
+    pub fn count_simultaneous_pieces(&self) -> u32 {
+        self.batch.unwrap_or(1).saturating_mul(self.count_calls())
     }
 
     /// Returns the variables of `set`. The last value of a name counts.
@@ -349,7 +375,7 @@ impl RunOptions {
     pub fn chunk_rules(&self) -> ChunkRules {
         ChunkRules {
             bytes: self.chunk_size.unwrap_or(DEFAULT_CHUNK_BYTES),
-            group_lines: self.chunk_group.unwrap_or(1),
+            group_lines: self.chunk_group,
             has_heading: self.heading,
         }
     }

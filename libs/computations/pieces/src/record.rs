@@ -159,9 +159,18 @@ pub struct Record {
     /// Exit code of a success, which `--ok-exit` has allowed if it is not 0.
     #[serde(skip_serializing_if = "is_default")]
     pub exit_code: u8,
-    /// Length of the first line of standard output if that is a heading, which the result has only once.
+    /// Length of the heading with which standard output begins, and which the result has only once.
     #[serde(skip_serializing_if = "is_default")]
     pub heading_bytes: u64,
+    /// Hash of the names in that heading; 0 if an earlier version has stored the record.
+    #[serde(skip_serializing_if = "is_default")]
+    pub heading_hash: u64,
+    /// True if standard output is a text whose last line has no line break.
+    #[serde(skip_serializing_if = "is_default")]
+    pub lacks_line_break: bool,
+    /// Warnings about it, which the status repeats when it is reused.
+    #[serde(skip_serializing_if = "is_default")]
+    pub notes: Vec<String>,
     /// [Version](crate::PieceInput::version) of the input that the piece has read, or 0.
     #[serde(skip_serializing_if = "is_default")]
     pub input_version: u64,

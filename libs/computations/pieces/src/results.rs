@@ -9,14 +9,14 @@ use serde::{Deserialize, Serialize};
 
 use crate::{
     Bundles, Conflict, Error, Extent, FileMerger, FileSink, IoContext as _, ListedPiece, OutputFolder, Permissions,
-    PieceKind, PieceTail, RawText, Record, Result, RunStatus,
+    PieceKind, PieceTail, RawText, Record, Result, ResultFile, RunStatus,
     bundle::{OutputJoiner, WholeReader},
     open_whole,
 };
 
 pub use self::{
     logs::{LoggedStep, find_piece, read_tail, write_piece_log, write_run_log},
-    table::{SortedTable, TableFormat, TableOrder, read_sorted_table, write_table},
+    table::{SortedTable, TableFormat, TableOrder, parse_texts, read_sorted_table, write_table},
 };
 
 /// Size of the buffer for an output.
@@ -67,6 +67,13 @@ pub struct MergedFile {
     pub conflict: Option<Conflict>,
 }
 
+impl MergedFile {
+    /// Returns it as a status lists it.
+    pub fn describe(&self) -> ResultFile {
+        ResultFile { path: self.path.to_string(), bytes: self.place.bytes, index: self.index, place: self.place }
+    }
+}
+
 /// Writes bytes of a bundle.
 pub fn copy_extent(data: &dyn Bundles, extent: Extent, output: &mut (impl Write + ?Sized)) -> Result<()> {
     open_whole(data, extent).and_then(|mut reader| io::copy(&mut reader, output)).map(drop).during(COPY)
@@ -88,9 +95,7 @@ fn visit_records(data: &dyn RunData, mut visit: impl FnMut(u32, &Record) -> Resu
 pub fn write_output(data: &dyn RunData, output: &mut dyn Write) -> Result<()> {
     let mut output = BufWriter::with_capacity(BUFFER_BYTES, output);
     let mut joiner = OutputJoiner::default();
-    visit_records(data, |_, record| {
-        copy_extent(data, joiner.select(record.stdout, record.heading_bytes), &mut output)
-    })?;
+    visit_records(data, |_, record| copy_extent(data, joiner.select(record), &mut output))?;
     output.flush().during(COPY)
 }
 
@@ -102,13 +107,25 @@ pub fn write_output_range(
     output: &mut dyn Write,
 ) -> Result<()> {
     let mut output = BufWriter::with_capacity(BUFFER_BYTES, output);
-    let mut joiner = OutputJoiner { has_heading: status.heading_piece.is_some_and(|first| first < pieces.start) };
+    let mut joiner = OutputJoiner::default();
+    if let Some(first) = status.heading_piece.filter(|first| *first < pieces.start) {
+        // The last heading is mostly that of the piece before.
+        let last = find_last_heading(data, pieces.start - 1..pieces.start).transpose();
+        let last = last.or_else(|| find_last_heading(data, first..pieces.start).transpose()).transpose()?;
+        last.iter().for_each(|record| _ = joiner.select(record));
+    }
     for state in data.read_pieces_from(pieces.start).take(pieces.len()) {
         if let Some(record) = state?.record.filter(Record::is_success) {
-            copy_extent(data, joiner.select(record.stdout, record.heading_bytes), &mut output)?;
+            copy_extent(data, joiner.select(&record), &mut output)?;
         }
     }
     output.flush().during(COPY)
+}
+
+fn find_last_heading(data: &dyn RunData, pieces: std::ops::Range<u32>) -> Result<Option<Record>> {
+    let has_heading = |record: &Record| record.is_success() && record.heading_bytes > 0;
+    let mut states = data.read_pieces_from(pieces.start).take(pieces.len());
+    states.try_fold(None, |last, state| Ok(state?.record.filter(has_heading).or(last)))
 }
 
 /// Visits the files of the result.

@@ -4,6 +4,7 @@
 mod letter_case;
 
 use std::{
+    collections::HashSet,
     ffi::OsStr,
     fs::{self, File},
     io::{self, BufRead as _, BufReader, Read, Seek as _, Write as _},
@@ -52,8 +53,8 @@ pub struct SaveReport {
     pub refused: u64,
     /// Reasons for the first of them.
     pub refusals: Vec<String>,
-    /// Number of files in the folder that were saved earlier, and are not part of this result.
-    pub outdated: u64,
+    /// The files in the folder that were saved earlier, are unchanged, and are not part of this result; sorted.
+    pub outdated: Vec<RawText>,
 }
 
 impl SaveReport {
@@ -91,6 +92,8 @@ pub struct Saver {
     written: Vec<(u64, u64)>,
     /// Hashes of the files of the inventory that are part of this result.
     kept: Vec<u64>,
+    /// The folders that the result names by themselves, such as empty ones.
+    folders: HashSet<PathBuf>,
     spellings: Spellings,
     report: SaveReport,
 }
@@ -113,6 +116,7 @@ impl Saver {
             inventory: None,
             written: vec![],
             kept: vec![],
+            folders: HashSet::new(),
             spellings: Spellings::default(),
             report: SaveReport::default(),
         })
@@ -134,17 +138,36 @@ impl Saver {
 
     /// Returns the report on saved and refused files.
     pub fn finish(mut self) -> SaveReport {
+        SaveReport { outdated: self.list_outdated(), ..self.report }
+    }
+
+    /// Returns the same after removing the outdated files, and the folders that only they were in.
+    pub fn finish_and_prune(mut self) -> Result<SaveReport> {
+        let outdated = self.list_outdated();
+        for path in &outdated {
+            let removed = self.open_parent(path).and_then(|parent| match parent {
+                Ok((folder, name)) => Ok(unlinkat(folder, name, AtFlags::empty())?),
+                Err(reason) => Err(io::Error::other(reason)),
+            });
+            removed.on_path("remove", &self.path.join(path.as_path()))?;
+            let mut folders = path.as_path().ancestors().skip(1).take_while(|folder| !self.folders.contains(*folder));
+            folders.all(|folder| unlinkat(&self.root, folder, AtFlags::REMOVEDIR).is_ok());
+        }
+        Ok(SaveReport { outdated, ..self.report })
+    }
+
+    fn list_outdated(&mut self) -> Vec<RawText> {
         self.kept.sort_unstable();
-        let is_outdated = |entry: &DirEntry| {
-            let path = entry.path().strip_prefix(&self.path).unwrap_or(entry.path());
-            statat(&self.root, path, AtFlags::SYMLINK_NOFOLLOW).is_ok_and(|about| {
-                let file = hash_file(&path.into(), &about);
-                self.has_written(file) && self.kept.binary_search(&file).is_err()
-            })
+        let select = |entry: DirEntry| {
+            let path = RawText::from(entry.path().strip_prefix(&self.path).ok()?);
+            let file = hash_file(&path, &statat(&self.root, path.as_path(), AtFlags::SYMLINK_NOFOLLOW).ok()?);
+            (self.has_written(file) && self.kept.binary_search(&file).is_err()).then_some(path)
         };
         let searched = if self.kept.len() < self.written.len() { self.written.len() + MAX_FOREIGN_ENTRIES } else { 0 };
         let entries = WalkDir::new(&self.path).min_depth(1).into_iter().take(searched).flatten();
-        SaveReport { outdated: entries.filter(is_outdated).count() as u64, ..self.report }
+        let mut outdated: Vec<RawText> = entries.filter_map(select).collect();
+        outdated.sort_unstable();
+        outdated
     }
 
     fn has_written(&self, file: u64) -> bool {
@@ -184,6 +207,7 @@ impl FileSink for Saver {
     }
 
     fn save_folder(&mut self, path: &RawText, mode: u32) -> Result<()> {
+        self.folders.insert(path.as_path().to_owned());
         let inside = RawText::from(&*path.as_path().join("file"));
         let saved = self.open_parent(&inside).and_then(|parent| match parent {
             // A later result must still be able to replace the files.

@@ -120,7 +120,7 @@ impl Template {
         if template.is_shell && !varying.all(is_argument) {
             return Err(Error::invalid(
                 "with --batch, a placeholder stands for several arguments, so in --shell it must be a word of its own",
-                "to handle them one by one, write: for f in {}; do …; done",
+                "to handle them one by one, write: for f in {}; do … || exit; done",
             ));
         }
         let varies = |word: &&Word| word.slots.clone().any(|at| template.parsed.slots[at].placeholder.varies());
@@ -128,7 +128,7 @@ impl Template {
             return Err(Error::invalid(
                 "with --batch, a program can have only one argument with a placeholder of the piece, because `a {} {name}` \
                  would become `a FILE FILE NAME NAME`",
-                "loop over the pieces, as in --shell 'for f in {}; do …; done', or use --persistent or --call",
+                "loop over the pieces, as in --shell 'for f in {}; do … || exit; done', or use --persistent or --call",
             ));
         }
         Ok(template)

@@ -65,7 +65,7 @@ fn attach_run(request: RequestBuilder, SentRun { run, files, secrets }: SentRun<
                 FileRole::Rows => "rows",
                 FileRole::Chunks => "chunks",
                 FileRole::Requirements => "requirements",
-                FileRole::Input | FileRole::Source | FileRole::Tool | FileRole::Named => "inputs",
+                FileRole::Input | FileRole::Source | FileRole::Tool | FileRole::Named | FileRole::Attached => "inputs",
             };
             form.part(field, Part::bytes(file.content.to_vec()).file_name(file.path.clone()))
         },

@@ -23,7 +23,7 @@ fn assert_follows(text: &str, others: &[(&str, &str)], file: &str, content: &str
         others.iter().chain([&(file, content)]).for_each(|(path, content)| user.write_program(path, content));
         assert!(ok(run_text(&user, options, text)).contains("old"), "{options} {text}");
         let ran = run_text(&user, options, text);
-        assert_eq!(ran.err.lines().count(), 1, "{options} {text}: {}", ran.err);
+        assert_eq!(crate::count_remarks(&ran), 1, "{options} {text}: {}", ran.err);
         assert_reports(&ran, 0, &["2 reused"]);
         user.write(file, content.replace("old", "new"));
         let ran = run_text(&user, options, text);

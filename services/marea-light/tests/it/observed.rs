@@ -22,7 +22,7 @@ fn run_job(user: &User, options: &str) -> Ran {
 #[track_caller]
 fn assert_all_reused(ran: &Ran) {
     assert_reports(ran, 0, &[" 2 reused"]);
-    assert_eq!(ran.err.lines().count(), 1, "{}", ran.err);
+    assert_eq!(crate::count_remarks(ran), 1, "{}", ran.err);
 }
 
 #[test]

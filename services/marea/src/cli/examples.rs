@@ -1,7 +1,7 @@
 //! Examples in the help of each command.
 
 /// Commands that have examples.
-pub const COMMANDS: [&str; 33] = [
+pub const COMMANDS: [&str; 34] = [
     "up",
     "apply",
     "run",
@@ -18,6 +18,7 @@ pub const COMMANDS: [&str; 33] = [
     "approve",
     "promote",
     "logs",
+    "clean",
     "queue",
     "usage",
     "login",
@@ -56,6 +57,7 @@ pub fn examples_for(name: &str) -> &'static str {
         "delete" => DELETE,
         "revert" => REVERT,
         "logs" => LOGS,
+        "clean" => CLEAN,
         "queue" => QUEUE,
         "usage" => USAGE,
         "login" => LOGIN,
@@ -266,6 +268,11 @@ const DEAD_LETTER: &str = "\
 Examples:
   marea dead-letter list
   marea dead-letter requeue ID             once the cause is fixed";
+
+const CLEAN: &str = "\
+Examples:
+  marea clean          list what can be freed
+  marea clean --yes";
 
 const QUEUE: &str = "\
 Examples:

@@ -78,6 +78,7 @@ mod tests {
                 "delete",
                 "logs",
                 "explain",
+                "clean",
                 "queue",
                 "usage",
                 "login",

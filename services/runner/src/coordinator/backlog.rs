@@ -6,7 +6,7 @@ use anyhow::Result;
 use computation::Workers;
 use piece_engine::{Batcher, Tracker};
 use piece_store::{CHUNK_PIECES, MAX_CHUNK_NAME_BYTES, RunState, count_name_bytes, refuse_names};
-use pieces::{BatchPlace, ListedPiece, Record, Step, plan::EditionId, results::PieceState};
+use pieces::{BatchPlace, ListedPiece, MAX_BATCH_PIECES, Record, Step, plan::EditionId, results::PieceState};
 
 use crate::task::Task;
 
@@ -19,6 +19,9 @@ const MAX_HANDED_OUT: usize = 20_000;
 const MIN_MESSAGES_PER_WORKER: u32 = 500;
 /// Maximum number of such pieces in a message.
 const MAX_MESSAGE_PIECES: u32 = 64;
+/// With `--concurrency`, a message has up to this many times the pieces that run at once, because a worker ends all calls
+/// of one message before it takes the next.
+const MAX_WAVES: u32 = 8;
 
 struct Chunk {
     pieces: Vec<PieceState>,
@@ -61,8 +64,12 @@ impl<'t> Backlog<'t> {
         let mut batcher = Batcher::new(&run, &run.check_commands(&state.kind)?);
         if run.work.is_resident() {
             let workers = task.spec.run.options.workers.map_or(1, Workers::max);
-            let size = tracker.status.count_unfinished() / workers / MIN_MESSAGES_PER_WORKER;
-            batcher = batcher.with_size(size.clamp(1, MAX_MESSAGE_PIECES));
+            let share = tracker.status.count_unfinished() / workers;
+            batcher = batcher.with_size(match run.options.count_simultaneous_pieces() {
+                1 => (share / MIN_MESSAGES_PER_WORKER).clamp(1, MAX_MESSAGE_PIECES),
+                _ if run.options.count_calls() == 1 => run.batch_size(),
+                pieces => pieces.saturating_mul((share / pieces / MAX_WAVES).clamp(1, MAX_WAVES)).min(MAX_BATCH_PIECES),
+            });
         }
         Ok(Self { task, total: state.total, edition: state.edition, batcher, loaded: BTreeMap::new(), waiting })
     }

@@ -70,7 +70,7 @@ impl<B: Broker> Coordinator<'_, B> {
         let journal = JournalIndex::read(store.copy_records(earlier.as_ref()).await?)?;
         let history = earlier.map(|earlier| earlier.history).unwrap_or_default();
         let mut planner = Planner::new(history, &journal.list_editions(), &basis, run.options.reuse(), spec.start)
-            .with_options(&run.options);
+            .for_run(&run, &commands);
         let mut state =
             RunState::new(spec.start, planner.history().clone(), planner.edition(), list.kind.clone(), list.count());
         let mut reused = Tracker::new(&run.name, String::new(), spec.start);
@@ -199,7 +199,8 @@ impl<B: Broker> Coordinator<'_, B> {
         let store = self.task.earlier.as_ref().ok_or_else(missing)?;
         check_earlier_run(&name, &store.read_status().await?.ok_or_else(missing)?)?;
         let data = store.open_data(Some(store.read_state().await?.ok_or_else(missing)?));
-        Ok(spawn_blocking(move || list_earlier(&name, &data, MAX_CLUSTER_PIECES)).await??)
+        let group_by = self.task.spec.run.options.group_by.clone();
+        Ok(spawn_blocking(move || list_earlier(&name, &data, &group_by, MAX_CLUSTER_PIECES)).await??)
     }
 
     async fn split(&mut self, separator: Separator) -> Result<Option<PieceList>> {
@@ -246,10 +247,8 @@ impl UsedRecords {
 
 fn check_values(chunk: &[PieceState]) -> pieces::Result<()> {
     let bytes: usize = chunk.iter().flat_map(|piece| &piece.listed.piece.0).map(|value| value.0.len()).sum();
-    let names = chunk.iter().filter_map(|piece| match &piece.listed.input {
-        Some(PieceInput::Earlier(record)) => Some(count_name_bytes(record)),
-        _ => None,
-    });
+    let inputs = chunk.iter().filter_map(|piece| piece.listed.input.as_ref());
+    let names = inputs.flat_map(PieceInput::list_records).map(count_name_bytes);
     if names.sum::<usize>() + bytes > MAX_CHUNK_VALUE_BYTES && bytes <= MAX_CHUNK_VALUE_BYTES {
         let message = format!("--from: {CHUNK_PIECES} pieces of the earlier run have too many files for a cluster");
         return Err(pieces::Error::invalid(message, "pack the files of a piece into an archive"));

@@ -74,7 +74,7 @@ impl<'t> Router<'t> {
         let mut routed = vec![];
         while let Some(message) = pending.pop_front() {
             let is_shared = message.pieces.len() > 1;
-            let is_batch = is_shared && spec.run.options.batch.is_some();
+            let is_batch = is_shared && spec.run.options.count_simultaneous_pieces() > 1;
             let has_death = || message.list_steps().any(|step| self.deaths.count(step) > 0);
             match self.deaths.judge(spec, message.step, is_batch) {
                 Verdict::Run(size) if is_batch || !is_shared || !has_death() => routed.push((size, message)),

@@ -134,12 +134,13 @@ impl<'t> Outbox<'t> {
             eprintln!("{step} has failed: {}", record.ending);
         }
         if bytes > MAX_SHARED_BYTES {
-            record.stdout.bundle = RunStore::choose_bundle_number();
-            self.task.store.upload_bundle(record.stdout.bundle, &workspace.outputs, bytes).await?;
+            let offset = record.stdout.offset;
+            record.stdout = Extent { bundle: RunStore::choose_bundle_number(), offset: 0, ..record.stdout };
+            self.task.store.upload_bundle(record.stdout.bundle, &workspace.outputs, offset..offset + bytes).await?;
         } else {
             let offset = self.bundle.len();
             self.bundle.resize(offset + bytes as usize, 0);
-            workspace.outputs.read_exact_at(&mut self.bundle[offset..], 0)?;
+            workspace.outputs.read_exact_at(&mut self.bundle[offset..], record.stdout.offset)?;
             record.stdout = Extent { bundle: self.number, offset: offset as u64, ..record.stdout };
         }
         Ok(record)

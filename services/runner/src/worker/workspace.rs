@@ -14,10 +14,12 @@ use std::{
 
 use anyhow::{Context as _, Result};
 use buckets::Bucket;
-use computation::{FileRole, FileUpload, PieceFiles, PiecePathFinder, RUNNER_FOLDER, UploadFile, list_seen_paths};
+use computation::{
+    FileRole, FileUpload, MAX_CLUSTER_PIECES, PieceFiles, PiecePathFinder, RUNNER_FOLDER, UploadFile, list_seen_paths,
+};
 use piece_engine::{
-    CommandWatch, Executor, Job, LiveLog, MemoryLimit as _, ObjectSource, Outcome, Pacer, PieceTrace, PieceWorker,
-    WatchPolicy, WatchSubject, WorkContext, run_join,
+    CommandWatch, Executor, Job, ListLimit, LiveLog, MemoryLimit as _, ObjectSource, Outcome, Pacer, PieceTrace,
+    PieceWorker, WatchPolicy, WatchSubject, WorkContext, run_join,
 };
 use piece_store::UploadError;
 use pieces::{
@@ -39,7 +41,7 @@ const OBSERVED_PIECES: u32 = 10;
 
 pub struct Workspace {
     pub executor: Executor,
-    /// Outputs of the last command, from the beginning.
+    /// Outputs of the pieces that have ended last.
     pub outputs: File,
     pub live: Arc<LiveLog>,
     pub memory: MemoryWatch,
@@ -74,6 +76,8 @@ struct PreparedWork {
     commands: PieceCommands,
     worker: PieceWorker,
     files: PieceFiles,
+    /// The files that were fetched for the pieces that run.
+    own_files: Vec<UploadFile>,
     /// Number of commands that it has run.
     count: u32,
     /// True if any of them has had a pipe.
@@ -183,7 +187,8 @@ impl Workspace {
         Ok(())
     }
 
-    /// Runs a step, or the pieces of a batch, and blocks until its end.
+    /// Runs a step, or the pieces of a batch, and blocks until its end. A function may have ended for only some of the
+    /// pieces then: call this again with the others.
     pub fn run(&self, step: Step, pieces: &[ListedPiece]) -> Result<Outcome> {
         let state = &mut *lock(&self.state);
         state.bundle.truncate(0)?;
@@ -207,7 +212,8 @@ impl Workspace {
             (Some(_), _) if pieces.len() > 1 => Ok(Outcome::Halved(pieces.len().div_ceil(2))),
             (Some(_), _) => {
                 let ending = Ending::Other(format!("its worker {error}"));
-                Ok(Outcome::Ended(vec![Record { ending, attempts: 1, ..Record::default() }]))
+                let id = pieces.first().map(|listed| listed.id).unwrap_or_default();
+                Ok(Outcome::Ended(vec![Record { id, ending, attempts: 1, ..Record::default() }]))
             }
             (None, Some(name)) if step != Step::Join => {
                 let message = format!("the results of the run `{}` cannot be read: {cause}", name.text());
@@ -218,7 +224,7 @@ impl Workspace {
     }
 
     fn prepare_work(&self, state: &mut WorkState) -> Result<PreparedWork> {
-        self.fetch_shared(&[FileRole::Input, FileRole::Source], state)?;
+        self.fetch_shared(&[FileRole::Input, FileRole::Source, FileRole::Attached], state)?;
         let plan = self.runtime.block_on(self.task.store.read_state())?.context("the plan is missing")?;
         let commands = self.run.check_commands(&plan.kind)?;
         commands.shared().map_or(Ok(()), |template| self.check_program(template))?;
@@ -227,7 +233,14 @@ impl Workspace {
         let worker = PieceWorker::new(0, &locate("scratch"), &self.run, &plan.kind, Arc::clone(&self.live), watch);
         let files = PieceFiles::new(&self.upload, PiecePathFinder::new(&self.run, &commands, &plan.kind));
         let is_shell = commands.shared().is_none_or(Template::is_shell);
-        Ok(PreparedWork { commands, worker, files, count: 0, has_pipes: self.run.options.pipefail || is_shell })
+        Ok(PreparedWork {
+            commands,
+            worker,
+            files,
+            own_files: vec![],
+            count: 0,
+            has_pipes: self.run.options.pipefail || is_shell,
+        })
     }
 
     fn run_pieces(&self, pieces: &[ListedPiece], state: &mut WorkState) -> Result<Outcome> {
@@ -235,24 +248,11 @@ impl Workspace {
             state.prepared = Some(self.prepare_work(state)?);
         }
         let WorkState { prepared, bundle, fetched, fetched_once, strays, .. } = state;
-        let PreparedWork { commands, worker, files, count, has_pipes } = prepared.as_mut().expect("it was set above");
-        let files: Vec<Vec<&UploadFile>> = pieces.iter().map(|listed| files.select(listed)).collect();
-        let mut own_files: Vec<&UploadFile> =
-            files.iter().flatten().copied().filter(|file| !fetched.contains_key(&file.path)).collect();
-        own_files.sort_by_key(|file| &file.path);
-        own_files.dedup_by_key(|file| &file.path);
-        *count = count.saturating_add(1);
-        if *count > OBSERVED_PIECES && !*has_pipes {
-            worker.watch.end_observing();
-        }
-        let mut ran = own_files.iter().try_for_each(|file| self.fetch_file(file, fetched)).and_then(|()| {
-            let context = self.describe_work(commands);
-            *lock(&self.fault) = worker.check_last_answer(context, pieces.first())?;
-            let owner = pieces.first().map(|listed| listed.id).filter(|_| commands.shared().is_none());
-            Ok(worker.run(context, pieces, WatchSubject { owner, programs: &[] }, bundle)?)
-        });
+        let work = prepared.as_mut().expect("it was set above");
+        let begun = if work.worker.has_calls() { Ok(()) } else { self.begin_pieces(pieces, work, fetched) };
+        let mut ran = begun.and_then(|()| self.await_pieces(pieces, work, bundle));
+        let PreparedWork { worker, own_files, count, has_pipes, .. } = work;
         if let Ok(Outcome::Ended(records)) = &mut ran {
-            records.iter_mut().zip(files).for_each(|(record, files)| record.seen = list_seen_paths(files));
             if own_files.iter().any(|file| file.path.as_path().exists() && !is_unchanged(file.path.as_path(), fetched))
             {
                 strays.end_rest();
@@ -262,7 +262,7 @@ impl Workspace {
             let trace = trace.filter(|_| *count <= OBSERVED_PIECES);
             self.add_findings(&mut records[0], trace, strays, fetched);
         }
-        for file in own_files {
+        for file in own_files.drain(..if worker.has_calls() { 0 } else { own_files.len() }) {
             // A file that a second piece names stays for further ones, as the index of a genome may.
             let is_reusable = file.role == FileRole::Named && is_unchanged(file.path.as_path(), fetched);
             if !is_reusable || fetched_once.insert(file.path.clone()) {
@@ -272,6 +272,47 @@ impl Workspace {
             }
         }
         ran
+    }
+
+    /// Fetches the files of pieces. A function gets their calls.
+    fn begin_pieces(&self, pieces: &[ListedPiece], work: &mut PreparedWork, fetched: &mut FetchedFiles) -> Result<()> {
+        let named = pieces.iter().flat_map(|listed| work.files.select(listed));
+        work.own_files = named.filter(|file| !fetched.contains_key(&file.path)).cloned().collect();
+        work.own_files.sort_by(|a, b| a.path.cmp(&b.path));
+        work.own_files.dedup_by(|a, b| a.path == b.path);
+        work.count = work.count.saturating_add(1);
+        if work.count > OBSERVED_PIECES && !work.has_pipes {
+            work.worker.watch.end_observing();
+        }
+        work.own_files.iter().try_for_each(|file| self.fetch_file(file, fetched))?;
+        for batch in pieces.chunks(self.run.batch_size() as usize).filter(|_| self.run.work.is_call()) {
+            work.worker.add_call(batch.to_vec());
+        }
+        Ok(())
+    }
+
+    fn await_pieces(
+        &self,
+        pieces: &[ListedPiece],
+        work: &mut PreparedWork,
+        bundle: &mut BundleWriter,
+    ) -> Result<Outcome> {
+        let PreparedWork { commands, worker, files, .. } = work;
+        let context = self.describe_work(commands);
+        let owner = pieces.first().map(|listed| listed.id).filter(|_| commands.shared().is_none());
+        let subject = WatchSubject { owner, programs: &[] };
+        let add_files = |listed: &ListedPiece, record| Record { seen: list_seen_paths(files.select(listed)), ..record };
+        if self.run.work.is_call() {
+            let Some(ended) = worker.await_calls(context, subject, false, bundle)? else { return Ok(Outcome::Stopped) };
+            return Ok(Outcome::Ended(ended.into_iter().map(|(listed, record)| add_files(&listed, record)).collect()));
+        }
+        *lock(&self.fault) = worker.check_last_answer(context, pieces.first())?;
+        Ok(match worker.run(context, pieces, subject, bundle)? {
+            Outcome::Ended(records) => {
+                Outcome::Ended(pieces.iter().zip(records).map(|(listed, record)| add_files(listed, record)).collect())
+            }
+            other => other,
+        })
     }
 
     /// Notes in a record which files its command has missed, and which it has left outside `{out}`.
@@ -293,7 +334,10 @@ impl Workspace {
     fn run_split(&self, state: &mut WorkState) -> Result<Option<Record>> {
         let template = self.prepare_tool(self.run.check_split()?, state)?;
         let scratch = locate("scratch");
-        let job = Job::once(&template, Folders { out: &scratch, results: &scratch });
+        let job = Job {
+            list_limit: Some(ListLimit { pieces: MAX_CLUSTER_PIECES, separator: self.run.options.separator() }),
+            ..Job::once(&template, Folders { out: &scratch, results: &scratch })
+        };
         let mut watch = CommandWatch::without_collecting(&self.policy);
         Ok(self.executor.run_watched(job, &mut watch, PieceId::JOIN, &mut state.bundle)?)
     }

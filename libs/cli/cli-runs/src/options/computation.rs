@@ -137,13 +137,13 @@ pub struct PieceOptions {
     /// Each line of a file, or of stdin for `-`.
     #[arg(long, value_name = "FILE", help_heading = PIECES)]
     pub lines: Option<PathBuf>,
-    /// Each row of a CSV table; {COLUMN} is a cell.
+    /// Each row of a CSV table or of JSON Lines; {COLUMN} is a cell.
     #[arg(long, value_name = "FILE", help_heading = PIECES)]
     pub rows: Option<PathBuf>,
     /// Each part of a large text, on standard input.
     ///
     /// The file, or stdin for `-`, may be compressed with gzip or zstd. It is cut at line ends, but never within a quoted
-    /// cell.
+    /// cell, or a record of FASTA or FASTQ.
     #[arg(long, value_name = "FILE", help_heading = PIECES)]
     pub chunks: Option<PathBuf>,
     /// Encoding of --lines or --rows, for example windows-1252 [default: from the byte-order mark, or UTF-8].
@@ -157,6 +157,9 @@ pub struct PieceOptions {
     /// Install these Python packages for the commands, with uv [default: those in the inline metadata of the script].
     #[arg(long, value_name = "FILE", help_heading = WORK)]
     pub requirements: Option<PathBuf>,
+    /// Folder that `marea.Pool` has filled for the workers on a cluster.
+    #[arg(long, value_name = "DIR", hide = true, requires = "image")]
+    pub attach: Option<PathBuf>,
     /// Print the commands, say which would run and why.
     #[arg(long, help_heading = WORK)]
     pub dry_run: bool,
@@ -214,6 +217,20 @@ pub struct SaveOptions {
     /// Let --save replace files that this run did not write.
     #[arg(long, requires = "save")]
     pub overwrite: bool,
+    /// Remove the unchanged files that this run has saved there before and no longer makes.
+    #[arg(long, requires = "save")]
+    pub prune_saved: bool,
+}
+
+/// Options of `clean`.
+#[derive(Debug, Args)]
+pub struct CleanOptions {
+    /// Free the space, instead of only listing it.
+    #[arg(long, short)]
+    pub yes: bool,
+    /// Accepted as by the other commands; only runs on this computer are cleaned.
+    #[arg(long, hide = true)]
+    pub local: bool,
 }
 
 /// Options of `stop`.

@@ -188,7 +188,7 @@ impl DryRun<'_> {
         let files = UploadedFiles::new(&upload, PiecePathFinder::new(self.description, &self.commands, &list.kind));
         let basis = files.sign(self.description, &self.commands, &list.kind, self.run);
         let mut planner = Planner::new(history, &journal.list_editions(), &basis, self.description.options.reuse(), 0)
-            .with_options(&self.description.options);
+            .for_run(self.description, &self.commands);
         let preview = |visit: PieceVisitor<'_>| {
             let pieces = list.read_pieces(self.commands.uses_index())?.map(|listed| journal.add_records(listed?));
             planner.decide_all(pieces, &files, |listed, decision| visit(listed, decision != Decision::Run))?;

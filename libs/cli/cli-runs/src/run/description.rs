@@ -26,7 +26,7 @@ pub fn describe_run(options: &ComputationOptions) -> Result<RunDescription, Fail
         pieces.chunks.as_ref().map(|_| Source::Chunks(run.chunk_rules())),
     ];
     if !run.has_one_source(files.iter().flatten().count()) {
-        let message = "expected exactly one source of pieces: --each, --lines, --rows, --range, --grid, --chunks, --from or --split";
+        let message = "expected exactly one source of pieces: --each, --lines, --rows, --range, --grid, --chunks, --from or --split; or --once for none";
         return Err(Failure::usage(message).hint(EXAMPLE));
     }
     let description = RunDescription::new(options.name.to_string(), run, command, files.into_iter().flatten().next());

@@ -32,7 +32,7 @@ pub fn print_preview(
         total += 1;
         reused += u32::from(is_reused);
         // Reused pieces keep their earlier batches.
-        let is_skipped = is_reused && run.work.batch_size() > 1;
+        let is_skipped = is_reused && run.batch_size() > 1;
         if is_skipped { Ok(()) } else { batcher.push(listed).map_or(Ok(()), &mut print) }
     })?;
     batcher.finish().map_or(Ok(()), print)?;
@@ -51,6 +51,14 @@ pub fn print_preview(
 fn show_work(run: &RunDescription, commands: &PieceCommands, pieces: &[ListedPiece]) -> String {
     let first = &pieces[0];
     match (&run.work, commands.select(&first.piece)) {
+        (Work::Call(function), _) if run.options.batch.is_some() => {
+            format!(
+                "{}([{}])",
+                function.name,
+                Vec::from_iter(pieces.iter().map(|listed| listed.piece.label())).join("; ")
+            )
+        }
+        (Work::Call(function), _) if first.piece.0.is_empty() => format!("{}()", function.name),
         (Work::Call(function), _) => format!("{}({})", function.name, first.piece.label()),
         (work, Ok(template)) if work.is_resident() || first.input.is_some() => {
             format!("{}  # reads {}", template.show(pieces), first.piece.label())

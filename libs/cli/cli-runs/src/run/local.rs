@@ -137,7 +137,7 @@ async fn list_pieces(run: &RunDescription, options: &ComputationOptions) -> Resu
             let outdated = describe_outdated(name, &earlier, &find_own_outputs(options))?;
             outdated.into_iter().for_each(|text| warn(escape_controls(&text.replace("{marea}", &called_program()))));
             let data = earlier.open_data()?;
-            let list = list_earlier(name, &data, MAX_PIECES)?;
+            let list = list_earlier(name, &data, &run.options.group_by, MAX_PIECES)?;
             pieces.inputs = Some(Box::new(data));
             Some(list)
         }

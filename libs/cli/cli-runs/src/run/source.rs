@@ -22,6 +22,9 @@ use crate::{options::ComputationOptions, runs::open_local_runs};
 /// Maximum size of a table that comes from a pipe. It is read twice, so it is copied to a file first.
 const MAX_PIPED_BYTES: u64 = 1 << 30;
 
+/// Beginning of a Parquet file, up to the first byte of its first page or of its footer.
+const PARQUET_MARK: &[u8] = b"PAR1\x15";
+
 /// Lines of a pipe that are read before a worker takes them.
 const LINES_AHEAD: usize = 1_024;
 
@@ -69,6 +72,7 @@ impl<'o> OpenSource<'o> {
             Self::Rows(path, copy) => (list_rows(reopen(copy)?, &name_input(path), limit)?, name_input(path)),
             Self::Lines(path, separator) => {
                 let (mut reader, name) = (BufReader::new(open_input(path)?), name_input(path));
+                refuse_parquet(reader.fill_buf().on_path("read", path)?, path)?;
                 let marked = Encoding::for_bom(reader.fill_buf().on_path("read", path)?).map(|(encoding, _)| encoding);
                 // Otherwise the bytes stay as they are, because they may be names of files.
                 match marked.or(encoding).is_some_and(|encoding| encoding != UTF_8) {
@@ -118,6 +122,16 @@ fn open_input(path: &Path) -> Result<Box<dyn Read>, Failure> {
     Ok(Box::new(file.map_err(|error| Failure::usage(format!("cannot read {}: {error}", name_input(path))))?))
 }
 
+fn refuse_parquet(beginning: &[u8], path: &Path) -> Result<(), Failure> {
+    if !beginning.starts_with(PARQUET_MARK) {
+        return Ok(());
+    }
+    let file = serde_json::json!(if path == Path::new("-") { "FILE".to_owned() } else { name_input(path) });
+    Err(Failure::usage(format!("{} is a Parquet file, which `marea run` does not read", name_input(path))).hint(
+        format_args!("pass its rows from Python: marea.run(COMMAND, name=NAME, rows=pandas.read_parquet({file}))"),
+    ))
+}
+
 /// Returns a temporary file with the text of a file in UTF-8. `content` is read if the file is a pipe.
 fn decode_text(path: &Path, content: impl Read, encoding: Option<&'static Encoding>) -> Result<NamedTempFile, Failure> {
     let copy = |mut from: &mut dyn Read| {
@@ -128,7 +142,13 @@ fn decode_text(path: &Path, content: impl Read, encoding: Option<&'static Encodi
     if piped.as_ref().is_some_and(|(bytes, _)| *bytes > MAX_PIPED_BYTES) {
         return Err(Failure::usage(format!("{} has more than 1 GiB; save it as a file", name_input(path))));
     }
-    let text = TextFile::examine(piped.as_ref().map_or(path, |(_, file)| file.path()), encoding, "run")?;
+    let file = piped.as_ref().map_or(path, |(_, file)| file.path());
+    let mut beginning = vec![];
+    File::open(file)
+        .and_then(|file| file.take(PARQUET_MARK.len() as u64).read_to_end(&mut beginning))
+        .on_path("read", path)?;
+    refuse_parquet(&beginning, path)?;
+    let text = TextFile::examine(file, encoding, "run")?;
     Ok(copy(&mut text.open().on_path("read", path)?)?.1)
 }
 

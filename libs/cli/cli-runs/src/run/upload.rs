@@ -30,6 +30,8 @@ use crate::options::ComputationOptions;
 
 /// Maximum number of the files that pieces name which the list of the sent files shows.
 const MAX_LISTED_FILES: usize = 5;
+/// Folder in which the workers of `marea.Pool` find the files of `--attach`.
+const POOL_FOLDER: &str = ".marea-pool";
 /// Folders of programs that an image has itself.
 const SYSTEM_FOLDERS: [&str; 4] = ["/bin", "/opt", "/sbin", "/usr"];
 
@@ -79,6 +81,7 @@ impl LocalFiles {
         for (path, found) in find_inputs(options, MAX_UPLOAD_FILES)? {
             files.add_found(&format!("--input {}", RawText::from(&*path)), &[path], &found, FileRole::Input)?;
         }
+        options.pieces.attach.as_deref().map_or(Ok(()), |folder| files.add_attached(folder))?;
         let search = NamedFiles::new(run.list_followed_variables());
         files.add_named(find_piece_files(&search, commands, list.as_deref_mut())?, None)?;
         files.add_piece_files(list, run, &PiecePathFinder::new(run, commands, kind))?;
@@ -129,6 +132,21 @@ impl LocalFiles {
         let count = format_count(search.files.len() as u64, "file");
         let group = format!("{count} that pieces name ({}{more}; {})", names.join(", "), format_bytes(bytes));
         self.groups.extend((!names.is_empty()).then_some(group));
+        Ok(())
+    }
+
+    /// Adds the folder of `marea.Pool`. Each piece names its own files in `items`, and all need the others.
+    fn add_attached(&mut self, folder: &Path) -> Result<(), Failure> {
+        let mut bytes = 0;
+        for entry in walkdir::WalkDir::new(folder).sort_by_file_name() {
+            let entry = entry.map_err(std::io::Error::from).on_path("read", folder)?;
+            let Some(path) = entry.path().strip_prefix(folder).ok().filter(|_| entry.file_type().is_file()) else {
+                continue;
+            };
+            let role = if path.starts_with("items") { FileRole::Named } else { FileRole::Attached };
+            bytes += self.add_file(entry.path(), &Path::new(POOL_FOLDER).join(path), role)?;
+        }
+        self.groups.push(format!("the function and its items ({})", format_bytes(bytes)));
         Ok(())
     }
 

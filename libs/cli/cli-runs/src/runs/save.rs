@@ -7,12 +7,55 @@ use cli_base::{CommandResult, failure::Failure, report, shell::quote_path};
 use client::RunOutput;
 use domain::RunName;
 use futures::TryStreamExt as _;
-use pieces::{FileSink, RunStatus, SaveReport, Saver, format::format_count, results};
+use pieces::{
+    FileSink, Phase, RawText, RunStatus, SaveReport, Saver, format::format_count, results, sources::BucketAddress,
+};
 use tokio::task::spawn_blocking;
 use tokio_util::io::{StreamReader, SyncIoBridge};
 
 use super::{Run, open_local_runs};
-use crate::bucket::{open_bucket, parse_address};
+use crate::{
+    bucket::{open_bucket, parse_address},
+    options::SaveOptions,
+};
+
+/// Maximum number of outdated files that a message names.
+const MAX_NAMED_FILES: usize = 10;
+
+impl SaveOptions {
+    /// Refuses options that do not go together.
+    pub fn check(&self) -> CommandResult {
+        if self.prune_saved && self.save.as_deref().is_some_and(BucketAddress::is_meant) {
+            return Err(Failure::usage(
+                "--prune-saved needs a folder on this computer; Marea deletes nothing in a bucket",
+            ));
+        }
+        Ok(())
+    }
+}
+
+/// Returns true if the run `name` has saved files in a folder before.
+pub(super) fn has_saved(name: &str, folder: &Path) -> bool {
+    open_local_runs().is_ok_and(|runs| folder.canonicalize().is_ok_and(|folder| runs.holds_outputs(name, &folder)))
+}
+
+/// Names the files of earlier results that the folder still has, or had until now.
+fn report_outdated(outdated: &[RawText], place: &Path, is_complete: bool, is_pruned: bool) {
+    let show = |path: &RawText| RawText::from(&*place.join(path.as_path())).to_string();
+    let names = Vec::from_iter(outdated.iter().take(MAX_NAMED_FILES).map(show)).join(", ");
+    let names = if outdated.len() > MAX_NAMED_FILES { names + ", …" } else { names };
+    let files = format_count(outdated.len() as u64, "file");
+    match (outdated, is_complete, is_pruned) {
+        ([], ..) => {}
+        (_, _, true) => report!("removed {files} of earlier results: {names}"),
+        (_, true, _) => {
+            report!("warning: it also holds {files} of earlier results: {names}; --prune-saved removes them")
+        }
+        (_, false, _) => {
+            report!("warning: it also holds {files} of earlier results, which stay until the run is complete: {names}")
+        }
+    }
+}
 
 impl Run {
     /// Writes the files of the result. `set` are the variables of `--set`, which may name the store of a bucket.
@@ -20,10 +63,13 @@ impl Run {
         &self,
         status: &RunStatus,
         place: &Path,
-        overwrites: bool,
+        options: &SaveOptions,
         set: &[(String, String)],
     ) -> CommandResult {
-        if !status.has_files() && status.phase.has_ended() {
+        let overwrites = options.overwrite;
+        let is_complete = status.phase == Phase::Done;
+        let prunes = options.prune_saved && is_complete;
+        if !status.has_files() && status.phase.has_ended() && !has_saved(&status.name, place) {
             report!("warning: the result has no files, so nothing was saved; commands write them to {{out}}");
             return Ok(());
         }
@@ -38,13 +84,12 @@ impl Run {
                     Ok(runs) => runs.open_saver(&status.name, place, overwrites)?,
                     Err(_) => Saver::open(place, overwrites)?,
                 };
-                self.copy_files(saver, |saver| Ok(saver.finish())).await?
+                self.copy_files(saver, if prunes { Saver::finish_and_prune } else { |saver| Ok(saver.finish()) })
+                    .await?
             }
         };
         report!("saved {} in {}", format_count(report.saved, "file"), place.display());
-        if report.outdated > 0 {
-            report!("it also holds {} of earlier results", format_count(report.outdated, "file"));
-        }
+        report_outdated(&report.outdated, place, is_complete, prunes);
         if report.refused == 0 {
             return Ok(());
         }

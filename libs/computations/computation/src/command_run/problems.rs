@@ -8,6 +8,9 @@ use crate::{FileRole, check, upload::is_digest};
 
 /// Maximum number of patterns of `collect`. The runner gets them in an environment variable.
 const MAX_COLLECT_PATTERNS: usize = 20;
+/// The same for the columns of `group_by`, and the length of their names.
+const MAX_GROUP_COLUMNS: usize = 20;
+const MAX_NAME_BYTES: usize = 1_000;
 
 impl CommandRun {
     /// Returns every problem, each with its field. `source` is the role of the uploaded files that give the pieces.
@@ -31,7 +34,7 @@ impl CommandRun {
             add("upload", "upload", "expected the id of an upload".to_owned());
         }
         if !options.has_one_source(source.iter().len()) {
-            let expected = "expected exactly one source of pieces: `range`, `split`, `from`, `each`, `grid`, or files as `each`, \
+            let expected = "expected exactly one source of pieces: `range`, `split`, `from`, `each`, `grid`, `once`, or files as `each`, \
                             `lines`, `rows` or `chunks`";
             add("range", "pieces", expected.to_owned());
         }
@@ -79,6 +82,11 @@ impl CommandRun {
         if options.from.as_ref().and_then(Parsed::value).is_some_and(|name| name.to_task_name() == self.name) {
             problems.push(("from", "a run cannot continue itself; give this step another name".to_owned()));
         }
+        if options.group_by.len() > MAX_GROUP_COLUMNS || options.group_by.iter().any(|name| name.len() > MAX_NAME_BYTES)
+        {
+            problems
+                .push(("group_by", format!("expected at most {MAX_GROUP_COLUMNS} names of {MAX_NAME_BYTES} bytes")));
+        }
         let run = self.describe(source);
         let grid = run.grid.check_size(1, MAX_CLUSTER_PIECES).and_then(|()| run.grid.extend_kind(None));
         problems
@@ -104,8 +112,11 @@ impl CommandRun {
         {
             return vec![(field, "expected either `command`, `shell`, `commands` or `call`".to_owned())];
         }
-        if count([options.persistent, options.batch.is_some(), options.commands, options.call.is_some()]) > 1 {
-            return vec![(field, "expected at most one of `persistent`, `batch`, `commands` and `call`".to_owned())];
+        let is_batch = options.batch.is_some() && options.call.is_none();
+        if count([options.persistent, is_batch, options.commands, options.call.is_some()]) > 1 {
+            let expected =
+                "expected at most one of `persistent`, `batch`, `commands` and `call`, or `call` with `batch`";
+            return vec![(field, expected.to_owned())];
         }
         if options
             .command

@@ -52,11 +52,11 @@ impl Finished {
 }
 
 /// Takes the standard output of a process.
-pub(super) type OutputSink<'s> = &'s mut dyn FnMut(&[u8]) -> Result<()>;
+pub(crate) type OutputSink<'s> = &'s mut dyn FnMut(&[u8]) -> Result<()>;
 
 /// The end of the standard error of a piece.
 #[derive(Default)]
-pub(super) struct ErrorLog {
+pub(crate) struct ErrorLog {
     bytes: Vec<u8>,
     dropped: u64,
 }
@@ -68,6 +68,11 @@ impl ErrorLog {
         if self.bytes.len() > 3 * MAX_STDERR_BYTES {
             self.shorten(2 * MAX_STDERR_BYTES);
         }
+    }
+
+    /// Returns the kept bytes, whose secrets are not masked yet.
+    pub fn peek(&self) -> &[u8] {
+        &self.bytes
     }
 
     fn shorten(&mut self, bytes: usize) {

@@ -1,23 +1,37 @@
-//! The lines that a resident process gets. `call.py` is the other side of `--call`.
+//! The lines that a resident process gets. The package in `caller` is the other side of `--call`.
 
 use std::{ffi::OsString, path::Path};
 
 use pieces::{Invocation, ListedPiece, PieceKind, PythonFunction, RawText, RunDescription, Source, Work};
 use serde_json::json;
 
-/// The loop that calls a function.
-const CALLER: &str = include_str!("call.py");
-/// Variable through which Python gets that text, so that it does not fill the list of processes.
-const CALLER_VARIABLE: &str = "MAREA_CALLER";
-const CALLER_START: &str = "import os;exec(compile(os.environ.pop('MAREA_CALLER'),'<marea>','exec'))";
+/// The modules of the package that calls a function. Python gets each through a variable, so that they do not fill the
+/// list of processes.
+const CALLER_MODULES: [(&str, &str); 12] = [
+    ("", include_str!("caller/__init__.py")),
+    ("annotations", include_str!("caller/annotations.py")),
+    ("binding", include_str!("caller/binding.py")),
+    ("concurrency", include_str!("caller/concurrency.py")),
+    ("conversion", include_str!("caller/conversion.py")),
+    ("errors", include_str!("caller/errors.py")),
+    ("loading", include_str!("caller/loading.py")),
+    ("mistakes", include_str!("caller/mistakes.py")),
+    ("replies", include_str!("caller/replies.py")),
+    ("results", include_str!("caller/results.py")),
+    ("streams", include_str!("caller/streams.py")),
+    ("worker", include_str!("caller/worker.py")),
+];
+const CALLER_PREFIX: &str = "MAREA_CALLER_";
+const CALLER_START: &str = "import os;exec(compile(os.environ.pop('MAREA_CALLER_'),'<marea>','exec'))";
+/// The request that a process with concurrent calls answers at once.
+pub(crate) const PING: &[u8] = b"[]\n";
 
 /// How a resident process answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Protocol {
     /// The line is the output.
     Lines,
-    /// The first byte says what the line is: `R` ready, `F` no piece can run, `O` output, `E` exception. In the rest,
-    /// backslashes and line breaks are escaped.
+    /// A line with a kind and a length, and then that many bytes.
     Call,
 }
 
@@ -32,7 +46,7 @@ pub(crate) struct RequestWriter {
 impl RequestWriter {
     pub fn new(work: &Work, kind: &PieceKind) -> Self {
         Self {
-            protocol: if matches!(work, Work::Call(_)) { Protocol::Call } else { Protocol::Lines },
+            protocol: if work.is_call() { Protocol::Call } else { Protocol::Lines },
             columns: kind.list_columns().into_iter().map(str::to_owned).collect(),
             has_value: kind.has_value(),
             has_input: kind.has_standard_input(),
@@ -59,10 +73,28 @@ impl RequestWriter {
             "columns": self.columns,
             "required": run.grid.list_names(),
             "out": RawText::from(out),
+            "batch": run.options.batch,
+            "concurrency": run.options.count_calls(),
         });
         invocation.words.truncate(1);
         invocation.words.extend(["-c", CALLER_START, &setup.to_string()].map(OsString::from));
-        invocation.variables.push((CALLER_VARIABLE.to_owned(), CALLER.into()));
+        invocation.variables.extend(CALLER_MODULES.map(|(name, text)| (format!("{CALLER_PREFIX}{name}"), text.into())));
+    }
+
+    /// Returns the request for a call. With `--from`, `earlier` has the folder of each piece, and a file with their input.
+    pub fn write_call(&self, number: u64, pieces: &[ListedPiece], earlier: Option<(Vec<RawText>, RawText)>) -> Vec<u8> {
+        let mut line = match earlier {
+            None => serde_json::to_vec(&(number, Vec::from_iter(pieces.iter().map(|listed| &listed.piece)))),
+            Some((folders, input)) => {
+                let columns = pieces.iter().map(|listed| &listed.piece.0[usize::from(self.has_value)..]);
+                let rows =
+                    folders.iter().zip(columns).map(|(folder, rest)| Vec::from_iter([folder].into_iter().chain(rest)));
+                serde_json::to_vec(&(number, Vec::from_iter(rows), input))
+            }
+        }
+        .expect("texts are valid JSON");
+        line.push(b'\n');
+        line
     }
 
     /// Returns the first byte of the line of a piece, if further ones follow.
@@ -87,25 +119,16 @@ impl RequestWriter {
         Ok([&value[..], b"\n"].concat())
     }
 
-    /// Returns the line of a piece. With `--from`, `earlier` has the folder with its files, and a file with its input.
+    /// Returns the line of a piece of `--persistent`. With `--from`, `earlier` has the folder with its files, and a file
+    /// with its input.
     pub fn write(&self, listed: &ListedPiece, earlier: Option<(&Path, &Path)>) -> Result<Vec<u8>, String> {
+        if !self.is_object() {
+            return self.write_value(listed);
+        }
         let earlier = earlier.map(|(folder, input)| (RawText::from(folder), RawText::from(input)));
-        let values = &listed.piece.0;
-        let line = match (self.protocol, &earlier) {
-            (Protocol::Call, None) => serde_json::to_vec(values),
-            (Protocol::Call, Some((folder, input))) => {
-                let values: Vec<_> = [folder].into_iter().chain(&values[usize::from(self.has_value)..]).collect();
-                serde_json::to_vec(&json!({"values": values, "stdin": input}))
-            }
-            (Protocol::Lines, _) if !self.is_object() => return self.write_value(listed),
-            (Protocol::Lines, _) => {
-                let names =
-                    self.has_value.then_some("value").into_iter().chain(self.columns.iter().map(String::as_str));
-                let paths = earlier.iter().flat_map(|(folder, input)| [("folder", folder), ("input", input)]);
-                return write_object(names.zip(values).chain(paths));
-            }
-        };
-        Ok([&line.expect("texts are valid JSON")[..], b"\n"].concat())
+        let names = self.has_value.then_some("value").into_iter().chain(self.columns.iter().map(String::as_str));
+        let paths = earlier.iter().flat_map(|(folder, input)| [("folder", folder), ("input", input)]);
+        write_object(names.zip(&listed.piece.0).chain(paths))
     }
 }
 
@@ -116,15 +139,4 @@ fn write_object<'f>(fields: impl Iterator<Item = (&'f str, &'f RawText)>) -> Res
         Err(_) => Err(format!("`{value}` is not UTF-8, as a text in JSON must be")),
     };
     Ok(format!("{{{}}}\n", fields.map(write_field).collect::<Result<Vec<_>, _>>()?.join(",")).into_bytes())
-}
-
-/// Returns the text of an answer of [`Protocol::Call`].
-pub(super) fn unescape(escaped: &[u8]) -> Vec<u8> {
-    let mut text = Vec::with_capacity(escaped.len());
-    let mut bytes = escaped.iter();
-    while let Some(byte) = bytes.next() {
-        let is_line_break = *byte == b'\\' && bytes.next() == Some(&b'n');
-        text.push(if is_line_break { b'\n' } else { *byte });
-    }
-    text
 }

@@ -1,6 +1,7 @@
-//! A process that handles many pieces, one after the other: it reads a line, and answers with a line.
+//! A process that handles many pieces. That of `--persistent` reads a line, and answers with a line.
 
 mod pipes;
+mod replies;
 mod silence;
 
 use std::{
@@ -9,18 +10,20 @@ use std::{
 };
 
 use observer::Tracer;
-use pieces::{
-    Attempts, Ending, Error, Invocation, RawText, Record, Result, Template, find_last_lines, format::format_bytes,
-};
+use pieces::{Attempts, Ending, Error, Invocation, Record, Result, Template, find_last_lines, format::format_bytes};
 
-use self::pipes::{Goal, Pipes, Waited};
+use self::pipes::{Goal, Pipes};
 use super::{
     Executor, Finished, Protocol,
     process::Watched,
     relatives::{Activity, measure_cpu, measure_memory},
-    request::unescape,
 };
 use crate::LiveLog;
+
+pub(crate) use self::{
+    pipes::Waited,
+    replies::{Received, ReplyHead, ReplyKind},
+};
 
 /// A process may take this many times the time limit of a piece until it reads its first, for example to load a model.
 const START_FACTOR: u32 = 10;
@@ -61,8 +64,6 @@ pub(crate) struct Resident {
     idle_activity: Activity,
     /// Remark about its end after an answer.
     pub remark: Option<String>,
-    /// True if the function of `--call` has a parameter for `{out}`.
-    pub takes_out: bool,
     measured: Option<Instant>,
     memory_kib: u64,
     /// CPU time that records have got so far.
@@ -90,7 +91,6 @@ impl Resident {
             answers: 0,
             idle_activity: Activity::Other,
             remark: None,
-            takes_out: false,
             measured: None,
             memory_kib: 0,
             cpu_micros: 0,
@@ -102,8 +102,12 @@ impl Resident {
         self.pipes.is_some() && self.sent.is_none_or(|sent| Some(&sent) == first_byte)
     }
 
-    fn wait(&mut self, job: ResidentJob<'_>, input: &[u8], goal: Goal, limit: Option<Duration>) -> Result<Waited> {
-        self.pipes.as_mut().map_or(Ok(Waited::Ended), |pipes| pipes.wait(job, input, goal, limit))
+    fn wait(&mut self, job: ResidentJob<'_>, mut input: &[u8], goal: Goal, limit: Option<Duration>) -> Result<Waited> {
+        self.pipes.as_mut().map_or(Ok(Waited::Ended), |pipes| pipes.wait(job, &mut input, goal, limit))
+    }
+
+    fn take_stderr(&mut self, job: ResidentJob<'_>) -> Vec<u8> {
+        self.pipes.as_mut().map(|pipes| pipes.stderr.take(&job.executor.masker)).unwrap_or_default()
     }
 
     /// Sends the line of a piece, and waits for the answer. Returns `None` if the executor was stopped. `note_start` is
@@ -131,31 +135,20 @@ impl Resident {
             return self.fail(job, Failure::Other(self.blame_second_line(job, &rest, self.answers)?), began);
         }
         self.answers += 1;
-        let (ending, output) = match (self.protocol, answer.split_first()) {
-            (Protocol::Call, Some((b'O', text))) => {
-                (Ending::Success, unescape(text.strip_suffix(b"\n").unwrap_or(text)))
-            }
-            (Protocol::Call, Some((_, text))) => {
-                (Ending::Other(RawText(unescape(text.trim_ascii())).to_string()), vec![])
-            }
-            _ => (Ending::Success, answer),
-        };
-        let mut record = Record { ending, micros: began.elapsed().as_micros() as u64, ..Record::default() };
-        self.measure(&mut record);
-        let stderr = self.pipes.as_mut().map(|pipes| pipes.stderr.take(&job.executor.masker)).unwrap_or_default();
-        Ok(Some((Finished { record, stderr }, output)))
+        let mut finished = self.end_attempt(job);
+        finished.record.micros = began.elapsed().as_micros() as u64;
+        Ok(Some((finished, answer)))
     }
 
     /// Waits until a new process is ready for its first piece.
     fn await_start(&mut self, job: ResidentJob<'_>, line: &[u8]) -> Result<Option<Failure>> {
         let limit = job.time_limit.map(|limit| limit.saturating_mul(START_FACTOR));
-        let waited = match (self.protocol, line) {
-            (Protocol::Call, _) => self.wait(job, &[], Goal::Line, limit)?,
-            (Protocol::Lines, [first, _, ..]) => {
+        let waited = match line {
+            [first, _, ..] => {
                 self.sent = Some(*first);
                 self.wait(job, &[*first], Goal::Consumed, limit)?
             }
-            (Protocol::Lines, _) => Waited::Reached,
+            _ => Waited::Reached,
         };
         let Some(pipes) = self.pipes.as_mut().filter(|_| waited == Waited::Reached) else {
             return Ok(Some(Failure::Waiting(waited, limit)));
@@ -165,21 +158,12 @@ impl Resident {
             return Ok(None);
         }
         let (line, _) = pipes.take_line();
-        match (self.protocol, line.split_first()) {
-            (Protocol::Call, Some((b'R', flag))) => self.takes_out = flag.starts_with(b"1"),
-            (Protocol::Call, Some((_, text))) => {
-                return Err(explain_refusal(&unescape(text), &pipes.stderr.take(&job.executor.masker)));
-            }
-            _ => {
-                let reason = format!(
-                    "it printed a line before it read a piece, {}; with --persistent, print only answers to standard output, \
-                     and messages to standard error",
-                    show_line(&line, &job.executor.masker)
-                );
-                return Ok(Some(Failure::Other(reason)));
-            }
-        }
-        Ok(None)
+        let reason = format!(
+            "it printed a line before it read a piece, {}; with --persistent, print only answers to standard output, \
+             and messages to standard error",
+            show_line(&line, &job.executor.masker)
+        );
+        Ok(Some(Failure::Other(reason)))
     }
 
     /// Closes the input of a process that waits for more although it has not answered. If it is only slow, it still
@@ -288,13 +272,4 @@ fn show_line(text: &[u8], masker: &pieces::Masker) -> String {
     masker.mask(&mut text);
     let first = text.split(|byte| *byte == b'\n').find(|line| !line.trim_ascii().is_empty());
     find_last_lines(first.unwrap_or_default(), 1).pop().map_or("an empty one".to_owned(), |line| format!("`{line}`"))
-}
-
-/// Returns the error for a function that cannot be called. The reply has a message, a tab and a hint.
-fn explain_refusal(reply: &[u8], stderr: &[u8]) -> Error {
-    /// Lines of the traceback that the message has.
-    const TRACEBACK_LINES: usize = 12;
-    let mut parts = reply.trim_ascii_end().splitn(2, |byte| *byte == b'\t').map(|part| RawText(part.to_vec()));
-    let lines: String = find_last_lines(stderr, TRACEBACK_LINES).iter().map(|line| format!("\n    {line}")).collect();
-    Error::invalid(format!("{}{lines}", parts.next().unwrap_or_default()), parts.next().unwrap_or_default())
 }

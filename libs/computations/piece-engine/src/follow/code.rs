@@ -318,6 +318,9 @@ impl CodeSearch<'_> {
         // A path that was built from `$PWD` starts in the folder of the run.
         let mut roots: Vec<PathBuf> =
             [home.to_owned()].into_iter().chain(listed.flat_map(|root| [folder.join(&root), root])).collect();
+        // `--call` loads a file of a package as a part of it.
+        let packages = home.ancestors().take_while(|folder| *folder != "" && folder.join("__init__.py").is_file());
+        roots.extend(packages.last().and_then(Path::parent).map(Path::to_owned));
         // The project may be installed in place.
         if ["pyproject.toml", "setup.py"].iter().any(|file| Path::new(file).is_file()) {
             roots.extend(["", "src"].map(PathBuf::from));

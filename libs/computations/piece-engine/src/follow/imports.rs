@@ -34,6 +34,8 @@ pub(super) fn find_python_imports(text: &str, home: &Path, roots: &mut Vec<PathB
                 let name = module.trim_start_matches('.');
                 let parents = (1..module.len() - name.len()).map(|_| "..");
                 let package = [parents.fold(home.to_owned(), |path, step| leave_folder(&path, step))];
+                let own_package = Some(package[0].join("__init__.py")).filter(|file| name != module && file.is_file());
+                imports.files.extend(own_package);
                 imports.files.extend(find_module(name, if module.starts_with('.') { &package } else { roots }));
             }
         }

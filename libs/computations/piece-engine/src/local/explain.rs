@@ -206,11 +206,14 @@ impl RunInspector {
         let mut results = HashSet::new();
         for state in earlier.open_data()?.read_pieces() {
             let record = state?.record.filter(|record| !record.follows_in_batch());
-            results.extend(record.map(|record| PieceInput::from_record(record).version()));
+            results.extend(record.map(|record| (record.id, record.start)));
         }
-        let data = self.folder.open_data()?;
-        let read = data.read_pieces().map(|state| Ok(state?.listed.input.as_ref().map_or(0, PieceInput::version)));
-        Ok(read.collect::<Result<HashSet<u64>>>()? == results)
+        let mut read = HashSet::new();
+        for state in self.folder.open_data()?.read_pieces() {
+            let input = state?.listed.input;
+            read.extend(input.iter().flat_map(PieceInput::list_records).map(|record| (record.id, record.start)));
+        }
+        Ok(read == results)
     }
 }
 

@@ -53,6 +53,7 @@ fn run_command(pool: &Pool<'_>, data: &LocalData, template: &Template) -> Result
     let program = template.find_searched_program();
     let piece = RecordedPiece {
         listed: &ListedPiece { id: PieceId::JOIN, ..ListedPiece::default() },
+        companions: vec![],
         named: before.iter().collect(),
         own_files: vec![],
         program: program.as_ref(),

@@ -178,7 +178,8 @@ impl<'p> Pool<'p> {
         if !records.iter().all(Record::is_success) {
             if description.options.fail_fast {
                 self.run.stop(Stop::FailedPiece);
-            } else if description.work.shares_processes() && self.tracker.lock().has_only_failures() {
+            } else if description.work.shares_processes() && self.tracker.lock().has_only_failures(&description.options)
+            {
                 self.run.stop(Stop::OnlyFailures);
             }
         }

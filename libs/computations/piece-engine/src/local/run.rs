@@ -373,7 +373,7 @@ impl LocalRun {
         let mut tracker = pool.tracker.lock();
         match self.stopped() {
             Some(Stop::FailedPiece) => tracker.fail_fast(),
-            Some(Stop::OnlyFailures) => tracker.give_up(),
+            Some(Stop::OnlyFailures) => tracker.give_up(&self.description.options),
             Some(Stop::ClosedOutput) => tracker.status.end(Phase::Interrupted, "the output of --stream was closed"),
             Some(Stop::Requested) => tracker.stop(),
             Some(Stop::TimeLimit(limit)) => tracker.time_out(limit),

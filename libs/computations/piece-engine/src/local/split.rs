@@ -9,7 +9,7 @@ use pieces::{
 use sha2::{Digest as _, Sha256};
 
 use super::{LocalRun, memory::Memory};
-use crate::{CommandWatch, Job, sources::list_lines};
+use crate::{CommandWatch, Job, ListLimit, sources::list_lines};
 
 impl LocalRun {
     /// Runs the command of `--split`, and lists what it prints. Returns `None` if the run was stopped.
@@ -21,7 +21,10 @@ impl LocalRun {
         self.executor.check_program(&template)?;
         let file = tempfile::NamedTempFile::new().during("create a temporary file")?;
         let mut bundle = BundleWriter::create(file.path(), 0)?;
-        let job = Job::once(&template, Folders { out: Path::new(""), results: Path::new("") });
+        let job = Job {
+            list_limit: Some(ListLimit { pieces: MAX_PIECES, separator: *separator }),
+            ..Job::once(&template, Folders { out: Path::new(""), results: Path::new("") })
+        };
         self.policy.set_obstacles(Memory::read(folder, &folder.read_description()?.unwrap_or_default())?.obstacles);
         let mut watch = CommandWatch::without_collecting(&self.policy);
         let Some(record) = self.executor.run_watched(job, &mut watch, self.identify_split(), &mut bundle)? else {

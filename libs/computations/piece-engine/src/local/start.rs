@@ -66,7 +66,8 @@ impl LocalRun {
         self.update_memory(&mut memory, hash_value(&(&basis.signature, &options.join)), start);
         let with_results = journal.map(JournalIndex::list_editions).unwrap_or_default();
         let history = std::mem::take(&mut memory.history);
-        let planner = Planner::new(history, &with_results, &basis, options.reuse(), start).with_options(options);
+        let planner =
+            Planner::new(history, &with_results, &basis, options.reuse(), start).for_run(&self.description, commands);
         let planner = if !options.no_observe && observer::is_observed() { planner.within_observer() } else { planner };
         let ignored: Vec<PathPattern> =
             self.paths.ignored.iter().filter_map(|text| PathPattern::parse(&text.0, true)).collect();
@@ -188,7 +189,8 @@ impl LocalRun {
             true => ((planner.open_writers(), vec![]), Some((planner, plan))),
             false => (planner.finish(commands.uses_index()), None),
         };
-        tracker.status.notes = notes.into_iter().chain(files.describe_unobserved()).chain(files.list_notes()).collect();
+        let notes = notes.into_iter().chain(files.describe_unobserved()).chain(files.list_notes());
+        tracker.status.notes.splice(..0, notes);
         Ok((PlannedStart { edition, memory, writers, tracker, journal, stream }, growing))
     }
 

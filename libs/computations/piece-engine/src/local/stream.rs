@@ -13,10 +13,12 @@ use pieces::{
 };
 
 /// The output of a piece that has ended; empty after a failure.
+#[derive(Default)]
 pub(super) struct EndedOutput {
     index: u32,
     stdout: Extent,
     heading_bytes: u64,
+    heading_hash: u64,
 }
 
 /// Passes the outputs of a start on to [`print_outputs`], if that runs.
@@ -25,10 +27,10 @@ pub(super) struct OutputStream(pub Option<Sender<EndedOutput>>);
 impl OutputStream {
     pub fn add(&self, index: u32, record: &Record) {
         let Some(sender) = &self.0 else { return };
-        let (stdout, heading_bytes) =
-            if record.is_success() { (record.stdout, record.heading_bytes) } else { Default::default() };
+        let Record { stdout, heading_bytes, heading_hash, .. } = *record;
+        let output = EndedOutput { index, stdout, heading_bytes, heading_hash };
         // If the printer has ended, it has reported why.
-        let _ = sender.send(EndedOutput { index, stdout, heading_bytes });
+        let _ = sender.send(if record.is_success() { output } else { EndedOutput { index, ..EndedOutput::default() } });
     }
 }
 
@@ -42,8 +44,9 @@ pub(super) fn print_outputs(folder: &RunFolder, ended: &Receiver<EndedOutput>, o
     while let Ok(first) = ended.recv() {
         for piece in [first].into_iter().chain(ended.try_iter()) {
             waiting.insert(piece.index, piece);
-            while let Some(EndedOutput { stdout, heading_bytes, .. }) = waiting.remove(&next) {
-                copy_extent(&bundles, joiner.select(stdout, heading_bytes), &mut output)?;
+            while let Some(EndedOutput { stdout, heading_bytes, heading_hash, .. }) = waiting.remove(&next) {
+                let record = Record { stdout, heading_bytes, heading_hash, ..Record::default() };
+                copy_extent(&bundles, joiner.select(&record), &mut output)?;
                 next += 1;
             }
         }

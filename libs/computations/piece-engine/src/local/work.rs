@@ -77,12 +77,17 @@ struct PiecePaths {
     earlier: Vec<SeenPath>,
     /// Before its first attempt.
     before: Vec<SeenPath>,
+    /// Time at which they were read.
+    began: u64,
 }
+
+/// The pieces of `--call` that a worker has taken and that have not ended, by their indexes.
+type OpenPieces = HashMap<u32, (ListedPiece, PiecePaths)>;
 
 impl WorkerThread<'_> {
     /// Works until the feed has ended or the run is stopped.
     fn work(mut self, feed: &Mutex<&mut dyn Feed>) -> Result<()> {
-        let worked = self.take_pieces(feed);
+        let worked = if self.pool.context.run.work.is_call() { self.take_calls(feed) } else { self.take_pieces(feed) };
         let closed = self.worker.close(self.pool.context);
         self.recorder.end_process();
         let released = self.release(closed.as_ref().ok().cloned().flatten());
@@ -94,8 +99,7 @@ impl WorkerThread<'_> {
     fn take_pieces(&mut self, feed: &Mutex<&mut dyn Feed>) -> Result<()> {
         while !self.pool.context.executor.is_stopped() {
             let may_wait = self.held.is_none();
-            let feed = if may_wait { Some(feed.lock()) } else { feed.try_lock_for(FEED_PATIENCE) };
-            let pieces = match feed.map_or(Ok(Next::Later), |mut feed| feed.next(self.pool, may_wait))? {
+            let pieces = match self.take_next(feed, may_wait)? {
                 Next::Pieces(pieces) => pieces,
                 Next::Later if may_wait => continue,
                 Next::Later => vec![],
@@ -106,6 +110,45 @@ impl WorkerThread<'_> {
             if !pieces.is_empty() {
                 let paths = pieces.iter().map(|listed| self.read_paths(listed)).collect::<Result<Vec<_>>>()?;
                 self.run_batch(&pieces, &paths)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn take_next(&self, feed: &Mutex<&mut dyn Feed>, may_wait: bool) -> Result<Next> {
+        let feed = if may_wait { Some(feed.lock()) } else { feed.try_lock_for(FEED_PATIENCE) };
+        feed.map_or(Ok(Next::Later), |mut feed| feed.next(self.pool, may_wait))
+    }
+
+    /// Keeps the function of `--call` supplied with pieces.
+    fn take_calls(&mut self, feed: &Mutex<&mut dyn Feed>) -> Result<()> {
+        let mut open = OpenPieces::new();
+        let mut has_more = true;
+        while has_more || self.worker.has_calls() {
+            while has_more && self.worker.has_room() && !self.pool.context.executor.is_stopped() {
+                match self.take_next(feed, !self.worker.has_calls())? {
+                    Next::Pieces(pieces) => {
+                        for listed in &pieces {
+                            open.insert(listed.index, (listed.clone(), self.read_paths(listed)?));
+                        }
+                        self.worker.add_call(pieces);
+                    }
+                    Next::Later => break,
+                    Next::End => has_more = false,
+                }
+            }
+            let subject = WatchSubject { owner: None, programs: self.programs };
+            let Some(ended) = self.worker.await_calls(self.pool.context, subject, has_more, &mut self.bundle)? else {
+                self.worker.watch.end_stopped();
+                open.into_values()
+                    .for_each(|(listed, paths)| _ = self.record_trace(&[listed], &[paths], &OpenPieces::new()));
+                break;
+            };
+            for (listed, record) in ended {
+                let (_, paths) = open.remove(&listed.index).expect("each piece ends once");
+                let pieces = [listed];
+                let records = self.complete_records(&pieces, &[paths], vec![record], &open);
+                self.pool.end_pieces(&pieces, records);
             }
         }
         Ok(())
@@ -131,11 +174,11 @@ impl WorkerThread<'_> {
         Ok(PiecePaths {
             before: self.pool.files.named.read_paths(listed, &earlier, &|seen| self.is_log(seen)),
             earlier,
+            began: read_clock(),
         })
     }
 
     fn run_batch(&mut self, pieces: &[ListedPiece], paths: &[PiecePaths]) -> Result<()> {
-        let began = read_clock();
         let own_programs = self.pool.files.named.list_own_programs(&pieces[0]);
         let subject = match own_programs.is_empty() && self.pool.context.commands.shared().is_some() {
             true => WatchSubject { owner: None, programs: self.programs },
@@ -146,7 +189,7 @@ impl WorkerThread<'_> {
             Outcome::Stopped => {
                 // So that its partial outputs are known as such, and repeat no piece that has listed their folder.
                 self.worker.watch.end_stopped();
-                self.record_trace(pieces, paths);
+                self.record_trace(pieces, paths, &OpenPieces::new());
                 return Ok(());
             }
             Outcome::Halved(half) => {
@@ -154,9 +197,26 @@ impl WorkerThread<'_> {
                 return self.run_batch(&pieces[half..], &paths[half..]);
             }
         };
+        let mut records = self.complete_records(pieces, paths, records, &OpenPieces::new());
+        match matches!(self.pool.context.run.work, pieces::Work::Persistent(_)) && records[0].is_success() {
+            true => self.held = Some((pieces[0].clone(), records.remove(0))),
+            false => self.pool.end_pieces(pieces, records),
+        }
+        Ok(())
+    }
+
+    /// Adds the start, the times and the files to the records of a piece or a batch.
+    fn complete_records(
+        &mut self,
+        pieces: &[ListedPiece],
+        paths: &[PiecePaths],
+        records: Vec<Record>,
+        open: &OpenPieces,
+    ) -> Vec<Record> {
         let pool = self.pool;
+        let began = paths[0].began;
         let ended = read_clock();
-        let observed = self.record_trace(pieces, paths).map(|observed| share_observation(observed, paths));
+        let observed = self.record_trace(pieces, paths, open).map(|observed| share_observation(observed, paths));
         let mut observed = observed.into_iter().flatten().map(Box::new);
         let complete = |(record, (listed, paths)): (Record, (&ListedPiece, &PiecePaths))| {
             let observed = observed.next();
@@ -174,23 +234,20 @@ impl WorkerThread<'_> {
             );
             Record { seen, ..record }
         };
-        let mut records: Vec<Record> = records.into_iter().zip(pieces.iter().zip(paths)).map(complete).collect();
-        match matches!(pool.context.run.work, pieces::Work::Persistent(_)) && records[0].is_success() {
-            true => self.held = Some((pieces[0].clone(), records.remove(0))),
-            false => pool.end_pieces(pieces, records),
-        }
-        Ok(())
+        records.into_iter().zip(pieces.iter().zip(paths)).map(complete).collect()
     }
 
     /// Returns what the command that has just run was seen to use, if it was observed.
-    fn record_trace(&mut self, pieces: &[ListedPiece], paths: &[PiecePaths]) -> Option<Observation> {
+    fn record_trace(&mut self, pieces: &[ListedPiece], paths: &[PiecePaths], open: &OpenPieces) -> Option<Observation> {
         let trace = self.worker.watch.take_trace()?;
+        let companions = || open.values().take(if trace.own.files.is_empty() { 0 } else { usize::MAX });
         let named = &self.pool.files.named;
         let own_files =
             pieces.iter().zip(paths).flat_map(|(listed, paths)| named.select_own_files(listed, &paths.before));
         let piece = RecordedPiece {
             listed: &pieces[0],
-            named: paths.iter().flat_map(|paths| &paths.before).collect(),
+            companions: companions().map(|(listed, _)| listed).collect(),
+            named: paths.iter().chain(companions().map(|(_, paths)| paths)).flat_map(|paths| &paths.before).collect(),
             own_files: own_files.collect(),
             program: self.program.as_ref(),
             list_patterns: &|| if pieces.len() == 1 { named.list_patterns(&pieces[0]) } else { vec![] },

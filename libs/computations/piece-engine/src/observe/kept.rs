@@ -15,7 +15,9 @@ use pieces::{
 };
 
 use super::{
-    ObservedFiles, hash_quickly,
+    ObservedFiles,
+    companions::Companions,
+    hash_quickly,
     value_paths::{PathForm, Slot, ValueTexts},
 };
 
@@ -126,11 +128,12 @@ impl KeptFiles {
         }
     }
 
-    /// Takes what a piece has read, and leaves in `paths` what counts for it besides the returned set.
+    /// Takes what a piece or its companions have read, and leaves in `paths` what counts for it besides the returned set.
     pub fn add_piece(
         &mut self,
         files: &ObservedFiles,
         piece: &Piece,
+        companions: &Companions,
         paths: &mut Vec<ObservedPath>,
         blind_spot: &mut Option<String>,
     ) -> Option<SetId> {
@@ -139,7 +142,10 @@ impl KeptFiles {
         if !paths.is_empty() || !self.led.families.is_empty() {
             let texts = ValueTexts::new(piece, &files.places);
             let mut read: Vec<ObservedPath> = paths.extract_if(.., |path| !path.1.is_write()).collect();
-            read.retain(|path| !self.led.add(&texts, path));
+            read.retain(|path| {
+                let candidates = companions.list_candidates(&path.0.0).into_iter().map(|at| &companions.texts[at]);
+                [&texts].into_iter().chain(candidates).filter(|texts| self.led.add(texts, path)).count() == 0
+            });
             self.add_common(files, read);
             paths.extend(self.led.select(&texts).cloned());
         }

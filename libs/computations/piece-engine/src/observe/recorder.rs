@@ -5,19 +5,21 @@ use std::{
     path::PathBuf,
 };
 
-use observer::{FileStat, Trace};
+use observer::{FileStat, FileUse, Trace};
 use pieces::{
-    ListedPiece, RawText, SeenPath, Start,
+    ListedPiece, PieceId, RawText, SeenPath, Start,
     observed::{Observation, ObservedPath, PathState},
     template::names::remove_dots,
 };
 
 use super::{
     ObservedFiles,
+    companions::Companions,
     kept::KeptFiles,
     listings::ListedFolders,
     states::read_stat,
     uses::{ReadUses, TraceOwner, UseReader},
+    value_paths::ValueTexts,
 };
 use crate::execute::PieceTrace;
 
@@ -25,6 +27,8 @@ use crate::execute::PieceTrace;
 pub(crate) struct RecordedPiece<'p> {
     /// The piece, or the first of the batch.
     pub listed: &'p ListedPiece,
+    /// The other pieces that its function handles at the same time, and that have no record yet.
+    pub companions: Vec<&'p ListedPiece>,
     /// The paths that the command names, in their states before it ran.
     pub named: Vec<&'p SeenPath>,
     /// Those of them that are files of `--each`.
@@ -43,16 +47,25 @@ pub(crate) struct Recorder<'f> {
     kept: Option<KeptFiles>,
     /// Inputs that the resident process has opened for writing, too.
     writable: HashMap<RawText, FileStat>,
+    /// Files that companions have written, until their pieces end.
+    deferred: HashMap<PieceId, Vec<FileUse>>,
 }
 
 impl<'f> Recorder<'f> {
     pub fn new(files: &'f ObservedFiles, start: Start, is_resident: bool) -> Self {
         let listed = ListedFolders::new(files);
-        Self { files, start, listed, kept: is_resident.then(KeptFiles::default), writable: HashMap::new() }
+        Self {
+            files,
+            start,
+            listed,
+            kept: is_resident.then(KeptFiles::default),
+            writable: HashMap::new(),
+            deferred: HashMap::new(),
+        }
     }
 
     /// Returns what a piece has used.
-    pub fn record(&mut self, piece: &RecordedPiece<'_>, PieceTrace { opening, own }: PieceTrace) -> Observation {
+    pub fn record(&mut self, piece: &RecordedPiece<'_>, PieceTrace { opening, mut own }: PieceTrace) -> Observation {
         let files = self.files;
         let program = || {
             let name = piece.program?.clone();
@@ -66,10 +79,14 @@ impl<'f> Recorder<'f> {
             self.kept = Some(KeptFiles::new(files, paths, blind_spot));
         }
         let owner = if self.kept.is_some() { TraceOwner::Resident } else { TraceOwner::Command };
+        let (companions, unclaimed) = self.separate_writes(piece, &mut own);
         let ReadUses { mut paths, mut blind_spot, .. } = self.read_trace(piece, own, owner);
+        self.turn_into_logs(&mut paths, &unclaimed);
         let mut inherited = None;
         match &mut self.kept {
-            Some(kept) => inherited = kept.add_piece(files, &piece.listed.piece, &mut paths, &mut blind_spot),
+            Some(kept) => {
+                inherited = kept.add_piece(files, &piece.listed.piece, &companions, &mut paths, &mut blind_spot)
+            }
             None => paths.extend(program()),
         }
         // The file of `--each` counts even if only its name was used.
@@ -89,6 +106,46 @@ impl<'f> Recorder<'f> {
         let mut observation = Observation { blind_spot, ..files.share_paths(paths) };
         observation.sets.extend(inherited);
         observation
+    }
+
+    /// Leaves the files that companions have written to them, and takes those of this piece. Also returns the files to
+    /// which no values lead.
+    fn separate_writes(&mut self, piece: &RecordedPiece<'_>, trace: &mut Trace) -> (Companions, HashSet<RawText>) {
+        let places = &self.files.places;
+        let mut companions = Companions::default();
+        let mut unclaimed = HashSet::new();
+        if !piece.companions.is_empty() {
+            let all = piece.companions.iter().chain([&piece.listed]);
+            companions = Companions::new(all.map(|listed| ValueTexts::new(&listed.piece, places)).collect());
+            trace.files.retain(|used| {
+                let Some(path) = used.writer.map(|_| places.shorten(&used.path)) else { return true };
+                let writer = companions.find_writer(&path.0);
+                unclaimed.extend(writer.is_none().then_some(path));
+                let Some(other) = writer.and_then(|position| piece.companions.get(position)) else { return true };
+                self.deferred.entry(other.id).or_default().push(used.clone());
+                false
+            });
+        }
+        if let Some(files) = self.deferred.remove(&piece.listed.id) {
+            let later = std::mem::take(&mut trace.files);
+            trace.files = files;
+            trace.extend(Trace { files: later, ..Trace::default() });
+        }
+        (companions, unclaimed)
+    }
+
+    /// Takes the outputs that belong to no known piece for logs.
+    fn turn_into_logs(&self, paths: &mut [ObservedPath], unclaimed: &HashSet<RawText>) {
+        for ObservedPath(path, state) in paths.iter_mut().filter(|_| !unclaimed.is_empty()) {
+            let absolute = self.files.places.locate(path.as_path());
+            if matches!(state, PathState::Output(_)) && unclaimed.contains(&self.files.places.shorten(&absolute)) {
+                *state = PathState::Log;
+                self.files.writes.lock().note_log(path, false);
+                self.files.add_note("unclaimed output", || {
+                    format!("warning: Marea cannot tell which of the simultaneous pieces wrote {path}, so its loss repeats nothing; put a value of the piece into its name, or write it to `out`")
+                });
+            }
+        }
     }
 
     fn read_trace(&mut self, piece: &RecordedPiece<'_>, trace: Trace, owner: TraceOwner) -> ReadUses {

@@ -45,6 +45,10 @@ impl ValueTexts {
         Self(piece.0.iter().flat_map(list_texts).take(piece.0.len() + MAX_JSON_TEXTS).flat_map(list_forms).collect())
     }
 
+    pub fn list(&self) -> impl Iterator<Item = &[u8]> {
+        self.0.iter().map(Vec::as_slice)
+    }
+
     pub fn text(&self, position: usize) -> &[u8] {
         self.0.get(position).map_or(&[], Vec::as_slice)
     }

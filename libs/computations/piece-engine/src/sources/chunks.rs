@@ -1,7 +1,9 @@
-//! `--chunks`: cuts one text at the ends of records. A record is a line, a row of a table, or a group of lines.
+//! `--chunks`: cuts one text at the ends of records. A record is a line, a row of a table, a sequence, or a
+//! group of lines.
 //!
 //! The cuts depend only on the text before them, so appending to it changes only the last chunk.
 
+mod layout;
 #[cfg(test)]
 mod tests;
 
@@ -15,10 +17,14 @@ use pieces::{
 };
 use xxhash_rust::xxh3::Xxh3Default;
 
-/// Longest record. It is in memory until its end is found.
+use self::layout::{FastqPart, Layout};
+use super::{
+    heading::{MAX_HEADING_BYTES, find_heading},
+    rows::describe_escapes,
+};
+
+/// Longest record, except in FASTA. It is in memory until its end is found.
 const MAX_RECORD_BYTES: usize = 64 << 20;
-/// Longest heading.
-pub(crate) const MAX_HEADING_BYTES: usize = 1 << 20;
 /// Bytes that are read at once. They stay in the processor's cache until they are hashed.
 const BLOCK_BYTES: usize = 256 << 10;
 /// Number of line ends at which a jump is tried. After that, each quote is looked at.
@@ -44,12 +50,15 @@ struct TextPosition {
 
 struct Cutter<'c> {
     rules: ChunkRules,
+    layout: Layout,
     name: &'c str,
     list: PieceList,
     /// The text from `buffer_offset` on: the unfinished record, and the last block.
     buffer: Vec<u8>,
     buffer_offset: u64,
     scanned: TextPosition,
+    /// Position after the last line end.
+    line_start: u64,
     record_end: TextPosition,
     chunk_start: TextPosition,
     /// Position up to which `hash` covers the chunk.
@@ -57,7 +66,11 @@ struct Cutter<'c> {
     hash: Xxh3Default,
     /// `None` until it is read.
     heading: Option<Vec<u8>>,
+    /// Position of the last line of the heading. The comments before it have no cells.
+    names_start: u64,
     follows_quotes: bool,
+    /// The first line with `\"` within a cell. From there on, backslashes are escapes.
+    first_escape: Option<u64>,
     is_quoted: bool,
     /// Position after the last quote that closed a cell. Another quote there is a doubled one.
     closed: u64,
@@ -67,41 +80,73 @@ struct Cutter<'c> {
 
 /// Lists one piece per chunk of a text. `name` is that of its file.
 pub fn list_chunks(mut text: impl Read, rules: ChunkRules, name: &str, limit: u32) -> Result<PieceList> {
-    let mut cutter = Cutter::new(rules, name, PieceList::new(PieceKind::Chunks, limit)?);
+    let action = format!("read {name}");
+    let mut read_block = |buffer: &mut Vec<u8>| {
+        buffer.reserve(BLOCK_BYTES);
+        text.by_ref().take(BLOCK_BYTES as u64).read_to_end(buffer).map(|length| length == 0).during(&action)
+    };
+    let mut beginning = vec![];
+    let mut is_end = read_block(&mut beginning)?;
+    check_format(&beginning, name)?;
+    // Only the line after the comments shows where a heading ends.
+    let is_enough = |text: &[u8]| find_heading(text).is_some_and(|heading| text[heading.end..].contains(&b'\n'));
+    while rules.has_heading && !is_end && beginning.len() <= MAX_HEADING_BYTES && !is_enough(&beginning) {
+        is_end = read_block(&mut beginning)?;
+    }
+    let mut cutter = Cutter::new(rules, name, PieceList::new(PieceKind::Chunks, limit)?, beginning);
     loop {
-        let mut block = text.by_ref().take(BLOCK_BYTES as u64);
-        cutter.buffer.reserve(BLOCK_BYTES);
-        let is_end = block.read_to_end(&mut cutter.buffer).during(&format!("read {name}"))? == 0;
-        cutter.check_format()?;
-        cutter.scan()?;
-        cutter.drop_records();
-        if cutter.is_quoted && (is_end || cutter.buffer.len() > MAX_RECORD_BYTES) {
+        cutter.scan(is_end)?;
+        cutter.drop_records()?;
+        let is_too_long = cutter.buffer.len() > MAX_RECORD_BYTES && cutter.layout != Layout::Fasta;
+        if cutter.is_quoted && (is_end || is_too_long) {
             cutter.ignore_quotes()?;
-        } else if cutter.buffer.len() > MAX_RECORD_BYTES {
+        } else if is_too_long {
             let message =
                 format!("{}: this line is longer than {}", cutter.locate(), format_bytes(MAX_RECORD_BYTES as u64));
             return Err(Error::invalid(message, "--chunks needs a text whose lines end with \\n or \\r\\n"));
         } else if is_end {
             return cutter.finish();
         }
+        is_end = read_block(&mut cutter.buffer)?;
     }
 }
 
+fn check_format(beginning: &[u8], name: &str) -> Result<()> {
+    let other = OTHER_FORMATS.iter().find(|(mark, _)| beginning.starts_with(mark));
+    let is_bzip2 = matches!(beginning, [b'B', b'Z', b'h', _, b'1', b'A', b'Y', ..]);
+    other.map(|(_, format)| *format).or(is_bzip2.then_some("compressed with bzip2")).map_or(Ok(()), |format| {
+        let hint = "convert it to plain text such as UTF-8, and pipe that into --chunks -";
+        Err(Error::invalid(format!("{name} is {format}, so it cannot be cut at line ends"), hint))
+    })
+}
+
 impl<'c> Cutter<'c> {
-    fn new(rules: ChunkRules, name: &'c str, list: PieceList) -> Self {
+    fn new(rules: ChunkRules, name: &'c str, mut list: PieceList, beginning: Vec<u8>) -> Self {
+        let heading = find_heading(&beginning).filter(|_| rules.has_heading);
+        let layout = Layout::recognize(&beginning[heading.map_or(0, |heading| heading.end)..], rules.group_lines);
+        if let Some(heading) = heading.filter(|heading| heading.names > 0) {
+            let lines = memchr_iter(b'\n', &beginning[..heading.end]).count();
+            list.notes.push(format!("{name}: the heading with its comments is lines 1-{lines}"));
+        } else if !rules.has_heading && beginning.starts_with(b"##fileformat=VCF") {
+            list.notes.push(format!("warning: {name} is VCF, and only its first chunk has the header; add --heading"));
+        }
         Self {
             rules,
+            layout,
             name,
             list,
-            buffer: vec![],
+            buffer: beginning,
             buffer_offset: 0,
             scanned: TextPosition::default(),
+            line_start: 0,
             record_end: TextPosition::default(),
             chunk_start: TextPosition::default(),
             hashed: 0,
             hash: Xxh3Default::new(),
             heading: (!rules.has_heading).then(Vec::new),
-            follows_quotes: rules.group_lines == 1,
+            names_start: heading.map_or(0, |heading| heading.names as u64),
+            follows_quotes: layout == Layout::Rows,
+            first_escape: None,
             is_quoted: false,
             closed: 0,
             oversized: None,
@@ -113,22 +158,14 @@ impl<'c> Cutter<'c> {
         format!("{}:{}", self.name, self.record_end.lines + 1)
     }
 
-    fn check_format(&self) -> Result<()> {
-        let other = OTHER_FORMATS.iter().find(|(mark, _)| self.scanned.offset == 0 && self.buffer.starts_with(mark));
-        let is_bzip2 =
-            self.scanned.offset == 0 && matches!(self.buffer[..], [b'B', b'Z', b'h', _, b'1', b'A', b'Y', ..]);
-        other.map(|(_, format)| *format).or(is_bzip2.then_some("compressed with bzip2")).map_or(Ok(()), |format| {
-            let hint = "convert it to plain text such as UTF-8, and pipe that into --chunks -";
-            Err(Error::invalid(format!("{} is {format}, so it cannot be cut at line ends", self.name), hint))
-        })
-    }
-
-    /// Finds the ends of records in the new bytes.
-    fn scan(&mut self) -> Result<()> {
+    /// Finds the ends of records in the new bytes. The last one waits for the next block, because its meaning may depend
+    /// on the byte after it.
+    fn scan(&mut self, is_end: bool) -> Result<()> {
         let buffer = std::mem::take(&mut self.buffer);
-        while self.scanned.offset < self.buffer_offset + buffer.len() as u64 {
-            self.skip_records(&buffer);
-            self.scan_to_cut(&buffer)?;
+        let length = buffer.len().saturating_sub(usize::from(!is_end));
+        while self.scanned.offset < self.buffer_offset + length as u64 {
+            self.skip_records(&buffer[..length]);
+            self.scan_to_cut(&buffer, length)?;
         }
         self.buffer = buffer;
         Ok(())
@@ -140,52 +177,75 @@ impl<'c> Cutter<'c> {
         let from = (self.scanned.offset - self.buffer_offset) as usize;
         let limit = (self.chunk_start.offset + self.rules.bytes).saturating_sub(self.buffer_offset);
         let mut end =
-            if self.rules.group_lines == 1 && self.heading.is_some() { buffer.len().min(limit as usize) } else { 0 };
+            if self.layout == Layout::Rows && self.heading.is_some() { buffer.len().min(limit as usize) } else { 0 };
         for _ in 0..MAX_SKIP_ATTEMPTS {
             let Some(line_end) = buffer.get(from..end).and_then(|bytes| memrchr(b'\n', bytes)) else { return };
             let skipped = &buffer[from..=from + line_end];
             match self.follows_quotes.then(|| memrchr(b'"', skipped)).flatten().map(|at| from + at) {
                 None if self.is_quoted => return,
-                Some(at) if begins_cell(&buffer[..at]) || buffer[at - 1] == b'"' => end = at,
+                Some(at) if begins_cell(&buffer[..at]) || matches!(buffer[at - 1], b'"' | b'\\') => end = at,
                 _ => {
                     self.is_quoted = false;
                     self.scanned.offset += skipped.len() as u64;
                     self.scanned.lines += memchr_iter(b'\n', skipped).count() as u64;
                     self.record_end = self.scanned;
+                    self.line_start = self.scanned.offset;
                     return;
                 }
             }
         }
     }
 
-    /// Looks at each quote and line end, up to the next cut or the end of the buffer.
-    fn scan_to_cut(&mut self, buffer: &[u8]) -> Result<()> {
+    /// Looks at each quote and line end, up to the next cut or `length`.
+    fn scan_to_cut(&mut self, buffer: &[u8], length: usize) -> Result<()> {
         let from = (self.scanned.offset - self.buffer_offset) as usize;
         let chunk_start = self.chunk_start.offset;
         let quote = if self.follows_quotes { b'"' } else { b'\n' };
-        for at in memchr2_iter(b'\n', quote, &buffer[from..]).map(|at| from + at) {
+        for at in memchr2_iter(b'\n', quote, &buffer[from..length]).map(|at| from + at) {
             let after = self.buffer_offset + at as u64 + 1;
             if buffer[at] == b'\n' {
                 self.scanned.lines += 1;
-                let is_end = self.rules.group_lines == 1
-                    || self.heading.is_none()
-                    || self.scanned.lines - self.record_end.lines == u64::from(self.rules.group_lines);
-                if is_end && !self.is_quoted {
+                if self.end_line(buffer, at)? {
                     self.end_record(TextPosition { offset: after, lines: self.scanned.lines }, buffer)?;
                     if self.chunk_start.offset != chunk_start {
                         self.scanned.offset = after;
                         return Ok(());
                     }
                 }
-            } else if self.is_quoted {
+            } else if !self.is_quoted {
+                self.is_quoted = after > self.names_start && (begins_cell(&buffer[..at]) || self.closed + 1 == after);
+            } else if !self.is_escaped(buffer, at) {
                 self.is_quoted = false;
                 self.closed = after;
-            } else {
-                self.is_quoted = begins_cell(&buffer[..at]) || self.closed + 1 == after;
             }
         }
-        self.scanned.offset = self.buffer_offset + buffer.len() as u64;
+        self.scanned.offset = self.buffer_offset + length as u64;
         Ok(())
+    }
+
+    /// Returns true if the line break at a position ends a record or the heading.
+    fn end_line(&mut self, buffer: &[u8], at: usize) -> Result<bool> {
+        let after = self.buffer_offset + at as u64 + 1;
+        let line =
+            &buffer[std::mem::replace(&mut self.line_start, after).saturating_sub(self.buffer_offset) as usize..at];
+        if self.heading.is_none() {
+            return Ok(after > self.names_start && !self.is_quoted);
+        }
+        let count = self.scanned.lines - self.record_end.lines;
+        let ends = self.layout.ends_record(line, count, buffer.get(at + 1).copied()).map_err(|fault| {
+            Error::invalid(format!("{}: {fault}", self.locate()), "to cut at any line end, add --chunk-group 1")
+        })?;
+        Ok(ends && !self.is_quoted)
+    }
+
+    /// Returns true if a backslash keeps the quote at a position from ending its cell. In `"C:\data\",` it does not.
+    fn is_escaped(&mut self, buffer: &[u8], at: usize) -> bool {
+        let has_backslash = buffer[..at].iter().rev().take_while(|byte| **byte == b'\\').count() % 2 == 1;
+        let continues = || buffer.get(at + 1).is_some_and(|next| !b"\",;\t|\r\n".contains(next));
+        if has_backslash && self.first_escape.is_none() && continues() {
+            self.first_escape = Some(self.scanned.lines + 1);
+        }
+        has_backslash && self.first_escape.is_some()
     }
 
     #[inline]
@@ -205,7 +265,7 @@ impl<'c> Cutter<'c> {
 
     fn end_heading(&mut self, end: TextPosition, buffer: &[u8]) -> Result<()> {
         if end.offset > MAX_HEADING_BYTES as u64 {
-            let message = format!("the first line of {} exceeds {}", self.name, format_bytes(MAX_HEADING_BYTES as u64));
+            let message = format!("the heading of {} exceeds {}", self.name, format_bytes(MAX_HEADING_BYTES as u64));
             return Err(Error::invalid(message, "leave out --heading"));
         }
         let heading = &buffer[..end.offset as usize];
@@ -217,10 +277,10 @@ impl<'c> Cutter<'c> {
         Ok(())
     }
 
-    fn hash_records(&mut self, buffer: &[u8]) {
+    fn hash_until(&mut self, end: u64, buffer: &[u8]) {
         let place = |offset: u64| (offset - self.buffer_offset) as usize;
-        self.hash.update(&buffer[place(self.hashed)..place(self.record_end.offset)]);
-        self.hashed = self.record_end.offset;
+        self.hash.update(&buffer[place(self.hashed)..place(end)]);
+        self.hashed = end;
     }
 
     /// Lists the finished records since the last cut, if there are any.
@@ -230,7 +290,7 @@ impl<'c> Cutter<'c> {
         if end.offset == start.offset {
             return Ok(());
         }
-        self.hash_records(buffer);
+        self.hash_until(end.offset, buffer);
         let heading = self.heading.as_deref().unwrap_or_default();
         let chunk = Chunk {
             offset: start.offset,
@@ -245,13 +305,19 @@ impl<'c> Cutter<'c> {
         self.list.push_with_input(&Piece(vec![value.as_str().into()]), Some(&PieceInput::Chunk(chunk)))
     }
 
-    /// Keeps only the unfinished record in memory.
-    fn drop_records(&mut self) {
+    /// Keeps only the unfinished record in memory. A sequence that exceeds a chunk is one of its own, and need not stay.
+    fn drop_records(&mut self) -> Result<()> {
         let mut buffer = std::mem::take(&mut self.buffer);
-        self.hash_records(&buffer);
-        buffer.drain(..(self.record_end.offset - self.buffer_offset) as usize);
-        self.buffer_offset = self.record_end.offset;
+        let mut end = self.record_end.offset;
+        if self.layout == Layout::Fasta && self.heading.is_some() && self.scanned.offset - end > self.rules.bytes {
+            self.end_chunk(&buffer)?;
+            end = self.scanned.offset;
+        }
+        self.hash_until(end, &buffer);
+        buffer.drain(..(end - self.buffer_offset) as usize);
+        self.buffer_offset = end;
         self.buffer = buffer;
+        Ok(())
     }
 
     /// Goes back to a quote that is never closed. In a text that is no table, it is a character like any other.
@@ -264,23 +330,27 @@ impl<'c> Cutter<'c> {
         }
         self.follows_quotes = false;
         self.is_quoted = false;
+        self.first_escape = None;
         self.scanned = self.record_end;
+        self.line_start = self.record_end.offset;
         Ok(())
     }
 
     fn finish(mut self) -> Result<PieceList> {
         let buffer = std::mem::take(&mut self.buffer);
-        if !buffer.is_empty() {
-            let end = TextPosition { lines: self.scanned.lines + u64::from(!buffer.ends_with(b"\n")), ..self.scanned };
+        if self.scanned.offset > self.record_end.offset {
+            let lacks_end = self.line_start < self.scanned.offset;
+            let end = TextPosition { lines: self.scanned.lines + u64::from(lacks_end), ..self.scanned };
             self.check_last_record(&buffer, end.lines - self.record_end.lines)?;
             self.end_record(end, &buffer)?;
         }
         self.end_chunk(&buffer)?;
         self.list.notes.extend(self.oversized.map(|(count, line, last)| {
-            let what = match self.rules.group_lines {
-                1 if last > line => format!("row, whose quotes reach to line {last},"),
-                1 => "line".to_owned(),
-                _ => "group of lines".to_owned(),
+            let what = match self.layout {
+                Layout::Rows if last > line => format!("row, whose quotes reach to line {last},"),
+                Layout::Rows => "line".to_owned(),
+                Layout::Groups(_) => "group of lines".to_owned(),
+                Layout::Fasta | Layout::Fastq(_) => "record".to_owned(),
             };
             format!(
                 "{}:{line}: this {what} is larger than the --chunk-size of {}, so it is a chunk of its own ({} in all)",
@@ -289,17 +359,26 @@ impl<'c> Cutter<'c> {
                 format_number(count)
             )
         }));
+        self.list.notes.extend(self.first_escape.map(|line| describe_escapes(self.name, line)));
         Ok(self.list)
     }
 
     /// Checks the text after the last complete record, which has this many lines.
-    fn check_last_record(&self, rest: &[u8], lines: u64) -> Result<()> {
+    fn check_last_record(&mut self, rest: &[u8], lines: u64) -> Result<()> {
         let has_bare_return = rest.trim_ascii_end().windows(2).any(|pair| pair[0] == b'\r' && pair[1] != b'\n');
         if self.record_end.offset == 0 && has_bare_return {
             let message = format!("the lines of {} end with \\r, as on old Macs", self.name);
             return Err(Error::invalid(message, "convert it: tr '\\r' '\\n' < FILE | marea run … --chunks -"));
         }
-        let group = u64::from(self.rules.group_lines);
+        if matches!(self.layout, Layout::Fastq(_)) {
+            let last_line = rest.rsplit(|byte| *byte == b'\n').next().unwrap_or_default();
+            if self.layout.ends_record(last_line, lines, None).is_err() || self.layout != Layout::Fastq(FastqPart::Name)
+            {
+                let message = format!("{}: the last record of FASTQ is incomplete", self.locate());
+                return Err(Error::invalid(message, "the file may be cut off; copy or download it again"));
+            }
+        }
+        let group = if let Layout::Groups(lines) = self.layout { lines.into() } else { 1 };
         if lines < group && self.heading.is_some() && !rest.trim_ascii().is_empty() {
             let message =
                 format!("{}: the last group has {} instead of {group}", self.locate(), format_count(lines, "line"));

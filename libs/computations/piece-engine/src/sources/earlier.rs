@@ -5,8 +5,11 @@ use pieces::{
     results::{PieceState, RunData},
 };
 
-/// Lists the results of the pieces of the complete run `name`. A batch is one piece.
-pub fn list_earlier(name: &str, data: &dyn RunData, limit: u32) -> Result<PieceList> {
+use super::groups::Grouper;
+
+/// Lists the results of the pieces of the complete run `name`. A batch is one piece, and so is each group with the same
+/// values in the columns `group_by`.
+pub fn list_earlier(name: &str, data: &dyn RunData, group_by: &[String], limit: u32) -> Result<PieceList> {
     let values = data.kind().ok_or_else(|| {
         let hint = "repeat its command once, which reuses its results";
         Error::invalid(format!("--from: an earlier version of Marea stored the run `{name}`"), hint)
@@ -14,8 +17,9 @@ pub fn list_earlier(name: &str, data: &dyn RunData, limit: u32) -> Result<PieceL
     let is_batch =
         |state: Result<PieceState>| state.is_ok_and(|state| state.record.is_some_and(|record| record.batch.is_some()));
     let values = if data.read_pieces().any(is_batch) { &PieceKind::Batches } else { values };
-    let mut list =
-        PieceList::new(PieceKind::Earlier { values: Box::new(values.clone()), has_only_files: false }, limit)?;
+    let mut grouper = (!group_by.is_empty()).then(|| Grouper::new(name, values, group_by)).transpose()?;
+    let own_values = Box::new(grouper.as_ref().map_or_else(|| values.clone(), Grouper::describe_values));
+    let mut list = PieceList::new(PieceKind::Earlier { values: own_values.clone(), has_only_files: false }, limit)?;
     let mut has_files = false;
     let mut has_output = false;
     for state in data.read_pieces() {
@@ -32,9 +36,14 @@ pub fn list_earlier(name: &str, data: &dyn RunData, limit: u32) -> Result<PieceL
                 PieceKind::Batches => Piece(vec![format!("{}{more}", listed.piece.label()).as_str().into()]),
                 _ => listed.piece,
             };
-            list.push_with_input(&piece, Some(&PieceInput::from_record(record)))?;
+            let record = PieceInput::shorten_record(record);
+            match &mut grouper {
+                Some(grouper) => grouper.add(&piece, record),
+                None => list.push_with_input(&piece, Some(&PieceInput::Earlier(Box::new(record))))?,
+            }
         }
     }
-    list.kind = PieceKind::Earlier { values: Box::new(values.clone()), has_only_files: has_files && !has_output };
+    grouper.map_or(Ok(()), |grouper| grouper.finish(&mut list))?;
+    list.kind = PieceKind::Earlier { values: own_values, has_only_files: has_files && !has_output };
     Ok(list)
 }

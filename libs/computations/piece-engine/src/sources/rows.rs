@@ -1,9 +1,14 @@
-//! Lists the rows of a table with a heading.
+//! Lists the rows of a table with a heading, or of JSON Lines.
 
-use std::io::BufRead;
+mod json_lines;
+mod quotes;
 
-use document::csv::{Dialect, Row, SEPARATORS, declared_separator, normalize_name, read_row, split_cells};
+use std::io::{BufRead, Seek};
+
+use document::csv::{Dialect, Row, SEPARATORS, declared_separator, normalize_name, split_cells};
 use pieces::{Error, IoContext as _, Piece, PieceKind, PieceList, RawText, Result, format::format_count};
+
+use self::quotes::RowReader;
 
 /// Separators of a table whose heading has one cell. If a row has more, the first line is probably a title.
 const SINGLE_COLUMN: &[u8] = b",;\t";
@@ -11,17 +16,23 @@ const SINGLE_COLUMN: &[u8] = b",;\t";
 const SPACE: &[u8] = b" ";
 /// Maximum number of columns.
 const MAX_COLUMNS: usize = 1_000;
+/// Length of a row after which its quote counts as never closed.
+const MAX_ROW_BYTES: usize = 1 << 20;
 
 /// Lists one piece per row that is not empty. The text must be UTF-8. `name` is for messages.
-pub fn list_rows(mut reader: impl BufRead, name: &str, limit: u32) -> Result<PieceList> {
+pub fn list_rows(mut reader: impl BufRead + Seek, name: &str, limit: u32) -> Result<PieceList> {
     let action = format!("read {name}");
-    let mut lines = 0;
-    let mut next = |dialect| read_row(&mut reader, dialect, &mut lines).during(&action);
+    if json_lines::is_json_lines(reader.fill_buf().during(&action)?, name)? {
+        return json_lines::list_objects(reader, name, limit);
+    }
+    let mut reader = RowReader::new(reader);
     let mut declared = None;
     let mut heading = None;
     let mut comments = vec![];
     while heading.is_none() {
-        let Some(row) = next(Dialect::UNKNOWN)? else { return PieceList::new(PieceKind::Rows(vec![]), limit) };
+        let Some(row) = reader.read_plain(Dialect::UNKNOWN).during(&action)? else {
+            return PieceList::new(PieceKind::Rows(vec![]), limit);
+        };
         match declared_separator(&row) {
             Some(separator) if declared.is_none() => declared = Some(separator),
             _ if is_comment(&row) && !row.text.iter().any(|byte| SEPARATORS.contains(byte)) => comments.push(row.line),
@@ -32,7 +43,7 @@ pub fn list_rows(mut reader: impl BufRead, name: &str, limit: u32) -> Result<Pie
     let columns = heading.names.iter().filter(|name| !name.is_empty()).cloned().collect();
     let mut list = PieceList::new(PieceKind::Rows(columns), limit)?;
     let mut marked = None;
-    while let Some(row) = next(heading.dialect)? {
+    while let Some(row) = reader.read_next(heading.dialect, heading.names.len()).during(&action)? {
         let cells = split_cells(decode_row(&row, name)?, heading.dialect);
         if row.text.starts_with(b"#") && cells.len() != heading.names.len() && is_comment(&row) {
             comments.push(row.line);
@@ -54,7 +65,18 @@ pub fn list_rows(mut reader: impl BufRead, name: &str, limit: u32) -> Result<Pie
     list.notes.extend(marked.map(|line| {
         format!("{name}:{line}: rows that begin with # run like all others; if this one is a comment, remove it")
     }));
+    list.notes.extend(reader.first_escape.map(|line| describe_escapes(name, line)));
+    list.notes.extend(reader.first_free_text.map(|line| {
+        format!(
+            "{name}:{line}: the quotes in lines such as this one do not enclose a cell, so they are part of the text"
+        )
+    }));
     Ok(list)
+}
+
+/// Returns the note about the first `\"` within a cell.
+pub(super) fn describe_escapes(name: &str, line: u64) -> String {
+    format!("{name}:{line}: a cell continues after \\\" here, so from this line on, a backslash escapes a quote")
 }
 
 /// Returns true for a line such as `# note`. Values such as `#ff0000` begin without a space.

@@ -62,7 +62,7 @@ fn items_between_zero_bytes_stay_as_they_are() {
 
 #[test]
 fn a_row_that_begins_with_a_number_sign_runs_with_a_note() {
-    let list = list_rows(&b"color,name\n#ff0000,red\n"[..], "t.csv", LIMIT).expect("listed");
+    let list = list_rows(std::io::Cursor::new("color,name\n#ff0000,red\n"), "t.csv", LIMIT).expect("listed");
     assert!(
         matches!(&list.notes[..], [note] if note.starts_with("t.csv:2: rows that begin with #")),
         "{:?}",
@@ -73,7 +73,7 @@ fn a_row_that_begins_with_a_number_sign_runs_with_a_note() {
 
 #[test]
 fn tables_are_read_as_spreadsheets_write_them() {
-    let list = |text: &str| list_rows(text.as_bytes(), "t.csv", LIMIT);
+    let list = |text: &str| list_rows(std::io::Cursor::new(text), "t.csv", LIMIT);
     let tables = [
         "a,b\n1,x y\n2,z\n",
         "a;b\r\n1;x y\r\n;\r\n2;z",

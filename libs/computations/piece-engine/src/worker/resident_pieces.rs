@@ -1,8 +1,10 @@
-//! Gives pieces to the process of `--call` or `--persistent`, and starts that when it is needed.
+//! Starts a resident process, and gives pieces to that of `--persistent`.
 
 use std::fs::{self, File};
 
-use pieces::{BundleWriter, IoContext as _, ListedPiece, OutputJoiner, Record, Result, Template, Work, remove_folder};
+use pieces::{
+    BundleWriter, Invocation, IoContext as _, ListedPiece, OutputJoiner, Record, Result, Template, remove_folder,
+};
 
 use super::{PieceWorker, WorkContext, describe_job};
 use crate::{
@@ -21,7 +23,7 @@ impl PieceWorker {
     ) -> Result<Option<Record>> {
         let begin = bundle.end();
         let line = match self.write_request(context, listed)? {
-            Ok(line) => self.start_resident(context, template, listed, subject, &line)?.map(|()| line),
+            Ok(line) => self.provide_resident(context, template, listed, subject, &line)?.map(|()| line),
             Err(reason) => Err(reason),
         };
         let (resident, line) = match (&mut self.resident, line) {
@@ -36,14 +38,11 @@ impl PieceWorker {
         let asked =
             resident.ask(job, &line, || self.watch.end_opening()).or_else(|error| resident.kill(job).and(Err(error)));
         let Some((mut finished, output)) = asked? else { return Ok(None) };
-        attempt.end(&mut finished, &self.out, &context.executor.masker);
+        attempt.end(&mut finished, &self.folders.out, &context.executor.masker);
         bundle.append(&output)?;
-        let out = Some(&*self.out).filter(|_| template.uses_out() || resident.takes_out || self.watch.collects());
+        let out = Some(&*self.folders.out).filter(|_| template.uses_out() || self.watch.collects());
         let record = context.executor.store_outputs(finished, begin, out, bundle)?;
-        // The folder itself stays, because the process may have opened it.
-        let entries = out.into_iter().flat_map(fs::read_dir).flatten().flatten();
-        entries.for_each(|entry| remove_folder(&entry.path()));
-        out.map_or(Ok(()), |out| fs::create_dir_all(out).on_path("create", out))?;
+        out.map_or(Ok(()), |_| self.folders.empty_out())?;
         Ok(Some(record))
     }
 
@@ -52,15 +51,15 @@ impl PieceWorker {
         let Some((input, data)) = listed.input.as_ref().zip(context.inputs) else {
             return Ok(self.requests.write(listed, None));
         };
-        let folder = self.folders().locate_inputs(listed);
-        let path = self.inputs.join("input");
+        let folder = self.folders.describe().locate_inputs(listed);
+        let path = self.folders.inputs.join("input");
         input.save_files(data, &folder)?;
         input.write(data, &mut OutputJoiner::default(), &mut File::create(&path).on_path("write", &path)?)?;
         Ok(self.requests.write(listed, Some((&folder, &path))))
     }
 
     /// Starts the process unless it runs and can take this line. The inner error is the failure of the piece.
-    fn start_resident(
+    fn provide_resident(
         &mut self,
         context: WorkContext<'_>,
         template: &Template,
@@ -74,16 +73,36 @@ impl PieceWorker {
         if self.resident.is_some() {
             return Ok(Ok(()));
         }
-        remove_folder(&self.out);
-        fs::create_dir(&self.out).on_path("create", &self.out)?;
-        let mut invocation = match template.fill(std::slice::from_ref(listed), self.folders()) {
+        let invocation = self.prepare_resident(template, listed)?;
+        self.start_resident(context, template, invocation, subject)
+    }
+
+    /// Creates an empty `{out}`, and returns the command of a new process. The inner error is the failure of the piece.
+    pub(super) fn prepare_resident(
+        &self,
+        template: &Template,
+        listed: &ListedPiece,
+    ) -> Result<Result<Invocation, String>> {
+        remove_folder(&self.folders.out);
+        fs::create_dir(&self.folders.out).on_path("create", &self.folders.out)?;
+        Ok(template.fill(std::slice::from_ref(listed), self.folders.describe()).map(|mut invocation| {
+            invocation.variables.extend_from_slice(&self.variables);
+            invocation
+        }))
+    }
+
+    /// Starts that command. The inner error is the failure of the piece.
+    pub(super) fn start_resident(
+        &mut self,
+        context: WorkContext<'_>,
+        template: &Template,
+        invocation: Result<Invocation, String>,
+        subject: WatchSubject<'_>,
+    ) -> Result<Result<(), String>> {
+        let invocation = match invocation {
             Ok(invocation) => invocation,
             Err(reason) => return Ok(Err(reason)),
         };
-        invocation.variables.extend_from_slice(&self.variables);
-        if let Work::Call(function) = &context.run.work {
-            self.requests.insert_caller(&mut invocation, function, context.run, &self.out);
-        }
         self.watch.choose(context.executor, subject);
         let started =
             Resident::start(context.executor, template, invocation, self.requests.protocol, self.watch.tracer())?;

@@ -3,7 +3,7 @@
 use std::{
     collections::HashSet,
     fs::{self, File},
-    io::Write as _,
+    io::{self, Write as _},
     path::Path,
 };
 
@@ -34,12 +34,17 @@ impl RunFolder {
 
     /// Drops the records that no longer count, and the bundles that only they needed.
     pub fn compact_journal(&self, index: &JournalIndex, history: &History) -> Result<()> {
+        self.replace_journal(index.read_kept(history))
+    }
+
+    /// Replaces the journal, and drops the bundles that its new records do not need.
+    pub(super) fn replace_journal(&self, records: impl Iterator<Item = io::Result<Record>>) -> Result<()> {
         let new = self.join("journal.new");
         self.remove_file("journal.new")?;
         let mut journal = Journal::resume(&open_index(&new)?).on_path("write", &new)?;
         let mut needed = HashSet::new();
         let mut sets = NeededSets::default();
-        let records = index.read_kept(history).inspect(|record| {
+        let records = records.inspect(|record| {
             needed.extend(record.iter().map(|record: &Record| record.stdout.bundle));
             record.iter().flat_map(|record| &record.observed).for_each(|observed| sets.add(observed));
         });

@@ -12,9 +12,10 @@ use document::csv::{csv_line, escape_formula};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 
+pub use self::fields::parse_texts;
 use self::fields::{Cell, parse_object};
 use super::{BUFFER_BYTES, COPY, PieceState, RunData};
-use crate::{Ending, Error, IoContext as _, Piece, RawText, Record, Result, format::format_bytes, open_whole};
+use crate::{Ending, Error, Extent, IoContext as _, Piece, RawText, Record, Result, format::format_bytes, open_whole};
 
 /// Columns after the values of a piece.
 const OWN_COLUMNS: [&str; 6] = ["state", "exit_code", "seconds", "memory_bytes", "error", "output"];
@@ -28,6 +29,9 @@ const MAX_SORTED_OUTPUT_BYTES: u64 = 64 << 10;
 const MAX_SORTED_CHARACTERS: usize = 120;
 /// Maximum number of its rows.
 const MAX_SORTED_ROWS: usize = 200;
+
+/// Beginning of a result of `marea.Pool`, which only Python can read.
+const PICKLE_MARK: &[u8] = b"\0marea-pickle";
 
 /// Format of a whole table.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -160,23 +164,46 @@ impl<'r> TableReader<'r> {
         Ok(row)
     }
 
+    /// Reads at most `limit` bytes of an output, after skipping some.
+    fn read_output(&self, stdout: Extent, skipped: u64, limit: u64) -> Result<Vec<u8>> {
+        let place = Extent { offset: stdout.offset + skipped, bytes: (stdout.bytes - skipped).min(limit), ..stdout };
+        let mut output = vec![];
+        open_whole(self.data, place).and_then(|mut reader| reader.read_to_end(&mut output)).during(COPY)?;
+        Ok(output)
+    }
+
     fn add_output(&mut self, index: u32, record: &Record, row: &mut Vec<Cell>) -> Result<()> {
-        if record.stdout.bytes > MAX_OUTPUT_BYTES && self.max_output_bytes == MAX_OUTPUT_BYTES {
+        let stdout = record.stdout;
+        let mut output = self.read_output(stdout, 0, MAX_SORTED_OUTPUT_BYTES)?;
+        if output.starts_with(PICKLE_MARK) {
+            row.push(Cell::Text(format!("a pickle of {}", format_bytes(stdout.bytes))));
+            return Ok(());
+        } else if stdout.bytes > MAX_OUTPUT_BYTES && self.max_output_bytes == MAX_OUTPUT_BYTES {
             let message =
                 format!("the output of piece #{index} exceeds {}, the limit of a cell", format_bytes(MAX_OUTPUT_BYTES));
             return Err(Error::invalid(message, "get the result without --table"));
         }
-        let place = crate::Extent { bytes: record.stdout.bytes.min(self.max_output_bytes), ..record.stdout };
-        let mut output = vec![];
-        open_whole(self.data, place).and_then(|mut reader| reader.read_to_end(&mut output)).during(COPY)?;
+        let read = output.len() as u64;
+        output.extend(self.read_output(stdout, read, self.max_output_bytes - read)?);
         let text = String::from_utf8_lossy(&output);
         let count_new =
             |fields: &[(String, Cell)]| fields.iter().filter(|(name, _)| !self.fields.contains_key(name)).count();
-        let Some(fields) = parse_object(&text).filter(|fields| self.fields.len() + count_new(fields) <= MAX_FIELDS)
-        else {
-            let line = text.strip_suffix('\n').map_or(&*text, |line| line.strip_suffix('\r').unwrap_or(line));
-            row.push(Cell::Text(line.to_owned()));
-            return Ok(());
+        let parse =
+            |text: &str| parse_object(text).filter(|fields| self.fields.len() + count_new(fields) <= MAX_FIELDS);
+        let fields = match parse(&text) {
+            Some(fields) => fields,
+            None => {
+                let line = text.strip_suffix('\n').map_or(&*text, |line| line.strip_suffix('\r').unwrap_or(line));
+                row.push(Cell::Text(line.to_owned()));
+                let end = match stdout.bytes.saturating_sub(self.max_output_bytes) {
+                    0 => text,
+                    skipped => {
+                        String::from_utf8_lossy(&self.read_output(stdout, skipped, u64::MAX)?).into_owned().into()
+                    }
+                };
+                // A progress bar ends its states with a carriage return.
+                end.trim_end().rsplit_once(['\n', '\r']).and_then(|(_, last)| parse(last)).unwrap_or_default()
+            }
         };
         for (name, cell) in fields {
             let at = self.locate_field(name);

@@ -14,8 +14,9 @@ const MAX_GROUP_LINES: u32 = 1_000_000;
 pub struct ChunkRules {
     /// Size that only a chunk of one record exceeds.
     pub bytes: u64,
-    /// Number of lines that stay together. Quotes have no meaning if it is above 1.
-    pub group_lines: u32,
+    /// Number of lines that stay together. Quotes have no meaning if it is above 1. Without one, the format of the text
+    /// decides.
+    pub group_lines: Option<u32>,
     /// True if each chunk begins with the first record.
     pub has_heading: bool,
 }
@@ -26,7 +27,7 @@ impl ChunkRules {
         if !(1..=MAX_CHUNK_BYTES).contains(&self.bytes) {
             return Err(("chunk_size", format!("expected 1 byte to {}", format_bytes(MAX_CHUNK_BYTES))));
         }
-        if !(1..=MAX_GROUP_LINES).contains(&self.group_lines) {
+        if self.group_lines.is_some_and(|lines| !(1..=MAX_GROUP_LINES).contains(&lines)) {
             return Err(("chunk_group", format!("expected 1 to {} lines", format_number(MAX_GROUP_LINES))));
         }
         Ok(())

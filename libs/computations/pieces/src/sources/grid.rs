@@ -110,13 +110,18 @@ impl FromStr for GridAxis {
         let mut item = String::new();
         let mut is_escaped = false;
         let mut characters = values.chars().peekable();
+        // Number of further characters of a list such as `[64,32]`, whose commas end no value.
+        let mut enclosed = 0usize;
         loop {
+            enclosed =
+                if item.trim().is_empty() { measure_list(characters.clone()) } else { enclosed.saturating_sub(1) };
             match characters.next() {
                 Some('\\') if characters.peek().is_some_and(|next| ",.\\".contains(*next)) => {
                     is_escaped = true;
+                    enclosed = enclosed.saturating_sub(1);
                     item.extend(characters.next());
                 }
-                Some(character) if character != ',' => item.push(character),
+                Some(character) if character != ',' || enclosed > 0 => item.push(character),
                 end => {
                     let value = std::mem::take(&mut item).trim().to_owned();
                     if value.is_empty() {
@@ -134,6 +139,27 @@ impl FromStr for GridAxis {
             }
         }
     }
+}
+
+/// Returns the number of characters of the list in brackets with which a text begins; 0 unless it is a whole value.
+fn measure_list(mut characters: impl Iterator<Item = char>) -> usize {
+    let mut open = vec![];
+    let mut length = 0;
+    while let Some(character) = characters.next() {
+        length += 1;
+        match character {
+            '[' => open.push(']'),
+            '(' => open.push(')'),
+            '{' => open.push('}'),
+            ']' | ')' | '}' if open.pop() != Some(character) => return 0,
+            _ if open.is_empty() && length == 1 => return 0,
+            _ if open.is_empty() => {
+                return if matches!(characters.find(|next| *next != ' '), None | Some(',')) { length } else { 0 };
+            }
+            _ => {}
+        }
+    }
+    0
 }
 
 impl GridAxis {

@@ -67,6 +67,12 @@ impl Template {
         text.unwrap_or_default().to_string()
     }
 
+    /// Returns the files below `{out}` that the command of a piece names, as in `{out}/a.png`.
+    pub fn list_out_files(&self, listed: &ListedPiece) -> Vec<RawText> {
+        let folders = Folders { out: Path::new("{out}"), results: Path::new("") };
+        if self.out_paths.has_files() { self.out_paths.list_files(&self.fill_slots(listed, folders)) } else { vec![] }
+    }
+
     /// Returns the number of bytes that a piece adds to the command of a batch.
     pub fn measure_arguments(&self, listed: &ListedPiece) -> usize {
         let measure_token = |token: &Token| match token {

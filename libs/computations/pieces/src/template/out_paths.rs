@@ -3,9 +3,9 @@
 use std::{collections::HashMap, path::PathBuf};
 
 use super::{
-    placeholder::{PathPart, Placeholder},
+    placeholder::{PathPart, Placeholder, Slot},
     shell::ShellText,
-    word::{Atom, list_commands},
+    word::{Atom, SimpleCommand, list_commands},
 };
 use crate::RawText;
 
@@ -18,12 +18,15 @@ pub(super) struct OutPaths {
     paths: Vec<Vec<Atom>>,
     /// Numbers of the placeholders `{//}`, whose whole value is a folder.
     folder_slots: Vec<usize>,
+    /// Those paths that are whole names of files, if the command removes and renames none.
+    files: Vec<Vec<Atom>>,
 }
 
 impl OutPaths {
     /// Finds the paths, and marks their placeholders.
     pub fn find(text: &mut ShellText) -> Self {
         let mut paths = vec![];
+        let mut files = vec![];
         let mut variables: HashMap<String, Vec<Atom>> = HashMap::new();
         for command in list_commands(&text.statements) {
             let targets = command.redirections.iter().map(|(_, word)| word);
@@ -32,7 +35,13 @@ impl OutPaths {
                 let is_out =
                     |atom: &Atom| matches!(atom, Atom::Slot(at) if text.slots[*at].placeholder == Placeholder::Out);
                 let begins = (1..atoms.len()).filter(|at| is_out(&atoms[at - 1]) && atoms[*at].byte() == Some(b'/'));
-                for path in begins.map(|at| cut_path(&atoms[at - 1..])).collect::<Vec<_>>() {
+                for rest in begins.map(|at| &atoms[at - 1..]).collect::<Vec<_>>() {
+                    let path = cut_path(rest);
+                    let is_target = command.redirections.iter().any(|(_, target)| std::ptr::eq(target, word));
+                    if path == rest && !has_program(command, &["mkdir", "cd"]) && is_file(path, is_target, &text.slots)
+                    {
+                        files.push(path.to_vec());
+                    }
                     // A placeholder that a variable brings here may be used elsewhere, too.
                     let own = word.slots.clone().filter(|number| path[1..].contains(&Atom::Slot(*number)));
                     own.for_each(|number| text.slots[number].is_below_out = true);
@@ -44,7 +53,24 @@ impl OutPaths {
             }
         }
         let is_folder = |number: &usize| text.slots[*number].placeholder == Placeholder::Parallel(PathPart::Folder);
-        Self { paths, folder_slots: (0..text.slots.len()).filter(is_folder).collect() }
+        if list_commands(&text.statements).any(|command| has_program(command, &["rm", "mv", "find"])) {
+            files.clear();
+        }
+        Self { paths, folder_slots: (0..text.slots.len()).filter(is_folder).collect(), files }
+    }
+
+    /// Returns true if the command names files below `{out}`.
+    pub fn has_files(&self) -> bool {
+        !self.files.is_empty()
+    }
+
+    /// Returns these files for the values of a piece.
+    pub fn list_files(&self, values: &[RawText]) -> Vec<RawText> {
+        let fill = |atom: &Atom| match atom {
+            Atom::Slot(number) => values[*number].0.clone(),
+            other => other.byte().into_iter().collect(),
+        };
+        self.files.iter().map(|atoms| RawText(atoms.iter().flat_map(fill).collect())).collect()
     }
 
     /// Returns the folders that the values name below `{out}`. Fails if a value leads out of it.
@@ -73,6 +99,21 @@ impl OutPaths {
         }
         Ok(folders)
     }
+}
+
+fn has_program(command: &SimpleCommand, names: &[&str]) -> bool {
+    command.words.first().is_some_and(|word| word.is_one_of(names))
+}
+
+/// Returns true for a path that names one file: the target of a redirection, or a name with an extension.
+fn is_file(path: &[Atom], is_target: bool, slots: &[Slot]) -> bool {
+    let name = path.rsplit(|atom| atom.byte() == Some(b'/')).next().unwrap_or_default();
+    let has_extension = |atom: &Atom| match atom {
+        Atom::Slot(at) => matches!(slots[*at].placeholder, Placeholder::Name | Placeholder::Parallel(PathPart::Base)),
+        other => other.byte() == Some(b'.') && name.len() > 1,
+    };
+    let is_pattern = path.iter().any(|atom| atom.byte().is_some_and(|byte| b"*?[%".contains(&byte)));
+    !is_pattern && (is_target || name.iter().any(has_extension))
 }
 
 fn insert_variables(atoms: &[Atom], variables: &HashMap<String, Vec<Atom>>) -> Vec<Atom> {

@@ -235,6 +235,9 @@ impl Vocabulary<'_> {
                         "the folder {} has the files of a whole batch; for names of your own, use {index}",
                     ))
                 }
+                (PieceKind::Rows(none), _) if none.is_empty() && kind.list_columns().is_empty() => {
+                    Ok(known.filter(|known| matches!(known, Placeholder::Index | Placeholder::Out)))
+                }
                 (PieceKind::Chunks, Some(known)) if !matches!(known, Placeholder::Index | Placeholder::Out) => {
                     Ok(find_column(kind, name, None).ok().flatten())
                 }

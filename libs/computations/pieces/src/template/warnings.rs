@@ -3,7 +3,7 @@
 use super::{
     Template,
     placeholder::Placeholder,
-    word::{Atom, Word, list_commands},
+    word::{Atom, SimpleCommand, Word, list_commands},
 };
 use crate::{PieceKind, RawText};
 
@@ -35,6 +35,29 @@ impl Template {
         let foreign = words.iter().find_map(|word| self.find_foreign_placeholder(word));
         let variable = words.iter().find_map(|word| find_replaced_variable(word));
         [operator, listed, foreign, variable].into_iter().flatten().collect()
+    }
+
+    /// Returns the warning about a loop over the pieces of a batch that continues after a failure.
+    pub fn find_careless_loop(&self) -> Option<String> {
+        let is_loop = |command: &SimpleCommand| {
+            command.words.first().is_some_and(|word| word.is_one_of(&["for"]))
+                && command.words.iter().any(|word| !word.slots.is_empty())
+        };
+        let has_loop = self.is_shell && list_commands(&self.parsed.statements).any(is_loop);
+        let stops = |command: &SimpleCommand| {
+            let is_strict = |word: &Word| word.source.starts_with(b"-") && word.source.contains(&b'e');
+            match &command.words[..] {
+                [first, options @ ..] if first.is_one_of(&["set"]) => {
+                    options.iter().any(|word| is_strict(word) || word.is_one_of(&["errexit"]))
+                }
+                words => words.iter().any(|word| word.is_one_of(&["exit"])),
+            }
+        };
+        (has_loop && !list_commands(&self.parsed.statements).any(stops)).then(|| {
+            "only the last exit code of the loop counts, so a failure for an earlier piece of the batch goes \
+             unnoticed; begin the text with `set -e;`, or add `|| exit` to its commands"
+                .to_owned()
+        })
     }
 
     /// Finds an argument that is a placeholder of GNU parallel, and text here.

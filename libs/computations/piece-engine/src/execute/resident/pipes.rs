@@ -29,6 +29,9 @@ use crate::{
 const INSPECT_INTERVAL: Duration = Duration::from_millis(500);
 /// Number of consecutive looks after which a process that waits for input counts as idle.
 const IDLE_INSPECTIONS: u32 = 3;
+/// Size of the pipe for the replies of `--call`.
+#[cfg(target_os = "linux")]
+const REPLY_PIPE_BYTES: usize = 512 << 10;
 
 /// What a wait is for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -37,11 +40,13 @@ pub(super) enum Goal {
     Consumed,
     /// It has printed a line.
     Line,
+    /// It has printed anything.
+    Output,
 }
 
 /// How a wait has ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Waited {
+pub(crate) enum Waited {
     Reached,
     /// The process has ended, closed its output, or tried to use the terminal.
     Ended,
@@ -63,6 +68,8 @@ pub(super) struct Pipes {
     /// What it has printed since its last answer.
     pub stdout: Vec<u8>,
     pub stderr: ErrorLog,
+    /// Requests that the pipe has not taken yet.
+    unsent: Vec<u8>,
     /// Length of the first line in `stdout`, if that has ended.
     line_bytes: Option<usize>,
     /// True if the input pipe has room only while it is empty, which shows when the process has read.
@@ -77,17 +84,19 @@ impl Pipes {
     pub fn new(mut child: Child, protocol: Protocol) -> Result<Self> {
         let input = child.stdin.take().expect("it is a pipe");
         ioctl_fionbio(&input, true).during(WATCH)?;
+        let read_bytes = if protocol == Protocol::Call { enlarge_output(&child) } else { READ_BYTES };
         Ok(Self {
             pid: child.pid,
             child,
             shows_reading: protocol == Protocol::Lines && shrink_to_one_page(&input),
             input: Some(input),
             stdout: vec![],
+            unsent: vec![],
             stderr: ErrorLog::default(),
             line_bytes: None,
             may_be_idle: protocol == Protocol::Lines,
             peak_memory_kib: 0,
-            buffer: vec![0; READ_BYTES],
+            buffer: vec![0; read_bytes],
         })
     }
 
@@ -119,19 +128,41 @@ impl Pipes {
         self.child.stdout.is_none() || matches!(signal, Some(None | Some(Some(Signal::TTIN | Signal::TTOU))))
     }
 
+    /// Sends as much as the pipe takes, and keeps the rest for [`Pipes::exchange`].
+    pub fn send_later(&mut self, request: &[u8]) -> Result<()> {
+        let mut rest = request;
+        if self.unsent.is_empty() {
+            self.send(&mut rest).during(WATCH)?;
+        }
+        self.unsent.extend_from_slice(rest);
+        Ok(())
+    }
+
+    /// Waits for a goal, and meanwhile sends that rest.
+    pub fn exchange(&mut self, job: ResidentJob<'_>, goal: Goal, limit: Option<Duration>) -> Result<Waited> {
+        let mut unsent = std::mem::take(&mut self.unsent);
+        let mut rest = &unsent[..];
+        let waited = self.wait(job, &mut rest, goal, limit);
+        let sent = unsent.len() - rest.len();
+        unsent.drain(..sent);
+        self.unsent = unsent;
+        waited
+    }
+
     /// Sends bytes, and collects the outputs until a goal is reached.
     pub fn wait(
         &mut self,
         job: ResidentJob<'_>,
-        mut input: &[u8],
+        input: &mut &[u8],
         goal: Goal,
         limit: Option<Duration>,
     ) -> Result<Waited> {
         let began = Instant::now();
         let earlier_pauses = job.executor.measure_pauses();
         let mut watch = IdleWatch { inspected: began, cpu_micros: 0, idle: 0 };
+        let known_bytes = self.stdout.len();
         loop {
-            self.send(&mut input).during(WATCH)?;
+            self.send(input).during(WATCH)?;
             let awaits_reading = goal == Goal::Consumed && input.is_empty() && self.input.is_some();
             let time = began.elapsed().saturating_sub(job.executor.measure_pauses().saturating_sub(earlier_pauses));
             let timeout = match limit {
@@ -146,7 +177,10 @@ impl Pipes {
             if has_stdout || (is_consumed && count_waiting(self.child.stdout.as_ref()) > 0) {
                 self.read_stdout().during(WATCH)?;
             }
-            let is_reached = self.has_line() || (is_consumed && self.child.stdout.is_some());
+            let is_reached = match goal {
+                Goal::Output => self.stdout.len() > known_bytes,
+                Goal::Consumed | Goal::Line => self.has_line() || (is_consumed && self.child.stdout.is_some()),
+            };
             if has_stderr || (is_reached && count_waiting(self.child.stderr.as_ref()) > 0) {
                 self.read_stderr(job).during(WATCH)?;
             }
@@ -248,6 +282,17 @@ struct IdleWatch {
 
 fn count_waiting(pipe: Option<&impl std::os::fd::AsFd>) -> u64 {
     pipe.and_then(|pipe| ioctl_fionread(pipe).ok()).unwrap_or_default()
+}
+
+/// Lets large results pass with few turns between the two processes. Returns the size of the pipe.
+fn enlarge_output(child: &Child) -> usize {
+    // A user's pipes have a total limit, beyond which the usual size stays.
+    #[cfg(target_os = "linux")]
+    if let Some(pipe) = &child.stdout {
+        return rustix::pipe::fcntl_setpipe_size(pipe, REPLY_PIPE_BYTES).unwrap_or(READ_BYTES);
+    }
+    let _ = child;
+    READ_BYTES
 }
 
 #[cfg(target_os = "linux")]

@@ -59,7 +59,7 @@ impl Resident {
 
     /// Fails if a line has arrived since the last check, when the record of its piece is stored already.
     pub(super) fn refuse_waiting_line(&mut self, job: ResidentJob<'_>) -> Result<()> {
-        if self.protocol == Protocol::Call || self.answers == 0 || self.sent.is_some() {
+        if self.answers == 0 || self.sent.is_some() {
             return Ok(());
         }
         self.wait(job, &[], Goal::Line, Some(Duration::ZERO))?;
@@ -130,7 +130,7 @@ impl Resident {
                 finished.record.ending
             ));
         }
-        let is_extra = !output.is_empty() && output != Vec::from_iter(self.sent);
+        let is_extra = self.protocol == Protocol::Lines && !output.is_empty() && output != Vec::from_iter(self.sent);
         is_extra.then(|| self.blame_second_line(job, &output, self.answers.saturating_sub(1))).transpose()
     }
 }

@@ -37,7 +37,7 @@ fn each_chunk_has_as_many_whole_rows_as_fit() {
             }
         }
         let text = rows.concat();
-        let rules = ChunkRules { bytes, group_lines: 1, has_heading: true };
+        let rules = ChunkRules { bytes, group_lines: None, has_heading: true };
         let mut list = list_chunks(text.as_bytes(), rules, "table.csv", u32::MAX).expect("cut");
         assert_eq!(list.count() as usize, expected.len(), "seed {seed}");
         for (listed, expected) in list.read_pieces(false).expect("stored").zip(expected) {

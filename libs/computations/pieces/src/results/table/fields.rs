@@ -58,6 +58,11 @@ pub(super) fn parse_object(text: &str) -> Option<Vec<(String, Cell)>> {
     parse(text).or_else(|| parse(&quote_special_numbers(text))).filter(|fields| !fields.is_empty())
 }
 
+/// Returns the fields of such an object as texts: a string without its quotes, `null` empty, and anything else as JSON.
+pub fn parse_texts(text: &str) -> Option<Vec<(String, String)>> {
+    Some(parse_object(text)?.into_iter().map(|(name, cell)| (name, cell.text().to_owned())).collect())
+}
+
 /// Puts quotes around `NaN` and the infinities, so that a diverged fit still has its other columns.
 fn quote_special_numbers(text: &str) -> String {
     let mut quoted = String::with_capacity(text.len());

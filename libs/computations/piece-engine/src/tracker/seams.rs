@@ -1,0 +1,53 @@
+//! Finds the places in a result at which the outputs of two pieces do not fit together.
+
+use pieces::{ListedPiece, Record};
+
+/// Index and label of a piece.
+type NamedPiece = (u32, String);
+
+#[derive(Clone, Default)]
+pub(super) struct Seams {
+    /// The first piece whose output lacks its last line break.
+    unended: Option<NamedPiece>,
+    /// Index of the last piece with an output.
+    last_output: u32,
+    /// Hash of one heading, with its piece.
+    heading: Option<(u64, NamedPiece)>,
+    /// A piece with another heading.
+    other_heading: Option<NamedPiece>,
+}
+
+impl Seams {
+    /// Takes a successful piece, in any order.
+    pub fn add(&mut self, listed: &ListedPiece, record: &Record) {
+        let name = || (listed.index, listed.piece.label());
+        if record.stdout.bytes > 0 {
+            self.last_output = self.last_output.max(listed.index);
+        }
+        if record.lacks_line_break && self.unended.as_ref().is_none_or(|(first, _)| listed.index < *first) {
+            self.unended = Some(name());
+        }
+        if record.heading_hash != 0
+            && self.heading.get_or_insert_with(|| (record.heading_hash, name())).0 != record.heading_hash
+        {
+            self.other_heading.get_or_insert_with(name);
+        }
+    }
+
+    pub fn list_warnings(self) -> impl Iterator<Item = String> {
+        let glued = self.unended.filter(|(index, _)| *index < self.last_output).map(|(_, label)| {
+            format!(
+                "warning: the output of the piece `{label}` does not end with a line break, so the next output \
+                 continues its last line; print one, or for tables with a heading, add --output-heading"
+            )
+        });
+        let headings = self.heading.zip(self.other_heading).map(|((_, one), other)| {
+            let [(_, first), (_, second)] = if one < other { [one, other] } else { [other, one] };
+            format!(
+                "warning: the outputs of the pieces `{first}` and `{second}` have different first lines, so the \
+                 result has each heading that differs from the one before, and is no single table"
+            )
+        });
+        glued.into_iter().chain(headings)
+    }
+}

@@ -1,0 +1,95 @@
+//! Notes in a record what joining must know about its output: its heading, and whether its last line has an end.
+
+use std::{io::Read as _, os::unix::fs::FileExt as _};
+
+use pieces::{BundleWriter, FileCursor, IoContext as _, ListedPiece, RawText, Record, Result};
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::WorkContext;
+use crate::sources::heading::{MAX_HEADING_BYTES, find_heading, has_only_numbers};
+
+/// Bytes at the end of an output that show whether it is a text.
+const END_BYTES: u64 = 256;
+/// Bytes at its beginning that are read first. Most headings are shorter.
+const BEGINNING_BYTES: u64 = 16 << 10;
+
+const READ_OUTPUT: &str = "read the output of a piece";
+
+/// Completes the record of a piece or a batch that has succeeded.
+pub(super) fn inspect_output(
+    context: WorkContext<'_>,
+    pieces: &[ListedPiece],
+    record: &mut Record,
+    bundle: &BundleWriter,
+) -> Result<()> {
+    if record.stdout.bytes == 0 {
+        return Ok(());
+    }
+    // The answers of a resident process are whole lines, or bytes that are no text.
+    record.lacks_line_break = !context.run.work.is_resident() && lacks_line_break(record, bundle)?;
+    let is_declared = context.run.options.output_heading;
+    let mut expected = vec![];
+    for (input, data) in pieces.iter().filter_map(|listed| listed.input.as_ref().zip(context.inputs)) {
+        if expected.is_empty() && !is_declared {
+            expected = input.read_heading(data)?;
+        }
+    }
+    if expected.is_empty() && !is_declared {
+        return Ok(());
+    }
+    let beginning = read_beginning(record, bundle, expected.len())?;
+    let Some((length, names)) = match_heading(&beginning, &expected) else { return Ok(()) };
+    if is_declared && has_only_numbers(&names) {
+        let line = RawText(names.trim_ascii_end().to_vec());
+        record
+            .notes
+            .push(format!("warning: --output-heading takes `{line}` for a heading, although it has only numbers"));
+    }
+    record.heading_bytes = length as u64;
+    record.heading_hash = xxh3_64(&names).max(1);
+    Ok(())
+}
+
+fn lacks_line_break(record: &Record, bundle: &BundleWriter) -> Result<bool> {
+    let mut end = [0; END_BYTES as usize];
+    let end = &mut end[..record.stdout.bytes.min(END_BYTES) as usize];
+    let offset = record.stdout.offset + record.stdout.bytes - end.len() as u64;
+    bundle.file().read_exact_at(end, offset).during(READ_OUTPUT)?;
+    let is_binary = |byte: &u8| byte.is_ascii_control() && !byte.is_ascii_whitespace() && *byte != b'\x1b';
+    Ok(!end.ends_with(b"\n") && !end.iter().any(is_binary))
+}
+
+/// Reads the beginning of an output, beyond the end of its heading.
+fn read_beginning(record: &Record, bundle: &BundleWriter, expected_bytes: usize) -> Result<Vec<u8>> {
+    let mut output = FileCursor { file: bundle.file(), offset: record.stdout.offset }.take(record.stdout.bytes);
+    let mut beginning = vec![];
+    let mut wanted = BEGINNING_BYTES + 2 * expected_bytes as u64;
+    loop {
+        output.by_ref().take(wanted).read_to_end(&mut beginning).during(READ_OUTPUT)?;
+        let has_next_line = find_heading(&beginning).is_some_and(|heading| beginning[heading.end..].contains(&b'\n'));
+        if has_next_line || output.limit() == 0 || beginning.len() > MAX_HEADING_BYTES {
+            return Ok(beginning);
+        }
+        wanted *= 2;
+    }
+}
+
+/// Returns the length of the heading of an output, and its line with the names. If the input has a heading, only the same
+/// names count. The comments above them may differ, because programs add their own.
+fn match_heading(output: &[u8], expected: &[u8]) -> Option<(usize, Vec<u8>)> {
+    // Programs drop or add a byte-order mark, and change the ends of lines.
+    let normalize = |text: &[u8]| -> Vec<u8> {
+        let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
+        text.iter().copied().filter(|byte| *byte != b'\r').collect()
+    };
+    let split_lines = |text| <[u8]>::split_inclusive(text, |byte| *byte == b'\n');
+    let expected_names = split_lines(expected).next_back().map(normalize);
+    // A quoted cell of a heading may have line breaks.
+    let length = split_lines(output).take(split_lines(expected).count()).map(<[u8]>::len).sum();
+    if let Some(names) = expected_names.clone().filter(|_| normalize(&output[..length]) == normalize(expected)) {
+        return Some((length, names));
+    }
+    let heading = find_heading(output)?;
+    let names = normalize(&output[heading.names..heading.end]);
+    expected_names.is_none_or(|expected| expected == names).then_some((heading.end, names))
+}

@@ -1,0 +1,88 @@
+"""Shows the progress of the program in a terminal, a notebook or a log."""
+
+from __future__ import annotations
+
+import fcntl
+import html
+import os
+import re
+import struct
+import sys
+import termios
+import tty
+from typing import Any
+
+# The program draws only its bar on a terminal with two rows.
+NOTEBOOK_SIZE = struct.pack("HHHH", 2, 200, 0, 0)
+DRAWN_LINE = re.compile(r"\r([█░]*) ?([^\r\n\x1b]*)\x1b\[J")
+SUMMARY = re.compile(r"([\d,]+) of ([\d,]+) pieces? done[^;\n]*")
+BAR_COLUMNS = 30
+
+
+class Progress:
+    """Copies the program's standard error to `sys.stderr`, which need not be descriptor 2."""
+
+    def open_channel(self) -> tuple[int, int]:
+        """Returns the two ends of the program's standard error."""
+        if not is_terminal():
+            return os.pipe()
+        return open_terminal(fcntl.ioctl(sys.stderr.fileno(), termios.TIOCGWINSZ, bytes(8)))
+
+    def write(self, text: str) -> None:
+        if sys.stderr is not None and text:
+            sys.stderr.write(text)
+            sys.stderr.flush()
+
+
+class NotebookProgress(Progress):
+    """Turns the program's bar into one output of the cell, which it updates."""
+
+    def __init__(self, display: Any) -> None:
+        self.handle = display(describe_bar(0, "starting"), raw=True, display_id=True)
+        self.unread = ""
+
+    def open_channel(self) -> tuple[int, int]:
+        return open_terminal(NOTEBOOK_SIZE)
+
+    def write(self, text: str) -> None:
+        self.unread += text
+        for bar, label in [drawn for drawn in DRAWN_LINE.findall(self.unread) if drawn[1]][-1:]:
+            self.handle.update(describe_bar(bar.count("█") / max(len(bar), 1), label), raw=True)
+        lines, end, self.unread = DRAWN_LINE.sub("", self.unread).rpartition("\n")
+        for line in (lines + end).splitlines(keepends=True):
+            summary = SUMMARY.match(line)
+            if summary:
+                done, total = (int(number.replace(",", "")) for number in summary.groups())
+                self.handle.update(describe_bar(done / max(total, 1), line.strip()), raw=True)
+            else:
+                super().write(line)
+
+
+def describe_bar(share: float, label: str) -> dict[str, str]:
+    filled = round(share * BAR_COLUMNS)
+    return {
+        "text/plain": f"{'█' * filled}{'░' * (BAR_COLUMNS - filled)} {label}",
+        "text/html": f'<progress value="{share:.3f}" style="vertical-align: middle"></progress> {html.escape(label)}',
+    }
+
+
+def choose_progress() -> Progress:
+    modules: dict[str, Any] = sys.modules
+    shell = modules["IPython"].get_ipython() if "IPython" in modules and "IPython.display" in modules else None
+    is_notebook = hasattr(shell, "kernel") and os.environ.get("TERM") != "dumb"
+    return NotebookProgress(modules["IPython.display"].display) if is_notebook else Progress()
+
+
+def is_terminal() -> bool:
+    try:
+        return sys.stderr.isatty() and os.isatty(sys.stderr.fileno())
+    except (AttributeError, OSError, ValueError):
+        return False
+
+
+def open_terminal(size: bytes) -> tuple[int, int]:
+    """Returns a pseudo-terminal, so that the program draws its live progress display."""
+    reader, writer = os.openpty()
+    tty.setraw(writer)
+    fcntl.ioctl(writer, termios.TIOCSWINSZ, size)
+    return reader, writer

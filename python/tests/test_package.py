@@ -194,6 +194,30 @@ class MapTest(FolderTest):
         finished = run_python("script.py")
         self.assertEqual(finished.stdout, "[0, 1, 4, 9]\n", finished.stderr)
 
+    def test_workers_see_a_variable_that_the_script_has_changed(self) -> None:
+        script = """
+            import marea
+            FACTOR = 1
+            def scale(number): return number * FACTOR
+            if __name__ == "__main__":
+                FACTOR = 10
+                print(marea.map(scale, [1, 2]))
+        """
+        write_file("script.py", script)
+        self.assertEqual(run_python("script.py").stdout, "[10, 20]\n")
+
+    def test_a_type_that_json_changes_gets_a_warning(self) -> None:
+        write_file("pair.py", "def size(item): return len(item)\ndef pair(item): return item, item")
+        with self.assertWarnsRegex(UserWarning, "item 1 has the type tuple"):
+            self.assertEqual(marea.map("pair.py:size", [[1], (1, 2)]), [1, 2])
+        with self.assertWarnsRegex(UserWarning, "result of item 0 has the type tuple"):
+            self.assertEqual(marea.map("pair.py:pair", [1]), [[1, 1]])
+
+    def test_dictionaries_are_rows(self) -> None:
+        write_file("fit.py", "def fit(depth, result=None): return [depth * 2, result]")
+        rows = [{"depth": 2, "result": "a"}, {"depth": "2"}]
+        self.assertEqual(marea.map("fit.py:fit", rows=rows), [[4, "a"], ["22", None]])
+
     def test_a_script_without_a_main_guard_gets_a_hint(self) -> None:
         write_file("script.py", "import marea\ndef same(item): return item\nmarea.map(same, [1])")
         finished = run_python("script.py")

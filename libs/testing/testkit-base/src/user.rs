@@ -74,10 +74,14 @@ impl User {
         let mut command = prepare_program(self.program, &self.server);
         // Hints repeat the name by which the program was called.
         command.arg0("marea");
-        command.current_dir(self.locate(".")).args(line.split_whitespace()).args(more);
-        command.env("XDG_STATE_HOME", self.root.path().join("state")).env("TMPDIR", self.root.path().join("tmp"));
-        command.envs(self.variables.clone());
+        command.args(line.split_whitespace()).args(more);
+        self.enter_folders(&mut command);
         command
+    }
+
+    fn enter_folders(&self, command: &mut Command) {
+        command.env("XDG_STATE_HOME", self.root.path().join("state")).env("TMPDIR", self.root.path().join("tmp"));
+        command.current_dir(self.locate(".")).envs(self.variables.clone());
     }
 
     /// Runs the program with the words of `line`.
@@ -88,6 +92,16 @@ impl User {
     /// Runs the program with the words of `line`, followed by `more`.
     pub fn run_with(&self, line: &str, more: &[&str]) -> Ran {
         self.prepare(line, more).output().expect("started").into()
+    }
+
+    /// Runs a shell script that calls the program as `marea`, and ends at its first failure.
+    pub fn run_script(&self, text: &str) -> Ran {
+        let folder = tempfile::tempdir_in(self.root.path()).expect("a folder");
+        std::os::unix::fs::symlink(self.program, folder.path().join("marea")).expect("linked");
+        let mut shell = prepare_program("sh", &self.server);
+        shell.arg("-ec").arg(format!("PATH=$0:$PATH\n{text}")).arg(folder.path());
+        self.enter_folders(&mut shell);
+        shell.output().expect("started").into()
     }
 
     /// Returns the rows of a run's table.

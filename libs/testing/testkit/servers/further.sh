@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the servers of `make test-long` and `test-all`: Java, OpenSearch, rclone and MongoDB's tools from conda-forge,
 # Keycloak by Maven, and Alertmanager from Debian's package, which is only unpacked, so that no service starts.
-# Also real programs for pieces: scikit-learn, matplotlib, Node.js, ImageMagick and SQLite, and Debian's samtools.
+# Also real programs for pieces: scikit-learn, matplotlib, Node.js, ImageMagick and SQLite.
 # Everything is cached by version, next to the servers of install.sh. Arguments choose among keycloak, opensearch,
 # backup-tools, programs and alertmanager; the default is all.
 # Exits with 3 if something is missing that the script does not install, and lists it.
@@ -120,17 +120,7 @@ install_alertmanager() {
 }
 
 install_programs() {
-  local folder=$cache/programs
-  install_conda "$folder" python=3.12 scikit-learn matplotlib-base nodejs=22 imagemagick sqlite
-  [[ -e $folder/whole && ! -e $folder/bin/samtools ]] || return 0
-  has apt-get || { missing+=("samtools: link it into $folder/bin"); return 0; }
-  mkdir -p "$folder/debian"
-  (cd "$folder/debian" && apt-get -qq -o APT::Sandbox::User=root -o Acquire::Retries=3 download \
-    samtools 'libhts3*' 'libhtscodecs2*' libdeflate0 libncurses6 >&2)
-  for package in "$folder"/debian/*.deb; do dpkg -x "$package" "$folder/debian"; done
-  printf '#!/bin/sh\nLD_LIBRARY_PATH=%q exec %q "$@"\n' "$(printf '%s:' "$folder"/debian/{,usr/}lib/*-linux-*)$folder/debian" \
-    "$folder/debian/usr/bin/samtools" >"$folder/bin/samtools"
-  chmod +x "$folder/bin/samtools"
+  install_conda "$cache/programs" python=3.12 scikit-learn matplotlib-base nodejs=22 imagemagick sqlite
 }
 
 servers=("$@")

@@ -33,7 +33,7 @@ has() { PATH="$PATH:/usr/sbin:/usr/local/sbin:/opt/homebrew/sbin" command -v "$1
 # --- Debian packages: program=package ---------------------------------------------------------
 programs=(rabbitmq-server=rabbitmq-server epmd=erlang-base redis-server=redis-server redis-cli=redis-tools
   openssl=openssl chromium=chromium curl=curl jq=jq wrk=wrk git=git cc=gcc make=make ip=iproute2 nft=nftables
-  iptables=iptables ipset=ipset /usr/bin/python3=python3 prometheus=prometheus)
+  iptables=iptables ipset=ipset /usr/bin/python3=python3 prometheus=prometheus bwa=bwa samtools=samtools)
 [[ ${1:-} != --scaling ]] || programs+=(prometheus-node-exporter=prometheus-node-exporter)
 
 packages_missing() {
@@ -338,6 +338,20 @@ install_uv() {
   touch "$folder/whole"
 }
 
+# Jupyter and the libraries of the pool's tests, for the Python of the test images. The tests' index serves the wheels.
+install_notebook() {
+  local folder=$cache/notebook requirements=$here/../../../../python/tests/pool/requirements.txt pip
+  cmp -s "$requirements" "$folder/whole" && return
+  needs_python Jupyter || return 0
+  say "installing Jupyter"
+  rm -rf "$folder"
+  /usr/bin/python3 -m venv --without-pip "$folder"
+  pip=("$cache/uv-$uv/pip/bin/pip" --python "$folder/bin/python" --quiet)
+  "${pip[@]}" download --only-binary :all: --dest "$cache/wheels" --requirement "$requirements" >&2
+  "${pip[@]}" install --no-index --find-links "$cache/wheels" --requirement "$requirements" >&2
+  cp "$requirements" "$folder/whole"
+}
+
 # --- Node ---------------------------------------------------------------------------------------
 # For the test of the benchmarks' peers. .ci/test puts the folder `links` on PATH.
 install_nodejs() {
@@ -370,6 +384,7 @@ install_go versitygw github.com/versity/versitygw/cmd/versitygw $versitygw
 install_python schemathesis schemathesis $schemathesis
 install_sample_libraries
 install_uv
+install_notebook
 install_nodejs
 [[ ${1:-} != --scaling && ${1:-} != --adapter ]] || install_module prometheus-adapter sigs.k8s.io/prometheus-adapter/cmd/adapter
 [[ ${1:-} != --scaling ]] || install_module kube-state-metrics k8s.io/kube-state-metrics/v2

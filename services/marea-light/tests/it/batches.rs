@@ -88,3 +88,13 @@ fn the_output_belongs_to_the_batch_in_tables_logs_and_later_steps() {
     assert_reports(&user.run("run next --from some -- echo {name}"), 2, &["{name} has no single value"]);
     assert_eq!(ok(user.run("run some --range 1..3 --batch 3 -- echo")), "1 2 3\n");
 }
+
+#[test]
+fn a_loop_that_hides_failures_gets_a_warning() {
+    let user = User::new(PROGRAM);
+    let run = |text: &str| user.run_shell("run some --range 1..3 --batch 3", text);
+    assert_reports(&run("for n in {}; do test $n != 2; done"), 0, &["only the last exit code of the loop counts"]);
+    let careful = run("for n in {}; do test $n != 2 || exit; done");
+    assert_reports(&careful, 1, &["2 of 3 pieces done"]);
+    assert!(!careful.err.contains("loop"), "{}", careful.err);
+}

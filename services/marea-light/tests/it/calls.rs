@@ -1,6 +1,4 @@
-//! `--call`, and the Python package on top of it.
-
-use std::process::Command;
+//! `--call`.
 
 use testkit_base::user::{User, assert_reports, ok};
 
@@ -86,14 +84,4 @@ fn a_missing_function_is_reported_once_and_loses_no_result() {
     user.write("bad.py", "import no_such_package\n");
     assert_reports(&run("bad.py:work"), 2, &["No module named 'no_such_package'"]);
     assert_reports(&run("work.py:fragile"), 0, &["2 reused"]);
-}
-
-#[test]
-fn the_tests_of_the_python_package_pass() {
-    let package = concat!(env!("CARGO_MANIFEST_DIR"), "/../../python");
-    let mut python = Command::new("python3");
-    python.args(["-B", "-m", "unittest", "discover", "-s", &format!("{package}/tests")]);
-    let output = python.env("PYTHONPATH", package).env("MAREA_PROGRAM", PROGRAM).output().expect("started");
-    let report = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.success() && !report.contains("Ran 0 tests"), "{report}");
 }

@@ -142,3 +142,33 @@ fn a_file_that_changes_during_the_run_gives_no_mixed_result() {
     let ran = user.run("run copy --chunks text --chunk-size 2 --workers 1 -- python3 edit.py");
     assert_reports(&ran, 2, &["the file of --chunks has changed since the run began"]);
 }
+
+#[test]
+fn records_of_sequences_stay_whole() {
+    let user = User::new(PROGRAM);
+    let fasta: String = (1..=6).map(|number| format!(">s{number}\n{}", "ACGTACGTAC\n".repeat(number * 5))).collect();
+    user.write("a.fa.gz", pack_gzip(&fasta));
+    assert_eq!(ok(user.run("run a --chunks a.fa.gz --chunk-size 200 -- sed -n 1p")), ">s1\n>s3\n>s4\n>s5\n>s6\n");
+    // A line of qualities may begin like a record.
+    user.write("reads.txt", "@r\nACGT\n+\n@III\n".repeat(5));
+    assert_eq!(ok(user.run("run q --chunks reads.txt --chunk-size 40 -- grep -c .")), "8\n8\n4\n");
+}
+
+#[test]
+fn a_heading_includes_the_comments_above_it() {
+    let user = User::new(PROGRAM);
+    for heading in ["# station 4\nPOS,depth\n", "##fileformat=VCFv4.2\n#CHROM\tPOS\n"] {
+        let text = format!("{heading}{}", "1\n".repeat(20));
+        user.write("t", &text);
+        assert_eq!(ok(user.run("run count --chunks t --heading --chunk-size 20 -- grep -c POS")), "1\n1\n");
+        assert_eq!(ok(user.run("run copy --chunks t --heading --chunk-size 20 -- cat")), text);
+    }
+}
+
+#[test]
+fn a_quote_after_a_backslash_ends_no_cell() {
+    let user = User::new(PROGRAM);
+    user.write("a.csv", format!("id,text\n{}", "1,\"a 5\\\" nail\nfor wood\"\n".repeat(4)));
+    let ran = user.run("run r --chunks a.csv --heading --chunk-size 40 -- sed -n 2p");
+    assert_eq!(ok(ran), "1,\"a 5\\\" nail\n".repeat(4));
+}

@@ -2,11 +2,14 @@
 
 mod bad_input;
 mod batches;
+mod call_values;
 mod calls;
 mod cases;
 mod chunks;
+mod cleaning;
 mod collecting;
 mod commands;
+mod concurrent_calls;
 mod earlier_versions;
 mod explaining;
 mod failures;
@@ -21,6 +24,7 @@ mod outputs;
 mod packages;
 mod persistent;
 mod pipes;
+mod python_package;
 mod random_changes;
 mod real_programs;
 mod results;
@@ -34,3 +38,8 @@ mod stop;
 mod tables;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_marea-light");
+
+/// Returns the number of lines on standard error, apart from the warning about outputs that end within a line.
+fn count_remarks(ran: &testkit_base::user::Ran) -> usize {
+    ran.err.lines().filter(|line| !line.contains("does not end with a line break")).count()
+}

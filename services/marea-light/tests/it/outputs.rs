@@ -133,3 +133,13 @@ fn outputs_that_marea_cannot_see_and_saved_files_of_earlier_results_get_a_note()
     fs::rename(user.locate("in/a.txt"), user.locate("in/d.txt")).expect("renamed");
     assert_reports(&user.run(line), 0, &["saved 3 files", "it also holds 1 file of earlier results"]);
 }
+
+#[test]
+fn names_that_must_collide_are_reported_before_the_work() {
+    let user = User::new(PROGRAM);
+    user.write("in/a/x.txt", "");
+    user.write("in/b/x.txt", "");
+    let ran = user.run("run copy --each in --dry-run -- cp {} {out}/{name}");
+    assert_reports(&ran, 0, &["`in/a/x.txt` and `in/b/x.txt` both name", "x.txt; if both write it"]);
+    assert!(!user.run("run copy --each in -- cp {} {out}/{}").err.contains("warning"));
+}

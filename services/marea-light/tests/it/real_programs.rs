@@ -12,7 +12,7 @@ use crate::PROGRAM;
 /// Checks a command for the pieces 1 and 2. `prepare` is a text for a shell that reads `$V`, which changes from 1 to 2.
 fn assert_follows(files: &[(&str, &str)], prepare: &str, text: &str) {
     let programs = cache_folder().join("programs/bin");
-    let Some(_) = find_programs_of("further.sh", [programs.join("samtools").to_str().expect("UTF-8")]) else { return };
+    let Some(_) = find_programs_of("further.sh", [programs.join("magick").to_str().expect("UTF-8")]) else { return };
     let mut user = User::new(PROGRAM);
     user.write("../home/.profile", "");
     user.variables.push(("HOME", user.locate("../home").canonicalize().expect("exists").display().to_string()));

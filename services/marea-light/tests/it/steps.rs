@@ -1,8 +1,14 @@
 //! `--from`: a run that continues another one.
 
-use testkit_base::user::{User, assert_reports, ok};
+use testkit_base::{
+    programs::find_programs,
+    user::{User, assert_reports, ok},
+};
 
 use crate::PROGRAM;
+
+const SAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/samples/align");
+const COUNT_ALIGNED: &str = "for bam in bams/*.bam; do echo $(basename $bam .bam) $(samtools view -c -F 4 $bam); done";
 
 #[test]
 fn one_changed_input_runs_one_piece_of_each_step() {
@@ -69,4 +75,45 @@ fn a_missing_or_incomplete_earlier_run_is_named() {
         &["the run `first` is incomplete: 1 of 2 pieces done, 1 failed"],
     );
     assert_reports(&user.run("run first --from first -- cat"), 2, &["cannot continue itself"]);
+}
+
+#[test]
+fn a_group_gets_the_outputs_and_files_of_its_members() {
+    let user = User::new(PROGRAM);
+    let run_both = |sheet: &str| {
+        user.write("lanes.csv", format!("sample,lane\n{sheet}"));
+        ok(user.run_shell("run lanes --rows lanes.csv", "echo {lane}; touch {out}/{sample}{lane}"));
+        user.run_shell("run samples --from lanes --group-by sample", "echo {sample}: $(cat) $(ls {})")
+    };
+    assert_eq!(ok(run_both("oak,1\nash,2\noak,3\n")), "oak: 1 3 oak1 oak3\nash: 2 ash2\n");
+    let dropped = run_both("oak,1\nash,2\n");
+    assert_reports(&dropped, 0, &["1 reused"]);
+    assert_eq!(dropped.out, "oak: 1 oak1\nash: 2 ash2\n");
+    assert_reports(&user.run("run bad --from lanes --group-by tree -- cat"), 2, &["its columns are: sample, lane"]);
+}
+
+#[test]
+fn a_step_without_a_source_runs_again_when_its_file_changes() {
+    let user = User::new(PROGRAM);
+    user.write("genome", "old");
+    assert_eq!(ok(user.run("run index --once -- cat genome")), "old");
+    assert_reports(&user.run("run index --once -- cat genome"), 0, &["1 reused"]);
+    user.write("genome", "newer");
+    assert_eq!(ok(user.run("run index --once -- cat genome")), "newer");
+}
+
+#[test]
+#[ignore = "servers"]
+fn the_sample_with_bwa_and_samtools_repeats_only_the_sample_of_a_changed_or_dropped_lane() {
+    let Some(_) = find_programs(["bwa", "samtools"]) else { return };
+    let user = User::new(PROGRAM);
+    let run = |before: &str| user.run_script(&format!("{before}\n{SAMPLE}/pipeline.sh\n{COUNT_ALIGNED}"));
+    assert_eq!(ok(run(&format!("python3 {SAMPLE}/simulate.py"))), "ash 200\noak 200\n");
+    let changed = run("sed -i.old 1,4d reads/oak_L1_R?.fastq");
+    assert_reports(&changed, 0, &["1 of 1 piece done, 1 reused", "4 pieces done, 3 reused", "2 pieces done, 1 reused"]);
+    assert_eq!(changed.out, "ash 200\noak 198\n");
+    let dropped = run("sed -i.old /ash,L2/d lanes.csv");
+    assert_reports(&dropped, 0, &["3 pieces done, 3 reused", "2 pieces done, 1 reused"]);
+    assert_eq!(dropped.out, "ash 100\noak 198\n");
+    assert_eq!(ok(run("sed -i.old /ash/d lanes.csv")), "oak 198\n");
 }

@@ -1,6 +1,6 @@
-//! `marea result --table`.
+//! Tables as a source, as outputs, and of `marea result --table`.
 
-use testkit_base::user::{User, assert_reports};
+use testkit_base::user::{User, assert_reports, ok};
 
 use crate::PROGRAM;
 
@@ -39,4 +39,38 @@ fn objects_become_columns_and_no_cell_is_a_formula() {
         (&"=1+1".into(), &2.into(), &"=2".into())
     );
     assert!(rows[0]["seconds"].as_f64() > Some(0.0) && rows[0]["memory_bytes"].as_u64() > Some(0), "{}", rows[0]);
+}
+
+#[test]
+fn a_last_line_of_json_gives_columns_and_the_output_stays() {
+    let user = User::new(PROGRAM);
+    ok(user.run_shell("run fits --range 1..1", r#"echo epoch {}; echo '{"loss": 0.5}'"#));
+    let row = &user.read_table("fits")[0];
+    assert_eq!((&row["loss"], &row["output"]), (&0.5.into(), &"epoch 1\n{\"loss\": 0.5}".into()));
+}
+
+#[test]
+fn rows_come_from_json_lines_and_from_free_text_between_tabs() {
+    let user = User::new(PROGRAM);
+    user.write("in.jsonl", "{\"id\": 1, \"tree\": \"oak\"}\n\n{\"tree\": [\"ash\"], \"id\": 2.50}\n");
+    assert_eq!(ok(user.run("run j --rows in.jsonl -- echo {id} {tree}")), "1 oak\n2.50 [\"ash\"]\n");
+    user.write("in.tsv", "id\ttext\tlabel\n1\t\"It began\ta\n2\t\"Stop\" it\tb\n3\tand ended.\"\tc\n");
+    assert_eq!(ok(user.run("run t --rows in.tsv -- echo {text}")), "\"It began\n\"Stop\" it\nand ended.\"\n");
+    user.write("in.data", b"PAR1\x15\x04\x15\0PAR1");
+    assert_reports(&user.run("run p --rows in.data -- echo"), 2, &["Parquet", "read_parquet"]);
+}
+
+#[test]
+fn joining_names_glued_rows_and_other_headings() {
+    let user = User::new(PROGRAM);
+    user.write("a.csv", "id,n\n1,2");
+    user.write("b.csv", "id,n\n3,4\n");
+    assert_eq!(ok(user.run("run r --each *.csv --output-heading -- cat")), "id,n\n1,2\n3,4\n");
+    let glued = user.run("run plain --each *.csv -- cat");
+    assert_reports(&glued, 0, &["does not end with a line break"]);
+    assert_eq!(glued.out, "id,n\n1,2id,n\n3,4\n");
+    user.write("c.csv", "n,id\n6,5\n");
+    let differing = user.run("run r --each *.csv --output-heading -- cat");
+    assert_reports(&differing, 0, &["warning", "heading"]);
+    assert_eq!(differing.out, "id,n\n1,2\n3,4\nn,id\n6,5\n");
 }

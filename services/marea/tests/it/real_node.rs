@@ -8,6 +8,7 @@ mod kills;
 mod limits;
 mod nodes;
 mod own_files;
+mod python_and_tables;
 mod real_programs;
 mod rollouts;
 
@@ -100,6 +101,24 @@ fn one_run_has_a_bucket_packages_a_secret_a_private_image_large_pieces_and_a_sto
 
 #[test]
 #[ignore = "long"]
+fn notebooks_concurrent_calls_and_groups_work_with_an_image() {
+    in_own_network(async || {
+        let index = real_programs::PackageIndex::start().await;
+        let variables = vec![("MAREA_TASK_PYTHON_INDEX", index.url.clone())];
+        let installation =
+            NodeInstallation::start_with(InstallationOptions { variables, ..Default::default() }).await?;
+        installation.node.load_python();
+        let create_user = || User::new(&installation);
+        python_and_tables::the_first_example_of_the_guide_runs_with_an_image(&create_user()).await;
+        python_and_tables::calls_in_batches_and_at_once_fail_and_are_reused_per_piece(&create_user()).await;
+        python_and_tables::only_the_sample_of_a_changed_or_dropped_lane_is_merged_again(&create_user()).await;
+        python_and_tables::a_notebook_gives_the_results_of_a_loop(&mut create_user()).await;
+        Some(())
+    });
+}
+
+#[test]
+#[ignore = "long"]
 fn pieces_beyond_a_limit_fail_soon_with_their_cause() {
     in_own_network(async || {
         let options = InstallationOptions { has_default_times: true, storage_size: Some("64m"), ..Default::default() };
@@ -171,9 +190,16 @@ impl<'i> User<'i> {
 
     /// Starts `marea` with the `words`, which spaces separate, and then the `texts`.
     fn start(&self, words: &str, texts: &[&str]) -> Started {
-        let (mut command, outputs) = (command(&self.installation.url), Folder::new("outputs"));
+        let mut command = command(&self.installation.url);
+        command.args(words.split(' ')).args(texts);
+        self.spawn(command)
+    }
+
+    /// Starts a program in the user's folder, with the user's variables.
+    fn spawn(&self, mut command: Command) -> Started {
+        let outputs = Folder::new("outputs");
         let create = |name| File::create(outputs.path().join(name)).expect("a folder of the test's");
-        command.args(words.split(' ')).args(texts).current_dir(self.path(""));
+        command.current_dir(self.path(""));
         command.env("XDG_STATE_HOME", self.folder.path()).env("OF_THE_USER", "private").envs(self.variables.clone());
         Started { child: command.stdout(create("out")).stderr(create("err")).spawn().expect("started"), outputs }
     }

@@ -39,3 +39,15 @@ impl ListCounter {
         check_count(self.pieces, self.limit.pieces)
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_list_ends_with_the_first_piece_beyond_the_limit() {
+        let mut counter = ListCounter::new(ListLimit { pieces: 2, separator: Separator::Null });
+        assert!(counter.add(b"a\0 \0b\nb\0c").is_ok());
+        assert!(counter.add(b"\0").is_err());
+    }
+}

@@ -96,11 +96,10 @@ impl Node {
             &layer,
             list_libraries(&programs).iter().map(Path::new).chain([Path::new(PYTHON), Path::new(&library)]),
         );
-        // Python no longer needs this library, but compiled packages name it.
-        copy_into(
-            &layer,
-            [Path::new(&format!("/lib/{}-linux-gnu/libpthread.so.0", std::env::consts::ARCH))].into_iter(),
-        );
+        // Python doesn't need these libraries, but compiled packages name them.
+        let further = ["libpthread.so.0", "libdl.so.2", "librt.so.1", "libgcc_s.so.1", "libstdc++.so.6"]
+            .map(|name| format!("/lib/{}-linux-gnu/{name}", std::env::consts::ARCH));
+        copy_into(&layer, further.iter().map(Path::new));
         let config = json!({"Cmd": ["python3"], "Env": ["PATH=/usr/bin:/bin", "LANG=C.UTF-8"]});
         self.load_image(PYTHON_IMAGE, &config, &[&self.create_layer(BUSYBOX_IMAGE), &layer]);
     }
@@ -138,6 +137,13 @@ impl Node {
         run_command(Command::new("sh").args(["-ec", script]).current_dir(&layer));
         let config = json!({"Env": ["PATH=/opt/venv/bin:/usr/bin:/bin", "LANG=C.UTF-8"]});
         self.load_image(name, &config, &[&self.create_layer(BUSYBOX_IMAGE), &self.create_layer(PYTHON_IMAGE), &layer]);
+    }
+
+    /// Loads an image with busybox, and with programs of the machine and their libraries.
+    pub fn load_system_programs(&self, name: &str, programs: &[PathBuf]) {
+        let layer = self.create_layer(name);
+        copy_into(&layer, list_libraries(programs).iter().map(Path::new).chain(programs.iter().map(PathBuf::as_path)));
+        self.load_image(name, &json!({"Env": ["PATH=/usr/bin:/bin"]}), &[&self.create_layer(BUSYBOX_IMAGE), &layer]);
     }
 
     /// Loads an image like those of `docker/Dockerfile`: one program, its libraries, and root certificates. That of the

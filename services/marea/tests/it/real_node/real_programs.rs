@@ -36,7 +36,7 @@ def tag(path: pathlib.Path, out: pathlib.Path):
     return f"{path.name} {digest}"
 "#;
 
-/// An index with one compiled package.
+/// An index with a few compiled packages.
 pub struct PackageIndex {
     pub url: String,
     server: Process,
@@ -46,7 +46,9 @@ pub struct PackageIndex {
 impl PackageIndex {
     pub async fn start() -> Self {
         let (folder, port) = (Folder::new("index"), free_port().to_string());
-        std::os::unix::fs::symlink(cache_folder().join("wheels"), folder.path().join("xxhash")).expect("linked");
+        for name in ["xxhash", "numpy", "pandas", "python-dateutil", "six", "tzdata"] {
+            std::os::unix::fs::symlink(cache_folder().join("wheels"), folder.path().join(name)).expect("linked");
+        }
         let mut command = Command::new("/usr/bin/python3");
         command.args(["-m", "http.server", "--bind", "127.0.0.1", &port]).current_dir(folder.path());
         let server = Process::start("index", command, &folder.path().join("log"));

@@ -15,7 +15,10 @@ fn every_plain_form_of_an_import_finds_its_files() {
         ("from a import *", "a.py"),
         ("import p.q.d", "p/__init__.py p/q/d.py"),
         ("from p import (  # both\n  x,\n  c,\n)", "p/__init__.py p/__init__.py p/c.py"),
-        ("from . import c\nfrom .q.d import y\nfrom .. import \\\n a", "p/__init__.py p/c.py p/__init__.py p/q/d.py a.py"),
+        (
+            "from . import c\nfrom .q.d import y\nfrom .. import \\\n a",
+            "p/__init__.py p/c.py p/__init__.py p/q/d.py a.py",
+        ),
         ("importlib.import_module('b')", "b.py"),
         ("sys.path.insert(0, os.path.join(os.path.dirname(__file__), '..', 'lib'))\nimport e", "lib/e.py"),
         ("sys.path.append(str(Path(__file__).parent.parent / 'lib'))\nimport e", "lib/e.py"),

@@ -1,0 +1,97 @@
+//! `--batch` and `--concurrency` with `--call`.
+
+use testkit_base::user::{User, assert_reports, ok};
+
+use crate::PROGRAM;
+
+const MODULE: &str = r#"
+import asyncio, os, threading, time
+
+def double(numbers: list[int]):
+    if 7 in numbers:
+        raise ValueError("not seven")
+    return [f"{2 * number}/{len(numbers)}" for number in numbers]
+
+def drop(numbers):
+    return []
+
+def add(left: int, right: int):
+    return [one + other for one, other in zip(left, right)]
+
+barrier = threading.Barrier(4)
+def meet(number, out):
+    barrier.wait(60)
+    print("log of", number)
+    (out / number).write_text(open(f"{number}.txt").read())
+    return f"{number} {os.getpid()}"
+
+def wait_for_restart(number):
+    """Only the first process sleeps, apart from the call 1, which never ends."""
+    return 600 * (number == "1" or (number != "2" and not had_started))
+
+had_started = os.path.exists(os.environ["STARTED"])
+open(os.environ["STARTED"], "w").close()
+
+async def hang(number):
+    await asyncio.sleep(1.5 if number == "2" and not had_started else wait_for_restart(number))
+    return number
+
+def crash(number):
+    time.sleep(0.05)
+    return os._exit(9) if number == "3" else number
+"#;
+
+fn create_user() -> User {
+    let mut user = User::new(PROGRAM);
+    user.write("work.py", MODULE);
+    user.variables.push(("STARTED", user.root.path().join("tmp/started").display().to_string()));
+    user
+}
+
+#[test]
+fn a_batch_has_results_failures_and_reuse_per_piece() {
+    let user = create_user();
+    let run = |range: &str| user.run(&format!("run r --range {range} --call work.py:double --batch 4 -j 1"));
+    assert_reports(&run("1..8"), 1, &["failed: 7: ValueError: not seven", "7 of 8 pieces done"]);
+    assert_eq!(user.run("result r --local").out, "2/4\n4/4\n6/4\n8/4\n10/2\n12/2\n16/1\n");
+    assert_eq!(ok(run("0..2")), "0/1\n2/4\n4/4\n");
+}
+
+#[test]
+fn each_parameter_of_a_batch_gets_a_list_and_a_short_result_fails() {
+    let user = create_user();
+    assert_eq!(ok(user.run("run r --grid left=1,2 --grid right=10 --call work.py:add --batch 9")), "11\n12\n");
+    let ran = user.run("run short --range 1..2 --call work.py:drop --batch 2");
+    assert_reports(&ran, 1, &["0 of 2 pieces done"]);
+}
+
+#[test]
+fn simultaneous_calls_keep_their_own_logs_files_and_inputs() {
+    let user = create_user();
+    (1..=4).for_each(|number| user.write(format!("{number}.txt"), format!("text {number}")));
+    let words = "run r --range 1..4 --call work.py:meet --concurrency 4 -j 1";
+    let output = ok(user.run(&format!("{words} --save saved")));
+    let process = output.split_whitespace().last().expect("an output");
+    assert_eq!(output, (1..=4).map(|number| format!("{number} {process}\n")).collect::<String>());
+    assert_eq!(user.read("saved/3"), "text 3");
+    let log = ok(user.run("logs r --local --piece 2"));
+    assert!(log.contains("log of 2") && log.matches("log of").count() == 1, "{log}");
+    user.write("2.txt", "changed");
+    assert_reports(&user.run(&format!("{words} --dry-run")), 0, &["1 piece runs again, because 2.txt has changed"]);
+}
+
+#[test]
+fn a_time_limit_costs_the_other_calls_no_retry() {
+    let user = create_user();
+    let ran = user.run("run r --range 1..4 --call work.py:hang --concurrency 2 -j 1 --piece-time-limit 3s");
+    assert_reports(&ran, 1, &["failed: 1: ", "3 of 4 pieces done"]);
+    assert_eq!(user.run("result r --local").out, "2\n3\n4\n");
+}
+
+#[test]
+fn a_crash_fails_only_the_call_that_caused_it() {
+    let user = create_user();
+    let ran = user.run("run r --range 1..6 --call work.py:crash --concurrency 6 -j 1");
+    assert_reports(&ran, 1, &["failed: 3: exit code 9"]);
+    assert_eq!(user.run("result r --local").out, "1\n2\n4\n5\n6\n");
+}

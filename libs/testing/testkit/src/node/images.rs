@@ -96,10 +96,7 @@ impl Node {
             &layer,
             list_libraries(&programs).iter().map(Path::new).chain([Path::new(PYTHON), Path::new(&library)]),
         );
-        // Python doesn't need these libraries, but compiled packages name them.
-        let further = ["libpthread.so.0", "libdl.so.2", "librt.so.1", "libgcc_s.so.1", "libstdc++.so.6"]
-            .map(|name| format!("/lib/{}-linux-gnu/{name}", std::env::consts::ARCH));
-        copy_into(&layer, further.iter().map(Path::new));
+        copy_base_libraries(&layer);
         let config = json!({"Cmd": ["python3"], "Env": ["PATH=/usr/bin:/bin", "LANG=C.UTF-8"]});
         self.load_image(PYTHON_IMAGE, &config, &[&self.create_layer(BUSYBOX_IMAGE), &layer]);
     }
@@ -143,6 +140,7 @@ impl Node {
     pub fn load_system_programs(&self, name: &str, programs: &[PathBuf]) {
         let layer = self.create_layer(name);
         copy_into(&layer, list_libraries(programs).iter().map(Path::new).chain(programs.iter().map(PathBuf::as_path)));
+        copy_base_libraries(&layer);
         self.load_image(name, &json!({"Env": ["PATH=/usr/bin:/bin"]}), &[&self.create_layer(BUSYBOX_IMAGE), &layer]);
     }
 
@@ -173,6 +171,13 @@ fn list_libraries(programs: &[PathBuf]) -> Vec<String> {
     paths.sort();
     paths.dedup();
     paths
+}
+
+/// Copies libraries that every Debian image has, and that programs load only while they run.
+fn copy_base_libraries(layer: &Path) {
+    let paths = ["libpthread.so.0", "libdl.so.2", "librt.so.1", "libgcc_s.so.1", "libstdc++.so.6"]
+        .map(|name| format!("/lib/{}-linux-gnu/{name}", std::env::consts::ARCH));
+    copy_into(layer, paths.iter().map(Path::new));
 }
 
 /// Copies files and folders of the machine to the same paths in a layer.

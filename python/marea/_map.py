@@ -24,7 +24,20 @@ from ._variables import find_changed_variables, list_reachable_globals
 MAX_ROW_BYTES = 64 * 1024
 MAX_NAME_CHARACTERS = 52
 # These options would change the pieces, or the output that carries the results.
-RESERVED_OPTIONS = {"call", "chunks", "each", "from_", "grid", "group_by", "lines", "once", "range", "rows", "shell", "split"}
+RESERVED_OPTIONS = {
+    "call",
+    "chunks",
+    "each",
+    "from_",
+    "grid",
+    "group_by",
+    "lines",
+    "once",
+    "range",
+    "rows",
+    "shell",
+    "split",
+}
 JSON_SCALARS = {type(None), bool, int, float, str}
 
 
@@ -166,7 +179,9 @@ def encode_rows(records: list[dict[str, Any]]) -> bytes:
 def encode_row(index: int, cells: list[str]) -> bytes:
     row = encode_csv_row(cells)
     if len(row) > MAX_ROW_BYTES:
-        raise Error(f"item {index} has {len(row)} bytes, but the limit is 64 KiB; use marea.Pool, or the path of a file")
+        raise Error(
+            f"item {index} has {len(row)} bytes, but the limit is 64 KiB; use marea.Pool, or the path of a file"
+        )
     return row
 
 

@@ -172,7 +172,9 @@ class HashingPickler(StablePickler):
 
     def describe_definition(self, definition: Any) -> list[Any]:
         if isinstance(definition, type):
-            attributes = sorted(item for item in vars(definition).items() if not item[0].startswith(INCIDENTAL_ATTRIBUTES))
+            attributes = sorted(
+                item for item in vars(definition).items() if not item[0].startswith(INCIDENTAL_ATTRIBUTES)
+            )
             return [type(definition), list(definition.__bases__), attributes]
         if type(definition) is CACHED_FUNCTION:
             return [definition.__wrapped__]

@@ -81,7 +81,9 @@ class Pool:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _run(self, function: Callable[..., Any], items: list[Any], is_star: bool, own: Mapping[str, object]) -> list[Any]:
+    def _run(
+        self, function: Callable[..., Any], items: list[Any], is_star: bool, own: Mapping[str, object]
+    ) -> list[Any]:
         # These need cloudpickle, which the rest of the package does not.
         from ._staging import CLUSTER_FOLDER, WORKER_FILE, Calling, create_folder, stage_job
 
@@ -105,7 +107,9 @@ class Pool:
             options.update(call=f"{file}:call", rows="-", attach=folder if image else None)
             run = Run(name, options, {FOLDER_VARIABLE: str(folder)})
             try:
-                run.execute([], job.table, lambda rows: load_results(run, job, [row["state"] == "done" for row in rows]))
+                run.execute(
+                    [], job.table, lambda rows: load_results(run, job, [row["state"] == "done" for row in rows])
+                )
             except KeyboardInterrupt:
                 # Otherwise the task would carry on.
                 if image:

@@ -77,7 +77,9 @@ def find_changed_variables(module: types.ModuleType, source: bytes, wanted: Coll
     is_script = module.__name__ == "__main__"
     assigned = {name for node in guarded if is_script for name in list_changed_names(node)}
     changed = {}
-    for name in sorted((assigned | set(literals)) & set(vars(module) if wanted is None else wanted) & set(vars(module))):
+    for name in sorted(
+        (assigned | set(literals)) & set(vars(module) if wanted is None else wanted) & set(vars(module))
+    ):
         value = vars(module)[name]
         text = write_literal(value)
         if text is not None and (name not in literals or text != write_literal(literals[name])):
@@ -116,7 +118,11 @@ def find_literals(body: list[ast.stmt]) -> dict[str, Any]:
     literals = {}
     for node in body:
         for target in getattr(node, "targets", None) or [getattr(node, "target", None)]:
-            if isinstance(node, (ast.Assign, ast.AnnAssign)) and isinstance(target, ast.Name) and counts[target.id] == 1:
+            if (
+                isinstance(node, (ast.Assign, ast.AnnAssign))
+                and isinstance(target, ast.Name)
+                and counts[target.id] == 1
+            ):
                 try:
                     literals[target.id] = ast.literal_eval(node.value or "")
                 except (ValueError, TypeError, SyntaxError):

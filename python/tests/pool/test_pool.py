@@ -11,10 +11,11 @@ import threading
 import warnings
 from pathlib import Path
 
-import marea
 import numpy
 import pandas
 from test_package import FolderTest, run_python, write_file
+
+import marea
 
 
 class PoolTest(FolderTest):
@@ -116,6 +117,8 @@ class TablesTest(FolderTest):
         self.assertEqual(marea.run(["echo", "{depth}{tree}"], name="r", rows=frame).output, '1oak\n2a,"b"\n')
 
     def test_a_series_keeps_its_labels(self):
-        write_file("count.py", "import pandas\ndef count(_): return pandas.Series(['oak', 'oak', 'ash']).value_counts()")
+        write_file(
+            "count.py", "import pandas\ndef count(_): return pandas.Series(['oak', 'oak', 'ash']).value_counts()"
+        )
         row = marea.run(name="r", range="1..1", call="count.py:count").rows[0]
         self.assertEqual((row["oak"], row["ash"]), (2, 1))

@@ -133,7 +133,11 @@ class ConcurrentServer:
         try:
             if stdin is not None:
                 current_stdin.set(open(decode_text(stdin), encoding="utf-8", errors="surrogateescape"))  # noqa: ASYNC230, SIM115
-            called = call() if is_async else await self.loop.run_in_executor(self.threads, contextvars.copy_context().run, call)
+            called = (
+                call()
+                if is_async
+                else await self.loop.run_in_executor(self.threads, contextvars.copy_context().run, call)
+            )
             parts = called if isinstance(called, list) else worker.encode_results(await called, len(rows))
         except BaseException as error:
             parts = worker.report_error(error)

@@ -153,7 +153,7 @@ def split_batch(results: Any, count: int) -> list[Any]:
     if isinstance(results, (str, bytes, dict, set)) or hasattr(results, "columns") or not hasattr(results, "__iter__"):
         kind = "None" if results is None else f"a {type(results).__name__}"
         raise TypeError(f"with a batch, the function must return a list with one result per item, not {kind}")
-    results = list(results)
-    if len(results) != count:
-        raise ValueError(f"the function must return one result per item; it got {count} and returned {len(results)}")
-    return results
+    listed = list(results)
+    if len(listed) != count:
+        raise ValueError(f"the function must return one result per item; it got {count} and returned {len(listed)}")
+    return listed

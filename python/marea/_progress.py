@@ -17,6 +17,8 @@ NOTEBOOK_SIZE = struct.pack("HHHH", 2, 200, 0, 0)
 DRAWN_LINE = re.compile(r"\r([█░]*) ?([^\r\n\x1b]*)\x1b\[J")
 SUMMARY = re.compile(r"([\d,]+) of ([\d,]+) pieces? done[^;\n]*")
 BAR_COLUMNS = 30
+# Lines below the bar of a notebook.
+MAX_NOTES = 20
 
 
 class Progress:
@@ -35,11 +37,19 @@ class Progress:
 
 
 class NotebookProgress(Progress):
-    """Turns the program's bar into one output of the cell, which it updates."""
+    """Turns the program's bar and its notes into one output of the cell, which it updates.
+
+    A notebook shows standard error in red, so only problems go there.
+    """
 
     def __init__(self, display: Any) -> None:
-        self.handle = display(describe_bar(0, "starting"), raw=True, display_id=True)
+        self.share = 0.0
+        self.label = "starting"
+        self.notes: list[str] = []
+        self.has_failed = False
         self.unread = ""
+        self.shown = self.describe()
+        self.handle = display(self.shown, raw=True, display_id=True)
 
     def open_channel(self) -> tuple[int, int]:
         return open_terminal(NOTEBOOK_SIZE)
@@ -47,23 +57,35 @@ class NotebookProgress(Progress):
     def write(self, text: str) -> None:
         self.unread += text
         for bar, label in [drawn for drawn in DRAWN_LINE.findall(self.unread) if drawn[1]][-1:]:
-            self.handle.update(describe_bar(bar.count("█") / max(len(bar), 1), label), raw=True)
-        lines, end, self.unread = DRAWN_LINE.sub("", self.unread).rpartition("\n")
-        for line in (lines + end).splitlines(keepends=True):
-            summary = SUMMARY.match(line)
-            if summary:
-                done, total = (int(number.replace(",", "")) for number in summary.groups())
-                self.handle.update(describe_bar(done / max(total, 1), line.strip()), raw=True)
-            else:
-                super().write(line)
+            self.share = bar.count("█") / max(len(bar), 1)
+            self.label = label
+        lines, _, self.unread = DRAWN_LINE.sub("", self.unread).rpartition("\n")
+        for line in lines.splitlines():
+            self.add_line(line)
+        if self.describe() != self.shown:
+            self.shown = self.describe()
+            self.handle.update(self.shown, raw=True)
 
+    def add_line(self, line: str) -> None:
+        summary = SUMMARY.match(line)
+        self.has_failed |= line.startswith(("failed", "error"))
+        if summary:
+            done, total = (int(number.replace(",", "")) for number in summary.groups())
+            self.share = done / max(total, 1)
+            self.label = line
+        elif self.has_failed or line.startswith("warning"):
+            super().write(f"{line}\n")
+        else:
+            self.notes.append(line)
 
-def describe_bar(share: float, label: str) -> dict[str, str]:
-    filled = round(share * BAR_COLUMNS)
-    return {
-        "text/plain": f"{'█' * filled}{'░' * (BAR_COLUMNS - filled)} {label}",
-        "text/html": f'<progress value="{share:.3f}" style="vertical-align: middle"></progress> {html.escape(label)}',
-    }
+    def describe(self) -> dict[str, str]:
+        filled = round(self.share * BAR_COLUMNS)
+        notes = "".join(f"\n{note}" for note in self.notes[-MAX_NOTES:])
+        return {
+            "text/plain": f"{'█' * filled}{'░' * (BAR_COLUMNS - filled)} {self.label}{notes}",
+            "text/html": f'<progress value="{self.share:.3f}" style="vertical-align: middle"></progress> '
+            f"{html.escape(self.label)}<pre>{html.escape(notes)}</pre>",
+        }
 
 
 def choose_progress() -> Progress:

@@ -66,17 +66,20 @@ def map(
     if (items is None) == (rows is None):
         raise TypeError("marea.map takes either items or `rows`")
     target = function if isinstance(function, str) else locate_function(function)
+    if hasattr(items, "columns"):
+        warnings.warn("the items of a DataFrame are its columns; to map its rows, pass it as `rows=`", stacklevel=2)
     items = list_records(rows) if items is None else list(items)
     if not items:
         return []
     paths = [list_files(item) for item in items]
     variables = [*format_option("set", options.get("set") or []), f"MAREA_CALL_JSON={1 if rows is None else 'columns'}"]
     options.update(call=target, rows="-", set=variables + describe_script(function))
+    environment = send_changed_variables(function, options)
     if options.get("image"):
         # The program sends each other file with the piece that names it.
         unusual = [path for path in dict.fromkeys(chain(*paths)) if not is_plain_path(path)]
         options["input"] = [*list_values(options.get("input") or []), *unusual]
-    run = Run(name or derive_name(target), options)
+    run = Run(name or derive_name(target), options, environment)
     table = encode_items(items, paths, run) if rows is None else encode_rows(items)
     warn_about_items(function, items if rows is None else [list(row.values()) for row in items], rows is not None)
     run.execute([], table, read_results)
@@ -92,15 +95,24 @@ def refuse_reserved(taker: str, options: Mapping[str, object]) -> None:
 
 
 def describe_script(function: Callable[..., Any] | str) -> list[str]:
-    """Returns variables with what the function's file has got since it was loaded: arguments, and other values."""
+    """Returns a variable with the arguments of a script that maps its own function."""
+    is_script = not isinstance(function, str) and function.__module__ == "__main__"
+    return [f"MAREA_CALL_ARGUMENTS={json.dumps(sys.argv[1:])}"] if is_script and sys.argv[1:] else []
+
+
+def send_changed_variables(function: Callable[..., Any] | str, options: dict[str, Any]) -> dict[str, str]:
+    """Passes the variables of the function's file that have changed. They may have keys, so they travel as a secret."""
     if isinstance(function, str):
-        return []
+        return {}
     module = sys.modules[function.__module__]
     source = Path(module.__file__ or "").read_bytes()
     changed = find_changed_variables(module, source, list_reachable_globals(function, module))
-    arguments = sys.argv[1:] if module.__name__ == "__main__" else []
-    settings = {"MAREA_CALL_ARGUMENTS": arguments, "MAREA_CALL_VARIABLES": changed}
-    return [f"{name}={json.dumps(value)}" for name, value in settings.items() if value]
+    if not changed:
+        return {}
+    text = json.dumps(changed)
+    options["secret"] = [*list_values(options.get("secret") or []), "MAREA_CALL_VARIABLES"]
+    options["set"].append(f"MAREA_CALL_VARIABLES_HASH={hashlib.sha256(text.encode()).hexdigest()[:16]}")
+    return {"MAREA_CALL_VARIABLES": text}
 
 
 def locate_function(function: Callable[..., Any]) -> str:
@@ -167,10 +179,10 @@ def encode_items(items: list[Any], paths: list[list[str]], run: Run) -> bytes:
 
 
 def encode_rows(records: list[dict[str, Any]]) -> bytes:
-    """Returns a table with JSON in each cell."""
+    """Returns a table with JSON in each cell, or nothing for a missing key."""
     columns = list(dict.fromkeys(chain(*records)))
     rows = [
-        encode_row(index, [encode_json(record.get(column), f"row {index}") for column in columns])
+        encode_row(index, [encode_json(record[name], f"row {index}") if name in record else "" for name in columns])
         for index, record in enumerate(records)
     ]
     return encode_csv_row(columns) + b"".join(rows)

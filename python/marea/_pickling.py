@@ -6,6 +6,8 @@ and the order of sets. So a function travels as cloudpickle writes it, but count
 
 from __future__ import annotations
 
+import dataclasses
+import datetime
 import enum
 import functools
 import hashlib
@@ -21,7 +23,7 @@ from typing import Any, BinaryIO
 
 import cloudpickle
 
-from ._variables import list_imports, list_used_globals
+from ._variables import list_imports, list_names, list_used_globals
 from ._worker.marea_pool_worker import MAX_PICKLE_BYTES, MODULE_NAME, PROTOCOL, SCALARS
 
 # A larger pickle is a file. The values of a piece on a cluster may have 4 KiB on average.
@@ -66,22 +68,31 @@ class SortedSet:
         self.members = members
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return type(self.members), (sorted(self.members, key=lambda member: (type(member).__name__, repr(member))),)
+        return type(self.members), (sorted(self.members, key=describe_member),)
 
 
-def is_sortable(value: object) -> bool:
-    if isinstance(value, tuple):
-        return all(map(is_sortable, value))
-    return isinstance(value, (*SCALARS, enum.Enum, PurePath))
+def describe_member(value: Any) -> str:
+    """Returns a text that orders the members of a set alike in every process. It is empty if there is none."""
+    if isinstance(value, (*SCALARS, enum.Enum, PurePath, datetime.date)):
+        return f"{type(value).__name__} {value!r}"
+    if isinstance(value, (tuple, frozenset)):
+        parts = list(map(describe_member, value))
+    elif hasattr(value, "__dataclass_fields__") and value.__dataclass_params__.frozen:
+        parts = [describe_member(getattr(value, field.name)) for field in dataclasses.fields(value)]
+    else:
+        return ""
+    return f"{type(value).__name__} {sorted(parts) if isinstance(value, frozenset) else parts}" if all(parts) else ""
 
 
 class FunctionPickler(cloudpickle.Pickler):  # type: ignore[misc]
-    """Also sends the functions of a notebook that have `functools.lru_cache`."""
+    """Also sends the functions of a notebook that have `lru_cache` or `cached_property`."""
 
     def reducer_override(self, value: Any) -> Any:
         if type(value) is CACHED_FUNCTION and travels_by_value(value):
             settings = getattr(value, "cache_parameters", lambda: {"maxsize": value.cache_info().maxsize})()
             return (lambda function, settings: functools.lru_cache(**settings)(function)), (value.__wrapped__, settings)
+        if type(value) is functools.cached_property:
+            return functools.cached_property, (value.func,), {"attrname": value.attrname}
         return super().reducer_override(value)
 
 
@@ -101,6 +112,8 @@ class References:
         # The functions and classes that travel with the function, by their hashes.
         self.definitions: dict[bytes, Any] = {}
         self.modules: set[str] = set()
+        # The variables and attributes that their code names.
+        self.names: set[str] = set()
         # Names of the variables that are generators of random numbers.
         self.generators: set[str] = set()
         self.digests: dict[int, bytes] = {}
@@ -149,7 +162,7 @@ class StablePickler(FunctionPickler):
             return self.strings.setdefault(value, value)
         if kind in SCALARS:
             return None
-        if (kind is set or kind is frozenset) and all(map(is_sortable, value)):
+        if (kind is set or kind is frozenset) and all(map(describe_member, value)):
             return self.sets.setdefault(id(value), SortedSet(value))
         if isinstance(value, types.ModuleType):
             self.references.modules.add(value.__name__)
@@ -175,16 +188,35 @@ class HashingPickler(StablePickler):
             attributes = sorted(
                 item for item in vars(definition).items() if not item[0].startswith(INCIDENTAL_ATTRIBUTES)
             )
-            return [type(definition), list(definition.__bases__), attributes]
+            return [type(definition), list(definition.__bases__), attributes, describe_interface(definition)]
         if type(definition) is CACHED_FUNCTION:
             return [definition.__wrapped__]
         code = definition.__code__
         self.references.modules.update(list_imports(code))
+        self.references.names.update(list_names(code))
         scope = definition.__globals__
         values = [(name, scope[name]) for name in sorted(list_used_globals(code)) if name in scope]
         values += [(name, read_cell(cell)) for name, cell in zip(code.co_freevars, definition.__closure__ or ())]
         self.references.generators.update(name for name, value in values if is_generator(value))
-        return [code, values, definition.__defaults__, definition.__kwdefaults__, vars(definition)]
+        return [
+            code,
+            values,
+            definition.__defaults__,
+            definition.__kwdefaults__,
+            vars(definition),
+            describe_interface(definition),
+        ]
+
+
+def describe_interface(definition: Any) -> list[Any]:
+    """Returns the docstring and the annotations, which some libraries turn into prompts and schemas."""
+    text = definition.__doc__
+    try:
+        annotations = dict(definition.__annotations__)
+    except (AttributeError, NameError):
+        annotations = {}
+    # A dataclass gets one with the addresses of its defaults.
+    return [None if isinstance(text, str) and text.startswith(f"{definition.__name__}(") else text, annotations]
 
 
 def read_cell(cell: Any) -> Any:

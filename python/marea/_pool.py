@@ -40,6 +40,10 @@ class Pool:
     def __init__(self, processes: int | None = None, **options: object) -> None:
         refuse_recursion()
         refuse_reserved("marea.Pool", options)
+        for option in sorted({"initializer", "initargs", "maxtasksperchild"}.intersection(options)):
+            raise TypeError(f"marea.Pool does not take `{option}`; to prepare once per worker, use functools.cache")
+        if isinstance(processes, int) and processes < 1:
+            raise ValueError("the number of processes must be at least 1")
         if importlib.util.find_spec("cloudpickle") is None:
             raise Error("marea.Pool needs the package cloudpickle; install it with `pip install cloudpickle`")
         self._options = {"workers": processes, **options}

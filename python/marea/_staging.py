@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import ast
 import base64
 import contextlib
 import fcntl
@@ -23,10 +22,10 @@ from typing import Any
 import cloudpickle
 
 from ._errors import Error
-from ._modules import find_own_modules, list_import_folders
+from ._module_values import ValueCollector
+from ._modules import list_import_folders
 from ._pickling import FunctionPickler, ItemWriter, References, TooLarge
 from ._tables import encode_csv_row
-from ._variables import find_changed_variables
 from ._worker import marea_pool_worker
 from ._worker.marea_pool_worker import PROTOCOL, VALUE_MARK
 
@@ -106,7 +105,6 @@ def stage_job(folder: Path, function: Callable[..., Any], items: Sequence[Any], 
     for index, item in enumerate(items):
         with explain_errors(f"item {index}"):
             pickles.append(writer.write_item(item))
-    references.register_classes()
     modules = write_function(folder, function, references, calling)
     identity = [FORMAT, sys.version_info[:2], calling.is_star, digest.hex(), modules]
     prefix = f"{VALUE_MARK}{hashlib.sha256(repr(identity).encode()).hexdigest()[:32]}:"
@@ -131,20 +129,19 @@ def explain_errors(subject: str) -> Iterator[None]:
 
 def write_function(folder: Path, function: Callable[..., Any], references: References, calling: Calling) -> list[Any]:
     """Writes what all calls need, and returns what identifies the user's modules."""
-    identities = []
-    variables = []
-    for name, path in find_own_modules(references.modules).items():
+    collector = ValueCollector(references, calling.is_on_cluster)
+    collector.collect()
+    references.register_classes()
+    identities: list[Any] = [collector.digests]
+    for name, path in collector.files.items():
         source = path.read_bytes()
-        module = sys.modules.get(name)
-        changed = find_changed_variables(module, source, None) if module else {}
-        identities.append((name, hashlib.sha256(source).hexdigest(), changed))
-        variables += [(module, {key: ast.literal_eval(text) for key, text in changed.items()})] if changed else []
+        identities.append((name, hashlib.sha256(source).hexdigest()))
         if calling.is_on_cluster:
             copy = folder.joinpath("modules", *name.split(".")[: None if path.name == "__init__.py" else -1], path.name)
             copy.parent.mkdir(parents=True, exist_ok=True)
             copy.write_bytes(source)
     with explain_errors("the function"), open(folder / "function.pickle", "wb") as file:
-        FunctionPickler(file, PROTOCOL).dump((function, references.definitions, variables))
+        FunctionPickler(file, PROTOCOL).dump((function, references.definitions, [*map(tuple, collector.values)]))
     # The workers need the version that has written the pickle.
     (folder / "cloudpickle").mkdir()
     for path in Path(cloudpickle.__file__).parent.glob("*.py"):

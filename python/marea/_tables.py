@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import json
+import math
 import os
 from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ._errors import Error
+
+# Types of the gaps of pandas, apart from NaN.
+MISSING_TYPES = ("NAType", "NaTType")
 
 
 def is_table(rows: object) -> bool:
@@ -19,6 +23,8 @@ def is_table(rows: object) -> bool:
 
 def list_records(table: Any) -> list[dict[str, Any]]:
     """Returns the rows of dictionaries, of a dictionary of columns, or of a table of pandas, Polars or Arrow."""
+    if isinstance(table, (str, os.PathLike)):
+        raise Error("`rows` expects dictionaries or a DataFrame, not a file; load it with pandas, or use marea.run")
     if hasattr(table, "reset_index") and hasattr(table, "columns"):
         is_named = any(name is not None and name not in table.columns for name in table.index.names)
         table = table.reset_index() if is_named else table
@@ -37,12 +43,10 @@ def list_records(table: Any) -> list[dict[str, Any]]:
         if not isinstance(row, Mapping) or not row:
             kind = "empty" if isinstance(row, Mapping) else f"a {type(row).__name__}"
             raise Error(f"`rows` expects dictionaries or a DataFrame, but row {index} is {kind}")
-        records.append({str(name): None if is_missing(cell) else cell for name, cell in row.items()})
+        records.append(
+            {str(name): None if type(cell).__name__ in MISSING_TYPES else cell for name, cell in row.items()}
+        )
     return records
-
-
-def is_missing(cell: object) -> bool:
-    return type(cell).__name__ in ("NAType", "NaTType") or (isinstance(cell, float) and cell != cell)  # noqa: PLR0124
 
 
 def simplify_cell(value: object) -> object:
@@ -63,8 +67,14 @@ def encode_json(value: object, subject: str) -> str:
         raise Error(f"cannot send {subject}: {error}") from None
 
 
+def is_nan(cell: object) -> bool:
+    return isinstance(cell, float) and math.isnan(cell)
+
+
 def encode_json_lines(records: Iterable[Mapping[str, Any]]) -> bytes:
-    lines = (encode_json(record, f"row {index}") + "\n" for index, record in enumerate(records))
+    """Returns the rows for a command, in which NaN is an empty cell."""
+    rows = ({name: None if is_nan(cell) else cell for name, cell in record.items()} for record in records)
+    lines = (encode_json(row, f"row {index}") + "\n" for index, row in enumerate(rows))
     return "".join(lines).encode("utf-8", "backslashreplace")
 
 

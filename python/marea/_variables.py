@@ -10,12 +10,25 @@ import types
 import warnings
 from collections import Counter
 from collections.abc import Collection, Iterator
-from typing import Any
+from typing import Any, NamedTuple
 
 # `marea.map` passes the values in one environment variable.
 MAX_VALUE_CHARACTERS = 16 * 1024
 LITERAL_TYPES = (type(None), bool, int, float, complex, str, bytes, tuple, list, dict, set)
+# Code with these names asks for something that differs between computers.
+MACHINE_NAMES = {"__file__", "environ", "getenv", "home", "expanduser", "cwd", "getcwd", "resolve", "abspath"}
+MACHINE_NAMES |= {"gettempdir", "mkdtemp", "cpu_count", "is_available"}
 DEFINITIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef, ast.Lambda)
+
+
+class SourceVariables(NamedTuple):
+    """How the source of a file sets its variables."""
+
+    literals: dict[str, Any]
+    # Those that it changes under `if __name__ == "__main__":`.
+    guarded: set[str]
+    # Those that depend on the computer, its environment, or the place of the file.
+    located: set[str]
 
 
 def walk_instructions(code: types.CodeType) -> Iterator[dis.Instruction]:
@@ -45,6 +58,13 @@ def list_imports(code: types.CodeType) -> frozenset[str]:
     return frozenset(names)
 
 
+@functools.lru_cache(maxsize=1024)
+def list_names(code: types.CodeType) -> frozenset[str]:
+    """Returns the variables and attributes that some code may use, also through `getattr`."""
+    inner = [list_names(constant) for constant in code.co_consts if isinstance(constant, types.CodeType)]
+    return frozenset(code.co_names).union([text for text in code.co_consts if isinstance(text, str)], *inner)
+
+
 def list_reachable_globals(function: Any, module: types.ModuleType) -> set[str]:
     """Returns the globals that a function uses, directly or through other definitions of its module."""
     names: set[str] = set()
@@ -66,28 +86,34 @@ def is_own_definition(value: object, module: types.ModuleType) -> bool:
     return callable(value) and getattr(value, "__module__", None) == module.__name__
 
 
-def find_changed_variables(module: types.ModuleType, source: bytes, wanted: Collection[str] | None) -> dict[str, str]:
-    """Returns the changed variables among the wanted ones as literals, and warns about those that are none."""
+def read_variables(source: bytes) -> SourceVariables:
     try:
         body = ast.parse(source).body
     except (SyntaxError, ValueError):
-        return {}
+        body = []
     guarded = [node for node in body if isinstance(node, ast.If) and "'__main__'" in ast.dump(node.test)]
+    located = set(MACHINE_NAMES)
+    for node in body:
+        if any(getattr(part, "id", getattr(part, "attr", "")) in located for part in walk_scope(node)):
+            located.update(list_changed_names(node))
     literals = find_literals([node for node in body if node not in guarded])
-    is_script = module.__name__ == "__main__"
-    assigned = {name for node in guarded if is_script for name in list_changed_names(node)}
+    return SourceVariables(literals, {name for node in guarded for name in list_changed_names(node)}, located)
+
+
+def find_changed_variables(module: types.ModuleType, source: bytes, wanted: Collection[str]) -> dict[str, str]:
+    """Returns the changed variables among the wanted ones as literals, and warns about those that are none."""
+    literals, guarded, _ = read_variables(source)
+    assigned = guarded if module.__name__ == "__main__" else set()
     changed = {}
-    for name in sorted(
-        (assigned | set(literals)) & set(vars(module) if wanted is None else wanted) & set(vars(module))
-    ):
+    for name in sorted((assigned | set(literals)) & set(wanted) & set(vars(module))):
         value = vars(module)[name]
         text = write_literal(value)
         if text is not None and (name not in literals or text != write_literal(literals[name])):
             changed[name] = text
-        elif text is None and (name in assigned or type(value) is not type(literals[name])):
+        elif text is None and (name in assigned or write_literal(literals[name]) is not None):
             message = (
                 f"`{name}` has changed since {module.__file__} was loaded, but the workers see what that file gives it; "
-                "pass the value as an argument, for example with marea.Pool and functools.partial"
+                "pass the value in the items, or use marea.Pool"
             )
             if not isinstance(value, types.ModuleType):
                 warnings.warn(message, stacklevel=4)

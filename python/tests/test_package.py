@@ -196,15 +196,18 @@ class MapTest(FolderTest):
 
     def test_workers_see_a_variable_that_the_script_has_changed(self) -> None:
         script = """
-            import marea
+            import os, marea
             FACTOR = 1
             def scale(number): return number * FACTOR
             if __name__ == "__main__":
-                FACTOR = 10
+                FACTOR = int(os.environ.get("FACTOR", 10))
                 print(marea.map(scale, [1, 2]))
         """
         write_file("script.py", script)
         self.assertEqual(run_python("script.py").stdout, "[10, 20]\n")
+        self.assertNotIn("FACTOR", run_python("-m", "marea", "status", "scale", "--local").stdout)
+        with mock.patch.dict(os.environ, {"FACTOR": "2"}):
+            self.assertEqual(run_python("script.py").stdout, "[2, 4]\n")
 
     def test_a_type_that_json_changes_gets_a_warning(self) -> None:
         write_file("pair.py", "def size(item): return len(item)\ndef pair(item): return item, item")
@@ -214,9 +217,9 @@ class MapTest(FolderTest):
             self.assertEqual(marea.map("pair.py:pair", [1]), [[1, 1]])
 
     def test_dictionaries_are_rows(self) -> None:
-        write_file("fit.py", "def fit(depth, result=None): return [depth * 2, result]")
+        write_file("fit.py", "def fit(depth, result=True): return [depth * 2, result]")
         rows = [{"depth": 2, "result": "a"}, {"depth": "2"}]
-        self.assertEqual(marea.map("fit.py:fit", rows=rows), [[4, "a"], ["22", None]])
+        self.assertEqual(marea.map("fit.py:fit", rows=rows), [[4, "a"], ["22", True]])
 
     def test_a_script_without_a_main_guard_gets_a_hint(self) -> None:
         write_file("script.py", "import marea\ndef same(item): return item\nmarea.map(same, [1])")

@@ -84,8 +84,10 @@ class Job:
         except ModuleNotFoundError as error:
             hint = "name its package in a file, and pass that as `requirements=`, or use an image that has it"
             raise SetupError(f"the workers cannot load the function: {error}", hint) from None
-        for module, values in variables:
-            vars(module).update(values)
+        for owner, name, value in variables:
+            # An equal object stays, because others may refer to it.
+            if name not in vars(owner) or not has_same_pickle(vars(owner)[name], value):
+                setattr(owner, name, value)
         self.create_pickler = create_result_pickler(self.definitions)
 
     def load_item(self, value: str) -> Any:
@@ -125,6 +127,13 @@ class Job:
 
     async def call_on_loop(self, pickle: Any) -> Any:
         return self.finish(pickle, await self.start(pickle))
+
+
+def has_same_pickle(one: object, other: object) -> bool:
+    try:
+        return one is other or pickle.dumps(one, PROTOCOL) == pickle.dumps(other, PROTOCOL)
+    except Exception:  # noqa: BLE001
+        return False
 
 
 def check_python(version: str) -> None:

@@ -11,7 +11,9 @@ from test_package import FolderTest, write_file
 OPTIONS = json.loads(os.environ.get("POOL_OPTIONS", "{}"))
 TIMEOUT_SECONDS = 300
 START = f"import os, time, marea, numpy, pandas, scaling\npool = marea.Pool(2, **{OPTIONS!r})"
+SCALE = "def scale(values): return values / DIVISOR * os.path.isdir(HERE)"
 DATA = """
+scaling.DIVISOR = 4
 frames = [pandas.DataFrame({"x": numpy.arange(400.0) * n, "tree": ["oak", "ash"] * 200}) for n in range(1, COUNT + 1)]
 weights = numpy.linspace(0, 1, 400)
 """
@@ -65,7 +67,7 @@ class Client(nbclient.NotebookClient):
 class NotebookTest(FolderTest):
     def setUp(self):
         super().setUp()
-        write_file("scaling.py", "def scale(values): return values / 2")
+        write_file("scaling.py", "import os\nHERE, DIVISOR = os.path.dirname(__file__), 1 + 1\n" + SCALE)
 
     def test_results_equal_a_loop_and_a_new_kernel_repeats_only_what_is_new(self):
         client = Client([START, "COUNT, depth = 3, 2", DATA, FIT, MAP, "title = 'fits'"])

@@ -43,25 +43,62 @@ class PoolTest(FolderTest):
     def test_a_new_process_repeats_only_what_has_changed(self):
         script = """
             {above}
-            import os, marea, helper
+            import functools, os, marea, helper
             class Model:
-                def apply(self, x): return x {sign} DEPTH + helper.OFFSET + len(WORDS)
-            DEPTH, WORDS = {depth}, {{"oak", "ash", "elm"}}
+                "{text}"
+                @functools.cached_property
+                def size(self): return len(WORDS) + len(self.__doc__)
+                def apply(self, x): return x {sign} DEPTH + helper.OFFSET + self.size
+            DEPTH, WORDS = {depth}, {{"oak", "ash", frozenset(["elm", "fir"])}}
             def fit(x): return Model().apply(x), os.urandom(8).hex()
             for result in marea.Pool().map(lambda x: fit(x), range({count})): print(*result)
         """
 
-        def run(above="", sign="+", depth=1, count=2, offset=0):
+        def run(above="", sign="+", depth=1, count=2, offset=0, text=""):
             write_file("helper.py", f"OFFSET = {offset}")
-            write_file("job.py", script.format(above=above, sign=sign, depth=depth, count=count))
+            write_file("job.py", script.format(above=above, sign=sign, depth=depth, count=count, text=text))
             finished = run_python("-B", "job.py")
             self.assertEqual(finished.returncode, 0, finished.stderr)
             return [line.split() for line in finished.stdout.splitlines()]
 
         first = run()
         self.assertEqual(run(above="def plot(): pass", count=3)[:2], first)
-        for edit, expected in [({"depth": 2}, "6"), ({"sign": "-"}, "3"), ({"offset": 10}, "15")]:
+        edits = [({"depth": 2}, "6"), ({"sign": "-"}, "3"), ({"offset": 10}, "15"), ({"text": "ab"}, "7")]
+        for edit, expected in edits:
             self.assertEqual(run(**edit)[1][0], expected, edit)
+
+    def test_workers_see_the_current_values_of_own_modules(self):
+        Path("lab").mkdir()
+        write_file("lab/__init__.py", "")
+        source = """
+            import dataclasses, logging, pathlib, threading
+            HERE, LOCK, LOG = pathlib.Path(__file__).parent, threading.Lock(), logging.getLogger("lab")
+            SCALE = 2 * 5
+            WEIGHTS = {}
+            @dataclasses.dataclass
+            class Settings:
+                depth: int = 1
+            class Limits:
+                low = 0
+            SETTINGS, MISSING = Settings(), Limits()
+            def shift(x): return x
+            def fit(x, other=MISSING):
+                assert other is MISSING and HERE.is_dir() and LOCK and LOG
+                return [shift(x), SCALE, len(WEIGHTS), SETTINGS.depth, Limits.low]
+        """
+        write_file("lab/model.py", source)
+        script = """
+            import marea, pandas, lab.model
+            from lab import model as m
+            for edit in ["", "m.SCALE = 7", "m.WEIGHTS['w'] = pandas.DataFrame([1])", "m.SETTINGS.depth = 5",
+                         "m.Limits.low = 3", "m.shift = lambda x: -x"]:
+                exec(edit)
+                assert marea.Pool().map(lambda x: lab.model.fit(x), [1]) == [m.fit(1)], edit
+        """
+        write_file("job.py", script)
+        first, second = (run_python("-B", "-W", "error", "job.py") for _ in range(2))
+        self.assertEqual(first.returncode, 0, first.stderr)
+        self.assertEqual(second.stderr.count("1 reused"), 6, second.stderr)
 
     def test_a_file_that_an_item_names_is_followed(self):
         paths = [Path("a.txt"), Path("b.txt")]

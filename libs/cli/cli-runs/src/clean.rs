@@ -34,11 +34,18 @@ struct Surplus {
 /// Runs the command `clean`.
 pub fn run(options: &CleanOptions, ui: &mut Ui) -> CommandResult {
     let mut found = vec![];
-    for run in open_local_runs()?.list()? {
+    let runs = open_local_runs()?.list()?;
+    let is_running = |run: &&RunFolder| run.read_status().is_ok_and(|status| !status.phase.has_ended());
+    let busy: Vec<RawText> = runs.iter().filter(is_running).filter_map(|run| run.read_working_folder().ok()).collect();
+    for run in runs {
         match find_surplus(run) {
             Ok(surplus) => found.extend(surplus),
             Err(error) => report!("warning: {}", escape_controls(&error.describe())),
         }
+    }
+    // With `--from`, a run reads the results of another one in its folder.
+    for surplus in found.extract_if(.., |surplus| busy.contains(&surplus.folder)) {
+        report!("skipped {}, because a run in {} is in progress", surplus.name, surplus.folder);
     }
     found.sort_by(|a, b| (b.bytes, &a.name).cmp(&(a.bytes, &b.name)));
     let mut failure = None;

@@ -34,7 +34,7 @@ use crate::LiveLog;
 
 pub use self::{
     list_limit::ListLimit,
-    watch::{CommandWatch, PieceTrace, WatchPolicy, WatchSubject},
+    watch::{CallFiles, CommandWatch, PieceTrace, WatchPolicy, WatchSubject},
 };
 pub(crate) use self::{
     process::{ErrorLog, Finished},

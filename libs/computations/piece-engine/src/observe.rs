@@ -4,6 +4,7 @@
 //! A [`Recorder`] turns the trace of a piece into the paths of its record. At a later start, [`ObservedFiles::check`]
 //! compares those with the disk.
 
+mod call_files;
 mod check;
 mod companions;
 mod examine;

@@ -97,7 +97,10 @@ impl LocalRuns {
         create_private_folder(&self.root.join("saved"))?;
         let real = fs::canonicalize(folder).on_path("read", folder)?;
         self.move_inventory(name, &real);
-        saver.with_inventory(&self.inventory_path(name, &real))
+        // A project that contains the folder may move with it.
+        let here = std::env::current_dir().unwrap_or_default();
+        let owner = real.strip_prefix(&here).unwrap_or(&here);
+        saver.with_inventory(&self.inventory_path(name, &real), &owner.into())
     }
 
     /// Returns true for the state folder, and for a folder into which the run `name` has saved files. `folder` must

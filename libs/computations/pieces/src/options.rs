@@ -162,7 +162,7 @@ pub struct RunOptions {
     #[arg(long, requires = "chunks", help_heading = PIECES)]
     #[serde(default, skip_serializing_if = "is_default")]
     pub heading: bool,
-    /// Take the first line of each output for a heading, which the result has only once.
+    /// Take the first line of each output, with any comments above it, for a heading that the result has only once.
     #[arg(long, help_heading = RESULT)]
     #[serde(default, skip_serializing_if = "is_default")]
     pub output_heading: bool,

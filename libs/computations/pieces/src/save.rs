@@ -31,6 +31,8 @@ const MAX_REPORTED_REFUSALS: usize = 10;
 const MAX_FOREIGN_ENTRIES: usize = 100_000;
 /// Bytes of an entry in the inventory: two hashes.
 const ENTRY_BYTES: usize = 16;
+/// Upper half of the second hash of an entry that names the owner of a file instead of its source.
+const OWNER_MARK: u64 = 0x6f77_6e72;
 
 /// Permissions of a file of a result.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -90,6 +92,10 @@ pub struct Saver {
     inventory: Option<File>,
     /// Entries of the inventory, sorted: a hash of each file as it was written, and one of where its content is stored.
     written: Vec<(u64, u64)>,
+    /// Its entries with the working folders that have saved each file, sorted. Runs of one name share an inventory.
+    owners: Vec<(u64, u64)>,
+    /// The second hash of those of this run.
+    owner: u64,
     /// Hashes of the files of the inventory that are part of this result.
     kept: Vec<u64>,
     /// The folders that the result names by themselves, such as empty ones.
@@ -115,6 +121,8 @@ impl Saver {
             overwrites,
             inventory: None,
             written: vec![],
+            owners: vec![],
+            owner: 0,
             kept: vec![],
             folders: HashSet::new(),
             spellings: Spellings::default(),
@@ -123,7 +131,8 @@ impl Saver {
     }
 
     /// Remembers the written files in an inventory. Those that it lists may be replaced, unless they have changed since.
-    pub fn with_inventory(mut self, path: &Path) -> Result<Self> {
+    /// `owner` identifies the run among those that use this inventory.
+    pub fn with_inventory(mut self, path: &Path, owner: &RawText) -> Result<Self> {
         let mut inventory = File::options().read(true).append(true).create(true).open(path).on_path("write", path)?;
         let mut bytes = vec![];
         inventory.read_to_end(&mut bytes).on_path("read", path)?;
@@ -131,8 +140,10 @@ impl Saver {
         inventory.set_len((bytes.len() - rest.len()) as u64).on_path("write", path)?;
         let half =
             |entry: &[u8; ENTRY_BYTES], at: usize| u64::from_le_bytes(std::array::from_fn(|byte| entry[at + byte]));
-        self.written = entries.iter().map(|entry| (half(entry, 0), half(entry, 8))).collect();
-        self.written.sort_unstable();
+        let mut entries: Vec<(u64, u64)> = entries.iter().map(|entry| (half(entry, 0), half(entry, 8))).collect();
+        entries.sort_unstable();
+        (self.owners, self.written) = entries.into_iter().partition(|(_, second)| second >> 32 == OWNER_MARK);
+        self.owner = OWNER_MARK << 32 | hash_numbers(&owner.0, &[]) >> 32;
         Ok(Self { inventory: Some(inventory), ..self })
     }
 
@@ -161,13 +172,19 @@ impl Saver {
         let select = |entry: DirEntry| {
             let path = RawText::from(entry.path().strip_prefix(&self.path).ok()?);
             let file = hash_file(&path, &statat(&self.root, path.as_path(), AtFlags::SYMLINK_NOFOLLOW).ok()?);
-            (self.has_written(file) && self.kept.binary_search(&file).is_err()).then_some(path)
+            (self.has_written(file) && self.owns(file) && self.kept.binary_search(&file).is_err()).then_some(path)
         };
         let searched = if self.kept.len() < self.written.len() { self.written.len() + MAX_FOREIGN_ENTRIES } else { 0 };
         let entries = WalkDir::new(&self.path).min_depth(1).into_iter().take(searched).flatten();
         let mut outdated: Vec<RawText> = entries.filter_map(select).collect();
         outdated.sort_unstable();
         outdated
+    }
+
+    /// Returns false if only runs of other working folders have saved a file. Earlier versions name no owner.
+    fn owns(&self, file: u64) -> bool {
+        self.owners.binary_search(&(file, self.owner)).is_ok()
+            || self.owners.binary_search_by_key(&file, |(file, _)| *file).is_err()
     }
 
     fn has_written(&self, file: u64) -> bool {
@@ -279,8 +296,8 @@ impl Saver {
             return Ok(if is_equal { Ok(()) } else { Err("exists with other content, which this run did not write") });
         }
         if let Some(mut inventory) = self.inventory.as_ref() {
-            inventory
-                .write_all(&[hash_file(target.path, &fstat(&part.file)?), source].map(u64::to_le_bytes).concat())?;
+            let file = hash_file(target.path, &fstat(&part.file)?);
+            inventory.write_all(&[file, self.owner, file, source].map(u64::to_le_bytes).concat())?;
         }
         part.publish(target.name, may_replace).map(Ok)
     }

@@ -7,6 +7,7 @@ use crate::PROGRAM;
 fn call(source: &str, options: &str) -> String {
     let user = User::new(PROGRAM);
     user.write("f.py", source);
+    user.write("gaps.jsonl", "{\"augment\": true}\n{\"width\": 2}\n");
     ok(user.run(&format!("run r --call f.py:f {options}")))
 }
 
@@ -14,6 +15,7 @@ fn call(source: &str, options: &str) -> String {
 fn defaults_and_annotations_behind_a_decorator_give_the_types() {
     let source = "def f(augment=False, width=1): return [augment, width * 2]";
     assert_eq!(call(source, "--grid augment=False --grid width=3"), "[false, 6]\n");
+    assert_eq!(call(source, "--rows gaps.jsonl"), "[true, 2]\n[false, 4]\n");
     let source = "def timed(inner):\n    return lambda *given, **named: inner(*given, **named)\n\
                   @timed\ndef f(width: int): return width * 2";
     assert_eq!(call(source, "--grid width=3"), "6\n");

@@ -166,6 +166,16 @@ fn a_heading_includes_the_comments_above_it() {
 }
 
 #[test]
+fn a_line_that_a_program_adds_to_the_header_of_sam_is_in_the_result_once() {
+    let user = User::new(PROGRAM);
+    let reads = "read\t0\tc\n".repeat(9);
+    user.write("a.sam", format!("@HD\tVN:1.6\n{reads}"));
+    let ran =
+        user.run_shell("run r --chunks a.sam --heading --chunk-size 30", r#"awk '1; NR == 1 { print "@PG\tID:x" }'"#);
+    assert_eq!(ok(ran), format!("@HD\tVN:1.6\n@PG\tID:x\n{reads}"));
+}
+
+#[test]
 fn a_quote_after_a_backslash_ends_no_cell() {
     let user = User::new(PROGRAM);
     user.write("a.csv", format!("id,text\n{}", "1,\"a 5\\\" nail\nfor wood\"\n".repeat(4)));

@@ -22,6 +22,17 @@ fn only_unchanged_files_of_earlier_results_are_pruned() {
 }
 
 #[test]
+fn a_run_of_the_same_name_in_another_folder_keeps_its_files() {
+    let user = User::new(PROGRAM);
+    let save = |folder: &str, range: &str| {
+        let options = format!("--range {range} --save ../shared --prune-saved");
+        ok(user.run_script(&format!("mkdir -p {folder}; cd {folder}; marea run r {options} -- touch {{out}}/{{}}")));
+        user.list("shared").concat()
+    };
+    assert_eq!([save("one", "1..2"), save("two", "3..4"), save("one", "1..1")], ["12", "1234", "134"]);
+}
+
+#[test]
 fn earlier_editions_and_runs_of_deleted_folders_are_freed_only_with_yes() {
     let user = User::new(PROGRAM);
     let run = |size: u32| user.run_shell("run big --range 1..2", &format!("head -c {size} /dev/zero > {{out}}/{{}}"));

@@ -36,6 +36,20 @@ async def hang(number):
     await asyncio.sleep(1.5 if number == "2" and not had_started else wait_for_restart(number))
     return number
 
+def read(name):
+    return int(open(f"counts/{name}.txt").read())
+
+def compare_all(names):
+    control = read("control")
+    return [read(name) - control for name in names]
+
+meeting = threading.Barrier(3)
+def compare(name):
+    meeting.wait(60)
+    difference = read(name) - read("control")
+    meeting.wait(60)
+    return difference
+
 def crash(number):
     time.sleep(0.05)
     return os._exit(9) if number == "3" else number
@@ -78,6 +92,22 @@ fn simultaneous_calls_keep_their_own_logs_files_and_inputs() {
     assert!(log.contains("log of 2") && log.matches("log of").count() == 1, "{log}");
     user.write("2.txt", "changed");
     assert_reports(&user.run(&format!("{words} --dry-run")), 0, &["1 piece runs again, because 2.txt has changed"]);
+}
+
+#[test]
+fn the_file_of_one_piece_counts_for_the_simultaneous_pieces_that_read_it_too() {
+    for call in ["compare_all --batch 3", "compare --concurrency 3"] {
+        let user = create_user();
+        user.write("names", "oak\ncontrol\nash\n");
+        ["oak", "control", "ash"].into_iter().for_each(|name| user.write(format!("data/{name}.txt"), "10"));
+        std::os::unix::fs::symlink("data", user.locate("counts")).expect("linked");
+        let words = format!("run r --lines names -j 1 --call work.py:{call}");
+        assert_eq!(ok(user.run(&words)), "0\n0\n0\n");
+        user.write("counts/oak.txt", "100");
+        assert_reports(&user.run(&format!("{words} --dry-run")), 0, &["1 piece runs again"]);
+        user.write("counts/control.txt", "1");
+        assert_eq!(ok(user.run(&words)), "99\n0\n9\n", "{call}");
+    }
 }
 
 #[test]

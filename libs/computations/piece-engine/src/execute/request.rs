@@ -7,7 +7,7 @@ use serde_json::json;
 
 /// The modules of the package that calls a function. Python gets each through a variable, so that they do not fill the
 /// list of processes.
-const CALLER_MODULES: [(&str, &str); 12] = [
+const CALLER_MODULES: [(&str, &str); 13] = [
     ("", include_str!("caller/__init__.py")),
     ("annotations", include_str!("caller/annotations.py")),
     ("binding", include_str!("caller/binding.py")),
@@ -16,6 +16,7 @@ const CALLER_MODULES: [(&str, &str); 12] = [
     ("errors", include_str!("caller/errors.py")),
     ("loading", include_str!("caller/loading.py")),
     ("mistakes", include_str!("caller/mistakes.py")),
+    ("opened", include_str!("caller/opened.py")),
     ("replies", include_str!("caller/replies.py")),
     ("results", include_str!("caller/results.py")),
     ("streams", include_str!("caller/streams.py")),

@@ -9,7 +9,7 @@ use std::{
 
 use observer::{Trace, Tracer, find_blind_spot, find_obstacle};
 use parking_lot::{Mutex, RwLock, RwLockReadGuard, RwLockWriteGuard};
-use pieces::{Ending, Masker, PieceId, RunOptions};
+use pieces::{Ending, Masker, Piece, PieceId, RunOptions};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -74,6 +74,17 @@ pub struct PieceTrace {
     pub opening: Option<Trace>,
     /// The rest.
     pub own: Trace,
+    /// The files that its call has opened, if other pieces have shared the process.
+    pub(crate) call: CallFiles,
+}
+
+/// The files that one call has opened, as its process reports them.
+#[derive(Default)]
+pub struct CallFiles {
+    /// The pieces of the call.
+    pub pieces: Vec<Piece>,
+    /// Per file: how often it was opened, a space, its absolute path, and a zero byte.
+    pub listing: Vec<u8>,
 }
 
 /// Observes the commands of one worker.
@@ -86,6 +97,7 @@ pub struct CommandWatch {
     is_observed: bool,
     opening: RefCell<Option<Trace>>,
     trace: RefCell<Trace>,
+    call: RefCell<CallFiles>,
 }
 
 /// An attempt in progress.
@@ -159,6 +171,7 @@ impl CommandWatch {
             is_observed: false,
             opening: RefCell::default(),
             trace: RefCell::default(),
+            call: RefCell::default(),
         }
     }
 
@@ -280,9 +293,17 @@ impl CommandWatch {
         self.tracer().into_iter().for_each(|tracer| self.trace.borrow_mut().extend(tracer.take_trace()));
     }
 
+    pub(crate) fn set_call_files(&self, files: CallFiles) {
+        self.call.replace(files);
+    }
+
     /// Returns what the attempts since the last call have done, if they were observed.
     pub fn take_trace(&self) -> Option<PieceTrace> {
-        self.is_observed.then(|| PieceTrace { opening: self.opening.take(), own: self.trace.take() })
+        self.is_observed.then(|| PieceTrace {
+            opening: self.opening.take(),
+            own: self.trace.take(),
+            call: self.call.take(),
+        })
     }
 }
 

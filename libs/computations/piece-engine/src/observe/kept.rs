@@ -10,7 +10,7 @@ mod tests;
 use std::collections::{HashMap, HashSet};
 
 use pieces::{
-    Piece,
+    Piece, RawText,
     observed::{ObservedPath, PathSet, PathState, SetId},
 };
 
@@ -109,6 +109,8 @@ pub(super) struct KeptFiles {
     /// Their hashes.
     known: HashSet<u64>,
     led: LedPaths,
+    /// The paths that only the values of simultaneous pieces have assigned, by their names as calls report them.
+    guessed: HashMap<RawText, ObservedPath>,
     blind_spot: Option<String>,
 }
 
@@ -128,7 +130,7 @@ impl KeptFiles {
         }
     }
 
-    /// Takes what a piece or its companions have read, and leaves in `paths` what counts for it besides the returned set.
+    /// Takes what a piece or its companions have read, and leaves in `paths` the part that counts only for it.
     pub fn add_piece(
         &mut self,
         files: &ObservedFiles,
@@ -136,7 +138,7 @@ impl KeptFiles {
         companions: &Companions,
         paths: &mut Vec<ObservedPath>,
         blind_spot: &mut Option<String>,
-    ) -> Option<SetId> {
+    ) {
         self.blind_spot = self.blind_spot.take().or(blind_spot.take());
         blind_spot.clone_from(&self.blind_spot);
         if !paths.is_empty() || !self.led.families.is_empty() {
@@ -144,11 +146,22 @@ impl KeptFiles {
             let mut read: Vec<ObservedPath> = paths.extract_if(.., |path| !path.1.is_write()).collect();
             read.retain(|path| {
                 let candidates = companions.list_candidates(&path.0.0).into_iter().map(|at| &companions.texts[at]);
-                [&texts].into_iter().chain(candidates).filter(|texts| self.led.add(texts, path)).count() == 0
+                let is_led =
+                    [&texts].into_iter().chain(candidates).filter(|texts| self.led.add(texts, path)).count() > 0;
+                if is_led && !companions.texts.is_empty() {
+                    self.guessed.insert(files.places.shorten(&files.places.locate(path.0.as_path())), path.clone());
+                }
+                !is_led
             });
             self.add_common(files, read);
             paths.extend(self.led.select(&texts).cloned());
         }
+    }
+
+    /// Lets these paths count for all pieces from now on, whatever leads to them. Returns the set of all such paths.
+    pub fn share(&mut self, files: &ObservedFiles, paths: &[RawText]) -> Option<SetId> {
+        let shared = paths.iter().filter_map(|path| self.guessed.remove(path)).collect();
+        self.add_common(files, shared);
         self.common
     }
 }

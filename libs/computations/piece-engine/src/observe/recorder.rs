@@ -14,6 +14,7 @@ use pieces::{
 
 use super::{
     ObservedFiles,
+    call_files::list_shared_files,
     companions::Companions,
     kept::KeptFiles,
     listings::ListedFolders,
@@ -65,7 +66,11 @@ impl<'f> Recorder<'f> {
     }
 
     /// Returns what a piece has used.
-    pub fn record(&mut self, piece: &RecordedPiece<'_>, PieceTrace { opening, mut own }: PieceTrace) -> Observation {
+    pub fn record(
+        &mut self,
+        piece: &RecordedPiece<'_>,
+        PieceTrace { opening, mut own, call }: PieceTrace,
+    ) -> Observation {
         let files = self.files;
         let program = || {
             let name = piece.program?.clone();
@@ -85,7 +90,8 @@ impl<'f> Recorder<'f> {
         let mut inherited = None;
         match &mut self.kept {
             Some(kept) => {
-                inherited = kept.add_piece(files, &piece.listed.piece, &companions, &mut paths, &mut blind_spot)
+                kept.add_piece(files, &piece.listed.piece, &companions, &mut paths, &mut blind_spot);
+                inherited = kept.share(files, &list_shared_files(&call, &files.places));
             }
             None => paths.extend(program()),
         }

@@ -19,7 +19,7 @@ use xxhash_rust::xxh3::Xxh3Default;
 
 use self::layout::{FastqPart, Layout};
 use super::{
-    heading::{MAX_HEADING_BYTES, find_heading},
+    heading::{MAX_HEADING_BYTES, find_heading, has_number, is_sam_header},
     rows::describe_escapes,
 };
 
@@ -30,12 +30,15 @@ const BLOCK_BYTES: usize = 256 << 10;
 /// Number of line ends at which a jump is tried. After that, each quote is looked at.
 const MAX_SKIP_ATTEMPTS: usize = 16;
 /// Beginnings of files that have no lines to cut at, and what they are.
-const OTHER_FORMATS: [(&[u8], &str); 7] = [
+const OTHER_FORMATS: [(&[u8], &str); 10] = [
     (b"\x1f\x8b", "compressed with gzip"),
     (b"\x28\xb5\x2f\xfd", "compressed with zstd"),
     (b"\xfd7zXZ\0", "compressed with xz"),
     (b"PK\x03\x04", "a ZIP archive or a workbook"),
     (b"PAR1\x15", "a Parquet file"),
+    (b"BAM\x01", "a BAM file"),
+    (b"BCF\x02", "a BCF file"),
+    (b"CRAM\x03", "a CRAM file"),
     (b"\xff\xfe", "UTF-16"),
     (b"\xfe\xff", "UTF-16"),
 ];
@@ -126,7 +129,14 @@ impl<'c> Cutter<'c> {
         let layout = Layout::recognize(&beginning[heading.map_or(0, |heading| heading.end)..], rules.group_lines);
         if let Some(heading) = heading.filter(|heading| heading.names > 0) {
             let lines = memchr_iter(b'\n', &beginning[..heading.end]).count();
-            list.notes.push(format!("{name}: the heading with its comments is lines 1-{lines}"));
+            let names = &beginning[heading.names..heading.end];
+            list.notes.push(match !names.starts_with(b"#") && !is_sam_header(names) && has_number(names) {
+                true => format!(
+                    "warning: {name}: each chunk begins with lines 1-{lines}, although line {lines} has numbers; if it is \
+                     a row, leave out --heading"
+                ),
+                false => format!("{name}: the heading with its comments is lines 1-{lines}"),
+            });
         } else if !rules.has_heading && beginning.starts_with(b"##fileformat=VCF") {
             list.notes.push(format!("warning: {name} is VCF, and only its first chunk has the header; add --heading"));
         }

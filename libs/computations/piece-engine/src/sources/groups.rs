@@ -24,6 +24,7 @@ impl Grouper {
             names.iter().rposition(|own| normalize_name(own) == normalize_name(column)).ok_or_else(|| {
                 let hint = match &names[..] {
                     [] => "it has none; a run with --batch loses its columns".to_owned(),
+                    _ if column.contains(',') => "for several columns, repeat --group-by".to_owned(),
                     _ => format!("its columns are: {}", RawText::from(names.join(", ").as_str())),
                 };
                 let column = RawText::from(column.as_str());

@@ -27,8 +27,9 @@ pub(crate) fn find_heading(text: &[u8]) -> Option<Heading> {
     let mut last_comment = None;
     while let Some(line) = lines.next() {
         let is_blank = last_comment.is_some() && line.trim_ascii().is_empty();
-        let is_comment = is_comment(line, lines.peek().copied().unwrap_or_default());
-        if !is_comment && !is_blank && last_comment.is_some_and(|comment| begins_data(line, comment)) {
+        let next = lines.peek().copied().unwrap_or_default();
+        let is_comment = is_comment(line, next);
+        if !is_comment && !is_blank && last_comment.is_some_and(|comment| begins_data(line, comment, next)) {
             break;
         }
         names = if last_comment.is_some() { end } else { 0 };
@@ -51,18 +52,20 @@ fn is_comment(line: &[u8], next: &[u8]) -> bool {
     }
 }
 
-fn is_sam_header(line: &[u8]) -> bool {
+pub(crate) fn is_sam_header(line: &[u8]) -> bool {
     [b"@HD\t", b"@SQ\t", b"@RG\t", b"@PG\t", b"@CO\t"].iter().any(|mark| line.starts_with(*mark))
 }
 
 /// Returns true if the first line after the comments is no heading: the last comment has the names, or the format has none.
-fn begins_data(line: &[u8], comment: &[u8]) -> bool {
-    let has_number = split_cells(line).any(is_number);
+fn begins_data(line: &[u8], comment: &[u8], next: &[u8]) -> bool {
+    let has_number = has_number(line);
     match find_separator(line) {
         _ if line.starts_with(b"#") => false,
         _ if is_sam_header(comment) => true,
         None => has_number || split_cells(comment).count() == split_cells(line).count() + 1,
-        Some(_) if comment.starts_with(b"##") => has_number,
+        Some(_) if comment.starts_with(b"##") || comment.starts_with(b"#!") => has_number,
+        // Two features of one chromosome, as in BED.
+        Some(_) if has_number && split_cells(line).next() == split_cells(next).next() => true,
         Some(separator) => {
             // Prose has a space after its commas.
             let count = |text: &[u8]| {
@@ -85,6 +88,10 @@ fn split_cells(line: &[u8]) -> impl Iterator<Item = &[u8]> {
 
 fn is_number(cell: &[u8]) -> bool {
     std::str::from_utf8(cell).is_ok_and(|text| text.parse::<f64>().is_ok_and(f64::is_finite))
+}
+
+pub(crate) fn has_number(line: &[u8]) -> bool {
+    split_cells(line).any(is_number)
 }
 
 /// Returns true for a line that is hardly a heading.

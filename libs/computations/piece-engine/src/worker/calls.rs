@@ -18,7 +18,7 @@ use self::queue::{Call, CallQueue};
 use super::{PieceWorker, WorkContext, WorkerFolders, describe_job, objects::ObjectFetcher};
 use crate::{
     LiveLog, WatchSubject,
-    execute::{Finished, PING, ReplyHead, ReplyKind, RequestWriter, Resident, ResidentJob, Waited},
+    execute::{CallFiles, Finished, PING, ReplyHead, ReplyKind, RequestWriter, Resident, ResidentJob, Waited},
     live_log::Stream,
 };
 
@@ -43,11 +43,20 @@ pub(super) struct CallState {
     shown: Option<u64>,
     /// Warnings for the next record.
     notes: Vec<String>,
+    /// The files of the call whose end is the next reply.
+    opened: CallFiles,
 }
 
 impl CallState {
     pub fn new(run: &RunDescription) -> Self {
-        Self { queue: CallQueue::new(run), takes_out: false, pinged: None, shown: None, notes: vec![] }
+        Self {
+            queue: CallQueue::new(run),
+            takes_out: false,
+            pinged: None,
+            shown: None,
+            notes: vec![],
+            opened: CallFiles::default(),
+        }
     }
 }
 
@@ -153,6 +162,7 @@ impl PieceWorker {
             round.state.queue.restart_running();
             return self.kill_resident(context).map(|()| vec![]);
         }
+        watch.set_call_files(std::mem::take(&mut round.state.opened));
         let ended = round.settle(end, answered, watch.collects(), bundle)?;
         round.show_oldest();
         Ok(ended)
@@ -212,7 +222,7 @@ impl CallRound<'_> {
     fn blame_next_call(&mut self, finished: Finished) -> Option<AttemptEnd> {
         let now = self.read_clock();
         let position = self.state.queue.find_due(now)?;
-        Some(AttemptEnd::Failed(self.state.queue.start(position, now).0, finished))
+        Some(AttemptEnd::Failed(self.state.queue.start(position, now), finished))
     }
 
     /// Sends the calls that are due. Returns the end of one that cannot be sent.
@@ -227,7 +237,7 @@ impl CallRound<'_> {
                 }
                 now = self.read_clock();
             }
-            let number = self.state.queue.start(position, now).0;
+            let number = self.state.queue.start(position, now);
             self.show_oldest();
             if let Err(reason) = self.send_call(number)? {
                 return Ok(Some(AttemptEnd::Failed(number, Finished::without_process(reason))));
@@ -358,6 +368,11 @@ impl CallRound<'_> {
             ReplyKind::Pong => {
                 self.state.pinged = None;
                 return self.end_late_calls();
+            }
+            ReplyKind::Opened => {
+                let pieces = self.state.queue.running.get(&head.call).into_iter().flat_map(|call| &call.pieces);
+                self.state.opened =
+                    CallFiles { pieces: pieces.map(|listed| listed.piece.clone()).collect(), listing: text };
             }
             ReplyKind::Note => self.state.notes.push(self.context.executor.masker.mask_text(RawText(text).to_string())),
             _ => {

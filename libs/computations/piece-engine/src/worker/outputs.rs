@@ -6,7 +6,7 @@ use pieces::{BundleWriter, FileCursor, IoContext as _, ListedPiece, RawText, Rec
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::WorkContext;
-use crate::sources::heading::{MAX_HEADING_BYTES, find_heading, has_only_numbers};
+use crate::sources::heading::{MAX_HEADING_BYTES, find_heading, has_only_numbers, is_sam_header};
 
 /// Bytes at the end of an output that show whether it is a text.
 const END_BYTES: u64 = 256;
@@ -25,7 +25,7 @@ pub(super) fn inspect_output(
     if record.stdout.bytes == 0 {
         return Ok(());
     }
-    // The answers of a resident process are whole lines, or bytes that are no text.
+    // The answers of a resident process are whole lines, or bytes that their process has checked.
     record.lacks_line_break = !context.run.work.is_resident() && lacks_line_break(record, bundle)?;
     let is_declared = context.run.options.output_heading;
     let mut expected = vec![];
@@ -44,6 +44,11 @@ pub(super) fn inspect_output(
         record
             .notes
             .push(format!("warning: --output-heading takes `{line}` for a heading, although it has only numbers"));
+    }
+    if is_declared && beginning[..length - 1].contains(&b'\n') {
+        let note = "--output-heading takes the comments at the top of each output and the names below them for its \
+                    heading; the result has only the first comments";
+        record.notes.push(note.to_owned());
     }
     record.heading_bytes = length as u64;
     record.heading_hash = xxh3_64(&names).max(1);
@@ -87,7 +92,9 @@ fn match_heading(output: &[u8], expected: &[u8]) -> Option<(usize, Vec<u8>)> {
     // A quoted cell of a heading may have line breaks.
     let length = split_lines(output).take(split_lines(expected).count()).map(<[u8]>::len).sum();
     if let Some(names) = expected_names.clone().filter(|_| normalize(&output[..length]) == normalize(expected)) {
-        return Some((length, names));
+        // Programs add lines at the end of the header of SAM.
+        let added = split_lines(&output[length..]).take_while(|line| is_sam_header(&names) && is_sam_header(line));
+        return Some((length + added.map(<[u8]>::len).sum::<usize>(), names));
     }
     let heading = find_heading(output)?;
     let names = normalize(&output[heading.names..heading.end]);

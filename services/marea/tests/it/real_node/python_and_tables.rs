@@ -67,6 +67,9 @@ pub async fn the_first_example_of_the_guide_runs_with_an_image(user: &User<'_>) 
     let ran = run_script(user, "python count.py").await;
     assert_says(&ran.err, "1 reused");
     assert_eq!(ok(ran), "[2, 3]\n");
+    let script = "import marea\nK = 1\ndef scale(n): return n * K\nif __name__ == '__main__':\n    K = 10\n";
+    user.write("scale.py", format!("{script}    print(marea.map(scale, [1, 2], image='{PYTHON_IMAGE}'))"));
+    assert_eq!(ok(run_script(user, "python scale.py").await), "[10, 20]\n");
 }
 
 pub async fn calls_in_batches_and_at_once_fail_and_are_reused_per_piece(user: &User<'_>) {

@@ -72,12 +72,17 @@ class Binding:
         return (list_element_types if self.is_batch else list_types)(parameter.annotation, self.scope)
 
     def build_getter(self, position: int, name: str, parameter: Parameter) -> Getter:
+        kinds = self.list_parameter_types(parameter)
+        default = None if parameter.default is parameter.empty else parameter.default
+        is_number = type(default) in (bool, int, float)
         if self.has_items:
-            get = build_item_getter(position, name, self.list_parameter_types(parameter))
-        elif parameter.annotation is parameter.empty and type(parameter.default) in (bool, int, float):
-            get = build_default_getter(position, name, parameter.default, not self.parses_texts)
+            get = allow_gaps(build_item_getter(position, name, kinds), position, default)
+        elif parameter.annotation is parameter.empty and is_number:
+            get = build_default_getter(position, name, default, not self.parses_texts)
+            get = get if self.parses_texts else allow_gaps(get, position, default)
         else:
-            get = build_getter(position, name, self.list_parameter_types(parameter))
+            get = build_getter(position, name, kinds)
+            get = allow_gaps(get, position, default) if is_number and None not in kinds and str not in kinds else get
         return self.repeat_getter(get)
 
     def repeat_getter(self, get: Getter) -> Getter:
@@ -121,7 +126,9 @@ class Binding:
         """Passes a batch as dictionaries, because no parameter has the name of a column."""
         convert = build_item_getter(0, "", [str]) if self.has_items else lambda values: decode_text(values[0])
         if self.find_positional() is not None:
-            get_row: Getter = lambda values: {name: convert([text]) for name, text in zip(columns, values)}
+            get_row: Getter = lambda values: {
+                name: convert([text]) for name, text in zip(columns, values) if text or not self.has_items
+            }
             self.positional.append(self.repeat_getter(get_row))
             self.unused_columns.clear()
 
@@ -158,6 +165,10 @@ class Binding:
         return lambda values: function(
             *[get(values) for get in positional], **{name: get(values) for name, get in keywords}
         )
+
+
+def allow_gaps(get: Getter, position: int, default: object) -> Getter:
+    return lambda values: get(values) if values[position] else default
 
 
 def build_constant(value: object) -> Getter:

@@ -17,6 +17,7 @@ import types
 from concurrent.futures import ThreadPoolExecutor
 
 from .conversion import decode_text
+from .opened import opened
 from .streams import write_all
 
 TYPE_CHECKING = False
@@ -130,6 +131,7 @@ class ConcurrentServer:
                 return worker.report_error(error)
 
         current_call.set(number)
+        opened.set({})
         try:
             if stdin is not None:
                 current_stdin.set(open(decode_text(stdin), encoding="utf-8", errors="surrogateescape"))  # noqa: ASYNC230, SIM115

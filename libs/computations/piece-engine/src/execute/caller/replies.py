@@ -10,7 +10,8 @@ A reply is a line with a letter, the number of its call and a length, and then t
     O  the output of a piece. The O and E of one call follow each other, one per piece
     E  why one piece of a call has failed
     X  why a whole call has failed
-    L  what a call has printed, if others run beside it
+    L  the log of a call, if others run at the same time
+    U  the files that a call has opened, right before its end
     N  a warning for the user
     P  the answer to a ping
 """
@@ -19,6 +20,7 @@ from __future__ import annotations
 
 from _thread import RLock
 
+from .opened import take_opened_files
 from .streams import flush_streams, write_all
 
 # Larger payloads are not copied to join them with their first lines.
@@ -66,4 +68,4 @@ class Replies:
         if unsent_warnings:
             with self.lock:
                 parts = [(b"N", encode_text(unsent_warnings.pop(0))) for _ in range(len(unsent_warnings))] + parts
-        self.send(number, parts)
+        self.send(number, take_opened_files() + parts)

@@ -7,6 +7,8 @@ import os
 import re
 import sys
 
+from .replies import warn_once
+
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from typing import Any
@@ -14,6 +16,8 @@ if TYPE_CHECKING:
 # Strict JSON has no such numbers.
 INFINITIES = {float("inf"): "Infinity", float("-inf"): "-Infinity"}
 JSON_SCALARS = {type(None), bool, int, float, str}
+# No text has these.
+CONTROL_BYTES = rb"[\0-\x08\x0e-\x1a]"
 # The limit of a cell in the table.
 MAX_TEXT_BYTES = 64 << 20
 
@@ -103,6 +107,8 @@ def encode_output(result: Any) -> bytes:
     if type(result) is int:
         return b"%d\n" % result
     if isinstance(result, bytes):
+        if result[-1:] not in b"\n" and not re.search(CONTROL_BYTES, result[:256]):
+            warn_once("the function returns bytes that do not end with a line break, so the next output continues them")
         return result
     if isinstance(result, str):
         output = result.encode("utf-8", "surrogateescape")

@@ -15,6 +15,7 @@ from .conversion import decode_text
 from .errors import SetupError, describe_error, format_traceback
 from .loading import StandardImports, bypass_bytecode, find_function, load_module, read_source
 from .mistakes import MistakeFinder
+from .opened import count_opened_files
 from .replies import Replies, encode_text
 from .results import encode_map_output, encode_output, split_batch
 from .streams import print_log, redirect_stdin, take_pipes
@@ -130,6 +131,8 @@ def main() -> None:
         replies.end_call(0, [(b"F", encode_text("\t".join(part.replace("\t", " ") for part in error.args)))])
         sys.exit(1)
     replies.send(0, [(b"R", b"1" if worker.takes_out else b"0")])
+    if not worker.shares_out:
+        count_opened_files()
     if server:
         server.serve_requests(worker, requests)
     else:

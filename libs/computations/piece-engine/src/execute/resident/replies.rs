@@ -23,6 +23,7 @@ pub(crate) enum ReplyKind {
     FailedCall,
     Log,
     Note,
+    Opened,
     Pong,
 }
 
@@ -50,6 +51,7 @@ impl ReplyHead {
             "X" => ReplyKind::FailedCall,
             "L" => ReplyKind::Log,
             "N" => ReplyKind::Note,
+            "U" => ReplyKind::Opened,
             "P" => ReplyKind::Pong,
             _ => return None,
         };
@@ -129,7 +131,7 @@ impl Resident {
         Ok(self.copy_payload(job, head, &mut append)?.map(|()| payload))
     }
 
-    /// Returns the memory of the process, and what it has used and printed since the last reply.
+    /// Returns the memory of the process, and its CPU time and log since the last reply.
     pub fn end_attempt(&mut self, job: ResidentJob<'_>) -> Finished {
         let mut record = Record::default();
         self.measure(&mut record);

@@ -13,6 +13,8 @@ fn a_heading_has_its_comments_and_no_row() {
         ("@HD\tVN:1.6\n@SQ\tSN:c\tLN:8\n", "read\t0\tc\n"),
         ("# from numpy\n# x,y\n", "a,b\n"),
         ("# x, y\n", "a,1\n"),
+        ("#!genome-build GRCh38\n", "1\thavana\tgene\t1\t9\n"),
+        ("# made by hand\n", "c1\t1\t9\nc1\t20\t29\n"),
         ("# x y\n", "1 2\n"),
     ] {
         let text = format!("{heading}{rows}");

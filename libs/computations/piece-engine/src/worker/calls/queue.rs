@@ -24,7 +24,7 @@ pub(super) struct Call {
     pub begin: Duration,
     /// Maximum number of calls that run while it does, including itself.
     max_calls: usize,
-    /// What the attempt has printed, if other calls run beside it.
+    /// Log of the attempt, if other calls run at the same time.
     pub log: ErrorLog,
     pub copies: Vec<ObjectCopy>,
 }
@@ -84,12 +84,13 @@ impl CallQueue {
         (has_room(&self.waiting[position]) && self.running.values().all(has_room)).then_some(position)
     }
 
-    /// Lets that call count as running, and returns it with its number.
-    pub(super) fn start(&mut self, position: usize, now: Duration) -> (u64, &mut Call) {
+    /// Lets that call count as running, and returns its number.
+    pub(super) fn start(&mut self, position: usize, now: Duration) -> u64 {
         let call = self.waiting.remove(position).expect("the position is that of a waiting call");
         self.last_number += 1;
         let call = Call { begin: now, log: ErrorLog::default(), ..call };
-        (self.last_number, self.running.entry(self.last_number).or_insert(call))
+        self.running.insert(self.last_number, call);
+        self.last_number
     }
 
     pub(super) fn find_time_limit(&self, call: &Call) -> Option<Duration> {

@@ -62,6 +62,8 @@ def list_choices(kind: Any) -> dict[str, Any]:
 
 def parse_integer(text: str) -> int:
     """Also reads `3.0`, as pandas writes whole numbers in a column with a gap."""
+    if "." not in text:
+        return int(text)
     whole, _, fraction = text.partition(".")
     return int(whole if not fraction.strip().strip("0") else text)
 

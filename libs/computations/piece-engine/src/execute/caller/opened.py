@@ -27,11 +27,9 @@ def count_opened_files() -> None:
     sys.addaudithook(note_event)
 
 
-def take_opened_files() -> list[tuple[bytes, bytes]]:
-    """Returns the reply with the files of the call that ends, if it has opened any."""
+def take_opened_files() -> tuple[bytes, bytes]:
+    """Returns the reply with the files of the call that ends."""
     counts = opened.get()
-    if not counts:
-        return []
     listing = b"".join(b"%d %b\0" % (count, path) for path, count in counts.copy().items())
     counts.clear()
-    return [(b"U", listing)]
+    return b"U", listing

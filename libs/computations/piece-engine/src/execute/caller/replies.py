@@ -20,7 +20,7 @@ from __future__ import annotations
 
 from _thread import RLock
 
-from .opened import take_opened_files
+from .opened import opened, take_opened_files
 from .streams import flush_streams, write_all
 
 # Larger payloads are not copied to join them with their first lines.
@@ -50,8 +50,12 @@ class Replies:
 
     def send(self, number: int, parts: list[tuple[bytes, bytes]]) -> None:
         """Sends letters with their payloads, and nothing between them."""
-        joined = []
         with self.lock:
+            # Most replies are one short result.
+            if len(parts) == 1 and len(parts[0][1]) <= MAX_JOINED_BYTES:
+                letter, payload = parts[0]
+                return write_all(self.descriptor, b"%b %d %d\n%b" % (letter, number, len(payload), payload))
+            joined = []
             for letter, payload in parts:
                 joined.append(b"%b %d %d\n" % (letter, number, len(payload)))
                 if len(payload) > MAX_JOINED_BYTES:
@@ -68,4 +72,4 @@ class Replies:
         if unsent_warnings:
             with self.lock:
                 parts = [(b"N", encode_text(unsent_warnings.pop(0))) for _ in range(len(unsent_warnings))] + parts
-        self.send(number, take_opened_files() + parts)
+        self.send(number, [take_opened_files(), *parts] if opened.get() else parts)

@@ -83,10 +83,13 @@ class Worker:
         parse_request = json.JSONDecoder().raw_decode
         working_folder = os.open(".", getattr(os, "O_PATH", os.O_RDONLY))
         for line in requests:
-            number, rows, *stdin = parse_request(line.decode())[0]
+            request = parse_request(line.decode())[0]
+            number = request[0]
+            rows = request[1]
+            has_stdin = len(request) > 2
             try:
-                if stdin:
-                    redirect_stdin(decode_text(stdin[0]))
+                if has_stdin:
+                    redirect_stdin(decode_text(request[2]))
                 result = self.call(number, rows)
                 if type(result) is types.CoroutineType:
                     result = self.await_result(result)
@@ -97,9 +100,10 @@ class Worker:
                 parts = self.report_error(error)
             # A large result must not stay in memory during the next call.
             result = None
-            if stdin:
+            if has_stdin:
                 redirect_stdin(os.devnull)
-            self.examine_process(rows)
+            if self.takes_out or self.mistakes.calls_left:
+                self.examine_process(rows)
             replies.end_call(number, parts)
             del parts
             os.fchdir(working_folder)

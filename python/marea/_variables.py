@@ -10,6 +10,7 @@ import types
 import warnings
 from collections import Counter
 from collections.abc import Collection, Iterator
+from itertools import chain
 from typing import Any, NamedTuple
 
 # `marea.map` passes the values in one environment variable.
@@ -93,11 +94,19 @@ def read_variables(source: bytes) -> SourceVariables:
         body = []
     guarded = [node for node in body if isinstance(node, ast.If) and "'__main__'" in ast.dump(node.test)]
     located = set(MACHINE_NAMES)
-    for node in body:
+    for node in chain.from_iterable(map(split_assignment, body)):
         if any(getattr(part, "id", getattr(part, "attr", "")) in located for part in walk_scope(node)):
             located.update(list_changed_names(node))
     literals = find_literals([node for node in body if node not in guarded])
     return SourceVariables(literals, {name for node in guarded for name in list_changed_names(node)}, located)
+
+
+def split_assignment(statement: ast.stmt) -> list[ast.AST]:
+    """Returns the pairs of `a, b = 1, 2`, and any other statement whole."""
+    sides = [*statement.targets, statement.value] if isinstance(statement, ast.Assign) else []
+    parts = [side.elts for side in sides if isinstance(side, ast.Tuple)]
+    is_paired = len(parts) == len(sides) and len(set(map(len, parts))) == 1
+    return [ast.Tuple(list(pair), ast.Load()) for pair in zip(*parts)] if is_paired else [statement]
 
 
 def find_changed_variables(module: types.ModuleType, source: bytes, wanted: Collection[str]) -> dict[str, str]:

@@ -81,7 +81,7 @@ def map(
         options["input"] = [*list_values(options.get("input") or []), *unusual]
     run = Run(name or derive_name(target), options, environment)
     table = encode_items(items, paths, run) if rows is None else encode_rows(items)
-    warn_about_items(function, items if rows is None else [list(row.values()) for row in items], rows is not None)
+    warn_about_items(function, ([item] if rows is None else item.values() for item in items))
     run.execute([], table, read_results)
     results = read_results(run.fetch_rows())
     if len(results) != len(items):
@@ -169,10 +169,10 @@ def list_earlier_cells(run: Run) -> set[str]:
 
 
 def encode_items(items: list[Any], paths: list[list[str]], run: Run) -> bytes:
-    cells = [describe_files(own) for own in paths]
+    cells = [""] * len(items) if run.options.get("image") else [describe_files(own) for own in paths]
     if any(cells):
         # The program follows an item's files by itself. A cell stays only where an earlier result has it in its id.
-        earlier = set() if run.options.get("image") else list_earlier_cells(run)
+        earlier = list_earlier_cells(run)
         cells = [cell if cell in earlier else "" for cell in cells]
     rows = [encode_row(index, [encode_json(item, f"item {index}"), cells[index]]) for index, item in enumerate(items)]
     return b"item,path\n" + b"".join(rows)
@@ -197,14 +197,15 @@ def encode_row(index: int, cells: list[str]) -> bytes:
     return row
 
 
-def warn_about_items(function: Callable[..., Any] | str, items: list[Any], are_rows: bool) -> None:
+def warn_about_items(function: Callable[..., Any] | str, arguments: Iterable[Iterable[Any]]) -> None:
+    """Takes the arguments of each call."""
     # The worker turns a text into a path again if its parameter asks for that.
     takes_paths = isinstance(function, str) or "Path" in repr(getattr(function, "__annotations__", ""))
-    for index, item in enumerate(items):
-        for value in item if are_rows else [item]:
+    for index, values in enumerate(arguments):
+        for value in values:
             changed = None if takes_paths and isinstance(value, os.PathLike) else find_changed_type(value)
             if changed:
-                warn_about_type(f"item {index}", changed, 4)
+                warn_about_type(f"item {index}", changed)
                 return
 
 
@@ -218,15 +219,15 @@ def find_changed_type(value: Any) -> str | None:
     return None if type(value) in JSON_SCALARS else f"the type {type(value).__name__}"
 
 
-def warn_about_type(subject: str, changed: str, stacklevel: int) -> None:
+def warn_about_type(subject: str, changed: str) -> None:
     message = f"{subject} has {changed}, which marea.map changes because it travels as JSON; marea.Pool keeps all types"
-    warnings.warn(message, stacklevel=stacklevel)
+    warnings.warn(message, stacklevel=4)
 
 
 def read_results(rows: list[dict[str, Any]]) -> list[Any]:
     outputs = [select_fields(row) for row in rows]
     for index, fields in [(index, fields) for index, fields in enumerate(outputs) if fields.get("changed")][:1]:
-        warn_about_type(f"the result of item {index}", fields["changed"], 4)
+        warn_about_type(f"the result of item {index}", fields["changed"])
     return [read_result(index, outputs[index]) if row["state"] == "done" else None for index, row in enumerate(rows)]
 
 

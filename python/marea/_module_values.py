@@ -8,7 +8,7 @@ import types
 import warnings
 from collections.abc import Collection, Iterator
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any
 
 from ._modules import find_own_modules
 from ._pickling import DEFINITION_TYPES, HashingPickler, References, Sink, read_cell
@@ -18,14 +18,6 @@ from ._variables import SourceVariables, list_names, read_variables
 DATA_PACKAGES = {"__main__", "argparse", "builtins", "collections", "datetime", "decimal", "fractions", "functools"}
 DATA_PACKAGES |= {"dateutil", "numpy", "pandas", "pathlib", "pickle", "pyarrow", "types", "uuid", "zoneinfo"}
 UNKNOWN_SOURCE = SourceVariables({}, set(), set())
-
-
-class ModuleValue(NamedTuple):
-    """A variable of a module, or an attribute of one of its classes."""
-
-    owner: Any
-    name: str
-    value: Any
 
 
 class DataHasher(HashingPickler):
@@ -51,10 +43,13 @@ class ValueCollector:
         self.references = references
         self.is_on_cluster = is_on_cluster
         self.files: dict[str, Path] = {}
+        # The modules whose files and imports are known.
+        self.searched: set[str] = set()
         self.sources: dict[str, SourceVariables] = {}
         self.classes: dict[int, type] = {}
         self.visited: set[tuple[int, str]] = set()
-        self.values: list[ModuleValue] = []
+        # The module or class, the name, and the value.
+        self.values: list[tuple[Any, str, Any]] = []
         # The place and the hash of each value.
         self.digests: list[tuple[str, str, str]] = []
 
@@ -67,7 +62,7 @@ class ValueCollector:
             for definition, is_sent in list(references.verdicts.values()):
                 if not is_sent:
                     self.add_definition(definition)
-            modules = [sys.modules[name] for name in self.files if name in sys.modules]
+            modules = [sys.modules[name] for name in sorted(self.files) if name in sys.modules]
             for owner in [*modules, *self.classes.values()]:
                 for name in sorted(references.names.intersection(vars(owner))):
                     self.add_variable(owner, name)
@@ -79,11 +74,12 @@ class ValueCollector:
             package, _, last = name.rpartition(".")
             if package in self.files and last in self.references.names:
                 modules.add(name)
-        self.files = find_own_modules(modules)
+        for name, path in find_own_modules(modules - self.searched).items():
+            if name not in self.files:
+                self.files[name] = path
+                self.sources[name] = read_variables(path.read_bytes())
         modules.update(self.files)
-        self.sources.update(
-            {name: read_variables(path.read_bytes()) for name, path in self.files.items() if name not in self.sources}
-        )
+        self.searched.update(modules)
 
     def add_definition(self, definition: Any) -> None:
         """Adds the names in a function or a class that workers get from its file."""
@@ -110,7 +106,7 @@ class ValueCollector:
         elif is_class and hasattr(value, "__get__") and not isinstance(value, types.FunctionType):
             return
         elif not (self.is_on_cluster and name in source.located) and (digest := self.hash_data(value)):
-            self.values.append(ModuleValue(owner, name, value))
+            self.values.append((owner, name, value))
             self.digests.append((f"{module}:{owner.__qualname__}" if is_class else module, name, digest))
         elif name in source.literals:
             message = f"`{name}` has changed since {module} was imported, but the workers see what its file gives it"

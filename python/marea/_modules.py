@@ -40,7 +40,7 @@ def find_own_modules(names: Iterable[str]) -> dict[str, Path]:
             if name not in files:
                 files[name] = path
                 pending += list_imported(name, path)
-    return dict(sorted(files.items()))
+    return files
 
 
 def locate_module(name: str) -> Iterator[tuple[str, Path]]:

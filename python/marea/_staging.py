@@ -133,7 +133,7 @@ def write_function(folder: Path, function: Callable[..., Any], references: Refer
     collector.collect()
     references.register_classes()
     identities: list[Any] = [collector.digests]
-    for name, path in collector.files.items():
+    for name, path in sorted(collector.files.items()):
         source = path.read_bytes()
         identities.append((name, hashlib.sha256(source).hexdigest()))
         if calling.is_on_cluster:
@@ -141,7 +141,7 @@ def write_function(folder: Path, function: Callable[..., Any], references: Refer
             copy.parent.mkdir(parents=True, exist_ok=True)
             copy.write_bytes(source)
     with explain_errors("the function"), open(folder / "function.pickle", "wb") as file:
-        FunctionPickler(file, PROTOCOL).dump((function, references.definitions, [*map(tuple, collector.values)]))
+        FunctionPickler(file, PROTOCOL).dump((function, references.definitions, collector.values))
     # The workers need the version that has written the pickle.
     (folder / "cloudpickle").mkdir()
     for path in Path(cloudpickle.__file__).parent.glob("*.py"):

@@ -31,4 +31,4 @@ pub use object_copy::ObjectSource;
 pub use pacer::Pacer;
 pub use packages::PythonEnvironment;
 pub use tracker::{MAX_REPORTED_RUNNING, MAX_SOUGHT_FILES, MAX_STRAY_FILES, Tracker};
-pub use worker::{EndedPieces, MemoryLimit, Outcome, PieceWorker, WorkContext};
+pub use worker::{MemoryLimit, Outcome, PieceWorker, WorkContext};

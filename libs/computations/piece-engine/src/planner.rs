@@ -9,7 +9,7 @@ mod tests;
 use std::collections::HashSet;
 
 use pieces::{
-    ExitCodes, ListedPiece, PieceCommands, Record, Reuse, RunDescription, RunOptions, Start,
+    ExitCodes, ListedPiece, PieceCommands, Record, Reuse, RunDescription, Start,
     format::format_count,
     plan::{Basis, Cause, CauseKind, EditionId, FileView, History, Writers},
 };
@@ -138,16 +138,16 @@ impl Planner {
         }
     }
 
-    /// Sets the exit codes with which an earlier result counts, within pipes and at their end.
-    #[must_use]
-    pub fn with_options(self, options: &RunOptions) -> Self {
-        Self { ok_exits: ExitCodes::new(&options.ok_exit), pipefail: options.pipefail, ..self }
-    }
-
-    /// Does the same for a run, and looks for files that two of its pieces name.
+    /// Sets the exit codes with which an earlier result counts, within pipes and at their end. Also looks for files that
+    /// two pieces name.
     #[must_use]
     pub fn for_run(self, run: &RunDescription, commands: &PieceCommands) -> Self {
-        Self { collisions: Collisions::new(run, commands), ..self.with_options(&run.options) }
+        Self {
+            collisions: Collisions::new(run, commands),
+            ok_exits: ExitCodes::new(&run.options.ok_exit),
+            pipefail: run.options.pipefail,
+            ..self
+        }
     }
 
     /// Lets only observed results count, because another Marea observes this one. It would not see the files of the others.

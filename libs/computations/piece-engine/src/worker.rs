@@ -27,8 +27,6 @@ use crate::{
     execute::{Finished, InputWriter, RequestWriter, Resident, ResidentJob},
 };
 
-pub use self::calls::EndedPieces;
-
 /// Pauses before the retries of a piece.
 const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(500), Duration::from_secs(60));
 

@@ -129,10 +129,12 @@ fn trim_cell(cell: &mut String) {
 
 /// Removes the byte-order mark before a line, which the second of two joined files may begin with.
 pub fn remove_byte_order_mark(line: &mut Vec<u8>) {
-    const MARK: &[u8] = "\u{feff}".as_bytes();
-    if line.starts_with(MARK) {
-        line.drain(..MARK.len());
-    }
+    line.drain(..line.len() - skip_byte_order_mark(line).len());
+}
+
+/// Returns the bytes after a leading byte-order mark of UTF-8, or all of them.
+pub fn skip_byte_order_mark(text: &[u8]) -> &[u8] {
+    text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text)
 }
 
 /// Returns the name of a column in lower case, with `_` between its words, so that other spellings are equal.

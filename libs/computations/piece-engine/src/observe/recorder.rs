@@ -148,7 +148,7 @@ impl<'f> Recorder<'f> {
                 *state = PathState::Log;
                 self.files.writes.lock().note_log(path, false);
                 self.files.add_note("unclaimed output", || {
-                    format!("warning: Marea cannot tell which of the simultaneous pieces wrote {path}, so its loss repeats nothing; put a value of the piece into its name, or write it to `out`")
+                    format!("warning: any of the simultaneous pieces may have written {path}, so its loss repeats nothing; put a value of the piece into its name, or write it to `out`")
                 });
             }
         }

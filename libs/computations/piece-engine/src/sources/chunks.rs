@@ -19,7 +19,7 @@ use xxhash_rust::xxh3::Xxh3Default;
 
 use self::layout::{FastqPart, Layout};
 use super::{
-    heading::{MAX_HEADING_BYTES, find_heading, has_number, is_sam_header},
+    heading::{MAX_HEADING_BYTES, find_heading, has_number, is_sam_header, needs_more_text},
     rows::describe_escapes,
 };
 
@@ -91,9 +91,7 @@ pub fn list_chunks(mut text: impl Read, rules: ChunkRules, name: &str, limit: u3
     let mut beginning = vec![];
     let mut is_end = read_block(&mut beginning)?;
     check_format(&beginning, name)?;
-    // Only the line after the comments shows where a heading ends.
-    let is_enough = |text: &[u8]| find_heading(text).is_some_and(|heading| text[heading.end..].contains(&b'\n'));
-    while rules.has_heading && !is_end && beginning.len() <= MAX_HEADING_BYTES && !is_enough(&beginning) {
+    while rules.has_heading && !is_end && needs_more_text(&beginning) {
         is_end = read_block(&mut beginning)?;
     }
     let mut cutter = Cutter::new(rules, name, PieceList::new(PieceKind::Chunks, limit)?, beginning);

@@ -3,12 +3,10 @@
 #[cfg(test)]
 mod tests;
 
-use document::csv::SEPARATORS;
+use document::csv::{SEPARATORS, skip_byte_order_mark};
 
 /// Longest heading. That of a VCF file names each contig.
 pub(crate) const MAX_HEADING_BYTES: usize = 16 << 20;
-
-const BYTE_ORDER_MARK: &[u8] = "\u{feff}".as_bytes();
 
 /// Place of a heading, which begins with the text.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,7 +20,7 @@ pub(crate) struct Heading {
 /// Finds the heading at the beginning of a text; `None` if its last line has no end.
 pub(crate) fn find_heading(text: &[u8]) -> Option<Heading> {
     let mut names = 0;
-    let mut end = if text.starts_with(BYTE_ORDER_MARK) { BYTE_ORDER_MARK.len() } else { 0 };
+    let mut end = text.len() - skip_byte_order_mark(text).len();
     let mut lines = text[end..].split_inclusive(|byte| *byte == b'\n').peekable();
     let mut last_comment = None;
     while let Some(line) = lines.next() {
@@ -41,6 +39,12 @@ pub(crate) fn find_heading(text: &[u8]) -> Option<Heading> {
         }
     }
     text[..end].ends_with(b"\n").then_some(Heading { names, end })
+}
+
+/// Returns true if more of a text is needed to find its heading. Only the line after a heading shows where it ends.
+pub(crate) fn needs_more_text(beginning: &[u8]) -> bool {
+    beginning.len() <= MAX_HEADING_BYTES
+        && find_heading(beginning).is_none_or(|heading| !beginning[heading.end..].contains(&b'\n'))
 }
 
 /// Returns true for a line such as `# note`, `##source=x`, or one of the header of SAM. `#id,name` has names.

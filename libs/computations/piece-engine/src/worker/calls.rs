@@ -30,7 +30,7 @@ const LOOKS_PER_TURN: u32 = 20;
 const PING_TIME: Duration = Duration::from_secs(1);
 
 /// Pieces that have ended, with their records. These lack their start and edition; the outputs are in the bundle.
-pub type EndedPieces = Vec<(ListedPiece, Record)>;
+type EndedPieces = Vec<(ListedPiece, Record)>;
 
 /// What a worker knows about its calls.
 pub(super) struct CallState {

@@ -2,11 +2,12 @@
 
 use std::{io::Read as _, os::unix::fs::FileExt as _};
 
+use document::csv::skip_byte_order_mark;
 use pieces::{BundleWriter, FileCursor, IoContext as _, ListedPiece, RawText, Record, Result};
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::WorkContext;
-use crate::sources::heading::{MAX_HEADING_BYTES, find_heading, has_only_numbers, is_sam_header};
+use crate::sources::heading::{find_heading, has_only_numbers, is_sam_header, needs_more_text};
 
 /// Bytes at the end of an output that show whether it is a text.
 const END_BYTES: u64 = 256;
@@ -71,8 +72,7 @@ fn read_beginning(record: &Record, bundle: &BundleWriter, expected_bytes: usize)
     let mut wanted = BEGINNING_BYTES + 2 * expected_bytes as u64;
     loop {
         output.by_ref().take(wanted).read_to_end(&mut beginning).during(READ_OUTPUT)?;
-        let has_next_line = find_heading(&beginning).is_some_and(|heading| beginning[heading.end..].contains(&b'\n'));
-        if has_next_line || output.limit() == 0 || beginning.len() > MAX_HEADING_BYTES {
+        if output.limit() == 0 || !needs_more_text(&beginning) {
             return Ok(beginning);
         }
         wanted *= 2;
@@ -83,10 +83,8 @@ fn read_beginning(record: &Record, bundle: &BundleWriter, expected_bytes: usize)
 /// names count. The comments above them may differ, because programs add their own.
 fn match_heading(output: &[u8], expected: &[u8]) -> Option<(usize, Vec<u8>)> {
     // Programs drop or add a byte-order mark, and change the ends of lines.
-    let normalize = |text: &[u8]| -> Vec<u8> {
-        let text = text.strip_prefix("\u{feff}".as_bytes()).unwrap_or(text);
-        text.iter().copied().filter(|byte| *byte != b'\r').collect()
-    };
+    let normalize =
+        |text: &[u8]| -> Vec<u8> { skip_byte_order_mark(text).iter().copied().filter(|byte| *byte != b'\r').collect() };
     let split_lines = |text| <[u8]>::split_inclusive(text, |byte| *byte == b'\n');
     let expected_names = split_lines(expected).next_back().map(normalize);
     // A quoted cell of a heading may have line breaks.

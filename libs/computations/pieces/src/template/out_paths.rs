@@ -5,7 +5,7 @@ use std::{collections::HashMap, path::PathBuf};
 use super::{
     placeholder::{PathPart, Placeholder, Slot},
     shell::ShellText,
-    word::{Atom, SimpleCommand, list_commands},
+    word::{Atom, list_commands},
 };
 use crate::RawText;
 
@@ -38,8 +38,7 @@ impl OutPaths {
                 for rest in begins.map(|at| &atoms[at - 1..]).collect::<Vec<_>>() {
                     let path = cut_path(rest);
                     let is_target = command.redirections.iter().any(|(_, target)| std::ptr::eq(target, word));
-                    if path == rest && !has_program(command, &["mkdir", "cd"]) && is_file(path, is_target, &text.slots)
-                    {
+                    if path == rest && !command.begins_with(&["mkdir", "cd"]) && is_file(path, is_target, &text.slots) {
                         files.push(path.to_vec());
                     }
                     // A placeholder that a variable brings here may be used elsewhere, too.
@@ -53,7 +52,7 @@ impl OutPaths {
             }
         }
         let is_folder = |number: &usize| text.slots[*number].placeholder == Placeholder::Parallel(PathPart::Folder);
-        if list_commands(&text.statements).any(|command| has_program(command, &["rm", "mv", "find"])) {
+        if list_commands(&text.statements).any(|command| command.begins_with(&["rm", "mv", "find"])) {
             files.clear();
         }
         Self { paths, folder_slots: (0..text.slots.len()).filter(is_folder).collect(), files }
@@ -99,10 +98,6 @@ impl OutPaths {
         }
         Ok(folders)
     }
-}
-
-fn has_program(command: &SimpleCommand, names: &[&str]) -> bool {
-    command.words.first().is_some_and(|word| word.is_one_of(names))
 }
 
 /// Returns true for a path that names one file: the target of a redirection, or a name with an extension.

@@ -40,8 +40,7 @@ impl Template {
     /// Returns the warning about a loop over the pieces of a batch that continues after a failure.
     pub fn find_careless_loop(&self) -> Option<String> {
         let is_loop = |command: &SimpleCommand| {
-            command.words.first().is_some_and(|word| word.is_one_of(&["for"]))
-                && command.words.iter().any(|word| !word.slots.is_empty())
+            command.begins_with(&["for"]) && command.words.iter().any(|word| !word.slots.is_empty())
         };
         let has_loop = self.is_shell && list_commands(&self.parsed.statements).any(is_loop);
         let stops = |command: &SimpleCommand| {

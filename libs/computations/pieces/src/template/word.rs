@@ -114,6 +114,13 @@ pub(crate) struct SimpleCommand {
     pub document: Option<Vec<u8>>,
 }
 
+impl SimpleCommand {
+    /// Returns true if its first word is one of these.
+    pub fn begins_with(&self, names: &[&str]) -> bool {
+        self.words.first().is_some_and(|word| word.is_one_of(names))
+    }
+}
+
 /// Part of a command, in the order in which a shell reaches it.
 #[derive(Debug, Clone)]
 pub(crate) enum Statement {

@@ -1,5 +1,7 @@
 //! Recognizes by its beginning where the records of a text end.
 
+use document::csv::skip_byte_order_mark;
+
 /// Where the records end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum Layout {
@@ -26,7 +28,7 @@ pub(super) enum FastqPart {
 impl Layout {
     /// Chooses the layout of a text, unless the user has set the lines of a group.
     pub fn recognize(beginning: &[u8], group_lines: Option<u32>) -> Self {
-        let beginning = beginning.strip_prefix("\u{feff}".as_bytes()).unwrap_or(beginning);
+        let beginning = skip_byte_order_mark(beginning);
         let lines = beginning.split(|byte| *byte == b'\n').map(<[u8]>::trim_ascii_end);
         let mut lines = lines.skip_while(|line| matches!(line.first(), None | Some(b';' | b'#')));
         let mark = lines.next().and_then(|line| line.first());

@@ -5,7 +5,7 @@ use std::{
     io::{BufRead, Read as _, Seek},
 };
 
-use document::csv::{normalize_name, remove_byte_order_mark};
+use document::csv::{normalize_name, remove_byte_order_mark, skip_byte_order_mark};
 use pieces::{Error, IoContext as _, Piece, PieceKind, PieceList, RawText, Result, results::parse_texts};
 
 use super::MAX_COLUMNS;
@@ -15,7 +15,7 @@ const MAX_LINE_BYTES: u64 = 1 << 20;
 
 /// Returns true if a text begins with an object of JSON. Fails if it begins with a list of them.
 pub(super) fn is_json_lines(beginning: &[u8], name: &str) -> Result<bool> {
-    let text = beginning.strip_prefix("\u{feff}".as_bytes()).unwrap_or(beginning).trim_ascii_start();
+    let text = skip_byte_order_mark(beginning).trim_ascii_start();
     let begins_object =
         |text: &[u8]| text.strip_prefix(b"{").is_some_and(|rest| rest.trim_ascii_start().starts_with(b"\""));
     if text.strip_prefix(b"[").is_some_and(|rest| begins_object(rest.trim_ascii_start())) {

@@ -11,15 +11,15 @@ spec:
         - path: {type: PathPrefix, value: /votes}
         - path: {type: PathPrefix, value: /scores}
         - path: {type: PathPrefix, value: /vote}
-        - path: {type: Exact, value: /contest-files}
+        - path: {type: PathPrefix, value: /contest-files}
         - method: POST
-          path: {type: RegularExpression, value: "/contests/[^/]+/(ballots|strikes)"}
+          path: {type: RegularExpression, value: "/contests/[^/]+/(ballots|strikes)/*"}
         - method: PUT
-          path: {type: RegularExpression, value: "/contests/[^/]+(/gate|/round)?"}
+          path: {type: RegularExpression, value: "/contests/[^/]+(/gate|/round)?/*"}
         - method: DELETE
-          path: {type: RegularExpression, value: "/contests/[^/]+"}
+          path: {type: RegularExpression, value: "/contests/[^/]+/*"}
         - method: GET
-          path: {type: RegularExpression, value: "/contests/[^/]+/codes"}
+          path: {type: RegularExpression, value: "/contests/[^/]+/codes/*"}
       timeouts: {request: 0s}
       backendRefs: [{name: ingest, port: 8084}]
     - matches:

@@ -1,5 +1,6 @@
 # Routes for clusters with the Gateway API. `PUT` and `POST` below `/contests` need regular expressions for paths, which
-# Envoy Gateway, Istio, Cilium and Traefik support.
+# Envoy Gateway, Istio, Cilium and Traefik support. The services ignore slashes at the end of a path, so each match has
+# to accept them: use `PathPrefix`, or end the expression with `/*`.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources: [class.yaml, gateway.yaml, tasks.yaml, contests.yaml, grpc.yaml, page.yaml, scaling.yaml, versions.yaml, streams.yaml, grafana.yaml]

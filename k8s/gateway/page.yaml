@@ -9,6 +9,8 @@ spec:
     # Lists each path, because `/metrics` and the probes of the processes must not be public.
     - matches:
         - path: {type: Exact, value: /}
+        # Anchored, so that it matches no other path on a gateway that searches for the expression within the path.
+        - path: {type: RegularExpression, value: "^//+$"}
         - path: {type: PathPrefix, value: /system}
         - path: {type: PathPrefix, value: /tasks}
         - path: {type: PathPrefix, value: /upload}

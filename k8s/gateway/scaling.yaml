@@ -9,7 +9,7 @@ spec:
     # A replay of several weeks takes some seconds.
     - matches:
         - path: {type: PathPrefix, value: /scaling}
-        - path: {type: Exact, value: /system/flow}
-        - path: {type: Exact, value: /system/ballots}
+        - path: {type: PathPrefix, value: /system/flow}
+        - path: {type: PathPrefix, value: /system/ballots}
       timeouts: {request: 60s}
       backendRefs: [{name: autoscaler, port: 8088}]

@@ -16,7 +16,7 @@ spec:
         - path: {type: PathPrefix, value: /usage}
         - path: {type: PathPrefix, value: /sessions}
         - path: {type: PathPrefix, value: /docs}
-        - path: {type: Exact, value: /openapi.json}
+        - path: {type: PathPrefix, value: /openapi.json}
       backendRefs: [{name: entrypoint, port: 8080}]
     # Streams of states and polls of one minute last longer than a gateway's usual timeout.
     - matches:

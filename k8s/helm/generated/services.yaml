@@ -183,10 +183,10 @@ data:
       # Under the same path, `ingest` handles writes and `tally` handles reads.
       map "$request_method $uri" $contests {
         default tally;
-        ~^POST\ /contests/[^/]+/(ballots|strikes)$ ingest;
-        ~^PUT\ /contests/[^/]+/(gate|round)$ ingest;
-        ~^(PUT|DELETE)\ /contests/[^/]+$ ingest;
-        ~^GET\ /contests/[^/]+/codes$ ingest;
+        ~^POST\ /contests/[^/]+/(ballots|strikes)/*$ ingest;
+        ~^PUT\ /contests/[^/]+/(gate|round)/*$ ingest;
+        ~^(PUT|DELETE)\ /contests/[^/]+/*$ ingest;
+        ~^GET\ /contests/[^/]+/codes/*$ ingest;
       }
 
       server {
@@ -210,6 +210,8 @@ data:
         # Does not retry with another replica: the first one may have counted the ballot. Clients retry with the same id.
         proxy_next_upstream off;
 
+        # The services ignore slashes at the end of a path, so each location has to match them too. nginx merges several
+        # into one. A `rewrite` would also decode the %2F in names of scaling rules.
         location / { proxy_pass http://console; }
         location /yaml { proxy_pass http://entrypoint; }
         location /swj { proxy_pass http://entrypoint; }
@@ -222,34 +224,35 @@ data:
         location /usage { proxy_pass http://entrypoint; }
         location /sessions { proxy_pass http://entrypoint; }
         location /docs { proxy_pass http://entrypoint; }
-        location = /openapi.json { proxy_pass http://entrypoint; }
+        location /openapi.json { proxy_pass http://entrypoint; }
         # A pod may log nothing for hours, so its log stream has a longer timeout than the other paths. TCP keepalive
         # detects closed connections.
         location /status { proxy_pass http://status; proxy_read_timeout 24h; proxy_socket_keepalive on; }
         location /votes { proxy_pass http://ingest; }
         location /scores { proxy_pass http://ingest; }
-        location = /contest-files { proxy_pass http://ingest; }
-        location /vote/ { proxy_pass http://ingest; }
-        location /voted/ { proxy_pass http://tally; }
-        location /screen/ { proxy_pass http://tally; }
+        location /contest-files { proxy_pass http://ingest; }
+        location /vote { proxy_pass http://ingest; }
+        location /voted { proxy_pass http://tally; }
+        location /screen { proxy_pass http://tally; }
         location /contests { proxy_pass http://$contests; }
         location /scaling { proxy_pass http://autoscaler; }
-        location = /system/flow { proxy_pass http://autoscaler; }
-        location = /system/ballots { proxy_pass http://autoscaler; }
+        location /system/flow { proxy_pass http://autoscaler; }
+        location /system/ballots { proxy_pass http://autoscaler; }
         location /versions { proxy_pass http://versions; }
 
         location /marea.ingest.v1.Ingest/ { grpc_pass grpc://ingest_grpc; grpc_read_timeout 1h; }
         location /grpc. { grpc_pass grpc://ingest_grpc; grpc_read_timeout 1h; }
         # Internal pages of each process.
-        location = /metrics { return 404; }
-        location = /readyz { return 404; }
+        location /metrics { return 404; }
+        location /readyz { return 404; }
         location /internal { return 404; }
         location = /livez { return 200; }
+        location = /livez/ { return 200; }
       }
     }
 kind: ConfigMap
 metadata:
-  name: front-m459ct7gf8
+  name: front-gc9g94ff24
   namespace: "@namespace@"
 ---
 apiVersion: v1
@@ -1156,7 +1159,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: front-m459ct7gf8
+          name: front-gc9g94ff24
         name: configuration
       - emptyDir:
           sizeLimit: 64Mi

@@ -258,7 +258,8 @@ services:
     ports: ["127.0.0.1:15672:15672"]
     networks: {default: {ipv4_address: 172.31.240.21}}
 
-  # By default, RabbitMQ 4 drops a message at its 21st delivery. This policy raises the limit to 1000.
+  # By default, RabbitMQ 4 drops a message at its 21st delivery. This policy raises the limit to 1000. It also
+  # makes a queue with a length limit refuse new messages when it is full, instead of dropping the oldest.
   rabbitmq-policy:
     image: curlimages/curl:8.16.0
     restart: on-failure:5
@@ -269,7 +270,7 @@ services:
       - >-
         exec curl --fail --silent --show-error --retry 5 --retry-connrefused --user "marea:$$PASSWORD" --request PUT
         --header 'content-type: application/json'
-        --data '{"pattern":"marea\\.","definition":{"delivery-limit":1000},"apply-to":"queues"}'
+        --data '{"pattern":"marea\\.","definition":{"delivery-limit":1000,"overflow":"reject-publish"},"apply-to":"queues"}'
         http://rabbitmq:15672/api/policies/%2f/marea
     depends_on:
       rabbitmq: {condition: service_healthy}

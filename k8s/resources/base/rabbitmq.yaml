@@ -50,8 +50,9 @@ spec:
   maxUnavailable: 1
   selector: {matchLabels: {app.kubernetes.io/name: rabbitmq}}
 ---
-# Raises the delivery limit. By default, RabbitMQ 4 drops a message at its 21st delivery. The Job runs at each sync and
-# always sets the same policy. The pattern also matches names with a prefix (MAREA_AMQP_PREFIX).
+# Raises the delivery limit. By default, RabbitMQ 4 drops a message at its 21st delivery. Also makes a queue with a
+# length limit refuse new messages when it is full, instead of dropping the oldest. The Job runs at each sync and always
+# sets the same policy. The pattern also matches names with a prefix (MAREA_AMQP_PREFIX).
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -83,7 +84,7 @@ spec:
             - --request
             - PUT
             - --json
-            - '{"pattern": "marea\\.", "apply-to": "queues", "definition": {"delivery-limit": 1000}}'
+            - '{"pattern": "marea\\.", "apply-to": "queues", "definition": {"delivery-limit": 1000, "overflow": "reject-publish"}}'
             - http://rabbitmq:15672/api/policies/%2F/marea
           env:
             - name: USER

@@ -83,7 +83,7 @@ endif
 bench-limits: ## Run the tests that measure a time, each alone, and check their limits
 	@.ci/test limits $(TESTS)
 
-load: ## Run a load test with Locust against `make up` or MAREA_SERVER (ARGS="--tasks", "--grpc", "--web")
+load: ## Run a load test with Locust against `make up` or MAREA_SERVER (ARGS="--contest NAME --ballots FILE", "--tasks", "--grpc", "--web")
 	@loadtest/locust/run $(ARGS)
 
 picture: ## Take the README's picture of the page /system under load; needs Chromium

@@ -26,9 +26,10 @@ _source = None
 
 @events.init_command_line_parser.add_listener
 def options(parser):
-    parser.add_argument("--ballots", required=True, help="file of ballots: .ndjson, .json or .csv")
+    parser.add_argument("--ballots", required=True, help="file of ballots: NDJSON or a JSON array")
     parser.add_argument("--contest", default="bands", help="name of the contest (default: bands)")
-    parser.add_argument("--kind", choices=["votes", "scores"], default="votes", help="kind of ballots (default: votes)")
+    kinds = ["auto", "votes", "scores"]
+    parser.add_argument("--kind", choices=kinds, default="auto", help="send to /KIND/CONTEST (default: a path that fits)")
     parser.add_argument("--batch", type=int, default=1, help="ballots per request (default: 1)")
     parser.add_argument("--rate", type=float, default=0, help="requests per second and user (default: 0, no pause)")
     parser.add_argument("--token", default="", env_var="MAREA_TOKEN", is_secret=True, help="access token")
@@ -43,7 +44,7 @@ def load(environment, **_):
     if environment.parsed_options is not None:
         found = ballots.read(environment.parsed_options.ballots)
         _source = ballots.endless(found)
-        compared = comparison.attach(environment, has_ids=any('"id"' in ballot for ballot in found))
+        compared = comparison.attach(environment, has_ids=ballots.have_ids(found))
         if compared and environment.parsed_options.headless:
             _end_early_if_needed(environment, compared)
 
@@ -90,8 +91,8 @@ class HttpVoter(Paced, FastHttpUser):
         headers = {"content-type": media}
         if options.token:
             headers["authorization"] = f"Bearer {options.token}"
-        path = f"/{options.kind}/{options.contest}"
-        with self.client.post(path, data="\n".join(lines), headers=headers, catch_response=True) as answer:
+        path = ballots.choose_path(options.contest, options.kind)
+        with self.client.post(path, data="\n".join(lines).encode(), headers=headers, catch_response=True) as answer:
             if answer.status_code != 202:
                 answer.failure(_reason(answer))
                 return

@@ -11,6 +11,7 @@ import random
 
 from locust import FastHttpUser, SequentialTaskSet, events, task
 
+import ballots
 import comparison
 import locustfile
 
@@ -51,9 +52,9 @@ class Steps(SequentialTaskSet):
 
     @task
     def vote(self):
-        body, headers = next(locustfile._source), self._headers("application/json")
+        body, headers = next(locustfile._source).encode(), self._headers("application/json")
         options = self.user.environment.parsed_options
-        path = "/votes" if options.contest == "bands" else f"/{options.kind}/{options.contest}"
+        path = "/votes" if options.contest == "bands" else ballots.choose_path(options.contest, options.kind)
         if answer := self._ask("POST", path, "POST /votes", 202, data=body, headers=headers):
             comparison.note_ballots(answer.text)
 

@@ -42,7 +42,7 @@ class Caster:
 
     def cast(self, lines):
         """Cast ballots given as JSON texts. Return the response, and the codes of refused ballots."""
-        request = _request(self._contest, [json.loads(line) for line in lines])
+        request = _request(self._contest, [json.loads(line, parse_float=str) for line in lines])
         reply = self._ingest.Cast(request, metadata=self._metadata, timeout=10)
         return reply, ", ".join(sorted({rejected.code for rejected in reply.rejected}))
 
@@ -60,8 +60,8 @@ def _request(contest, ballots):
     fields = list(dict.fromkeys(name for ballot in ballots for name in ballot if name not in ("id", "voter")))
     cast = [
         _messages.Ballot(
-            id=ballot.get("id", ""),
-            voter=ballot.get("voter", ""),
+            id=_format_text(ballot.get("id")),
+            voter=_format_text(ballot.get("voter")),
             values=[_value(ballot.get(name)) for name in fields],
         )
         for ballot in ballots
@@ -72,4 +72,11 @@ def _request(contest, ballots):
 def _value(value):
     if value is None:
         return _messages.Value()
-    return _messages.Value(integer=value) if isinstance(value, int) else _messages.Value(text=str(value))
+    return _messages.Value(integer=value) if isinstance(value, int) else _messages.Value(text=_format_text(value))
+
+
+def _format_text(value: object) -> str:
+    """Return a JSON value as gRPC expects a text. Several choices are separated by semicolons."""
+    if isinstance(value, list):
+        return ";".join(map(str, value))
+    return "" if value is None else str(value)

@@ -5,8 +5,15 @@ kind: scores
 fields:
   student:    {type: string, max_length: 80}
   age:        {type: integer, min: 16, max: 99}
-  faculty:    {type: string, values: [engineering, agronomy]}
-  discipline: {type: string, values: [swimming, athletics, boxing]}
+  # `renamed` gives a value further names. Letter case and missing accents do not matter.
+  faculty:
+    type: string
+    values: [engineering, agronomy]
+    renamed: {Ingeniería: engineering, Agronomía: agronomy}
+  discipline:
+    type: string
+    values: [swimming, athletics, boxing]
+    renamed: {"1": swimming, "2": athletics, "3": boxing}
   outcome:    {type: string, values: [winner, loser], draw: true}   # drawn at random if missing
 tallies:
   medals:       {by: [faculty, discipline], where: {outcome: winner}}

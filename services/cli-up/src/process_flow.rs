@@ -21,7 +21,7 @@ use axum::{
     http::request::Parts,
     routing::get,
 };
-use bootstrap::{Caller, Context, HttpError, http::is_from_this_computer, telemetry};
+use bootstrap::{Caller, Context, HttpError, ReadinessReport, http::is_from_this_computer, telemetry};
 use cli_platform::local_sources::BALLOTS_PATH;
 use flow::{
     HISTORY_LENGTH, HISTORY_STEP, Installation, Measure, Reading,
@@ -105,8 +105,7 @@ struct Measurement {
 }
 
 struct ReportCache {
-    /// Names of the readiness checks that fail.
-    outages: Probe<Vec<&'static str>>,
+    outages: Probe<ReadinessReport>,
     /// Last report, with the time of its sample.
     last: Option<(Instant, Arc<Flow>)>,
 }
@@ -118,11 +117,7 @@ impl ProcessFlow {
         let readiness = context.readiness.clone();
         let outages = Probe::new(MAX_CHECK_AGE, CHECK_TIMEOUT, move || {
             let readiness = readiness.clone();
-            async move {
-                let (required, tolerated) = readiness.all_outages().await;
-                required.into_keys().chain(tolerated.into_keys()).collect()
-            }
-            .boxed()
+            async move { readiness.check_all().await }.boxed()
         });
         let recording = Recording {
             depths,
@@ -198,7 +193,9 @@ impl FlowSource for ProcessFlow {
         let mut readings = measurement.readings.clone();
         if let Some((now, outages)) = readings.last_mut().zip(outages) {
             for store in &STORES {
-                let answers = !store.checks.iter().any(|check| outages.contains(check));
+                let answers = !outages.list_silent_parts().any(|part| store.checks.contains(&part));
+                let refuses = outages.refusing.keys().any(|part| store.checks.contains(part));
+                now.set(Measure::Refusing, store.name, u8::from(refuses).into());
                 now.set(Measure::Reachable, store.name, u8::from(answers).into());
             }
         }

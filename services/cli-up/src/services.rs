@@ -271,9 +271,12 @@ impl RunningServices {
         self.context.readiness.clone()
     }
 
-    /// Returns problems of parts that work nevertheless, by part and item.
+    /// Returns problems of parts that work nevertheless, by part and item. Leaves out the broker's note on its policy,
+    /// which may be set already.
     pub fn details(&self) -> BTreeMap<&'static str, Details> {
-        self.context.readiness.details()
+        let mut details = self.context.readiness.details();
+        details.remove("bus");
+        details
     }
 
     /// Waits until every service has ended, and returns the first failure. Can be dropped and called again.

@@ -46,9 +46,8 @@ async fn find_outage(readiness: Readiness) -> String {
     let mut last = BTreeSet::new();
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
-        let (missing, tolerated) = readiness.all_outages().await;
-        let silent = missing.into_keys().chain(tolerated.into_keys()).filter(|part| SERVERS.contains(part));
-        let silent: BTreeSet<_> = silent.collect();
+        let report = readiness.check_all().await;
+        let silent: BTreeSet<_> = report.list_silent_parts().filter(|part| SERVERS.contains(part)).collect();
         let lasting: Vec<_> = silent.intersection(&last).copied().collect();
         if !lasting.is_empty() {
             return lasting.join(", ");

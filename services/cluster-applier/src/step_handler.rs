@@ -57,7 +57,12 @@ impl Handler for StepHandler {
     }
 
     async fn is_healthy(&self) -> bool {
-        self.context.records.check_ready().await.is_ok() && self.context.states.check_ready().await.is_ok()
+        let records = &self.context.records;
+        let states = &self.context.states;
+        records.check_ready().await.is_ok()
+            && states.check_ready().await.is_ok()
+            && records.find_write_refusal().await.is_none()
+            && states.find_write_refusal().await.is_none()
     }
 }
 

@@ -4,6 +4,7 @@
 //! A definition is stored before ballots are accepted under it, so that tally can read it. While a file is invalid, its
 //! last valid version stays in force; after a restart, the stored one.
 
+mod accepted_counts;
 mod contest;
 mod folder;
 mod gates;
@@ -17,7 +18,7 @@ mod withdrawals;
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
     path::PathBuf,
-    sync::Arc,
+    sync::{Arc, atomic::AtomicBool},
     time::Duration,
 };
 
@@ -77,6 +78,8 @@ pub struct ActiveContests {
     removed: Mutex<ContestsByName>,
     /// Batch numbers by log name, which continue across revisions.
     batch_numbers: Mutex<HashMap<String, Arc<BatchNumbers>>>,
+    /// True while counts of accepted ballots cannot be stored, so that this is logged once.
+    are_counts_failing: AtomicBool,
     /// Errors by file.
     problems: Mutex<BTreeMap<String, String>>,
     folder: tokio::sync::Mutex<ContestFolder>,
@@ -110,6 +113,7 @@ impl ActiveContests {
             contests,
             removed,
             batch_numbers,
+            are_counts_failing: AtomicBool::new(false),
             problems,
             folder,
             withdrawals,
@@ -179,13 +183,14 @@ impl ActiveContests {
         loaded.wait_for(|loaded| *loaded).await.expect("the sender is a field of self");
     }
 
-    /// Refreshes contests and gates and sends beats until `shutdown`.
+    /// Refreshes contests and gates, sends beats and stores counts until `shutdown`.
     pub async fn follow_changes(&self, shutdown: &CancellationToken) {
         tokio::join!(
             self.refresh_regularly(shutdown),
             self.follow_gates(shutdown),
             self.report_stale_gates_regularly(shutdown),
-            self.beat_regularly(shutdown)
+            self.beat_regularly(shutdown),
+            shutdown.run_until_cancelled(self.store_counts_regularly())
         );
     }
 

@@ -19,7 +19,7 @@ mod circuit_breaker;
 mod lane;
 mod meters;
 mod publish;
-mod stale_gates;
+mod signals;
 mod ticket;
 
 use std::{sync::Arc, time::Duration};
@@ -57,7 +57,7 @@ pub struct BatchSettings {
 pub struct GroupCommit {
     bus: Arc<dyn Bus>,
     /// Id of this process, contained in every batch.
-    producer: Uuid,
+    pub producer: Uuid,
     settings: BatchSettings,
     /// Ballots in memory.
     pub backpressure: Arc<Backpressure>,

@@ -1,8 +1,8 @@
 //! Accepts ballots over HTTP and gRPC, checks them, and publishes them in batches to the queues.
 //!
-//! Accepted means that a quorum of the broker has the ballot. Ingest counts nothing. It stores no ballots, only the
-//! definitions of contests, the commands that open and close them, their owners, and which are withdrawn. Its clock alone
-//! decides whether a contest is open.
+//! Accepted means that a quorum of the broker has the ballot. Ingest counts nothing. It stores no ballots, only how
+//! many it has accepted, the definitions of contests, the commands that open and close them, their owners, and which are
+//! withdrawn. Its clock alone decides whether a contest is open.
 //!
 //! A request passes the modules in this order: `front_service` finds its handler, `http::cast` or `grpc::cast`. The
 //! handler asks `admission` whether the contest accepts ballots from this caller, reads the ballots, adds them to a

@@ -162,12 +162,20 @@ impl Ingest {
         );
     }
 
-    /// Waits until all batches are confirmed, then announces that no more will follow. Call after the last request.
+    /// Waits until all batches are confirmed, stores their counts, and announces that no more will follow. Call after
+    /// the last request.
     pub async fn finish(&self) {
-        if tokio::time::timeout(DRAIN_TIMEOUT, self.0.commit.drain()).await.is_err() {
+        let contests = &self.0.contests;
+        let is_drained = tokio::select! {
+            biased;
+            drained = tokio::time::timeout(DRAIN_TIMEOUT, self.0.commit.drain()) => drained.is_ok(),
+            () = contests.store_counts_regularly() => false,
+        };
+        if is_drained {
+            tokio::join!(contests.store_last_counts(), contests.publish_last_beats());
+        } else {
             tracing::error!("last ballots not confirmed by the broker; their senders got an error");
-            return;
+            contests.store_last_counts().await;
         }
-        self.0.contests.publish_last_beats().await;
     }
 }

@@ -3,11 +3,15 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use bootstrap::trace;
 use domain::Fact;
 use jiff::Timestamp;
 use messaging::{Delivery, Handler, HandlerError};
 use state::{Error, StateStore};
 use tokio::sync::{mpsc, oneshot};
+use tracing::Instrument as _;
+
+use crate::stalled_commands::NewCommands;
 
 /// Maximum number of facts per call of the store. Equals the consumer's limit of unacknowledged messages.
 const MAX_BATCH_SIZE: usize = 256;
@@ -22,12 +26,17 @@ struct QueuedFact {
 pub struct FactHandler {
     queue: mpsc::Sender<QueuedFact>,
     states: Arc<dyn StateStore>,
+    /// `None` if lost commands are not searched for.
+    new_commands: Option<Arc<NewCommands>>,
 }
 
 /// Creates the handler and its background work, which ends when the handler is dropped.
-pub fn create_fact_handler(states: Arc<dyn StateStore>) -> (FactHandler, impl Future<Output = ()>) {
+pub fn create_fact_handler(
+    states: Arc<dyn StateStore>,
+    new_commands: Option<Arc<NewCommands>>,
+) -> (FactHandler, impl Future<Output = ()>) {
     let (queue, queued) = mpsc::channel(MAX_BATCH_SIZE);
-    (FactHandler { queue, states: states.clone() }, add_queued_facts(queued, states))
+    (FactHandler { queue, states: states.clone(), new_commands }, add_queued_facts(queued, states))
 }
 
 async fn add_queued_facts(mut queued: mpsc::Receiver<QueuedFact>, states: Arc<dyn StateStore>) {
@@ -46,10 +55,8 @@ async fn add_queued_facts(mut queued: mpsc::Receiver<QueuedFact>, states: Arc<dy
     }
 }
 
-#[async_trait]
-impl Handler for FactHandler {
-    async fn handle(&self, delivery: Delivery) -> Result<(), HandlerError> {
-        let fact: Fact = delivery.message.decode_data().map_err(HandlerError::fail)?;
+impl FactHandler {
+    async fn add_fact(&self, fact: Fact) -> Result<(), HandlerError> {
         let (sender, result) = oneshot::channel();
         self.queue
             .send(QueuedFact { fact, result: sender })
@@ -57,8 +64,23 @@ impl Handler for FactHandler {
             .map_err(|_| HandlerError::retry("the process is stopping"))?;
         result.await.map_err(|_| HandlerError::retry("the process is stopping"))?.map_err(HandlerError::retry)
     }
+}
+
+#[async_trait]
+impl Handler for FactHandler {
+    async fn handle(&self, delivery: Delivery) -> Result<(), HandlerError> {
+        let message = &delivery.message;
+        let received = message.headers.get(trace::HEADER).map(String::as_str);
+        let span = trace::create_message_span(&message.kind, &message.id, received);
+        let fact: Fact = message.decode_data().map_err(HandlerError::fail)?;
+        span.record("task.id", tracing::field::display(fact.task));
+        if let Some(commands) = &self.new_commands {
+            commands.note_fact(&fact);
+        }
+        self.add_fact(fact).instrument(span).await
+    }
 
     async fn is_healthy(&self) -> bool {
-        self.states.check_ready().await.is_ok()
+        self.states.check_ready().await.is_ok() && self.states.find_write_refusal().await.is_none()
     }
 }

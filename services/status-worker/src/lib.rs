@@ -11,6 +11,7 @@ mod log_excerpts;
 mod lost_states;
 mod parameters;
 mod rebuild;
+mod stalled_commands;
 mod status_stream;
 mod task_status;
 
@@ -30,7 +31,7 @@ bootstrap::settings! {
         listen: Option<SocketAddr> = Some(SocketAddr::from(([0, 0, 0, 0], 8081))),
         /// URL of cluster-applier's internal interface.
         applier_url: String = "http://cluster-applier:8083".into(),
-        /// Seconds between two searches for lost states. 0 disables them.
+        /// Seconds between two searches for lost states and commands. 0 disables them.
         refold_seconds: u64 = 300,
     }
 }
@@ -82,7 +83,13 @@ pub fn routes(context: &Context, config: &Config) -> OpenApiRouter {
 
 /// Consumes facts and serves requests until `shutdown`, then drains.
 pub async fn run(context: Context, config: Config, shutdown: CancellationToken) -> anyhow::Result<()> {
-    let (fact_handler, adding_facts) = fact_handler::create_fact_handler(context.states.clone());
+    let new_commands = (config.refold_seconds > 0).then(Arc::<stalled_commands::NewCommands>::default);
+    let (fact_handler, adding_facts) = fact_handler::create_fact_handler(context.states.clone(), new_commands.clone());
+    let republishing = async {
+        if let Some(commands) = &new_commands {
+            shutdown.run_until_cancelled(commands.republish_regularly(&context)).await;
+        }
+    };
     let consuming = context.bus.consume(&STATUS_WORKER, Arc::new(fact_handler), shutdown.clone());
     let interval = Duration::from_secs(config.refold_seconds);
     let restoring = lost_states::restore_regularly(StatusService::new(&context, &config), interval, shutdown.clone());
@@ -93,7 +100,7 @@ pub async fn run(context: Context, config: Config, shutdown: CancellationToken) 
         Ok(())
     };
     let working = async {
-        tokio::join!(consuming, adding_facts, restoring);
+        tokio::join!(consuming, adding_facts, restoring, republishing);
         Ok(())
     };
     // An error of the server also ends the background work.

@@ -1,7 +1,10 @@
-//! Audits: sums of the ledger, with proof that it is complete ([`crate::completeness`]).
+//! Audits: sums of the ledger, with proof that no ballot is on its way there ([`crate::completeness`]). Ballots that
+//! ingest had accepted before the proof, and that the ledger lacks after it, are lost.
 //!
 //! Each contest has one audit at a time, shared by all callers. Standings only show whether the last audit was settled.
 //! They wait only for the first audit of a contest, for a second at most.
+
+mod counts;
 
 use std::{
     collections::HashMap,
@@ -13,13 +16,20 @@ use std::{
 };
 
 use ballots::BallotLog;
-use contests::{Audit, Definition, Gate, audit::AuditContext, round::strip_round};
+use contest_records::{AcceptedBallots, ContestRecords};
+use contests::{
+    Audit, Definition, Gate,
+    audit::{AcceptedCount, AuditContext},
+    round::strip_round,
+};
 use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
 use tokio::sync::watch;
 use tokio_util::task::TaskTracker;
 
+use self::counts::{compare_counts, list_unstored_counts};
 use crate::{
+    StoreError,
     completeness::{CompletenessProver, DeliveryProof},
     contest_close::ContestClose,
     definitions::{CurrentContest, DefinitionCache},
@@ -48,6 +58,7 @@ const MIN_PRODUCER_SILENCE: SignedDuration = SignedDuration::from_secs(10);
 /// Audits contests, and remembers which ones are final.
 pub struct Auditor {
     ballots: Arc<dyn BallotLog>,
+    records: ContestRecords,
     definitions: Arc<DefinitionCache>,
     prover: CompletenessProver,
     by_contest: Mutex<HashMap<String, Arc<ContestAudits>>>,
@@ -57,15 +68,15 @@ pub struct Auditor {
 /// Audits of one contest, one at a time.
 #[derive(Default)]
 struct ContestAudits {
-    /// Locked while an audit runs.
-    running: tokio::sync::Mutex<()>,
+    /// Counts as the last audit read them. Locked while an audit runs.
+    accepted: tokio::sync::Mutex<AcceptedBallots>,
     latest: watch::Sender<Option<Arc<TimedAudit>>>,
     /// True while an audit for standings is running.
     is_refreshing: AtomicBool,
     /// Earliest time of the next audit for standings.
     next_due: Mutex<Option<Instant>>,
     /// Set once the contest is final. It stays final until it gets another batch, for example from a requeued dead
-    /// letter.
+    /// letter, or loses ballots.
     final_ledger: Mutex<Option<FinalLedger>>,
 }
 
@@ -78,7 +89,7 @@ struct FinalLedger {
     batches: u64,
 }
 
-/// Evidence that the ledger has every accepted ballot.
+/// Evidence that no accepted ballot is on its way to the ledger.
 enum Evidence {
     None,
     Proof(Arc<DeliveryProof>),
@@ -89,6 +100,10 @@ enum Evidence {
 /// An audit with the moment that it describes.
 pub struct TimedAudit {
     pub(crate) audit: Audit,
+    /// True if there was evidence, so that missing ballots are lost and not in flight.
+    pub(crate) is_proven: bool,
+    /// Counts that only the ledger knows.
+    pub(crate) unstored_counts: Vec<AcceptedCount>,
     /// If the audit is settled, it contains all ballots accepted by then.
     at: Timestamp,
     /// Time of the oldest gate data that any ingest uses because it cannot read newer data.
@@ -131,11 +146,13 @@ impl TimedAudit {
 impl Auditor {
     pub(crate) fn new(
         ballots: &Arc<dyn BallotLog>,
+        records: ContestRecords,
         definitions: &Arc<DefinitionCache>,
         prover: CompletenessProver,
     ) -> Self {
         Self {
             ballots: ballots.clone(),
+            records,
             definitions: definitions.clone(),
             prover,
             by_contest: Mutex::default(),
@@ -144,7 +161,7 @@ impl Auditor {
     }
 
     /// Audits a contest's current state.
-    pub(crate) async fn audit(&self, contest: &str) -> Result<Audit, ballots::Error> {
+    pub(crate) async fn audit(&self, contest: &str) -> Result<Audit, StoreError> {
         Ok(self.audit_since(contest, None).await?.audit.clone())
     }
 
@@ -153,42 +170,80 @@ impl Auditor {
         &self,
         contest: &str,
         asked: Option<Instant>,
-    ) -> Result<Arc<TimedAudit>, ballots::Error> {
+    ) -> Result<Arc<TimedAudit>, StoreError> {
         let earliest = asked.unwrap_or_else(Instant::now);
         let audits = self.contest_audits(contest);
-        let _running = audits.running.lock().await;
+        let mut accepted = audits.accepted.lock().await;
         if let Some(latest) = audits.latest.borrow().as_ref().filter(|latest| latest.asked >= earliest) {
             return Ok(latest.clone());
         }
-        let audited = self.run_audit(contest, asked).await;
+        let audited = self.run_audit(contest, asked, &mut accepted).await;
         let is_settled = audited.as_ref().is_ok_and(|audited| audited.audit.settled);
         metrics::gauge!("tally_settled", "contest" => contest.to_owned()).set(if is_settled { 1.0 } else { 0.0 });
         let audited = Arc::new(audited?);
-        audits.latest.send_replace(Some(audited.clone()));
+        let earlier = audits.latest.send_replace(Some(audited.clone()));
+        report_loss(contest, &audited.audit, earlier.map_or(0, |earlier| earlier.audit.count_unaccepted_loss()));
         Ok(audited)
     }
 
-    async fn run_audit(&self, contest: &str, asked: Option<Instant>) -> Result<TimedAudit, ballots::Error> {
-        let (began, now) = (Instant::now(), Timestamp::now());
-        let asked = asked.unwrap_or(began);
-        let mut evidence = self.find_evidence(contest, asked, now).await;
-        // Summed after the proof, so that the sums include everything that it covers.
+    async fn run_audit(
+        &self,
+        contest: &str,
+        asked: Option<Instant>,
+        accepted: &mut AcceptedBallots,
+    ) -> Result<TimedAudit, StoreError> {
+        let began = Instant::now();
+        self.records.follow_accepted(contest, accepted).await?;
+        let counted = Instant::now();
+        let evidence = self.find_evidence(contest, asked.unwrap_or(counted), Timestamp::now()).await;
+        let is_fresh = asked.is_none() && !matches!(evidence, Evidence::FinalWithBatches(_));
+        let mut audited = self.audit_ledger(contest, evidence, accepted).await?;
+        if audited.is_proven && !is_fresh && audited.audit.count_unaccepted_loss() > 0 {
+            // The counts may include ballots that were accepted after this evidence.
+            let proof = self.prover.prove_completeness(contest, counted).await;
+            audited = self.audit_ledger(contest, proof.map_or(Evidence::None, Evidence::Proof), accepted).await?;
+        }
+        if audited.audit.count_unaccepted_loss() > 0 {
+            *self.contest_audits(contest).final_ledger.lock() = None;
+        }
+        Ok(TimedAudit { asked: asked.unwrap_or(began), began, ..audited })
+    }
+
+    /// Sums up the ledger after the evidence was found, so that the sums include everything that it covers.
+    async fn audit_ledger(
+        &self,
+        contest: &str,
+        mut evidence: Evidence,
+        accepted: &AcceptedBallots,
+    ) -> Result<TimedAudit, StoreError> {
+        let audits = self.contest_audits(contest);
+        let began = Instant::now();
+        let now = Timestamp::now();
         let ledger = self.ballots.sum_ledger(contest).await?;
         if let Evidence::FinalWithBatches(batches) = evidence
             && batches != ledger.totals.batches
         {
             // The next audit must prove again that the ledger is complete.
-            *self.contest_audits(contest).final_ledger.lock() = None;
+            *audits.final_ledger.lock() = None;
             evidence = Evidence::None;
         }
-        let (at, complete, stale_gates) = match evidence {
+        let (at, is_proven, stale_gates) = match evidence {
             Evidence::None => (now, false, None),
             Evidence::Proof(proof) => (proof.at, true, proof.stale_gates()),
             Evidence::FinalWithBatches(_) => (now, true, None),
         };
-        let context = AuditContext { now: at, complete };
+        let counts = accepted.list_counts();
+        let context = AuditContext {
+            now: at,
+            complete: is_proven,
+            counts: &compare_counts(&*self.ballots, contest, &counts, &ledger).await?,
+            earlier_loss: audits.latest.borrow().as_ref().map_or(0, |latest| latest.audit.lost),
+            accepted_loss: accepted.accepted_loss,
+        };
         let audit = Audit::from_summaries(strip_round(contest), &ledger.producers, ledger.totals, context);
-        Ok(TimedAudit { audit, at, stale_gates, asked, began, ended: Instant::now() })
+        let unstored_counts = list_unstored_counts(&counts, &ledger, now);
+        let ended = Instant::now();
+        Ok(TimedAudit { audit, is_proven, unstored_counts, at, stale_gates, asked: began, began, ended })
     }
 
     async fn find_evidence(&self, contest: &str, asked: Instant, now: Timestamp) -> Evidence {
@@ -224,13 +279,26 @@ impl Auditor {
         *self.contest_audits(contest).final_ledger.lock() = Some(FinalLedger { close, batches });
     }
 
+    /// Returns a contest's last audit, however old.
+    pub(crate) fn find_latest_audit(&self, contest: &str) -> Option<Arc<TimedAudit>> {
+        self.contest_audits(contest).latest.borrow().clone()
+    }
+
+    /// Forgets which contests are final, because the ledger is another one.
+    pub(crate) fn forget_final_contests(&self) {
+        for audits in self.by_contest.lock().values() {
+            *audits.final_ledger.lock() = None;
+            audits.latest.send_modify(|latest| *latest = latest.take().filter(|latest| !latest.audit.settled));
+        }
+    }
+
     fn contest_audits(&self, contest: &str) -> Arc<ContestAudits> {
         self.by_contest.lock().entry(contest.to_owned()).or_default().clone()
     }
 
     /// Returns a contest's last audit, at most some seconds old, and starts the next one if due. The next one is due
     /// sooner if the number of batches in the counters differs from that in the last audit, or if the contest is
-    /// `closing`: closed, but not known to be final. `None` if the log does not answer in time.
+    /// `closing`: closed, but not known to be final. `None` if the log or the records do not answer in time.
     pub(crate) async fn read_last_audit(
         self: &Arc<Self>,
         contest: &str,
@@ -267,5 +335,16 @@ impl Auditor {
             *audits.next_due.lock() = Some(Instant::now() + AUDIT_PAUSE.max(began.elapsed() * PAUSE_FACTOR));
             audits.is_refreshing.store(false, Ordering::Relaxed);
         });
+    }
+}
+
+/// Sets the gauge of lost ballots, and logs a loss that differs from that of the `earlier` audit.
+fn report_loss(contest: &str, audit: &Audit, earlier: u64) {
+    let lost = audit.count_unaccepted_loss();
+    #[expect(clippy::cast_precision_loss, reason = "a gauge")]
+    metrics::gauge!("tally_lost_ballots", "contest" => contest.to_owned()).set(lost as f64);
+    if lost > 0 && lost != earlier {
+        let accepted = audit.accepted;
+        tracing::error!(contest, lost, accepted, "accepted ballots are lost; the standings cannot become final");
     }
 }

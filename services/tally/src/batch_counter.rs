@@ -18,7 +18,8 @@ use messaging::{Bus, PublishError, topology::QueueSet};
 
 use self::checked_batch::CheckedBatch;
 use crate::{
-    Stores, counting_deadline, definitions::DefinitionCache, key_limits::KeyLimits, ledger_contests::LedgerContestCache,
+    StoreError, Stores, counting_deadline, definitions::DefinitionCache, key_limits::KeyLimits,
+    ledger_contests::LedgerContestCache,
 };
 
 /// A delivered batch.
@@ -215,6 +216,9 @@ impl BatchCounter {
                 match outcome {
                     EntryOutcome::Applied => record_lag(entry),
                     EntryOutcome::AlreadyApplied(_) => {}
+                    EntryOutcome::TooLate if Timestamp::now() < until => {
+                        results[position] = Err(CountError::Retry(StoreError::ClocksDiffer.to_string()));
+                    }
                     EntryOutcome::TooLate => {
                         results[position] = Err(CountError::Retry("counting the batch took too long".into()));
                     }

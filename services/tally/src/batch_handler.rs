@@ -141,10 +141,6 @@ async fn run_round(counter: BatchCounter, waiting: Vec<WaitingBatch>) -> bool {
 #[async_trait]
 impl Handler for BatchHandler {
     async fn handle(&self, delivery: Delivery) -> Result<(), HandlerError> {
-        if read_signal(&delivery.message).is_some() {
-            // A control message for the audit, not a batch of ballots. `on_delivery` has already recorded it.
-            return Ok(());
-        }
         let Message { id, body, .. } = delivery.message;
         let bytes = u32::try_from(body.len().min(MAX_ROUND_BYTES)).expect("a round is small");
         let byte_permits = self.free_bytes.clone().acquire_many_owned(bytes).await.ok();
@@ -174,8 +170,16 @@ impl Handler for BatchHandler {
         self.in_flight.note_delivery(message)
     }
 
+    fn is_signal(&self, message: &Message) -> bool {
+        read_signal(message).is_some()
+    }
+
     async fn is_healthy(&self) -> bool {
-        self.stores.ballots.check_ready().await.is_ok() && self.stores.counters.check_ready().await.is_ok()
+        let Stores { ballots, counters } = &self.stores;
+        ballots.check_ready().await.is_ok()
+            && counters.check_ready().await.is_ok()
+            && ballots.find_write_refusal().await.is_none()
+            && counters.find_write_refusal().await.is_none()
     }
 }
 

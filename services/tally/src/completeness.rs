@@ -15,7 +15,8 @@
 //! 2. The queue has two consumers.
 //! 3. A sends two markers through the queue, behind batch 7. The consumers take turns: A gets batch 7, B the first
 //!    marker, A the second. Once both processes report a marker, the queue has nothing left that it had before.
-//! 4. A still reports a batch of the contest in flight. Its next report has none, so batch 7 is in the ledger.
+//! 4. A still reports a batch of the contest in flight. Its next report has none or only later ones, so batch 7 is in
+//!    the ledger.
 //!
 //! Facts 1 to 3 concern all contests, so concurrent audits share their proof, the [`DeliveryProof`].
 //!
@@ -40,7 +41,6 @@ use std::{
 use ballots::{BallotLog, InFlightReport};
 use jiff::Timestamp;
 use messaging::Bus;
-use uuid::Uuid;
 
 use self::{
     ballot_queues::{BallotQueues, find_ballot_queues},
@@ -170,8 +170,8 @@ impl CompletenessProver {
     /// Proves fact 4: waits until each process has counted the delivered batches of the contest. Returns `false` if
     /// that takes too long, or if a process stopped.
     async fn wait_until_counted(&self, contest: &str, delivered: &DeliveryProof, deadline: Instant) -> bool {
-        let busy = delivered.reports.values().filter(|report| !has_counted_all(report, contest));
-        let mut busy: Vec<Uuid> = busy.map(|report| report.process).collect();
+        let mut busy: Vec<&InFlightReport> = delivered.reports.values().collect();
+        busy.retain(|then| !has_counted_all(then, contest, then.check));
         while !busy.is_empty() {
             if Instant::now() >= deadline {
                 return false;
@@ -179,17 +179,20 @@ impl CompletenessProver {
             tokio::time::sleep(READ_PAUSE).await;
             let Ok(now) = self.processes.read_reports().await else { return false };
             // The batches of a process that stopped are in a queue again.
-            if !busy.iter().all(|process| now.contains_key(process)) {
+            if !busy.iter().all(|then| now.contains_key(&then.process)) {
                 return false;
             }
-            busy.retain(|process| !has_counted_all(&now[process], contest));
+            busy.retain(|then| !has_counted_all(&now[&then.process], contest, then.check));
         }
         true
     }
 }
 
-/// Returns true if a process has no batch of the contest in flight.
-fn has_counted_all(report: &InFlightReport, contest: &str) -> bool {
+/// Returns true if a process has counted the batches of the contest that it had at this check.
+fn has_counted_all(report: &InFlightReport, contest: &str, check: u64) -> bool {
+    if let Some(busy_since) = report.busy_since.get(contest) {
+        return *busy_since > check;
+    }
     // An older release, whose reports have no `markers`, does not report postponed batches. But it lists a contest for
     // a minute after its last batch, and no batch is postponed that long. So for an older release, the contest counts
     // as busy for as long as it is listed (`since` 0). For other releases, the contest is busy only if the check for

@@ -60,7 +60,8 @@ impl CounterCache {
 
     async fn refresh_counters(&self, contest: &str, counters: &mut ContestCounters) -> Result<(), StoreError> {
         let known = self.ledger_contests.find_contest_or_last(contest).await?;
-        if known.generation != counters.generation {
+        // Slots disappear if the ledger is replaced.
+        if known.generation != counters.generation || counters.slots.keys().any(|slot| !known.slots.contains(slot)) {
             *counters = ContestCounters { generation: known.generation, ..ContestCounters::default() };
         }
         let batches = known.slots.iter().map(|slot| read_batch_count(&*self.store, &known, *slot));

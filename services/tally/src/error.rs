@@ -1,6 +1,6 @@
 //! Errors of the stores that `tally` reads and writes.
 
-/// Error of the ledger or the counters.
+/// Error of the ledger, the counters or the records.
 #[derive(Debug, Clone, thiserror::Error)]
 pub enum StoreError {
     /// The ledger does not answer.
@@ -9,7 +9,16 @@ pub enum StoreError {
     /// The counters do not answer.
     #[error(transparent)]
     Counters(#[from] state::Error),
-    /// A rebuild read entries that the counters refused at once as too late.
-    #[error("ledger entries expire before they can be counted; synchronize the clocks of tally and Redis")]
+    /// The numbers of accepted ballots cannot be read.
+    #[error("{0}")]
+    Records(String),
+    /// The counters refused entries as too late, although their deadline had not passed here.
+    #[error("nothing can be counted, because tally's clock is behind that of Redis; synchronize the clocks")]
     ClocksDiffer,
+}
+
+impl From<blobs::Error> for StoreError {
+    fn from(error: blobs::Error) -> Self {
+        Self::Records(error.to_string())
+    }
 }

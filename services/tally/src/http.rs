@@ -53,10 +53,13 @@ async fn find_round(
 /// Converts an error to status 503 and logs its cause.
 fn store_unavailable(error: impl Into<StoreError>) -> HttpError {
     let error = error.into();
-    tracing::warn!(%error, "request failed: the log or the counters are unavailable");
+    tracing::warn!(%error, "request failed: a store is unavailable");
     match error {
         StoreError::Ballots(_) => HttpError::unavailable("the ballot log does not answer; try again"),
         StoreError::Counters(_) => HttpError::unavailable("the counters do not answer; try again"),
+        StoreError::Records(_) => {
+            HttpError::unavailable("the numbers of accepted ballots cannot be read from object storage; try again")
+        }
         StoreError::ClocksDiffer => HttpError::unavailable(error.to_string()),
     }
 }

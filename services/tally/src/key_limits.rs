@@ -41,6 +41,8 @@ type SharedKeys = Arc<tokio::sync::Mutex<RegisteredKeys>>;
 #[derive(Default)]
 struct RegisteredKeys {
     digests: HashSet<KeyDigest>,
+    /// First number that is not known to be taken. The number of `digests`, unless a replaced database has left gaps.
+    next: usize,
     /// Keys that were registered while the tally could not become full. Later batches do not hash them again. Other
     /// keys are kept only as digests, because a tally by free text can have many long ones.
     texts: HashSet<String>,
@@ -78,6 +80,11 @@ impl RegisteredKeys {
 impl KeyLimits {
     pub(crate) fn new(ballots: &Arc<dyn BallotLog>) -> Self {
         Self { ballots: ballots.clone(), by_tally: Mutex::default() }
+    }
+
+    /// Forgets which keys are registered, because the log's store is another one.
+    pub(crate) fn forget_keys(&self) {
+        self.by_tally.lock().clear();
     }
 
     /// Registers new keys. Moves the increments of keys that do not fit to the "others" of their tally.
@@ -125,8 +132,8 @@ impl KeyLimits {
         let mut new: Vec<&Key<'_>> = keys.iter().collect();
         loop {
             new.retain(|key| !registered.contains(key));
-            let next = registered.digests.len();
-            let free = max_keys.saturating_sub(next);
+            let next = registered.next;
+            let free = max_keys.saturating_sub(registered.digests.len());
             if new.is_empty() || (free == 0 && registered.is_recent()) {
                 return Ok(());
             }
@@ -135,11 +142,14 @@ impl KeyLimits {
             let candidates: Vec<KeyDigest> = new.iter().take(free).map(|key| key.digest).collect();
             let added = self.ballots.register_keys(contest, tally, next, &candidates).await?;
             // If another process registered keys first, these are in `added` too, and the loop tries the rest again.
+            registered.next += added.len();
             registered.digests.extend(added);
             if free == 0 {
                 registered.read_at = Some(Instant::now());
                 log_full_tally(contest, tally, max_keys, registered);
-            } else if registered.digests.len() == next {
+            } else if registered.next == next {
+                // The next attempt reads all keys, in case this one has a lower number.
+                *registered = RegisteredKeys::default();
                 return Err(Error("a newly registered key cannot be read yet".to_owned()));
             }
         }

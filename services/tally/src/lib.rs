@@ -26,6 +26,7 @@ mod key_limits;
 mod ledger_contests;
 mod rebuild;
 mod regular_audits;
+mod replacements;
 mod standings;
 mod stores;
 mod sweep;
@@ -50,7 +51,7 @@ use counters::CounterStore;
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use messaging::topology::ballot_groups;
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio_util::sync::CancellationToken;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
@@ -148,7 +149,7 @@ impl TallyService {
         let in_flight = Arc::new(InFlightTracker::default());
         let processes = Arc::new(CountingProcesses::new(ballots, bus, &in_flight, gone_after));
         let prover = CompletenessProver::new(ballots, bus, &in_flight, &processes);
-        let auditor = Arc::new(Auditor::new(ballots, &definitions, prover));
+        let auditor = Arc::new(Auditor::new(ballots, context.contest_records(), &definitions, prover));
 
         let histories = Arc::new(Histories::new(ballots, &definitions, &counter_cache, &processes));
         let standings = Arc::new(StandingsReader {
@@ -175,13 +176,14 @@ impl TallyService {
                 settle_time,
             },
             sweeper: Sweeper::new(&stores, &definitions, &rebuilder, settle_time),
-            verifier: ContestVerifier { stores: stores.clone(), ledger_contests, processes },
+            verifier: ContestVerifier { stores: stores.clone(), ledger_contests, processes, auditor: auditor.clone() },
             regular_audits: RegularAudits {
                 ballots: ballots.clone(),
                 records: context.contest_records(),
                 definitions: definitions.clone(),
                 auditor: auditor.clone(),
                 standings: standings.clone(),
+                due: Notify::new(),
             },
             shared_streams: Arc::new(SharedStreams::new(&standings_cache, &context.access, &context.stopping)),
             shared_address: OnceLock::new(),
@@ -208,6 +210,16 @@ impl TallyService {
         readiness.add_check("tallies", move || {
             let counters = counters.clone();
             async move { counters.check_ready().await.map_err(|e| e.to_string()) }
+        });
+        let stores = self.0.stores.clone();
+        readiness.add_write_check("log", move || {
+            let log = stores.ballots.clone();
+            async move { log.find_write_refusal().await }
+        });
+        let stores = self.0.stores.clone();
+        readiness.add_write_check("tallies", move || {
+            let counters = stores.counters.clone();
+            async move { counters.find_write_refusal().await }
         });
     }
 
@@ -241,7 +253,7 @@ impl TallyService {
     }
 
     /// Audits a contest's current state.
-    pub async fn audit(&self, contest: &str) -> Result<Audit, ballots::Error> {
+    pub async fn audit(&self, contest: &str) -> Result<Audit, StoreError> {
         self.0.auditor.audit(contest).await
     }
 
@@ -288,6 +300,7 @@ pub fn routes(tally: &TallyService) -> OpenApiRouter {
         .routes(routes!(http::contests::audit_contest))
         .routes(routes!(http::organizers::show_jury))
         .routes(routes!(http::organizers::put_reveal))
+        .routes(routes!(http::organizers::put_loss))
         .routes(routes!(http::admin::verify_contest))
         .routes(routes!(http::admin::rebuild_contest))
         .with_state(tally.clone())
@@ -330,14 +343,15 @@ pub async fn run_counting(tally: &TallyService, config: &Config, shutdown: Cance
     let consuming =
         ballot_groups().zip(handlers).map(|(group, handler)| bus.consume(group, Arc::new(handler), shutdown.clone()));
     let sweeping = sweep::sweep_regularly(&parts.sweeper, Duration::from_secs(config.sweep_seconds), shutdown.clone());
-    let auditing = parts.regular_audits.audit_regularly(shutdown.clone());
+    let auditing = Box::pin(parts.regular_audits.audit_regularly(shutdown.clone()));
     let recording = history::record_regularly(&parts.histories, shutdown.clone());
+    let following = Box::pin(shutdown.run_until_cancelled(replacements::follow_replacements(parts)));
     if !parts.report_publisher.publish_first_report(&shutdown).await {
         return;
     }
     let finished = CancellationToken::new();
     let working = async {
-        tokio::join!(join_all(consuming.collect::<Vec<_>>()), running_rounds, sweeping, auditing, recording);
+        tokio::join!(join_all(consuming.collect::<Vec<_>>()), running_rounds, sweeping, auditing, recording, following);
         finished.cancel();
     };
     tokio::join!(working, parts.report_publisher.publish_reports(finished.clone()));

@@ -1,26 +1,28 @@
 //! Audits all contests without a request, and finds out which closed ones are final.
 
 use std::{
-    collections::HashSet,
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use ballots::{BallotLog, LedgerContest};
-use contest_records::ContestRecords;
+use ballots::BallotLog;
+use contest_records::{ContestRecords, CountSource};
 use contests::audit::Signal;
 use jiff::Timestamp;
+use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     StoreError,
-    audit::Auditor,
+    audit::{Auditor, TimedAudit},
     definitions::{CurrentContest, DefinitionCache},
     standings::StandingsReader,
 };
 
-/// Interval of audits without a request. They feed the alert on audits that do not settle.
+/// Interval of audits without a request. They feed the alerts on lost ballots and on audits that do not settle.
 const REGULAR_AUDIT_PAUSE: Duration = Duration::from_mins(1);
+/// Interval of these audits while it is open whether missing ballots are lost.
+const REPEAT_PAUSE: Duration = Duration::from_secs(10);
 /// All audits log under one target, so that one filter selects them.
 const LOG_TARGET: &str = "tally::audit";
 
@@ -31,6 +33,8 @@ pub struct RegularAudits {
     pub(crate) definitions: Arc<DefinitionCache>,
     pub(crate) auditor: Arc<Auditor>,
     pub(crate) standings: Arc<StandingsReader>,
+    /// Starts the next audits at once.
+    pub(crate) due: Notify,
 }
 
 impl RegularAudits {
@@ -38,41 +42,56 @@ impl RegularAudits {
     pub(crate) async fn audit_regularly(&self, shutdown: CancellationToken) {
         let audits = async {
             loop {
-                if let Err(error) = self.audit_all().await {
+                let audited = self.audit_all().await;
+                if let Err(error) = &audited {
                     tracing::debug!(target: LOG_TARGET, %error, "could not audit every contest");
                 }
-                tokio::time::sleep(REGULAR_AUDIT_PAUSE).await;
+                let pause = if matches!(audited, Ok(true)) { REGULAR_AUDIT_PAUSE } else { REPEAT_PAUSE };
+                let _elapsed = tokio::time::timeout(pause, self.due.notified()).await;
             }
         };
         shutdown.run_until_cancelled(audits).await;
     }
 
-    /// Audits all contests in the ledger in sequence. The audits share a `DeliveryProof` where it suffices. Also finds
-    /// out which closed contests are final.
-    async fn audit_all(&self) -> Result<(), ballots::Error> {
-        let (asked, mut result) = (Instant::now(), Ok(()));
-        let ledger = self.ballots.list_contests().await?;
-        for LedgerContest { name, .. } in &ledger {
-            // The ledger entries that older releases wrote for signals.
-            if name == Signal::CONTEST {
-                continue;
-            }
+    /// Audits all contests with accepted ballots in sequence. The audits share a `DeliveryProof` where it suffices. Also
+    /// finds out which closed contests are final. Returns false if ballots are missing, and an audit could not find out
+    /// whether they are lost.
+    async fn audit_all(&self) -> Result<bool, StoreError> {
+        let asked = Instant::now();
+        let mut counted = self.records.list_accepted_rounds().await?;
+        counted.extend(self.ballots.list_contests().await?.into_iter().map(|contest| contest.name));
+        // The ledger entries that older releases wrote for signals.
+        counted.remove(Signal::CONTEST);
+        let mut is_conclusive = true;
+        for name in &counted {
             match self.auditor.audit_since(name, Some(asked)).await {
-                Ok(_) => self.check_final(name, asked).await,
-                // Continues after a contest whose ledger cannot be read.
-                Err(error) => result = Err(error),
+                Ok(audited) => {
+                    is_conclusive &= audited.is_proven || audited.audit.in_flight.at_least == 0;
+                    self.store_counts(name, &audited).await;
+                    self.check_final(name, asked).await;
+                }
+                // Continues after a contest that cannot be read.
+                Err(error) => tracing::debug!(target: LOG_TARGET, %error, contest = name, "could not audit a contest"),
             }
         }
-        let counted: HashSet<&str> = ledger.iter().map(|contest| contest.name.as_str()).collect();
         // A contest without ballots is not in the ledger, but becomes final too. One that is already final is checked
         // again: a new definition or a command may have opened it or changed its close, and only its records show that.
         for name in self.records.list_contests().await.unwrap_or_default() {
             let Ok(Some(current)) = self.definitions.read_current(&name).await else { continue };
-            if !counted.contains(current.log_name().as_str()) {
+            if !counted.contains(&current.log_name()) {
                 self.check_final(&current.log_name(), asked).await;
             }
         }
-        result
+        Ok(is_conclusive)
+    }
+
+    /// Stores the counts that only the ledger knows, so that later audits notice if it loses these ballots.
+    async fn store_counts(&self, contest: &str, audited: &TimedAudit) {
+        for count in &audited.unstored_counts {
+            if let Err(error) = self.records.put_accepted(contest, count, CountSource::Ledger).await {
+                return tracing::debug!(target: LOG_TARGET, %error, contest, "could not store a count of the ledger");
+            }
+        }
     }
 
     /// Finds out whether a closed contest is final, so that lists show it even if nobody reads its standings. Reuses an
@@ -87,7 +106,7 @@ impl RegularAudits {
         // Reading the standings of a final contest also records that it is final. This needs a recent audit.
         let checked = match self.auditor.audit_since(contest, Some(asked)).await {
             Ok(_) => self.standings.read_standings_data(definition, &gate).await.map(drop),
-            Err(error) => Err(StoreError::from(error)),
+            Err(error) => Err(error),
         };
         if let Err(error) = checked {
             tracing::debug!(target: LOG_TARGET, %error, contest, "could not find out whether the contest is final");

@@ -13,7 +13,7 @@ use jiff::Timestamp;
 
 use crate::{
     StoreError,
-    audit::Auditor,
+    audit::{Auditor, TimedAudit},
     contest_close::ContestClose,
     counter_cache::{CounterCache, CountsSum},
     definitions::DefinitionCache,
@@ -82,11 +82,16 @@ impl StandingsReader {
         let CountsSum { counts, took } = self.counter_cache.read_counts(&log_name).await?;
         let (batches, now) = (counts.totals.batches, Timestamp::now());
         let close = ContestClose::find(&self.definitions, &definition, gate, now).await;
-        let finality = self.find_finality(&log_name, batches, close, now).await;
+        let is_closing = close.is_some() && !self.is_known_final(&log_name, batches, close);
+        let audited = self.auditor.read_last_audit(&log_name, batches, is_closing).await;
+        let finality = self.find_finality(&log_name, batches, close, audited.as_deref(), now);
+        let audit = self.auditor.find_latest_audit(&log_name);
         let (settled, is_final) = (finality != Finality::Provisional, finality == Finality::Final);
         let status = StandingsStatus {
             state: gate.state_at(&definition.open, now),
             settled,
+            lost: audit.as_ref().map_or(0, |latest| latest.audit.lost),
+            loss_accepted: audit.is_some_and(|latest| latest.audit.loss_accepted),
             version: batches,
             round: gate.round,
             revealed_from: gate.revealed_from,
@@ -94,18 +99,19 @@ impl StandingsReader {
         Ok(StandingsData { definition, counts, status, is_final, took, history: None })
     }
 
+    fn is_known_final(&self, contest: &str, batches: u64, close: Option<ContestClose>) -> bool {
+        close.and_then(|close| self.auditor.find_final_batches(contest, close)) == Some(batches)
+    }
+
     /// Finds out whether counters with this number of batches may still change.
-    async fn find_finality(
+    fn find_finality(
         &self,
         contest: &str,
         batches: u64,
         close: Option<ContestClose>,
+        audited: Option<&TimedAudit>,
         now: Timestamp,
     ) -> Finality {
-        let is_known_final =
-            || close.and_then(|close| self.auditor.find_final_batches(contest, close)) == Some(batches);
-        let is_closing = close.is_some() && !is_known_final();
-        let audited = self.auditor.read_last_audit(contest, batches, is_closing).await;
         // A settled audit describes the ledger. The counters are settled only if they have all of its batches. If some
         // are not counted yet, a later call finds them.
         let audited = audited.filter(|last| last.audit.settled && last.audit.totals.batches == batches);
@@ -116,7 +122,7 @@ impl StandingsReader {
             self.auditor.note_final(contest, close, batches);
         }
         // Checked again, because the contest may just have become final.
-        if is_known_final() {
+        if self.is_known_final(contest, batches, close) {
             return Finality::Final;
         }
         if audited.is_some() { Finality::Settled } else { Finality::Provisional }

@@ -54,7 +54,7 @@ pub struct SweepResult {
     pub late: bool,
 }
 
-/// Sweeps the ledger, and starts a rebuild if the counters lost durable entries.
+/// Sweeps the ledger, and starts a rebuild if the counters lost durable entries, or have some that the ledger lost.
 pub struct Sweeper {
     stores: Stores,
     definitions: Arc<DefinitionCache>,
@@ -118,6 +118,11 @@ impl Sweeper {
         }
     }
 
+    /// Makes the next sweep compare every contest with its counters, because the ledger is another one.
+    pub(crate) fn forget_earlier_sweeps(&self) {
+        self.earlier_sweeps.clear();
+    }
+
     /// Sweeps all contests once. Skips those that another process swept within `every`, except after a loss.
     pub(crate) async fn sweep_unless_recent(
         &self,
@@ -156,13 +161,15 @@ impl Sweeper {
         let durable = self.count_durable_batches(contest, after_loss).await;
         let can_compare = matches!(durable, Ok(Some(_)));
         let present = self.apply_pending_entries(contest, after_loss || can_compare, swept).await?;
-        let has_lost = match durable {
-            Ok(Some(durable)) => self.has_lost_batches(contest, present, durable).await,
-            Ok(None) => Ok(false),
+        let mismatch = match durable {
+            Ok(Some(durable)) => self.find_mismatch(contest, present, durable).await,
+            Ok(None) => Ok(None),
             Err(error) => Err(error),
         };
-        if matches!(has_lost, Ok(true)) && self.is_current(contest).await? {
-            tracing::warn!(contest = contest.name, "counters were lost; rebuilding them from the ledger");
+        if let Ok(Some(mismatch)) = mismatch
+            && self.is_current(contest).await?
+        {
+            tracing::warn!(contest = contest.name, "{mismatch}; rebuilding them from the ledger");
             self.rebuilder.rebuild(&contest.name).await?;
             swept.rebuilt += 1;
         } else if let Err(error) = self.delete_old_generations(contest).await {
@@ -170,7 +177,7 @@ impl Sweeper {
         }
         self.delete_old_ballots(&contest.name).await?;
         self.stores.ballots.delete_expired_places(&contest.name).await?;
-        has_lost.map(drop)
+        mismatch.map(drop)
     }
 
     /// Deletes leftovers of interrupted rebuilds. Skips the first sweep of a generation, when other processes may still

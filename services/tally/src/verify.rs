@@ -1,4 +1,4 @@
-//! Compares ledger, log and counters.
+//! Compares ledger, log, counters and the numbers of accepted ballots.
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
@@ -10,6 +10,7 @@ use futures::TryStreamExt;
 
 use crate::{
     StoreError, Stores,
+    audit::Auditor,
     completeness::CountingProcesses,
     ledger_contests::{LedgerContestCache, counter_slot},
 };
@@ -37,11 +38,28 @@ pub struct ContestVerifier {
     pub(crate) stores: Stores,
     pub(crate) ledger_contests: Arc<LedgerContestCache>,
     pub(crate) processes: Arc<CountingProcesses>,
+    pub(crate) auditor: Arc<Auditor>,
 }
 
 impl ContestVerifier {
-    /// Compares ledger, log and counters, repeatedly while ballots arrive. For `expires`, see [`VerifyResult`].
+    /// Compares the stores, and audits the ledger. For `expires`, see [`VerifyResult`].
     pub(crate) async fn verify(&self, contest: &str, expires: bool) -> Result<VerifyResult, StoreError> {
+        let found = self.compare_stores(contest, expires).await?;
+        let audited = self.auditor.audit_since(contest, None).await?;
+        let audit = &audited.audit;
+        let has_loss = audit.count_unaccepted_loss() > 0;
+        let may_have_loss = !audited.is_proven && audit.in_flight.at_least > 0;
+        Ok(VerifyResult {
+            agrees: found.agrees && !has_loss && !may_have_loss,
+            moving: !has_loss && (found.moving || (found.agrees && may_have_loss)),
+            lost: audit.lost,
+            loss_accepted: audit.loss_accepted,
+            ..found
+        })
+    }
+
+    /// Compares ledger, log and counters, repeatedly while ballots arrive.
+    async fn compare_stores(&self, contest: &str, expires: bool) -> Result<VerifyResult, StoreError> {
         let (mut attempt, mut last_gaps) = (1, None);
         loop {
             let reports = self.processes.read_reports().await?;
@@ -82,6 +100,8 @@ impl ContestVerifier {
         let log_agrees = agrees(logged.counted, counted) && agrees(logged.over_limit, over_limit);
         let found = VerifyResult {
             agrees: ledger == counters && log_agrees,
+            lost: 0,
+            loss_accepted: false,
             moving,
             ledger: ledger.totals,
             counters: counters.totals,

@@ -82,6 +82,7 @@ impl Handler for SubmissionHandler {
     }
 
     async fn is_healthy(&self) -> bool {
-        self.context.records.check_ready().await.is_ok()
+        let records = &self.context.records;
+        records.check_ready().await.is_ok() && records.find_write_refusal().await.is_none()
     }
 }

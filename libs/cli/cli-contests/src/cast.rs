@@ -2,12 +2,14 @@
 //! in the file, so that it counts once however often it is sent. A journal next to the file lists the accepted rows.
 
 mod changed;
+pub(crate) mod columns;
 mod content;
 mod heading;
 mod journal;
+mod print;
 mod problems;
 mod progress;
-mod records;
+pub(crate) mod records;
 mod refused;
 mod request;
 mod row_numbers;
@@ -35,18 +37,19 @@ use serde_json::{Map, Value, json};
 
 use crate::{
     contest::{check_answer, find_similar_contest},
-    options::{CastOptions, FileFormat, RowSelection},
+    options::{CastOptions, FileFormat, ReadingOptions, RowSelection},
     vote::read_contest,
 };
-use heading::ExpectedColumns;
+use columns::ExpectedColumns;
 use journal::{Journal, PreviousCast};
+pub(crate) use print::check_ballots;
 use records::Records;
 use refused::RefusedRows;
 use row_numbers::RowNumbers;
 use send::BallotSender;
 
 /// The fields of a ballot.
-type Fields = Map<String, Value>;
+pub(crate) type Fields = Map<String, Value>;
 
 /// The result of a cast.
 #[derive(Default)]
@@ -76,11 +79,19 @@ pub async fn run(client: &Client, options: &CastOptions, ui: &mut Ui) -> Command
         return Err(stdin_failure());
     }
     let name = contest_name(options)?;
-    let (file, format) = read_file(options)?;
+    if let Some(path) = options.rejected.as_deref().filter(|path| workbook::is_workbook(path)) {
+        return Err(Failure::usage(format!("refused rows cannot be written to a workbook such as {}", path.display()))
+            .hint("those of a workbook are written as CSV: --rejected refused.csv"));
+    }
+    let (file, format) = read_file(&options.file, &options.reading, "cast")?;
     let contest = find_contest(client, &name, options).await?;
     let installation = contest.as_ref().and_then(Contest::installation).unwrap_or_default().to_owned();
-    let expected = ExpectedColumns { contest: contest.as_ref(), ignored: &options.ignored_columns };
+    let expected = ExpectedColumns { contest: contest.as_ref(), ignored: &options.reading.ignored_columns };
     let records = Records::open(&file, format, &expected)?;
+    records.report_title(&file);
+    if options.print {
+        return print::print_ballots(&file, format, records, &expected, ui);
+    }
     let refused = options.rejected.as_deref().map(|path| RefusedRows::new(path, &records)).transpose()?;
     // After the votes were cleared, the file counts as never cast.
     let round = contest.as_ref().map(|contest| contest.gate().round).unwrap_or_default();
@@ -104,7 +115,7 @@ pub async fn run(client: &Client, options: &CastOptions, ui: &mut Ui) -> Command
     check_installation(client, &name, &installation, round).await?;
     let summary = casting.finish()?;
     if summary.is_empty() {
-        return Err(empty_file(options, format));
+        return Err(empty_file(&options.file, format));
     }
     if let Some(numbers) = row_numbers.filter(|_| summary.accepted > 0) {
         numbers.wait_for_log(client, &name).await;
@@ -116,21 +127,25 @@ pub async fn run(client: &Client, options: &CastOptions, ui: &mut Ui) -> Command
     }
 }
 
-/// Reads the file as text. A sheet of a workbook becomes a table.
-fn read_file(options: &CastOptions) -> Result<(TextFile, FileFormat), Failure> {
-    if let Some(path) = options.rejected.as_deref().filter(|path| workbook::is_workbook(path)) {
-        return Err(Failure::usage(format!("refused rows cannot be written to a workbook such as {}", path.display()))
-            .hint("those of a workbook are written as CSV: --rejected refused.csv"));
-    }
-    if options.format.is_none() && workbook::is_workbook(&options.file) {
-        return Ok((workbook::read_sheet(options)?, FileFormat::Csv));
+/// Reads a file as text. A sheet of a workbook becomes a table. `participle` says in messages what was not done.
+pub(crate) fn read_file(
+    path: &Path,
+    options: &ReadingOptions,
+    participle: &str,
+) -> Result<(TextFile, FileFormat), Failure> {
+    if options.format.is_none() && workbook::is_workbook(path) {
+        return Ok((workbook::read_sheet(path, options, participle)?, FileFormat::Csv));
     }
     if options.sheet.is_some() {
         return Err(Failure::usage("--sheet needs an .xlsx file, and no --format"));
     }
     // Before the format is checked: a missing file should be reported as missing.
-    let file = TextFile::examine(&options.file, options.encoding, "cast")?;
-    Ok((file, file_format(options)?))
+    let file = TextFile::examine(path, options.encoding, participle)?;
+    let format = options.format.or_else(|| find_format(path)).ok_or_else(|| {
+        Failure::usage(format!("the format of {} is not known", path.display()))
+            .hint("name it: --format ndjson, csv (any table) or json")
+    })?;
+    Ok((file, format))
 }
 
 /// Returns true if the file is that of its last cast, perhaps with further rows.
@@ -154,9 +169,9 @@ fn stdin_failure() -> Failure {
         .hint("one ballot: `{marea} vote` or `{marea} score`; a stream: POST NDJSON to /contests/NAME/ballots")
 }
 
-fn empty_file(options: &CastOptions, format: FileFormat) -> Failure {
+pub(crate) fn empty_file(path: &Path, format: FileFormat) -> Failure {
     let heading = if format == FileFormat::Csv { " below its heading, the names of the fields" } else { "" };
-    Failure::usage(format!("{} holds no ballots{heading}", options.file.display()))
+    Failure::usage(format!("{} holds no ballots{heading}", path.display()))
 }
 
 /// Begins a cast, or resumes the last one if the file and the selected rows are the same.
@@ -220,7 +235,8 @@ fn suggest_correction(summary: &Summary, contest: &str, format: FileFormat, opti
         {
             command += &format!(" --format {}", format.get_name());
         }
-        command.extend(options.ignored_columns.iter().map(|name| format!(" --ignore-column {}", quote_text(name))));
+        let ignored = options.reading.ignored_columns.iter();
+        command.extend(ignored.map(|name| format!(" --ignore-column {}", quote_text(name))));
         command.extend(options.keep_ids.then_some(" --keep-ids"));
         let shown = path.display();
         return failure
@@ -284,11 +300,4 @@ fn find_format(path: &Path) -> Option<FileFormat> {
         "json" => Some(FileFormat::Json),
         _ => None,
     }
-}
-
-fn file_format(options: &CastOptions) -> Result<FileFormat, Failure> {
-    options.format.or_else(|| find_format(&options.file)).ok_or_else(|| {
-        Failure::usage(format!("the format of {} is not known", options.file.display()))
-            .hint("name it: --format ndjson, csv (any table) or json")
-    })
 }

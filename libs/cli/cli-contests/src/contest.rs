@@ -7,8 +7,10 @@ mod csv;
 mod dashboard;
 mod evening;
 mod files;
+mod fit;
 mod gate;
 mod log;
+mod loss;
 mod organize;
 mod show;
 mod standings;
@@ -51,6 +53,7 @@ pub async fn run(command: ContestCommand, global: &GlobalOptions, ui: &mut Ui) -
         ContestCommand::Dashboard { contest } => dashboard::run(&create_client(global)?, &contest, ui).await,
         ContestCommand::Log(options) => log::log(&create_client(global)?, &options, ui).await,
         ContestCommand::Audit { contest, round } => show::audit(&create_client(global)?, &contest, round, ui).await,
+        ContestCommand::AcceptLoss(options) => loss::accept(&create_client(global)?, &options, ui).await,
         ContestCommand::Verify { contest } => counters::verify(&create_client(global)?, &contest, ui).await,
         ContestCommand::Rebuild { contest } => counters::rebuild(&create_client(global)?, &contest, ui).await,
         ContestCommand::Export(options) => log::export(&create_client(global)?, &options, ui).await,

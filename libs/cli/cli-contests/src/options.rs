@@ -5,9 +5,9 @@ mod organizer;
 
 pub use contest::{
     BallotLogOptions, BallotOptions, CastOptions, ContestCommand, ExportOptions, FileFormat, GateOptions,
-    GenerateOptions, InitOptions, KindName, RowSelection, StandingsOptions, parse_pair,
+    GenerateOptions, InitOptions, KindName, ReadingOptions, RowSelection, StandingsOptions, parse_pair,
 };
 pub use organizer::{
-    ApplyContestOptions, ChoiceOptions, ClearOptions, CodesOptions, CopyOptions, CreateContestOptions, RenameOptions,
-    RevealOptions, StrikeOptions,
+    AcceptLossOptions, ApplyContestOptions, ChoiceOptions, ClearOptions, CodesOptions, CopyOptions,
+    CreateContestOptions, RenameOptions, RevealOptions, StrikeOptions,
 };

@@ -11,6 +11,7 @@ use cli_base::{
     ui::{Tone, Ui, escape_controls, insert_program},
 };
 use client::{Client, Contest, Error, TaskFilter, TaskPage};
+use flow::parts::{BALLOTS, STORES, Store};
 use serde_json::{Value, json};
 
 /// Time limit for a request. Longer than a service waits for its servers, so that its response can name the one that is
@@ -18,6 +19,10 @@ use serde_json::{Value, json};
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
 /// Advice for errors whose cause is not in the response.
 const SEE_LOGS: &str = "see the server's logs";
+/// Advice for a store that refuses writes.
+const MAKE_ROOM: &str = "make room in it, or raise its limit; see docs/runbooks/store-refuses-writes.md";
+/// Advice for a broker whose queues may drop messages when they are full.
+const SET_POLICY: &str = r#"unless you have, run: rabbitmqctl set_policy marea 'marea\.' '{"delivery-limit": 1000, "overflow": "reject-publish"}' --apply-to queues"#;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Outcome {
@@ -86,6 +91,16 @@ async fn run_checks(client: &Client) -> Vec<Finding> {
     }
     findings.extend([describe_version(&document), describe_access(&tasks)]);
     findings.extend(describe_contests(&contests, &report));
+    // The fault of the data folder says the same, with the remedy.
+    if describe_data_folder(&report).is_none() {
+        findings.extend(describe_refusals(&report));
+    }
+    findings.extend(check_flow(client, &report).await);
+    // Only a process with a broker knows the age of its queues, and none can read its policies.
+    if !is_complete || report.pointer("/details/bus/queues").is_some() {
+        let text = "not checked: queues from before 0.6.0 drop messages when they are full, unless a policy forbids it";
+        findings.push(Finding { outcome: Outcome::Skipped, what: "policy", text: text.to_owned(), advice: SET_POLICY });
+    }
     if !is_complete {
         findings.extend(services::check_services(client, &report, &contests).await);
     }
@@ -138,6 +153,33 @@ fn describe_outages(report: &Value) -> String {
     let parts = report["not_ready"].as_object().into_iter().flatten();
     let shown: Vec<_> = parts.map(|(part, why)| format!("{part}: {}", why.as_str().unwrap_or("no answer"))).collect();
     escape_controls(&shown.join("; "))
+}
+
+/// Returns the stores that refuse the writes of the process that made the report, each with its answer.
+fn describe_refusals(report: &Value) -> Vec<Finding> {
+    let refusals = STORES.iter().filter_map(|store| {
+        let reason = store.checks.iter().find_map(|check| report["refuses_writes"][check].as_str())?;
+        let text = format!("{} refuses writes, so {}: {reason}", store.server, store.outage);
+        Some(Finding::failed("writes", escape_controls(&text), MAKE_ROOM))
+    });
+    refusals.collect()
+}
+
+/// Returns lost ballots, and stores that refuse the writes of other processes than the one that made the report.
+async fn check_flow(client: &Client, report: &Value) -> Vec<Finding> {
+    let Ok(flow) = limit_time(client, client.get_flow(false)).await else { return vec![] };
+    let is_reported = |store: &Store| store.checks.iter().any(|check| report["refuses_writes"][check].is_string());
+    let refusing = flow.stores.iter().zip(&STORES).filter(|(figures, store)| {
+        figures.refuses_writes == Some(true) && !is_reported(store) && report["service"] != "marea"
+    });
+    let refusals = refusing.map(|(_, store)| {
+        Finding::failed("writes", format!("{} refuses writes, so {}", store.server, store.outage), MAKE_ROOM)
+    });
+    let losses =
+        flow.findings.iter().filter(|finding| finding.part == BALLOTS).map(|finding| {
+            Finding::failed("ballots", escape_controls(&finding.text), "see docs/runbooks/ballots-lost.md")
+        });
+    refusals.chain(losses).collect()
 }
 
 /// Returns the fault of the data folder, if a request has recently failed because of one. Its text names the remedy.

@@ -64,18 +64,15 @@ impl Answers {
     /// # Errors
     /// All faults of the ballot.
     pub fn to_ballot<'a>(&'a self, definition: &Definition, id: &'a str, voter: &'a str) -> BallotResult<'a> {
-        let read = |field: &BallotField| {
-            read_value(field, self.list(&field.name).collect::<Vec<_>>().join(&CHOICE_SEPARATOR.to_string()))
-        };
-        definition.check_values(id, voter, definition.fields.iter().map(read).collect())
-    }
-}
-
-/// Converts typed text to the value of a field.
-pub(crate) fn read_value(field: &BallotField, text: String) -> FieldValue<'static> {
-    match (&field.field_type, field.decimals, text.trim().parse()) {
-        (FieldType::Integer { .. }, 0, Ok(number)) => FieldValue::Integer(number),
-        _ => FieldValue::Text(text.into()),
+        let mut texts = vec![Vec::new(); definition.fields.len()];
+        // The form's own inputs begin with an underscore.
+        for (name, value) in self.0.iter().filter(|(name, _)| !name.starts_with('_')) {
+            if let Some(position) = definition.guess_position(name) {
+                texts[position].push(value.as_str());
+            }
+        }
+        let join = |texts: Vec<&str>| FieldValue::Text(texts.join(&CHOICE_SEPARATOR.to_string()).into());
+        definition.check_values(id, voter, texts.into_iter().map(join).collect())
     }
 }
 

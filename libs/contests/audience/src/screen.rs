@@ -85,6 +85,7 @@ impl Screen<'_> {
                 }
                 footer {
                     span { (ballots) " " b { (standings.totals.counted) } }
+                    @if standings.lost > 0 { span.warning { (texts.lost_ballots.replace("{count}", &standings.lost.to_string())) } }
                     @if omitted > 0 { span { (texts.more_rows.replace("{count}", &omitted.to_string())) } }
                     @if let Some(time) = self.next_change.filter(|time| !has_ended && *time < MAX_SHOWN_TIME) {
                         @let label = if standings.state == ContestState::Open { &texts.time_left } else { &texts.starts_in };

@@ -4,7 +4,7 @@
 //! sends the first scored row again.
 
 use contests::{
-    Ballot, Definition, Round,
+    Ballot, Definition, FieldValue, Round,
     corrections::BallotVersion,
     definition::{BallotField, FieldType, JUDGE_FIELD, VoterProof},
 };
@@ -13,7 +13,7 @@ use maud::{Markup, PreEscaped, html};
 use crate::{
     Answers, Notice, Page, Texts,
     document::{PHONE_STYLES, SHEET_SCRIPT},
-    form::{choose_input, describe_limits, find_title, format_value, read_value},
+    form::{choose_input, describe_limits, find_title, format_value},
     vote_path,
 };
 
@@ -149,7 +149,8 @@ impl Sheet<'_> {
         for (choice, row) in rows {
             let read = |(position, field): (usize, &BallotField)| {
                 let is_choice = Some(position) == definition.voters.per;
-                read_value(field, if is_choice { choice } else { self.answers.get(&name_input(field, row)) }.to_owned())
+                let text = if is_choice { choice } else { self.answers.get(&name_input(field, row)) };
+                FieldValue::Text(text.to_owned().into())
             };
             match definition.check_values("", proof, definition.fields.iter().enumerate().map(read).collect()) {
                 Ok(ballot) => ballots.push(ballot),

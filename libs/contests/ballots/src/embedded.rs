@@ -245,6 +245,11 @@ impl BallotLog for EmbeddedBallots {
         self.scan("snapshot", move |db| ledger::sum_ledger(db, &contest)).await
     }
 
+    async fn sum_ballots_up_to(&self, contest: &str, producer: Uuid, number: u64) -> Result<u64, Error> {
+        let contest = contest.to_owned();
+        self.scan("snapshot", move |db| ledger::sum_ballots_up_to(db, &contest, producer, number)).await
+    }
+
     async fn delete_expired(&self, contest: &str, before: Timestamp) -> Result<u64, Error> {
         let contest = contest.to_owned();
         self.write("expire", move |tx| log::delete_expired(tx, &contest, before)).await

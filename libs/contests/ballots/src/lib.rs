@@ -147,6 +147,9 @@ pub trait BallotLog: Send + Sync + 'static {
     /// Sums up a contest's ledger. Entries written meanwhile may be missing.
     async fn sum_ledger(&self, contest: &str) -> Result<LedgerSums, Error>;
 
+    /// Sums up the ballots in a producer's entries up to a batch number.
+    async fn sum_ballots_up_to(&self, contest: &str, producer: Uuid, number: u64) -> Result<u64, Error>;
+
     /// Deletes a limited number of ballots from batches that ingest built before `before`. Returns 0 once none is left.
     async fn delete_expired(&self, contest: &str, before: Timestamp) -> Result<u64, Error>;
 
@@ -172,8 +175,19 @@ pub trait BallotLog: Send + Sync + 'static {
         Ok(())
     }
 
+    /// Checks whether the database was emptied or replaced under this process, and if so, makes it usable again.
+    /// Returns how often that has happened. Whatever a caller remembers of the database is void when the number rises.
+    async fn count_replacements(&self) -> Result<u64, Error> {
+        Ok(0)
+    }
+
     /// Checks that the store answers, for `/readyz`.
     async fn check_ready(&self) -> Result<(), Error>;
+
+    /// Returns the reason if the store answers, but refuses writes.
+    async fn find_write_refusal(&self) -> Option<String> {
+        None
+    }
 }
 
 /// A contest in the ledger, with the current generation and the slots of its counters.
@@ -200,6 +214,9 @@ pub struct InFlightReport {
     /// Contests that recently had batches in flight, with the number of the last check that found one. Such a batch was
     /// delivered to the process, but may not be in the ledger yet.
     pub busy_contests: BTreeMap<String, u64>,
+    /// For each of these contests, a check: no batch that an earlier check found is still in flight. Empty in reports
+    /// of older releases.
+    pub busy_since: BTreeMap<String, u64>,
     /// Markers delivered to the process: the highest number by sender and queue. `None` in reports of older releases,
     /// which do not know markers.
     pub markers: Option<BTreeMap<String, u64>>,

@@ -8,10 +8,13 @@
 mod claims;
 mod connect;
 mod connect_error;
+mod errors;
+mod indexes;
 mod insert;
 mod ledger;
 mod log;
 mod receipts;
+mod replacement;
 mod reports;
 mod sharding;
 mod sums;
@@ -19,11 +22,8 @@ mod tally_keys;
 mod unique;
 
 use std::{
-    collections::{BTreeMap, BTreeSet, HashSet},
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
+    collections::BTreeMap,
+    sync::{Arc, atomic::AtomicBool},
     time::Duration,
 };
 
@@ -36,12 +36,7 @@ use futures::{
     stream::{self, BoxStream},
 };
 use jiff::Timestamp;
-use mongodb::{
-    Collection, Cursor, Database,
-    action::Find,
-    bson::Document,
-    error::{ErrorKind, WriteFailure},
-};
+use mongodb::{Collection, Cursor, Database, action::Find, bson::Document};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
@@ -80,12 +75,9 @@ struct Store {
     contests: Collection<Document>,
     /// Ingest processes by contest.
     producers: Collection<Document>,
-    /// Contests and slots that are already registered.
-    known_slots: Mutex<HashSet<(String, u16)>>,
-    /// Contests and producers that are already registered.
-    known_producers: Mutex<HashSet<(String, Uuid)>>,
-    /// Sums of the audit.
-    cached_sums: sums::CachedSums,
+    memory: Mutex<Arc<replacement::DatabaseMemory>>,
+    /// True from a replacement of the database until its indexes are made.
+    lacks_indexes: AtomicBool,
     /// True after a failed operation, so that an outage is logged once.
     down: AtomicBool,
     /// Permits for searches of the log.
@@ -94,30 +86,6 @@ struct Store {
     receipts: receipts::Questions,
     /// Permits for audits and verifications.
     audits: ReadPermits,
-}
-
-impl From<mongodb::error::Error> for Error {
-    fn from(error: mongodb::error::Error) -> Self {
-        Self(describe_error(&error))
-    }
-}
-
-/// Describes an error for the logs. The driver's own text can contain ballots and names of voters.
-fn describe_error(error: &mongodb::error::Error) -> String {
-    match error.kind.as_ref() {
-        ErrorKind::InsertMany(failed) => {
-            let errors = failed.write_errors.as_deref().unwrap_or_default();
-            let codes: BTreeSet<i32> = errors.iter().map(|error| error.code).collect();
-            let concern = failed.write_concern_error.as_ref().map(|error| format!(", {}", error.code_name));
-            format!("{} inserts failed with codes {codes:?}{}", errors.len(), concern.unwrap_or_default())
-        }
-        ErrorKind::Write(WriteFailure::WriteError(error)) => format!("a write failed with code {}", error.code),
-        ErrorKind::Write(WriteFailure::WriteConcernError(error)) => {
-            format!("a write was not confirmed by a majority: {}", error.code_name)
-        }
-        ErrorKind::Command(answer) => format!("a command failed with {} ({})", answer.code_name, answer.code),
-        other => other.to_string(),
-    }
 }
 
 impl MongoBallots {
@@ -167,18 +135,6 @@ impl MongoBallots {
 async fn apply_timeout<T>(deadline: Duration, work: impl Future<Output = Result<T, Error>>) -> Result<T, Error> {
     let timeout_error = |_| Error(format!("no answer within {} s", deadline.as_secs()));
     tokio::time::timeout(deadline, work).await.map_err(timeout_error)?
-}
-
-impl Store {
-    fn log_outage(&self, operation: &str, error: Option<&Error>) {
-        match error {
-            None if self.down.swap(false, Ordering::Relaxed) => tracing::info!("MongoDB answers again"),
-            Some(error) if !self.down.swap(true, Ordering::Relaxed) => {
-                tracing::warn!(%error, operation, "MongoDB does not answer; retrying");
-            }
-            _ => {}
-        }
-    }
 }
 
 #[async_trait]
@@ -263,6 +219,11 @@ impl BallotLog for MongoBallots {
         self.run_operation("snapshot", sums::sum_ledger(&self.0, contest)).await
     }
 
+    async fn sum_ballots_up_to(&self, contest: &str, producer: Uuid, number: u64) -> Result<u64, Error> {
+        let _permit = self.0.audits.acquire(OPERATION_TIMEOUT).await?;
+        self.run_operation("snapshot", sums::sum_ballots_up_to(&self.0, contest, producer, number)).await
+    }
+
     async fn delete_expired(&self, contest: &str, before: Timestamp) -> Result<u64, Error> {
         self.run_operation("expire", log::delete_expired(&self.0, contest, before)).await
     }
@@ -277,6 +238,15 @@ impl BallotLog for MongoBallots {
 
     async fn withdraw_report(&self, process: Uuid) -> Result<(), Error> {
         self.run_operation("withdraw", reports::withdraw_report(&self.0, process)).await
+    }
+
+    async fn count_replacements(&self) -> Result<u64, Error> {
+        self.run_within(LONG_TIMEOUT, "replacements", replacement::count_replacements(&self.0)).await
+    }
+
+    async fn find_write_refusal(&self) -> Option<String> {
+        let written = tokio::time::timeout(OPERATION_TIMEOUT, reports::try_write(&self.0)).await;
+        errors::find_refusal(&written.ok()?.err()?)
     }
 
     async fn check_ready(&self) -> Result<(), Error> {

@@ -12,7 +12,8 @@ use utoipa::ToSchema;
 pub(crate) use ballots::is_zero;
 pub use ballots::{CastAnswer, Ids, Rejected};
 pub use organizers::{
-    Codes, ContestFiles, GateChange, GateCommand, RevealCommand, RoundCommand, SharedAddress, StoredContest,
+    Codes, ContestFiles, GateChange, GateCommand, LossCommand, RevealCommand, RoundCommand, SharedAddress,
+    StoredContest,
 };
 
 use crate::standings::Totals;
@@ -51,8 +52,14 @@ pub struct BallotRow {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[schema(as = Verified)]
 pub struct VerifyResult<T = Totals> {
-    /// True if all agree.
+    /// True if all agree, and no ballot is lost without an organizer's consent.
     pub agrees: bool,
+    /// Accepted ballots that the ledger has lost; absent if there are none.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub lost: u64,
+    /// True if an organizer has accepted that loss; absent otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub loss_accepted: bool,
     /// True if ballots arrived or may have been in flight during the comparison, which may explain differences.
     pub moving: bool,
     /// Totals of the ledger.

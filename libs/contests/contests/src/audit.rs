@@ -1,5 +1,7 @@
 //! Audits a contest: locates every accepted ballot in one snapshot of the ledger.
 
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -7,10 +9,12 @@ use uuid::Uuid;
 
 use crate::standings::Totals;
 
+mod accepted;
 mod signal;
 #[cfg(test)]
 mod tests;
 
+pub use accepted::{AcceptedCount, ComparedCount};
 pub use signal::Signal;
 
 /// Seconds of silence after which a producer counts as gone. A running producer publishes each batch until it is
@@ -18,7 +22,7 @@ pub use signal::Signal;
 const MAX_SILENCE_SECONDS: i64 = 30;
 
 /// Entries of one producer and contest, summed from one snapshot of the ledger.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct ProducerSummary {
     /// Ingest process that made the batches.
     pub producer: Uuid,
@@ -43,14 +47,32 @@ pub struct ProducerSummary {
     pub newest: Timestamp,
 }
 
+impl ProducerSummary {
+    /// Returns true if the ledger lacks a batch below the highest number.
+    pub fn has_gaps(&self) -> bool {
+        self.entries < self.highest
+    }
+
+    /// Returns true if the producer has sent nothing for so long that it has no unconfirmed batch, or is dead.
+    pub fn is_silent(&self, now: Timestamp) -> bool {
+        now.duration_since(self.newest).as_secs() >= MAX_SILENCE_SECONDS
+    }
+}
+
 /// Facts about a snapshot that the ledger itself does not hold.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct AuditContext {
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct AuditContext<'a> {
     /// Time of the snapshot.
     pub now: Timestamp,
-    /// True if the ledger provably holds every ballot that was accepted before the audit began. Without this proof,
-    /// batches may still wait in a queue, and no ballot is called settled, lost or abandoned.
+    /// True if no ballot that was accepted before the audit began is still on its way to the ledger. Without this
+    /// proof, batches may wait in a queue, and no further ballot is called settled, lost or abandoned.
     pub complete: bool,
+    /// Accepted ballots by producer, as they were before that proof began. Producers before 0.6.0 stored none.
+    pub counts: &'a [ComparedCount],
+    /// Lost ballots that the last audit reported.
+    pub earlier_loss: u64,
+    /// Lost ballots that an organizer has accepted.
+    pub accepted_loss: u64,
 }
 
 /// Location of every accepted ballot of a contest.
@@ -67,11 +89,16 @@ pub struct Audit {
     pub totals: Totals,
     /// Accepted ballots that are not in the ledger yet.
     pub in_flight: Interval,
-    /// Ballots of confirmed batches that are neither in the ledger nor in a queue. Above 0 only if a queue lost data.
+    /// Accepted ballots that are neither in the ledger nor in a queue: the broker or the ballot log has lost data, or
+    /// their batch is a dead letter.
     pub lost: u64,
+    /// True if an organizer has accepted this number of lost ballots; absent otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub loss_accepted: bool,
     /// Ballots of batches that were not confirmed before their producer died. They were never answered with 202.
     pub abandoned: u64,
-    /// True if nothing is in flight: `accepted` covers every ballot accepted before the audit was requested.
+    /// True if nothing is in flight, and nothing is lost without an organizer's consent. `accepted` then covers every
+    /// ballot accepted before the audit was requested.
     pub settled: bool,
     /// One entry per ingest process.
     pub producers: Vec<ProducerAudit>,
@@ -99,7 +126,7 @@ pub struct ProducerAudit {
     pub missing: u64,
     /// Its accepted ballots.
     pub accepted: u64,
-    /// True if none of its ballots is in flight.
+    /// True if none of its ballots is in flight, or lost without consent.
     pub settled: bool,
     /// Time of its newest batch.
     #[schema(value_type = String, format = DateTime)]
@@ -108,10 +135,33 @@ pub struct ProducerAudit {
 
 impl Audit {
     /// Audits one contest. `totals` and `summaries` must come from the same snapshot of the ledger.
-    pub fn from_summaries(contest: &str, summaries: &[ProducerSummary], totals: Totals, context: AuditContext) -> Self {
-        let parts: Vec<AuditedProducer> = summaries.iter().map(|s| AuditedProducer::from_summary(s, context)).collect();
+    pub fn from_summaries(
+        contest: &str,
+        summaries: &[ProducerSummary],
+        totals: Totals,
+        context: AuditContext<'_>,
+    ) -> Self {
+        let mut sources: BTreeMap<Uuid, (ProducerSummary, Option<&ComparedCount>)> =
+            summaries.iter().map(|summary| (summary.producer, (summary.clone(), None))).collect();
+        for compared in context.counts {
+            let AcceptedCount { producer, time: newest, .. } = compared.count;
+            let without_entries = || (ProducerSummary { producer, newest, ..ProducerSummary::default() }, None);
+            sources.entry(producer).or_insert_with(without_entries).1 = Some(compared);
+        }
+        let parts: Vec<AuditedProducer> =
+            sources.into_values().map(|(summary, count)| AuditedProducer::new(&summary, count, context)).collect();
         let sum = |of: fn(&AuditedProducer) -> u64| parts.iter().map(of).sum::<u64>();
-        let (at_least, lost) = (sum(|p| p.in_flight), sum(|p| p.lost));
+        let in_flight = sum(|p| p.in_flight);
+        // A loss does not go away because one audit has no proof.
+        let unproven_loss = if context.complete { 0 } else { context.earlier_loss.min(in_flight) };
+        let lost = sum(|p| p.lost) + unproven_loss;
+        let loss_accepted = lost > 0 && lost == context.accepted_loss;
+        let at_least = in_flight - unproven_loss;
+        let settle = |part: &AuditedProducer| {
+            let settled = part.producer.settled && (part.lost == 0 || loss_accepted);
+            ProducerAudit { settled, ..part.producer }
+        };
+        let producers: Vec<ProducerAudit> = parts.iter().map(settle).collect();
         Self {
             contest: contest.to_owned(),
             accepted: sum(|p| p.producer.accepted),
@@ -122,15 +172,22 @@ impl Audit {
                 at_most: (context.complete && parts.iter().all(|p| p.bounded)).then_some(at_least),
             },
             lost,
+            loss_accepted,
             abandoned: sum(|p| p.abandoned),
-            settled: context.complete && parts.iter().all(|p| p.producer.settled),
-            producers: parts.into_iter().map(|p| p.producer).collect(),
+            settled: context.complete && producers.iter().all(|producer| producer.settled),
+            producers,
         }
+    }
+
+    /// Returns the lost ballots that no organizer has accepted.
+    pub fn count_unaccepted_loss(&self) -> u64 {
+        if self.loss_accepted { 0 } else { self.lost }
     }
 }
 
 /// One producer's part of the audit, with its missing ballots by cause.
 struct AuditedProducer {
+    /// Its `settled` disregards lost ballots.
     producer: ProducerAudit,
     in_flight: u64,
     lost: u64,
@@ -140,31 +197,32 @@ struct AuditedProducer {
 }
 
 impl AuditedProducer {
-    fn from_summary(summary: &ProducerSummary, context: AuditContext) -> Self {
-        let missing = summary.highest.saturating_sub(summary.entries);
-        let confirmed_missing = summary.confirmed.saturating_sub(summary.entries_confirmed);
-        let missing_ballots = summary.cumulative.saturating_sub(summary.ballots);
-        let silent = context.now.duration_since(summary.newest).as_secs() >= MAX_SILENCE_SECONDS;
-        let gone = silent && context.complete;
-        let (mut abandoned, mut lost) = (0, 0);
-        if gone && confirmed_missing > 0 {
-            lost = missing_ballots;
-        } else if gone {
-            // A batch that was never confirmed was never accepted.
-            abandoned = missing_ballots;
-        }
+    fn new(summary: &ProducerSummary, compared: Option<&ComparedCount>, context: AuditContext<'_>) -> Self {
+        let confirmed = compared.map_or(0, |compared| compared.count.confirmed);
+        let cumulative = summary.cumulative.max(compared.map_or(0, |compared| compared.count.ballots));
+        let missing_ballots = cumulative.saturating_sub(summary.ballots);
+        let gone = context.complete && summary.is_silent(context.now);
+        let lost = if gone && summary.entries_confirmed < summary.confirmed {
+            missing_ballots
+        } else {
+            let proven = compared.filter(|_| context.complete);
+            proven.map_or(0, |compared| compared.count_missing(summary.ballots)).min(missing_ballots)
+        };
+        // A batch that was never confirmed was never accepted.
+        let abandoned = if gone { missing_ballots - lost } else { 0 };
+        let in_flight = missing_ballots - lost - abandoned;
         // If the producer's newest entry is a beat or its last batch, all batches before that were confirmed.
-        // `complete` proves that none came after it.
-        let bounded = gone || (context.complete && (summary.last || summary.beat));
-        let settled = bounded && lost == 0 && (missing == 0 || gone);
+        // `complete` proves that none came after it. If ballots are lost, their beat may be lost, too.
+        let is_idle = summary.last || summary.beat || (lost > 0 && confirmed >= summary.highest);
+        let bounded = gone || (context.complete && is_idle);
         let producer = ProducerAudit {
             id: summary.producer,
             batches: summary.entries,
-            missing,
-            accepted: summary.cumulative.saturating_sub(abandoned),
-            settled,
+            missing: summary.highest.max(confirmed).saturating_sub(summary.entries),
+            accepted: cumulative - abandoned,
+            settled: bounded && in_flight == 0,
             newest: summary.newest,
         };
-        Self { producer, in_flight: missing_ballots - abandoned - lost, lost, abandoned, bounded }
+        Self { producer, in_flight, lost, abandoned, bounded }
     }
 }

@@ -9,6 +9,7 @@ use uuid::Uuid;
 mod body;
 mod check;
 mod draw;
+mod input;
 mod read;
 mod scalar;
 #[cfg(test)]

@@ -5,6 +5,10 @@ mod tests;
 
 /// Highest number of decimals of a field.
 pub const MAX_DECIMALS: u8 = 6;
+/// Largest exponent of a 64-bit integer in scientific notation.
+const MAX_EXPONENT: usize = 18;
+/// Number of digits between two thousands separators.
+const GROUP_DIGITS: usize = 3;
 
 /// Returns the number of units in 1.
 pub fn scale(decimals: u8) -> i64 {
@@ -24,6 +28,48 @@ pub fn parse(text: &str, decimals: u8) -> Option<i64> {
         return None;
     }
     format!("0{whole}{kept:0<width$}").parse::<i64>().ok().map(|units| sign * units)
+}
+
+/// Parses a trimmed number as people and spreadsheets write it into units: like [`parse`], also with a plus sign. A
+/// whole number may have the notations `4.0`, `4,0` and `1.989E+03`.
+pub fn parse_typed(text: &str, decimals: u8) -> Option<i64> {
+    match decimals {
+        0 => parse_whole(text),
+        _ => parse(text.strip_prefix('+').unwrap_or(text), decimals),
+    }
+}
+
+/// Returns `None` if digits may have been rounded away, and for `12.000`, which may be twelve thousand.
+fn parse_whole(text: &str) -> Option<i64> {
+    if let Ok(number) = text.parse() {
+        return Some(number);
+    }
+    if has_thousands_separators(text) {
+        return None;
+    }
+    let (digits, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
+    let exponent: usize = exponent.strip_prefix('+').unwrap_or(exponent).parse().ok()?;
+    let (whole, fraction) = digits.split_once(['.', ',']).unwrap_or((digits, ""));
+    let sign_only = whole.trim_start_matches(['+', '-']).is_empty();
+    if sign_only || exponent > MAX_EXPONENT || !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
+        return None;
+    }
+    let (moved, rest) = fraction.split_at_checked(exponent)?;
+    rest.bytes().all(|byte| byte == b'0').then(|| format!("{whole}{moved}").parse().ok())?
+}
+
+/// Parses a text such as `12.000` with `separator` as the thousands separator.
+pub fn parse_grouped(text: &str, separator: char) -> Option<i64> {
+    let (first, rest) = text.trim_start_matches(['+', '-']).split_once(separator)?;
+    let is_grouped = (1..=GROUP_DIGITS).contains(&first.len())
+        && !first.starts_with('0')
+        && rest.split(separator).all(|group| group.len() == GROUP_DIGITS);
+    is_grouped.then(|| text.replace(separator, "").parse().ok())?
+}
+
+/// Returns true if a text could be a number with points or commas between its thousands.
+pub fn has_thousands_separators(text: &str) -> bool {
+    ['.', ','].into_iter().any(|separator| parse_grouped(text, separator).is_some())
 }
 
 /// Converts a number from JSON or YAML into units. Exact for up to 15 digits, because it uses the shortest text that

@@ -9,6 +9,7 @@ use utoipa::ToSchema;
 mod audience;
 mod canonical;
 mod choices;
+mod names;
 mod parse;
 mod revision;
 #[cfg(test)]
@@ -16,6 +17,7 @@ mod tests;
 
 pub use audience::{Audience, DEFAULT_PER_ADDRESS, Visibility, VoterProof};
 pub use choices::CHOICE_SEPARATOR;
+pub use names::{COMMON_FIELDS, FieldLabel, find_label};
 pub use revision::{ContestRevision, InvalidRevision};
 
 /// Name that no new contest may have, because messages for audits use it ([`Signal`](crate::audit::Signal)). A stored
@@ -32,6 +34,12 @@ pub const DEFAULT_TEXT_LENGTH: usize = 200;
 /// Greatest absolute value of an integer field. It is below 2^53, so JSON clients with floating-point numbers read it
 /// exactly. Fields that a tally sums have a lower limit.
 pub const MAX_INTEGER: i64 = 1_000_000_000_000;
+/// Greatest absolute value, in units, of a field that a tally sums or averages, so that sums fit 64 bits.
+pub const MAX_SUMMED: i64 = 1_000_000_000;
+/// Maximum number of values that a field may list.
+pub const MAX_VALUES: usize = 256;
+/// Maximum number of characters of a title.
+pub const MAX_TITLE_LENGTH: usize = 200;
 /// Highest `max_keys` of a tally.
 pub const MAX_TALLY_KEYS: usize = 100_000;
 /// Default `max_keys` of a tally.

@@ -3,7 +3,7 @@
 //! Popular values are much more frequent than others (Zipf's law), as in real votes. The generator calculates only with
 //! whole numbers, because floating-point results may differ between machines.
 
-use serde_json::{Map, Number, Value};
+use serde_json::{Map, Value};
 
 use crate::definition::{BallotField, Definition, FieldType, MAX_INTEGER};
 
@@ -126,8 +126,4 @@ fn fits_field(field: &BallotField, value: &Value) -> bool {
 pub fn csv_columns(definition: &Definition) -> Vec<&str> {
     let voter = definition.voters.required.then_some("voter");
     voter.into_iter().chain(definition.fields.iter().map(|f| f.name.as_str())).collect()
-}
-
-fn json_number(n: i64) -> Value {
-    Value::Number(Number::from(n))
 }

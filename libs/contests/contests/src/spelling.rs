@@ -3,7 +3,7 @@
 //!
 //! Ballots keep the spelling in which they were cast. Counting, searching and comparing use the normalized one.
 
-use std::{borrow::Cow, iter};
+use std::{borrow::Cow, iter, ops::RangeInclusive};
 
 use unicode_normalization::{IsNormalized, UnicodeNormalization as _, is_nfc_quick};
 
@@ -17,6 +17,10 @@ pub const MAX_VOTER_LENGTH: usize = 200;
 const NO_BREAK_SPACES: [char; 3] = ['\u{a0}', '\u{2007}', '\u{202f}'];
 /// Tone marks that the Vietnamese keyboard of Windows writes separately, after a composed letter.
 const TONE_MARKS: [char; 5] = ['\u{300}', '\u{301}', '\u{303}', '\u{309}', '\u{323}'];
+/// Accents of Latin, Greek and Cyrillic letters. The marks of other scripts are vowels, which make another word.
+const ACCENTS: RangeInclusive<char> = '\u{300}'..='\u{36f}';
+/// Line breaks and tabs.
+const BREAKS: [char; 8] = ['\n', '\r', '\t', '\u{b}', '\u{c}', '\u{85}', '\u{2028}', '\u{2029}'];
 
 /// Normalizes a text: composed (NFC), with plain spaces. Borrows if it is already normalized, as almost all texts are.
 pub fn normalized(text: &str) -> Cow<'_, str> {
@@ -33,6 +37,26 @@ pub fn fold_case(text: &str) -> String {
     let folded = normalized(&normalized(text).to_uppercase().to_lowercase()).into_owned();
     // Folding can lengthen a name.
     folded.chars().take(MAX_VOTER_LENGTH).collect()
+}
+
+/// Returns the characters of a text in lower case, with accents after their letters. Lazy, so that comparing two
+/// different texts ends early.
+pub(crate) fn fold_letters(text: &str) -> impl Iterator<Item = char> {
+    let plain = |character| if NO_BREAK_SPACES.contains(&character) { ' ' } else { character };
+    text.nfd().flat_map(char::to_uppercase).flat_map(char::to_lowercase).map(plain)
+}
+
+/// Returns the characters of a text in lower case and without accents.
+pub fn fold_accents(text: &str) -> impl Iterator<Item = char> {
+    fold_letters(text).filter(|character| !ACCENTS.contains(character))
+}
+
+/// Joins the lines of a text: each line break or tab, with the blanks around it, becomes a space.
+pub fn join_lines(text: Cow<'_, str>) -> Cow<'_, str> {
+    if !text.contains(BREAKS) {
+        return text;
+    }
+    text.split(BREAKS).map(str::trim).filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ").into()
 }
 
 /// Returns true if two texts differ at most in their spelling.

@@ -76,6 +76,13 @@ pub struct Standings {
     pub r#final: bool,
     /// True if every ballot that was accepted until a few seconds ago is included.
     pub settled: bool,
+    /// Accepted ballots that are lost, and so not included; absent if there are none. The standings are neither settled
+    /// nor final until an organizer accepts the loss.
+    #[serde(default, skip_serializing_if = "crate::api::is_zero")]
+    pub lost: u64,
+    /// True if an organizer has accepted that loss; absent otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub loss_accepted: bool,
     /// Increases with every batch that is counted.
     pub version: u64,
     /// Sums over all ballots.

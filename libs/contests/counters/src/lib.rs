@@ -87,6 +87,11 @@ pub trait CounterStore: Send + Sync + 'static {
 
     /// Checks that the store answers, for `/readyz`.
     async fn check_ready(&self) -> Result<(), Error>;
+
+    /// Returns the reason if the store answers, but refuses writes.
+    async fn find_write_refusal(&self) -> Option<String> {
+        None
+    }
 }
 
 /// Fields of totals. They start with the separator U+001F. The field of a counter starts with the name of its tally,

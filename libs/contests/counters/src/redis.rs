@@ -267,6 +267,10 @@ impl CounterStore for RedisCounterStore {
         self.run_operation("tally_incarnation", read_incarnation(&self.client)).await
     }
 
+    async fn find_write_refusal(&self) -> Option<String> {
+        state_base::find_write_refusal(&self.client).await
+    }
+
     async fn check_ready(&self) -> Result<(), Error> {
         self.run_operation("tally_ready", async { read_incarnation(&self.client).await.map(drop) }).await
     }

@@ -78,6 +78,11 @@ pub trait Blobs: Send + Sync + 'static {
     /// Writes a blob, or replaces it. Durable on return.
     async fn put(&self, key: &str, body: Bytes) -> Result<(), Error>;
 
+    /// Returns the reason if the last write failed and writes still do. Only [`MeasuredBlobs`] knows.
+    async fn find_write_refusal(&self) -> Option<String> {
+        None
+    }
+
     /// Reads a blob.
     async fn get(&self, key: &str) -> Result<Option<Bytes>, Error>;
 

@@ -1,17 +1,48 @@
-//! Measures the duration and outcome of every store operation.
+//! Measures the duration and outcome of every store operation, and notices a store that refuses writes.
 
-use std::{sync::Arc, time::Instant};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use parking_lot::Mutex;
 
 use crate::{BlobEntry, Blobs, Error};
 
 /// Histogram in seconds, by `operation` and `outcome` (`ok`, `unavailable`, `refused`, `corrupt`).
 const OPERATION_SECONDS: &str = "marea_blobs_operation_seconds";
 
+/// Key of the blob by which a process finds out whether writes work again.
+const WRITE_TEST_KEY: &str = "_write-test";
+/// Content of that blob: one block of a file system, so that a full disk has no room for it.
+static WRITE_TEST_BODY: [u8; 4096] = [b' '; 4096];
+/// Time limit for writing it, within that of a readiness check. Clients repeat a write that a full store refuses, so it
+/// takes longer.
+const WRITE_TEST_TIMEOUT: Duration = Duration::from_millis(1_500);
+
 /// Store that measures the calls to another store.
-pub struct MeasuredBlobs(pub Arc<dyn Blobs>);
+pub struct MeasuredBlobs {
+    inner: Arc<dyn Blobs>,
+    /// Reason why the last write failed; `None` if it succeeded.
+    failed_write: Mutex<Option<String>>,
+}
+
+impl MeasuredBlobs {
+    /// Wraps a store.
+    pub fn new(inner: Arc<dyn Blobs>) -> Self {
+        Self { inner, failed_write: Mutex::default() }
+    }
+
+    fn note_write<T>(&self, result: Result<T, Error>) -> Result<T, Error> {
+        *self.failed_write.lock() = match &result {
+            Err(Error::Unavailable(reason)) => Some(reason.clone()),
+            _ => None,
+        };
+        result
+    }
+}
 
 fn record_duration<T>(operation: &'static str, began: Instant, result: Result<T, Error>) -> Result<T, Error> {
     let outcome = match &result {
@@ -27,26 +58,33 @@ fn record_duration<T>(operation: &'static str, began: Instant, result: Result<T,
 #[async_trait]
 impl Blobs for MeasuredBlobs {
     async fn create(&self, key: &str, body: Bytes) -> Result<bool, Error> {
-        record_duration("create", Instant::now(), self.0.create(key, body).await)
+        self.note_write(record_duration("create", Instant::now(), self.inner.create(key, body).await))
     }
 
     async fn check(&self) -> Result<(), Error> {
-        self.0.check().await
+        self.inner.check().await
     }
 
     async fn put(&self, key: &str, body: Bytes) -> Result<(), Error> {
-        record_duration("put", Instant::now(), self.0.put(key, body).await)
+        self.note_write(record_duration("put", Instant::now(), self.inner.put(key, body).await))
+    }
+
+    async fn find_write_refusal(&self) -> Option<String> {
+        self.failed_write.lock().as_ref()?;
+        let test = self.put(WRITE_TEST_KEY, Bytes::from_static(&WRITE_TEST_BODY));
+        let _elapsed = tokio::time::timeout(WRITE_TEST_TIMEOUT, test).await;
+        self.failed_write.lock().clone()
     }
 
     async fn get(&self, key: &str) -> Result<Option<Bytes>, Error> {
-        record_duration("get", Instant::now(), self.0.get(key).await)
+        record_duration("get", Instant::now(), self.inner.get(key).await)
     }
 
     async fn list(&self, prefix: &str, after: Option<&str>, limit: usize) -> Result<Vec<BlobEntry>, Error> {
-        record_duration("list", Instant::now(), self.0.list(prefix, after, limit).await)
+        record_duration("list", Instant::now(), self.inner.list(prefix, after, limit).await)
     }
 
     async fn delete(&self, key: &str) -> Result<(), Error> {
-        record_duration("delete", Instant::now(), self.0.delete(key).await)
+        record_duration("delete", Instant::now(), self.inner.delete(key).await)
     }
 }

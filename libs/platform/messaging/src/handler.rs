@@ -76,6 +76,12 @@ pub trait Handler: Send + Sync + 'static {
         None
     }
 
+    /// Returns true if [`Handler::on_delivery`] has done all that a message needs. It is acknowledged at once, and is no
+    /// sign of progress: it appears in no metric, and ends no outage.
+    fn is_signal(&self, _message: &Message) -> bool {
+        false
+    }
+
     /// Returns true if the handler's dependencies are available. Called repeatedly while an outage pauses the consumer.
     async fn is_healthy(&self) -> bool {
         true

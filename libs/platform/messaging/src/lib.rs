@@ -77,6 +77,10 @@ pub trait Bus: Send + Sync + 'static {
         Ok(())
     }
 
+    /// Restores the first `queues` queues of a group and their bindings whenever somebody deletes them. `create_probe`
+    /// returns a message that the group's consumers ignore.
+    fn keep_queues(&self, _group: &'static QueueSet, _queues: usize, _create_probe: fn() -> Message) {}
+
     /// Returns the number of queues of a group that a publisher should use: `wanted`, unless the bus has a single queue
     /// per group.
     fn limit_group_queues(&self, wanted: usize) -> usize {
@@ -130,6 +134,16 @@ pub trait Bus: Send + Sync + 'static {
 
     /// Checks that the bus can accept messages now, for `/readyz`.
     async fn check_ready(&self) -> Result<(), BrokerError>;
+
+    /// Returns the reason if a queue has been refusing this process's messages, for example because it is full.
+    fn find_write_refusal(&self) -> Option<String> {
+        None
+    }
+
+    /// Returns true if only a policy of the broker can keep a full queue from dropping its oldest messages.
+    fn may_drop_when_full(&self) -> bool {
+        false
+    }
 
     /// Returns up to `limit` dead letters, oldest first, without removing any.
     async fn list_dead_letters(&self, limit: usize) -> Result<Vec<DeadLetter>, BrokerError>;

@@ -113,6 +113,9 @@ impl DeliveryProcessor {
         counters: DeliveryCounters,
         alone: Option<&ExclusiveTurn<'_>>,
     ) -> DeliveryVerdict {
+        if self.handler.is_signal(&message) {
+            return DeliveryVerdict::Acknowledge;
+        }
         let span = tracing::info_span!("deliver", queue = self.queue.name, message.id, message.kind);
         let id = message.id.clone();
         record_message_age(self.queue, &message);

@@ -7,11 +7,14 @@
 //! This module reconnects without end; lapin's own recovery, which gives up, is off.
 
 mod acks;
+mod broker;
+mod channel;
 mod connection;
 mod consumer;
 mod dead_letters;
 mod declare;
 mod groups;
+mod keeper;
 mod properties;
 mod publisher;
 mod read_progress;
@@ -26,15 +29,17 @@ use std::time::Duration;
 use async_trait::async_trait;
 use lapin::Connection;
 use tokio::time::{Instant, timeout_at};
-use tokio_util::sync::CancellationToken;
+use tokio_util::sync::{CancellationToken, DropGuard};
 
+use self::broker::Broker;
 use self::connection::SupervisedConnection;
 use self::dead_letters::{DeadLetterScans, LetterAction};
 use self::groups::BallotGroups;
+use self::keeper::{KeptGroups, KeptMembers};
 use self::publisher::{Publisher, Target};
 use self::read_progress::ReadProgress;
 use crate::processor::DeliveryCounters;
-use crate::topology::{self, BrokerNames, CONFIRM_TIMEOUT, QueueSet};
+use crate::topology::{self, CONFIRM_TIMEOUT, QueueSet};
 use crate::{BrokerError, Bus, DeadLetter, DeadLetterError, Handler, Message, PublishError, QueueDepth, Route};
 
 /// Limit of the wait for a broker at start. After that, the bus starts unconnected and not ready.
@@ -88,13 +93,15 @@ pub enum ConnectError {
 /// Message bus over RabbitMQ. Clones share all connections.
 #[derive(Clone)]
 pub struct RabbitMqBus {
-    config: Arc<Config>,
-    names: BrokerNames,
+    broker: Arc<Broker>,
     publisher: Arc<Publisher>,
     ballots: Arc<BallotGroups>,
     reads: Arc<ReadProgress>,
     admin: Arc<SupervisedConnection>,
     dead_letters: Arc<DeadLetterScans>,
+    kept_groups: Arc<KeptGroups>,
+    /// Stops the task that restores the topology. `None` in the clone of that task.
+    _stop_keeper: Option<Arc<DropGuard>>,
 }
 
 impl RabbitMqBus {
@@ -102,19 +109,22 @@ impl RabbitMqBus {
     /// is not [ready](Bus::check_ready) meanwhile.
     pub async fn connect(config: Config) -> Result<Self, ConnectError> {
         connection::check_urls(&config)?;
-        let config = Arc::new(config);
-        let names = BrokerNames::new(&config.prefix);
-        let admin = Arc::new(SupervisedConnection::start("admin", &config));
+        let broker = Arc::new(Broker::new(config));
+        let admin = Arc::new(SupervisedConnection::start("admin", &broker));
         let deadline = Instant::now() + FIRST_CONNECT_TIMEOUT;
         if let Ok(Some(error)) = timeout_at(deadline, admin.first_failure()).await {
             return Err(error);
         }
-        let publisher = Arc::new(Publisher::start("publish", &config, names.clone(), CONFIRM_TIMEOUT));
+        let publisher = Arc::new(Publisher::start("publish", &broker, CONFIRM_TIMEOUT));
         if admin.wait_until_up(Duration::ZERO).await.is_ok() {
             let _unreachable = timeout_at(deadline, publisher.wait_until_up()).await;
         }
-        let (ballots, reads, dead_letters) = Default::default();
-        Ok(Self { config, names, publisher, ballots, reads, admin, dead_letters })
+        let (ballots, reads, dead_letters, kept_groups) = Default::default();
+        let bus = Self { broker, publisher, ballots, reads, admin, dead_letters, kept_groups, _stop_keeper: None };
+        let stop = CancellationToken::new();
+        let kept = bus.clone();
+        tokio::spawn(stop.clone().run_until_cancelled_owned(async move { keeper::restore_regularly(&kept).await }));
+        Ok(Self { _stop_keeper: Some(Arc::new(stop.drop_guard())), ..bus })
     }
 
     async fn admin_connection(&self) -> Result<Arc<Connection>, BrokerError> {
@@ -122,14 +132,14 @@ impl RabbitMqBus {
     }
 
     fn target(&self, route: &Route) -> Target {
-        let queue = |name: &str| Target { exchange: String::new(), key: self.names.add_prefix(name) };
+        let queue = |name: &str| Target { exchange: String::new(), key: self.broker.names.add_prefix(name) };
         match route {
-            Route::Fact(kind) => Target { exchange: self.names.tasks_exchange(), key: (*kind).to_owned() },
+            Route::Fact(kind) => Target { exchange: self.broker.names.tasks_exchange(), key: (*kind).to_owned() },
             Route::Queue(to) => queue(&to.first_queue_name()),
             Route::Delayed(delay, to) => queue(&topology::delay_queue_name(*delay, to.name)),
             Route::Ballots { key, group, index } => {
                 let key = format!("{key}.{}.{index}", group.short_name());
-                Target { exchange: self.names.ballots_exchange(), key }
+                Target { exchange: self.broker.names.ballots_exchange(), key }
             }
             Route::Dead(..) => queue(topology::DEAD_LETTER_QUEUE),
         }
@@ -158,6 +168,10 @@ impl Bus for RabbitMqBus {
         self.ballots.declare(self, group, queues).await
     }
 
+    fn keep_queues(&self, group: &'static QueueSet, queues: usize, create_probe: fn() -> Message) {
+        self.kept_groups.add(group, Some(KeptMembers { count: queues, create_probe }));
+    }
+
     async fn consume(&self, queue: &'static QueueSet, handler: Arc<dyn Handler>, shutdown: CancellationToken) {
         consumer::run(self, queue, handler, shutdown).await;
     }
@@ -180,15 +194,23 @@ impl Bus for RabbitMqBus {
         if let Some(group) = topology::find_queue(queue).filter(|queue| queue.is_group) {
             return groups::sum_depths(self, &connection, group).await;
         }
-        await_answer(ANSWER_TIMEOUT, declare::read_depth(&connection, &self.names.add_prefix(queue))).await
+        await_answer(ANSWER_TIMEOUT, declare::read_depth(&connection, &self.broker.names.add_prefix(queue))).await
     }
 
     async fn check_ready(&self) -> Result<(), BrokerError> {
         self.publisher.check_ready().map_err(BrokerError)?;
         self.ballots.check_ready().map_err(BrokerError)?;
         let connection = self.admin.wait_until_up(Duration::ZERO).await.map_err(BrokerError)?;
-        let queue = self.names.add_prefix(topology::DEAD_LETTER_QUEUE);
+        let queue = self.broker.names.add_prefix(topology::DEAD_LETTER_QUEUE);
         await_answer(READINESS_TIMEOUT, declare::read_depth(&connection, &queue)).await.map(drop)
+    }
+
+    fn find_write_refusal(&self) -> Option<String> {
+        (self.publisher.is_refused() || self.ballots.is_refused()).then(|| publisher::NACK_REASON.to_owned())
+    }
+
+    fn may_drop_when_full(&self) -> bool {
+        self.broker.has_older_queues()
     }
 
     async fn list_dead_letters(&self, limit: usize) -> Result<Vec<DeadLetter>, BrokerError> {

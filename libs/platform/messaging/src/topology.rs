@@ -4,8 +4,8 @@
 //! are declared later, and until such a queue is deleted, each attempt fails and is repeated.
 //!
 //! The delivery limit is set by an operator's policy, because queue arguments cannot be changed later. The limit should
-//! be far above the deliveries that a message needs. Without a policy, RabbitMQ 4 drops a message at its 21st delivery:
-//! `rabbitmqctl set_policy marea '^marea\.' '{"delivery-limit": 1000}' --apply-to queues`.
+//! be far above the deliveries that a message needs. Without a policy, RabbitMQ 4 drops a message at its 21st delivery.
+//! The policy also makes queues of earlier versions refuse messages when they are full. `marea doctor` prints it.
 
 mod groups;
 
@@ -29,8 +29,8 @@ pub const REGISTERED_EXCHANGE: &str = "marea.ballots.registered";
 /// Queue of dead letters: messages that consumers gave up.
 pub const DEAD_LETTER_QUEUE: &str = "marea.dead-letter";
 
-/// The queues that a handler consumes as one: a single durable quorum queue, or a group of them. Queues have no length
-/// limit: a broker that is short of memory or disk space blocks publishers, and services then refuse requests.
+/// The queues that a handler consumes as one: a single durable quorum queue, or a group of them. Services refuse
+/// requests if a queue reaches an operator's length limit, or if the broker is short of memory or disk space.
 #[derive(Debug, PartialEq, Eq)]
 pub struct QueueSet {
     /// Name, for example `marea.yaml-manager`, without the prefix that [`BrokerNames`] adds. The queues of a group add
@@ -221,5 +221,7 @@ pub const HANDLE_TIMEOUT: Duration = Duration::from_secs(45);
 pub const BALLOTS_CONFIRM_TIMEOUT: Duration = Duration::from_millis(1_500);
 /// Interval at which a consumer looks for new queues of its group.
 pub const DISCOVERY_PAUSE: Duration = Duration::from_secs(5);
+/// Pause between two checks for deleted queues and bindings. Short enough that they are back within 10 s.
+pub const RESTORE_PAUSE: Duration = Duration::from_secs(5);
 /// Limit of published messages without a confirm per publisher. Above about 200, throughput does not grow.
 pub const MAX_UNCONFIRMED_MESSAGES: usize = 256;

@@ -3,11 +3,13 @@
 mod connect;
 mod incarnation;
 mod measure;
+mod write_refusal;
 
 pub use connect::{ConnectError, open_client};
 pub use incarnation::read_incarnation;
 pub use measure::measure;
 use redis_client::CommandError;
+pub use write_refusal::find_write_refusal;
 
 /// The store did not answer. Trying again may help.
 #[derive(Debug, Clone, thiserror::Error)]

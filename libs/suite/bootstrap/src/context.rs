@@ -76,6 +76,11 @@ impl RecordsContext {
             let records = checked.clone();
             async move { records.check_ready().await.map_err(|e| e.to_string()) }
         });
+        let checked = records.clone();
+        readiness.add_write_check("records", move || {
+            let records = checked.clone();
+            async move { records.find_write_refusal().await }
+        });
         let (guard, internal_token, stopping, platform) = Default::default();
         Self { service, bus: (), records, access, guard, readiness, internal_token, stopping, platform }
     }
@@ -86,6 +91,13 @@ impl RecordsContext {
         self.readiness.add_check("bus", move || {
             let bus = checked.clone();
             async move { bus.check_ready().await.map_err(|e| e.to_string()) }
+        });
+        let checked = bus.clone();
+        self.readiness.add_write_check("bus", move || std::future::ready(checked.find_write_refusal()));
+        let checked = bus.clone();
+        self.readiness.add_details("bus", move || {
+            let warning = "those from before 0.6.0 need the policy `overflow: reject-publish`";
+            checked.may_drop_when_full().then(|| ("queues".to_owned(), warning.to_owned())).into_iter().collect()
         });
         self.replace_bus(bus)
     }
@@ -137,6 +149,11 @@ impl Context {
         core.readiness.add_check("states", move || {
             let states = checked.clone();
             async move { states.check_ready().await.map_err(|e| e.to_string()) }
+        });
+        let checked = states.clone();
+        core.readiness.add_write_check("states", move || {
+            let states = checked.clone();
+            async move { states.find_write_refusal().await }
         });
         Self { core, states }
     }

@@ -16,6 +16,7 @@ mod idle_timeout;
 mod interrupt;
 mod meters;
 mod middleware;
+mod open_connections;
 mod outage_cause;
 mod request_body;
 mod serve;

@@ -34,7 +34,7 @@ pub use http::{HttpError, app, app_without_servers, listen, serve};
 pub use open_files::raise_open_files_limit;
 pub use platform::{AccessMode, Platform};
 pub use program::{HELP_NOTES, Program, main};
-pub use readiness::{Details, Readiness};
+pub use readiness::{Details, Readiness, ReadinessReport};
 pub use secret::Secret;
 pub use service_context::ServiceContext;
 pub use tls::install_tls;

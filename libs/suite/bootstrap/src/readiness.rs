@@ -9,6 +9,7 @@ use std::{
 
 use futures::future::{BoxFuture, join_all};
 use parking_lot::RwLock;
+use tokio::time::timeout;
 
 /// Time limit for a check. Readiness probes must wait longer: those in `k8s/base` wait 3 s, because Kubernetes' default
 /// of 1 s is too short.
@@ -16,7 +17,9 @@ const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
 
 type Check = Arc<dyn Fn() -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
 
-/// Parts that do not answer, each with the reason.
+type WriteCheck = Arc<dyn Fn() -> BoxFuture<'static, Option<String>> + Send + Sync>;
+
+/// Parts that do not answer or refuse writes, each with the reason.
 pub type Outages = BTreeMap<&'static str, String>;
 
 /// Problems of a part that works nevertheless, each with the reason.
@@ -24,10 +27,29 @@ pub type Details = BTreeMap<String, String>;
 
 type DetailsSource = Arc<dyn Fn() -> Details + Send + Sync>;
 
+/// Result of all checks.
+#[derive(Debug, Clone, Default)]
+pub struct ReadinessReport {
+    /// Required parts that do not answer.
+    pub missing: Outages,
+    /// Other parts that do not answer.
+    pub tolerated: Outages,
+    /// Parts that answer, but refuse writes.
+    pub refusing: Outages,
+}
+
+impl ReadinessReport {
+    /// Returns the names of all parts that do not answer.
+    pub fn list_silent_parts(&self) -> impl Iterator<Item = &'static str> {
+        self.missing.keys().chain(self.tolerated.keys()).copied()
+    }
+}
+
 /// Readiness of the parts that a process depends on. Cheap to clone.
 #[derive(Clone, Default)]
 pub struct Readiness {
     checks: Arc<RwLock<Vec<(&'static str, Check)>>>,
+    write_checks: Arc<RwLock<Vec<(&'static str, WriteCheck)>>>,
     /// Parts that may be unavailable while the process is ready.
     tolerated: Arc<RwLock<BTreeSet<&'static str>>>,
     details: Arc<RwLock<Vec<(&'static str, DetailsSource)>>>,
@@ -40,6 +62,15 @@ impl Readiness {
         F: Future<Output = Result<(), String>> + Send + 'static,
     {
         self.checks.write().push((name, Arc::new(move || Box::pin(check()))));
+    }
+
+    /// Adds a check that returns the reason if a part refuses writes, for example because it is full. The process stays
+    /// ready then, because it can still answer questions.
+    pub fn add_write_check<F>(&self, name: &'static str, check: impl Fn() -> F + Send + Sync + 'static)
+    where
+        F: Future<Output = Option<String>> + Send + 'static,
+    {
+        self.write_checks.write().push((name, Arc::new(move || Box::pin(check()))));
     }
 
     /// Keeps the process ready while this part is unavailable. `/readyz` still reports it. For parts without which the
@@ -64,10 +95,19 @@ impl Readiness {
         self.run_checks(|name| !self.is_tolerated(name)).await
     }
 
-    /// Checks every part. Returns the unavailable required parts, then the unavailable tolerated parts.
-    pub async fn all_outages(&self) -> (Outages, Outages) {
-        let all = self.run_checks(|_| true).await;
-        all.into_iter().partition(|(name, _)| !self.is_tolerated(name))
+    /// Checks every part.
+    pub async fn check_all(&self) -> ReadinessReport {
+        let checks = self.write_checks.read().clone();
+        let refusals = checks.iter().map(async |(name, check)| (*name, timeout(CHECK_TIMEOUT, check()).await));
+        let (outages, refusals) = tokio::join!(self.run_checks(|_| true), join_all(refusals.collect::<Vec<_>>()));
+        let mut refusing = Outages::new();
+        for (name, refusal) in refusals {
+            let reason = refusal.ok().flatten().filter(|_| !outages.contains_key(name));
+            metrics::gauge!("marea_dependency_refuses_writes", "dependency" => name).set(u8::from(reason.is_some()));
+            refusing.extend(reason.map(|reason| (name, reason)));
+        }
+        let (tolerated, missing) = outages.into_iter().partition(|(name, _)| self.is_tolerated(name));
+        ReadinessReport { missing, tolerated, refusing }
     }
 
     fn is_tolerated(&self, name: &str) -> bool {
@@ -78,7 +118,7 @@ impl Readiness {
         let checks = self.checks.read().iter().filter(|(name, _)| is_wanted(name)).cloned().collect::<Vec<_>>();
         let names: Vec<_> = checks.iter().map(|(name, _)| *name).collect();
         let results = checks.into_iter().map(|(name, check)| async move {
-            let answer = tokio::time::timeout(CHECK_TIMEOUT, check()).await;
+            let answer = timeout(CHECK_TIMEOUT, check()).await;
             let failed = answer.unwrap_or_else(|_| Err(format!("no answer within {CHECK_TIMEOUT:?}"))).err();
             failed.map(|reason| (name, reason))
         });

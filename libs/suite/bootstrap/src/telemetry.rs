@@ -88,10 +88,10 @@ pub fn render_metrics() -> String {
 pub fn install(service: &'static str, version: &'static str, platform: &Platform) -> Result<(), ConfigError> {
     crate::install_tls();
     install_metrics();
-    // lapin logs an error when a queue does not exist, which is an expected answer to some requests. The setting can
-    // enable these logs.
+    // lapin logs an error when a queue does not exist, which is an expected answer to some requests, and hides a refused
+    // login behind its retries. `messaging` logs the causes. The setting can enable these logs.
     let filter = |what: &str| {
-        EnvFilter::try_new(format!("lapin::channel=off,{what}"))
+        EnvFilter::try_new(format!("lapin::channel=off,lapin::io_loop=off,{what}"))
             .map_err(|e| ConfigError(format!("the setting `log`: {e}")))
     };
     let mut plan = traces::ExportPlan::new(&platform.otlp, &traces::read_variable);

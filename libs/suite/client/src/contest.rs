@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use contests::{
     Audit, ContestKind, Definition, Gate, Round, Standings,
-    api::{ContestFiles, GateCommand, RevealCommand, RoundCommand, SharedAddress},
+    api::{ContestFiles, GateCommand, LossCommand, RevealCommand, RoundCommand, SharedAddress},
     definition::FieldType,
     gate,
     jury::Jury,
@@ -250,6 +250,14 @@ impl Client {
         let round = round.map(|round| round.to_string());
         let query = Vec::from_iter(round.as_deref().map(|round| ("round", round)));
         self.get_json(self.build_url(&["contests", contest, "audit"], &query)?).await
+    }
+
+    /// Accepts that this number of ballots of a round is lost. Returns the audit after that.
+    pub async fn accept_loss(&self, contest: &str, round: Option<Round>, lost: u64) -> Result<Audit, Error> {
+        let round = round.map(|round| round.to_string());
+        let query = Vec::from_iter(round.as_deref().map(|round| ("round", round)));
+        let url = self.build_url(&["contests", contest, "loss"], &query)?;
+        self.request_json(Method::PUT, url, |r| r.json(&LossCommand { lost })).await
     }
 
     /// Returns which judge has not scored which choice.

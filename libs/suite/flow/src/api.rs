@@ -57,9 +57,9 @@ pub enum FlowOrigin {
 /// A place where work piles up or fails.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct FlowFinding {
-    /// Name of the service or store, or `dead-letters`.
+    /// Name of the service or store, or `dead-letters` or `ballots`.
     pub part: String,
-    /// True if work has stopped, false if it is slow or some of it fails.
+    /// True if work has stopped or is lost, false if it is slow or some of it fails.
     pub critical: bool,
     /// Description, for example `tally is 12,000 ballots behind, about 8 s`.
     pub text: String,
@@ -169,10 +169,20 @@ pub struct StoreFlow {
     pub title: String,
     /// False if at least one replica of a service cannot reach it.
     pub answers: Option<bool>,
+    /// True if it answers at least one replica, but refuses its writes, for example because it is full.
+    #[serde(default)]
+    pub refuses_writes: Option<bool>,
     /// Calls to it.
     pub calls_per_second: Option<f64>,
     /// Time within which 99 % of the last minute's calls ended; `null` also if there were none.
     pub p99_seconds: Option<f64>,
+}
+
+impl StoreFlow {
+    /// Returns true if it does not answer, or refuses writes.
+    pub fn is_failing(&self) -> bool {
+        self.answers == Some(false) || self.refuses_writes == Some(true)
+    }
 }
 
 /// A workload that Marea's autoscaler scales.

@@ -5,8 +5,8 @@ use jiff::SignedDuration;
 
 use crate::{
     Measure, Reading,
-    api::{Flow, FlowFinding, ServiceFlow, ServiceScaling},
-    parts::{BROKER, DEAD_LETTERS, PIPELINE_SERVICES, STORES},
+    api::{Flow, FlowFinding, ServiceFlow, ServiceScaling, StoreFlow},
+    parts::{BALLOTS, BROKER, DEAD_LETTERS, PIPELINE_SERVICES, STORES},
 };
 
 #[cfg(test)]
@@ -24,6 +24,7 @@ const MIN_ERROR_SHARE: f64 = 0.01;
 /// Lists the findings, causes before their effects.
 pub fn list_findings(flow: &Flow, readings: &[Reading]) -> Vec<FlowFinding> {
     let mut findings: Vec<_> = find_outages(flow).collect();
+    findings.extend(readings.last().into_iter().flat_map(find_lost_ballots));
     findings.extend(flow.services.iter().filter_map(find_missing_service));
     findings.extend(flow.services.iter().filter_map(|service| find_backlog(service, flow, readings)));
     findings.extend(flow.services.iter().filter_map(find_errors));
@@ -46,15 +47,27 @@ fn alert(part: &str, text: String, runbook: &str) -> FlowFinding {
 }
 
 fn find_outages(flow: &Flow) -> impl Iterator<Item = FlowFinding> {
-    flow.stores.iter().zip(&STORES).filter(|(figures, _)| figures.answers == Some(false)).map(|(figures, store)| {
+    flow.stores.iter().zip(&STORES).filter(|(figures, _)| figures.is_failing()).map(|(figures, store)| {
         // All embedded stores are one database.
         let name = if figures.title == store.server { store.server } else { "The database of marea up" };
+        if figures.answers != Some(false) {
+            return alert(store.name, format!("{name} refuses writes, so {}", store.outage), "store-refuses-writes");
+        }
         FlowFinding {
             part: figures.name.clone(),
             critical: true,
             text: format!("{name} does not answer, so {}", store.outage),
             runbook: "docs/reference/outages.md".to_owned(),
         }
+    })
+}
+
+fn find_lost_ballots(now: &Reading) -> impl Iterator<Item = FlowFinding> {
+    now.list_parts(Measure::Lost).filter_map(|log_name| {
+        let lost = now.get(Measure::Lost, log_name).filter(|lost| *lost > 0.0)? as u64;
+        let contest = log_name.replace('~', ", round ");
+        let text = format!("The contest {contest} has lost {}", format_count(lost, "accepted ballot"));
+        Some(alert(BALLOTS, text, "ballots-lost"))
     })
 }
 
@@ -79,7 +92,7 @@ fn find_backlog(service: &ServiceFlow, flow: &Flow, readings: &[Reading]) -> Opt
             let seconds = depth as f64 / rate;
             let is_late = depth >= MIN_DEPTH && seconds >= MIN_DELAY_SECONDS;
             // The rate may be that from before an outage, which would promise too much.
-            let has_outage = flow.stores.iter().any(|store| store.answers == Some(false));
+            let has_outage = flow.stores.iter().any(StoreFlow::is_failing);
             let text = if has_outage { behind } else { format!("{behind}, about {}", format_delay(seconds)) };
             is_late.then(|| warn(name, text, "queue-age"))
         }

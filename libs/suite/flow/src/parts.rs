@@ -74,7 +74,7 @@ pub const STORES: [Store; 5] = [
         replacement: "Embedded records",
         checks: &["records"],
         histogram: "marea_blobs_operation_seconds",
-        outage: "new tasks are refused",
+        outage: "new tasks are refused, and standings do not settle",
     },
     Store {
         name: REDIS,

@@ -34,6 +34,8 @@ pub enum Measure {
     Handled,
     /// 1 if a store answers, else 0.
     Reachable,
+    /// 1 if a store answers but refuses writes, else 0.
+    Refusing,
     /// Rate of calls to a store.
     Calls,
     /// Rate of accepted ballots.
@@ -50,6 +52,8 @@ pub enum Measure {
     AcceptedTotal,
     /// Ballots counted since the start of the process.
     CountedTotal,
+    /// Lost ballots of a round of a contest that no organizer has accepted. The part is the round's log name.
+    Lost,
     /// Value of a scaling rule's first metric.
     RuleMetric,
     /// Replicas of a scaling rule's workload.

@@ -132,6 +132,7 @@ fn list_stores(now: &Reading, replaced: &[&str]) -> Vec<StoreFlow> {
         name: store.name.to_owned(),
         title: if replaced.contains(&store.name) { store.replacement } else { store.server }.to_owned(),
         answers: now.get(Measure::Reachable, store.name).map(|answers| answers > 0.0),
+        refuses_writes: now.get(Measure::Refusing, store.name).map(|refuses| refuses > 0.0),
         calls_per_second: read_figure(now, Measure::Calls, store.name),
         p99_seconds: read_p99(now, store.name),
     });

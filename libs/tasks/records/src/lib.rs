@@ -58,7 +58,7 @@ pub struct Records {
 impl Records {
     /// Wraps a store, and measures all calls.
     pub fn new(blobs: Arc<dyn Blobs>) -> Self {
-        Self { blobs: Arc::new(MeasuredBlobs(blobs)), wrapping_keys: Arc::default() }
+        Self { blobs: Arc::new(MeasuredBlobs::new(blobs)), wrapping_keys: Arc::default() }
     }
 
     /// Encrypts the Secrets of new revisions, and decrypts those of stored ones.
@@ -79,6 +79,11 @@ impl Records {
         }
         // Stores without this object may have no bucket, which only a list shows. Lists cost more than reads.
         self.blobs.list(keys::PROBE, None, 1).await.map(drop)
+    }
+
+    /// Returns the reason if this process's writes fail. Costs nothing while they succeed.
+    pub async fn find_write_refusal(&self) -> Option<String> {
+        self.blobs.find_write_refusal().await
     }
 
     /// Checks that the store grants access and supports what records need. [`Error::Refused`] is permanent and names

@@ -100,4 +100,9 @@ pub trait StateStore: Send + Sync + 'static {
 
     /// Checks that the store answers, for `/readyz`.
     async fn check_ready(&self) -> Result<(), Error>;
+
+    /// Returns the reason if the store answers, but refuses writes.
+    async fn find_write_refusal(&self) -> Option<String> {
+        None
+    }
 }

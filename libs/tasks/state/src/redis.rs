@@ -197,6 +197,10 @@ impl StateStore for RedisStateStore {
         self.run_operation("incarnation", state_base::read_incarnation(&self.client)).await
     }
 
+    async fn find_write_refusal(&self) -> Option<String> {
+        state_base::find_write_refusal(&self.client).await
+    }
+
     async fn check_ready(&self) -> Result<(), Error> {
         self.run_operation("ready", self.ping_all()).await
     }

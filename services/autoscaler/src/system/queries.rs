@@ -58,6 +58,7 @@ fn list_service_queries() -> Vec<(Measure, String)> {
         (Measure::P99, p99("http_request_duration_seconds", &timed_requests, "service")),
         (Measure::P99, p99("ingest_confirm_seconds", "", "service")),
         (Measure::P99, p99("messaging_handle_seconds", "", "service")),
+        (Measure::Lost, r#"max by (contest) (tally_lost_ballots{job="marea"}) > 0"#.to_owned()),
         (Measure::Depth, "max by (service) (marea:service_queue_depth:sum)".to_owned()),
     ]
 }
@@ -106,10 +107,17 @@ fn list_ballot_queries() -> Vec<(Measure, &'static str, String)> {
 fn list_store_queries() -> Vec<(Measure, &'static str, String)> {
     let queries = STORES.iter().flat_map(|store| {
         let answers = format!(r#"min(marea_dependency_up{{job="marea", dependency=~"{}"}})"#, store.checks.join("|"));
+        let refuses =
+            format!(r#"max(marea_dependency_refuses_writes{{job="marea", dependency=~"{}"}})"#, store.checks.join("|"));
         let timed = format!(r#"operation!="{WAITING_OPERATION}""#);
         let calls = format!("sum({} or {ZERO})", rate(&format!("{}_count", store.histogram), ""));
-        [(Measure::Reachable, answers), (Measure::Calls, calls), (Measure::P99, p99(store.histogram, &timed, ""))]
-            .map(|(measure, promql)| (measure, store.name, promql))
+        [
+            (Measure::Reachable, answers),
+            (Measure::Refusing, refuses),
+            (Measure::Calls, calls),
+            (Measure::P99, p99(store.histogram, &timed, "")),
+        ]
+        .map(|(measure, promql)| (measure, store.name, promql))
     });
     queries.collect()
 }

@@ -29,6 +29,8 @@ pub struct Totals {
     ledger_ballots: f64,
     /// Ballots that the broker has confirmed, in time or late.
     pub queued_ballots: f64,
+    /// Lost ballots by the log name of their contest.
+    lost_ballots: BTreeMap<String, f64>,
 }
 
 /// A line of Prometheus' text format.
@@ -76,6 +78,9 @@ impl Totals {
     fn add_count(&mut self, series: &Series<'_>) -> Option<()> {
         match series.name {
             "ingest_ballots_total" if series.label("outcome") != "not_accepted" => self.queued_ballots += series.value,
+            "tally_lost_ballots" if series.value > 0.0 => {
+                self.lost_ballots.insert(series.label("contest").to_owned(), series.value);
+            }
             "tally_finished_ballots_total" => self.finished_ballots += series.value,
             "tally_ballots_total" if series.label("outcome") == "counted" => self.ledger_ballots += series.value,
             _ => {}
@@ -130,6 +135,7 @@ impl Totals {
 
     /// Adds the rates since the start of the reading's window, and the totals of the ballots.
     pub fn add_rates(&self, before: &Self, reading: &mut Reading) {
+        self.lost_ballots.iter().for_each(|(contest, lost)| reading.set(Measure::Lost, contest, *lost));
         for (&(measure, part), count) in &self.counts {
             let increase = count - before.counts.get(&(measure, part)).unwrap_or(&0.0);
             reading.set(measure, part, increase / reading.window.as_secs_f64());

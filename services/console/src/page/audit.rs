@@ -44,11 +44,15 @@ pub fn audit_live(audit: &Audit, waiting: Option<u64>, number: usize, now: Times
     html! {
         p {
             @if audit.settled {
-                span.badge.good { "settled" } " Every accepted ballot was received or is a dead letter."
+                span.badge.good { "settled" } " Every accepted ballot was received"
+                (if audit.lost > 0 { ", is a dead letter, or is lost." } else { " or is a dead letter." })
+            } @else if audit.count_unaccepted_loss() > 0 {
+                span.badge.bad { "not settled" }
             } @else {
                 span.badge.busy { "not settled" } " The audit cannot prove yet that nothing is in flight. That needs a pause in the voting."
             }
         }
+        (super::standings::render_loss(&audit.contest, audit.lost, audit.loss_accepted))
         (render_totals(audit, waiting))
         h2 #producers { "Producers" }
         p.hint { "A producer is one ingest process. It numbers its batches, so that missing ones are noticed." }
@@ -81,7 +85,7 @@ fn render_totals(audit: &Audit, waiting: Option<u64>) -> Markup {
             (format_number(totals.duplicate)) " + over limit " (format_number(totals.over_limit))
             @if totals.replaced > 0 { " + replaced " (format_number(totals.replaced)) }
             @if totals.rulings > 0 { " + struck " (format_number(totals.struck)) " + rulings " (format_number(totals.rulings)) }
-            ". Once settled: accepted = received + dead letters."
+            ". Once settled: accepted = received + dead letters + lost."
         }
     }
 }

@@ -103,6 +103,7 @@ pub fn contest_live(page: &ContestPage) -> Markup {
     html! {
         h1 { (standings.title) }
         (section_links(&standings.contest, standings.state, Section::Standings))
+        (super::standings::render_loss(&standings.contest, standings.lost, standings.loss_accepted))
         (render_totals(page))
         h2 #board { "Standings" }
         @match page.board() {

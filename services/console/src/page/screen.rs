@@ -78,6 +78,7 @@ pub(super) fn render_live(page: &ContestPage) -> Markup {
                 span.soft { (format_rate(history.per_second)) " per second" } " "
             }
             (state_badge(standings.state, standings.r#final))
+            @if standings.lost > 0 { " " span #loss .badge.bad { (format_number(standings.lost)) " lost" } }
         }
         @match page.board() {
             Some(board) => {

@@ -5,6 +5,7 @@ use contests::{
     gate::ContestState,
     standings::{Ranking, RankingRow},
 };
+use document::amounts::format_phrase;
 use maud::{Markup, html};
 
 use super::{TablePage, format_count, format_decimal, format_number, titles};
@@ -22,6 +23,21 @@ pub(super) fn state_badge(state: ContestState, is_final: bool) -> Markup {
         (false, ContestState::Withdrawn) => ("soft", "withdrawn"),
     };
     html! { span class={ "badge " (tone) } { (word) } }
+}
+
+/// Renders the notice that ballots are lost, if any are.
+pub(super) fn render_loss(contest: &str, lost: u64, is_accepted: bool) -> Markup {
+    let ballots = format!("{} lost", format_phrase(lost, "accepted ballot is", "accepted ballots are"));
+    html! {
+        @if is_accepted {
+            p #loss .reason.busy data-key="loss-accepted" { (ballots) ". An organizer has accepted the loss." }
+        } @else if lost > 0 {
+            p #loss .reason.bad role="alert" data-key="loss" {
+                (ballots) ", so the standings cannot become final. Restore the ballots, or accept the loss with "
+                code { "marea contest accept-loss " (contest) } "."
+            }
+        }
+    }
 }
 
 /// Returns the label of a row with this key.

@@ -159,7 +159,7 @@ fn audit() -> Audit {
         "bands",
         &producers,
         Totals::default(),
-        AuditContext { now: Timestamp::now(), complete: true },
+        AuditContext { now: Timestamp::now(), complete: true, ..Default::default() },
     )
 }
 

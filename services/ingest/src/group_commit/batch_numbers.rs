@@ -1,11 +1,14 @@
 //! Numbers this process's batches of one contest without gaps, so that the audit can detect missing ones.
 
 use std::{
-    collections::BTreeSet,
+    collections::BTreeMap,
     time::{Duration, Instant},
 };
 
+use contests::audit::AcceptedCount;
+use jiff::Timestamp;
 use parking_lot::Mutex;
+use uuid::Uuid;
 
 #[cfg(test)]
 mod tests;
@@ -22,8 +25,14 @@ struct State {
     ballots: u64,
     /// Every batch up to this number is confirmed.
     confirmed_up_to: u64,
-    /// Confirmed batches after the first unconfirmed one.
-    confirmed_later: BTreeSet<u64>,
+    /// Number of ballots in the batches up to `confirmed_up_to`.
+    ballots_up_to_confirmed: u64,
+    /// Confirmed batches after the first unconfirmed one, each with its number of ballots.
+    confirmed_later: BTreeMap<u64, u32>,
+    /// Time of the first confirm of ballots that no [`AcceptedCount`] includes.
+    uncounted_since: Option<Instant>,
+    /// Time of the first confirm of ballots whose [`AcceptedCount`] is not stored yet.
+    storing_since: Option<Instant>,
     /// Number of the last batch with ballots.
     last_with_ballots: u64,
     /// Value of `confirmed_up_to` in the last batch.
@@ -54,14 +63,44 @@ impl BatchNumbers {
         HeaderNumbers { number: state.last, cumulative: state.ballots, confirmed: state.confirmed_up_to }
     }
 
-    /// Records the confirm of a batch.
-    pub(super) fn record_confirm(&self, number: u64) {
-        let mut state = self.0.lock();
-        state.confirmed_later.insert(number);
-        while state.confirmed_later.first() == Some(&(state.confirmed_up_to + 1)) {
-            state.confirmed_later.pop_first();
+    /// Records the confirm of a batch with this number of ballots.
+    pub(super) fn record_confirm(&self, number: u64, ballots: u32) {
+        let state = &mut *self.0.lock();
+        let before = state.ballots_up_to_confirmed;
+        state.confirmed_later.insert(number, ballots);
+        while let Some(next) = state.confirmed_later.remove(&(state.confirmed_up_to + 1)) {
             state.confirmed_up_to += 1;
+            state.ballots_up_to_confirmed += u64::from(next);
         }
+        if ballots > 0 || state.ballots_up_to_confirmed > before {
+            state.uncounted_since.get_or_insert_with(Instant::now);
+        }
+    }
+
+    /// Returns the count of accepted ballots, unless it is stored. One caller at a time stores it, and then calls
+    /// [`BatchNumbers::note_count_stored`].
+    pub fn take_unstored_count(&self, producer: Uuid) -> Option<AcceptedCount> {
+        let state = &mut *self.0.lock();
+        state.storing_since = Some(state.storing_since.or(state.uncounted_since.take())?);
+        let later: u64 = state.confirmed_later.values().copied().map(u64::from).sum();
+        Some(AcceptedCount {
+            producer,
+            ballots: state.ballots_up_to_confirmed + later,
+            confirmed: state.confirmed_up_to,
+            ballots_up_to_confirmed: state.ballots_up_to_confirmed,
+            time: Timestamp::now(),
+        })
+    }
+
+    /// Records that the count which was taken last is stored.
+    pub fn note_count_stored(&self) {
+        self.0.lock().storing_since = None;
+    }
+
+    /// Returns the age of the oldest accepted ballot that the stored count lacks.
+    pub fn measure_count_lag(&self) -> Duration {
+        let state = self.0.lock();
+        state.storing_since.or(state.uncounted_since).map_or(Duration::ZERO, |since| since.elapsed())
     }
 
     /// Returns true if the last ballots are confirmed, no batch has reported that yet, and none was sent for

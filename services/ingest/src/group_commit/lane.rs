@@ -86,7 +86,7 @@ impl Lane {
         let (numbers, turn) = (self.batch_numbers.number_next_batch(0), rand::random_range(0..usize::from(u16::MAX)));
         let batch = self.commit.prepare_batch(&self.address, numbers, 0, &[], last, turn);
         self.commit.publish_until_confirmed(&batch, turn).await;
-        self.batch_numbers.record_confirm(batch.number);
+        self.batch_numbers.record_confirm(batch.number, 0);
     }
 }
 
@@ -175,7 +175,7 @@ impl LaneDriver {
         } else {
             commit.meters.accepted.increment(batch.ballots.into());
         }
-        self.lane.batch_numbers.record_confirm(number);
+        self.lane.batch_numbers.record_confirm(number, batch.ballots);
         batch.ticket.resolve(BatchOutcome::Confirmed);
         commit.meters.confirm_seconds.record(batch.since.elapsed());
     }

@@ -13,7 +13,7 @@ use messaging::{
 use tokio::time::timeout;
 use uuid::Uuid;
 
-use super::{GroupCommit, batch_numbers::HeaderNumbers, circuit_breaker::QueueChoice};
+use super::{GroupCommit, batch_numbers::HeaderNumbers, circuit_breaker::QueueChoice, signals::create_probe};
 
 /// Pauses between attempts after an error.
 const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(20), Duration::from_millis(500)).with_jitter();
@@ -124,10 +124,11 @@ impl GroupCommit {
         });
     }
 
-    /// Creates the queues of all groups, so that no vote has to wait for them.
+    /// Creates the queues of all groups, so that no vote has to wait for them, and restores them from then on.
     pub async fn create_queues(&self) -> Result<(), BrokerError> {
         for group in topology::ballot_groups() {
             self.bus.declare_queues(group, self.queue_count(group)).await?;
+            self.bus.keep_queues(group, self.queue_count(group), create_probe);
         }
         Ok(())
     }

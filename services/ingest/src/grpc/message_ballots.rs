@@ -38,7 +38,7 @@ impl MessageNames {
         for name in &self.fields {
             let shown: String = name.chars().take(40).collect();
             let position =
-                definition.field_position(name).ok_or_else(|| format!("the contest has no field `{shown}`"))?;
+                definition.guess_position(name).ok_or_else(|| format!("the contest has no field `{shown}`"))?;
             if positions.contains(&position) {
                 return Err(format!("the field `{shown}` is listed twice"));
             }

@@ -340,7 +340,7 @@ const SCALING_EXAMPLES: [(&str, &str); 6] = [
     ("replay", "  marea scaling replay new-rules.yaml --since 7d --start-up 2m"),
 ];
 
-const CONTEST_EXAMPLES: [(&str, &str); 26] = [
+const CONTEST_EXAMPLES: [(&str, &str); 27] = [
     (
         "create",
         "  marea contest create lunch --title 'Where do we eat?' --choice Tacos --choice Pizza
@@ -369,7 +369,10 @@ const CONTEST_EXAMPLES: [(&str, &str); 26] = [
   marea contest reveal gala --place 1  everything, with the winner",
     ),
     ("withdraw", "  marea contest withdraw lunch"),
-    ("init", "  marea contest init songs\n  marea contest init gala --kind scores --print"),
+    (
+        "init",
+        "  marea contest init songs\n  marea contest init albums --from votes.json\n  marea contest init gala --kind scores --print",
+    ),
     ("check", "  marea contest check songs.yaml\n  marea contest check -o json contests/"),
     (
         "generate",
@@ -394,6 +397,7 @@ const CONTEST_EXAMPLES: [(&str, &str); 26] = [
         "  marea contest log bands name='Alux Nahual' --limit 10\n  marea contest log bands --verdict over_limit
   marea contest log bands -o csv --escape-formulas > ballots.csv",
     ),
+    ("accept-loss", "  marea contest accept-loss bands\n  marea contest accept-loss bands --round 1 --yes"),
     ("audit", "  marea contest audit bands\n  marea contest audit bands -o json | jq .settled"),
     ("verify", "  marea contest verify bands"),
     ("rebuild", "  marea contest rebuild bands"),

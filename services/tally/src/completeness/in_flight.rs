@@ -5,7 +5,7 @@
 //! whichever process counts it.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, HashMap, btree_map::Entry},
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -24,10 +24,13 @@ use super::signals::{ReceivedSignals, read_signal};
 /// takes a few seconds at most, and longer than older releases postpone a batch.
 const REPORT_TIME: Duration = Duration::from_secs(60);
 /// Time for which a contest is busy after one of its batches returned to the broker. A proof of completeness that began
-/// before the return could miss the batch, but ends within this time.
+/// before the return could miss the batch, but ends within this time. The same holds after a signal that ingest cannot
+/// store its count, which it repeats every second.
 const BUSY_AFTER_RETURN: Duration = Duration::from_secs(10);
-/// Time for which a postponed batch is looked for in the ledger. It never appears there if another process gave it up.
-const MAX_POSTPONED_TIME: Duration = Duration::from_hours(1);
+/// Time for which a postponed batch is looked for in the ledger. It never appears there if another process gave it up,
+/// or if its queue was purged. Longer than the three minutes after which RabbitMQ tries again to move a message out of
+/// a delay. Whoever postpones the batch again tracks it from then on.
+const MAX_POSTPONED_TIME: Duration = Duration::from_mins(4);
 
 /// Tracks the batches in flight of this process, and the signals that it received.
 #[derive(Default)]
@@ -53,12 +56,13 @@ struct TrackedDeliveries {
 }
 
 struct ContestActivity {
-    batches_in_flight: u32,
+    /// Number of batches in flight, by the first check that found them.
+    batches_in_flight: BTreeMap<u64, u32>,
     /// Number of the last check that found the contest busy.
     busy_at_check: u64,
     /// Time of that check.
     busy_at: Instant,
-    /// Time at which one of its batches last returned to the broker.
+    /// Time at which one of its batches last returned to the broker, or ingest could not store its count.
     returned_at: Option<Instant>,
 }
 
@@ -72,6 +76,8 @@ struct MessageInFlight {
 
 struct PostponedBatch {
     contest: String,
+    /// First check that found it.
+    first_check: u64,
     since: Instant,
 }
 
@@ -81,6 +87,8 @@ struct BatchInFlight {
     message: String,
     contest: String,
     body: Bytes,
+    /// First check that finds it.
+    first_check: u64,
     is_complete: bool,
 }
 
@@ -98,11 +106,18 @@ impl Drop for BatchInFlight {
         let postponed = if self.is_complete && !is_handled { Batch::decode(&self.body).ok() } else { None };
         let mut state = self.tracker.state.lock();
         if let Some(batch) = postponed {
-            let postponed = PostponedBatch { contest: self.contest.clone(), since: Instant::now() };
+            let earlier = state.postponed.get(&batch.header.batch).map(|earlier| earlier.first_check);
+            let first_check = earlier.unwrap_or(self.first_check).min(self.first_check);
+            let postponed = PostponedBatch { contest: self.contest.clone(), first_check, since: Instant::now() };
             state.postponed.insert(batch.header.batch, postponed);
         }
         let Some(activity) = state.contests.get_mut(&self.contest) else { return };
-        activity.batches_in_flight = activity.batches_in_flight.saturating_sub(1);
+        if let Entry::Occupied(mut batches) = activity.batches_in_flight.entry(self.first_check) {
+            *batches.get_mut() -= 1;
+            if *batches.get() == 0 {
+                batches.remove();
+            }
+        }
         if !self.is_complete {
             activity.returned_at = Some(Instant::now());
         }
@@ -114,7 +129,11 @@ impl InFlightTracker {
     pub(crate) fn note_delivery(self: &Arc<Self>, message: &Message) -> Option<Box<dyn DeliveryGuard>> {
         if let Some(signal) = read_signal(message) {
             let is_marker = matches!(signal, Signal::Marker { .. });
-            self.state.lock().signals.add(signal);
+            let mut state = self.state.lock();
+            if let Signal::UnstoredCount { contest, .. } = &signal {
+                state.mark_busy(contest).returned_at = Some(Instant::now());
+            }
+            state.signals.add(signal);
             if is_marker {
                 self.marker_arrived.notify_one();
             }
@@ -123,16 +142,15 @@ impl InFlightTracker {
         let contest = message.subject()?.strip_prefix(SUBJECT_PREFIX)?;
         contests::round::parse_log_name(contest)?;
         let mut state = self.state.lock();
-        let next_check = state.check + 1;
-        let activity = state.contests.entry(contest.to_owned()).or_insert_with(|| ContestActivity::new(next_check));
-        activity.batches_in_flight += 1;
-        activity.mark_busy(next_check);
+        let first_check = state.check + 1;
+        *state.mark_busy(contest).batches_in_flight.entry(first_check).or_default() += 1;
         state.messages.entry(message.id.clone()).or_default().deliveries += 1;
         Some(Box::new(BatchInFlight {
             tracker: self.clone(),
             message: message.id.clone(),
             contest: contest.to_owned(),
             body: message.body.clone(),
+            first_check,
             is_complete: false,
         }))
     }
@@ -154,6 +172,7 @@ impl InFlightTracker {
             process,
             check,
             busy_contests: busy_contests.collect(),
+            busy_since: state.find_oldest_checks(now),
             markers: Some(state.signals.highest_markers()),
             stale_gates: state.signals.oldest_gates(),
             ..InFlightReport::default()
@@ -189,6 +208,30 @@ impl InFlightTracker {
 }
 
 impl TrackedDeliveries {
+    /// Makes the next check find a contest busy.
+    fn mark_busy(&mut self, contest: &str) -> &mut ContestActivity {
+        let next_check = self.check + 1;
+        let activity = self.contests.entry(contest.to_owned()).or_insert_with(|| ContestActivity::new(next_check));
+        activity.mark_busy(next_check);
+        activity
+    }
+
+    /// Returns for each contest the first check that found a batch which is still in flight; the next check if none is.
+    fn find_oldest_checks(&self, now: Instant) -> BTreeMap<String, u64> {
+        let find_oldest = |activity: &ContestActivity| match activity.batches_in_flight.keys().next() {
+            _ if activity.has_returned_batch(now) => 0,
+            oldest => oldest.copied().unwrap_or(self.check + 1),
+        };
+        let mut checks: BTreeMap<_, _> =
+            self.contests.iter().map(|(name, activity)| (name.clone(), find_oldest(activity))).collect();
+        for batch in self.postponed.values() {
+            if let Some(check) = checks.get_mut(&batch.contest) {
+                *check = batch.first_check.min(*check);
+            }
+        }
+        checks
+    }
+
     /// Removes a delivery. Returns true if its message was counted or given up.
     fn end_delivery(&mut self, id: &str) -> bool {
         let Some(message) = self.messages.get_mut(id) else { return false };
@@ -220,7 +263,7 @@ impl TrackedDeliveries {
 
 impl ContestActivity {
     fn new(check: u64) -> Self {
-        Self { batches_in_flight: 0, busy_at_check: check, busy_at: Instant::now(), returned_at: None }
+        Self { batches_in_flight: BTreeMap::new(), busy_at_check: check, busy_at: Instant::now(), returned_at: None }
     }
 
     fn mark_busy(&mut self, check: u64) {
@@ -228,7 +271,11 @@ impl ContestActivity {
     }
 
     fn is_busy(&self, now: Instant) -> bool {
-        self.batches_in_flight > 0 || self.returned_at.is_some_and(|at| now.duration_since(at) < BUSY_AFTER_RETURN)
+        !self.batches_in_flight.is_empty() || self.has_returned_batch(now)
+    }
+
+    fn has_returned_batch(&self, now: Instant) -> bool {
+        self.returned_at.is_some_and(|at| now.duration_since(at) < BUSY_AFTER_RETURN)
     }
 }
 

@@ -57,6 +57,8 @@ impl ReceivedSignals {
                 self.markers.insert(key, ReceivedMarker { number: number.max(last), at });
             }
             Signal::StaleGates { read_at, .. } => self.stale_gates.push(StaleGates { read_at, at }),
+            // The tracker of batches handles it.
+            Signal::UnstoredCount { .. } => {}
         }
     }
 

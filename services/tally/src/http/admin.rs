@@ -16,7 +16,7 @@ use crate::{RebuildResult, TallyService};
 
 /// Verify a contest
 ///
-/// Compares ledger, log and counters. Reads the whole ledger of the contest.
+/// Compares ledger, log, counters and the numbers of accepted ballots. Reads the whole ledger of the contest.
 #[utoipa::path(
     post, path = "/contests/{contest}/verify", tag = "contests", operation_id = "verify",
     params(("contest" = String, Path, description = "Name of the contest."), RoundQuery),

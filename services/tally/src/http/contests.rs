@@ -160,9 +160,8 @@ pub async fn show_contest(
 /// Audit a contest
 ///
 /// Accounts for every accepted ballot, from one snapshot of the ledger: `received` is always counted + duplicate + over
-/// limit + replaced + struck + rulings, and once `settled`, `accepted` is `received` + dead. With several instances, it
-/// may take a second or two to
-/// prove that no ballots are in flight.
+/// limit + replaced + struck + rulings, and once `settled`, `accepted` is `received` + dead + `lost`. With several
+/// instances, it may take a second or two to prove that no ballots are in flight.
 #[utoipa::path(
     get, path = "/contests/{contest}/audit", tag = "contests", operation_id = "audit",
     params(("contest" = String, Path, description = "Name of the contest."), RoundQuery),
@@ -181,6 +180,11 @@ pub async fn audit_contest(
 ) -> Result<Json<Audit>, HttpError> {
     caller.require_contest_reader()?;
     let contest = find_round(&tally.0.definitions, &name, asked.round).await?;
+    Ok(Json(read_audit(&tally, &contest).await?))
+}
+
+/// Audits a round, with the corrections of a jury.
+pub(super) async fn read_audit(tally: &TallyService, contest: &CurrentContest) -> Result<Audit, HttpError> {
     let mut audit = tally.audit(&contest.log_name()).await.map_err(store_unavailable)?;
     if contest.definition.voters.corrections {
         let counts = tally.0.counter_cache.read_counts(&contest.log_name()).await.map_err(store_unavailable)?.counts;
@@ -188,5 +192,5 @@ pub async fn audit_contest(
         audit.settled &= counts.totals.batches == audit.totals.batches;
         audit.totals.apply_corrections(&Corrections::read(&contest.definition, &counts.counters));
     }
-    Ok(Json(audit))
+    Ok(audit)
 }

@@ -1,4 +1,4 @@
-//! `GET /contests/{contest}/jury` and `PUT /contests/{contest}/reveal`.
+//! `GET /contests/{contest}/jury`, `PUT /contests/{contest}/reveal` and `PUT /contests/{contest}/loss`.
 
 use axum::{Json, extract::State, http::StatusCode};
 use bootstrap::{
@@ -9,14 +9,15 @@ use bootstrap::{
     },
 };
 use contests::{
-    Gate, NumberedGate,
-    api::RevealCommand,
+    Audit, Gate, NumberedGate,
+    api::{LossCommand, RevealCommand},
     corrections::Corrections,
     jury::Jury,
     standings::{Reveal, StandingsFilter},
 };
+use document::amounts::format_phrase;
 
-use super::{RoundQuery, find_contest, find_round, store_unavailable};
+use super::{RoundQuery, contests::read_audit, find_contest, find_round, store_unavailable};
 use crate::TallyService;
 
 /// Show the progress of a jury
@@ -71,11 +72,7 @@ pub async fn put_reveal(
     let definitions = &tally.0.definitions;
     let records = tally.0.context.contest_records();
     let contest = find_contest(definitions, &name).await?;
-    let owners = definitions.read_owners(&[&name]).await?;
-    if !caller.may_manage(owners.by_name.get(&name).map(|contest| &contest.tenant)) {
-        let detail = format!("the contest `{name}` does not belong to your tenant");
-        return Err(HttpError::new(StatusCode::FORBIDDEN, "foreign-contest", detail));
-    }
+    require_manager(&tally, &caller, &name).await?;
     if command.place == Some(0) {
         return Err(HttpError::invalid_parameter("place", "expected a place from 1"));
     }
@@ -89,10 +86,13 @@ pub async fn put_reveal(
         return Err(HttpError::conflict("no-reveal", format!("nothing can be revealed, because `{name}` {reason}")));
     };
     if before.shown_from.is_none() && !data.is_final {
-        return Err(HttpError::conflict(
-            "not-final",
-            "the last ballots are still being counted; try again in a moment",
-        ));
+        let detail = match data.status.lost {
+            lost if lost > 0 && !data.status.loss_accepted => {
+                format!("{} lost; accept the loss first", format_phrase(lost, "ballot is", "ballots are"))
+            }
+            _ => "the last ballots are still being counted; try again in a moment".to_owned(),
+        };
+        return Err(HttpError::conflict("not-final", detail));
     }
     // A click that arrives late hides nothing again, and a place below the last one is the last one.
     let Some(next) = before.next.filter(|_| command.place.zip(before.shown_from).is_none_or(|(new, old)| new < old))
@@ -109,4 +109,60 @@ pub async fn put_reveal(
     }
     data.status.revealed_from = Some(place);
     Ok(Json(data.rank(filter).reveal.unwrap_or(before)))
+}
+
+/// Accept a loss of ballots
+///
+/// Lets the standings become final without the ballots that the audit reports as lost. The standings then name the loss,
+/// and the audit log records who accepted it. If the number of lost ballots changes, it must be accepted again.
+///
+/// Needs the scope `admin`, or `contests` for a contest of the token's tenant.
+#[utoipa::path(
+    put, path = "/contests/{contest}/loss", tag = "contests", operation_id = "put_loss",
+    params(("contest" = String, Path, description = "Name of the contest."), RoundQuery),
+    request_body(content = LossCommand, description = "The request can be repeated."),
+    responses(
+        (status = 200, description = "The audit after the change.", body = Audit),
+        Invalid,
+        Denied,
+        Absent,
+        (status = 409, description = "`other-loss`: the audit reports another number of lost ballots."),
+        (status = 413, description = "The body is too large."),
+        (status = 415, description = "The body is not JSON."),
+    ),
+)]
+pub async fn put_loss(
+    State(tally): State<TallyService>,
+    caller: Caller,
+    Path(name): Path<String>,
+    Query(asked): Query<RoundQuery>,
+    Body(LossCommand { lost }): Body<LossCommand>,
+) -> Result<Json<Audit>, HttpError> {
+    caller.require_organizer()?;
+    let contest = find_round(&tally.0.definitions, &name, asked.round).await?;
+    require_manager(&tally, &caller, &name).await?;
+    if lost == 0 {
+        return Err(HttpError::invalid_parameter("lost", "expected the number of lost ballots, from 1"));
+    }
+    let audit = read_audit(&tally, &contest).await?;
+    if audit.lost != lost {
+        let detail = format!("{} lost, not {lost}", format_phrase(audit.lost, "ballot is", "ballots are"));
+        return Err(HttpError::conflict("other-loss", detail));
+    }
+    if audit.loss_accepted {
+        return Ok(Json(audit));
+    }
+    tally.0.context.contest_records().accept_loss(&contest.log_name(), lost).await?;
+    let detail = format!("round {}: {lost} of {} ballots", contest.gate.round, audit.accepted);
+    caller.record_change(&tally.0.context.records, "contest.loss_accepted", &name, &detail).await;
+    Ok(Json(read_audit(&tally, &contest).await?))
+}
+
+async fn require_manager(tally: &TallyService, caller: &Caller, name: &String) -> Result<(), HttpError> {
+    let owners = tally.0.definitions.read_owners(&[name]).await?;
+    if caller.may_manage(owners.by_name.get(name).map(|contest| &contest.tenant)) {
+        return Ok(());
+    }
+    let detail = format!("the contest `{name}` does not belong to your tenant");
+    Err(HttpError::new(StatusCode::FORBIDDEN, "foreign-contest", detail))
 }

@@ -43,6 +43,10 @@ pub(super) struct CompleteSweep {
 }
 
 impl EarlierSweeps {
+    pub(super) fn clear(&self) {
+        self.0.lock().clear();
+    }
+
     pub(super) fn with_contest<T>(&self, contest: &LedgerContest, work: impl FnOnce(&mut ContestSweeps) -> T) -> T {
         let mut all = self.0.lock();
         let sweeps = all.entry(contest.name.clone()).or_default();
@@ -55,12 +59,13 @@ impl EarlierSweeps {
 
 impl ContestSweeps {
     /// Returns true if the slots must be compared with the ledger, because one has fewer batches than before or because
-    /// the last comparison was long ago.
+    /// the last comparison was long ago. So must a new slot, whose counters may be left from a replaced ledger.
     pub(super) fn must_compare(&mut self, batches: BTreeMap<u16, u64>) -> bool {
         let has_decreased = self.batches.iter().any(|(slot, before)| batches.get(slot).is_none_or(|now| now < before));
+        let has_changed = has_decreased || batches.len() > self.batches.len();
         self.batches = batches;
         // `None` until the next comparison succeeds, so that each sweep tries again.
-        self.last_compared = self.last_compared.filter(|at| !has_decreased && at.elapsed() < COMPARE_PAUSE);
+        self.last_compared = self.last_compared.filter(|at| !has_changed && at.elapsed() < COMPARE_PAUSE);
         self.last_compared.is_none()
     }
 

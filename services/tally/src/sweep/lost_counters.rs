@@ -1,4 +1,4 @@
-//! Finds out whether the counters lost batches that were durable.
+//! Finds out whether the counters lost batches that were durable, or have batches that the ledger lost.
 
 use std::collections::BTreeMap;
 
@@ -8,9 +8,18 @@ use tokio::time::Instant;
 use super::{BatchCounts, Sweeper};
 use crate::{StoreError, ledger_contests::read_batch_count};
 
+/// Way in which counters differ from the ledger.
+#[derive(Debug, Clone, Copy, thiserror::Error)]
+pub(super) enum CounterMismatch {
+    #[error("counters were lost")]
+    Behind,
+    #[error("the counters have batches that the ledger lacks")]
+    Ahead,
+}
+
 impl Sweeper {
     /// Returns the number of durable batches per slot if they must be compared with the counters: after a loss, if the
-    /// counters have fewer batches than before, or if the last comparison was long ago.
+    /// counters have fewer batches or other slots than before, or if the last comparison was long ago.
     pub(super) async fn count_durable_batches(
         &self,
         contest: &LedgerContest,
@@ -25,24 +34,34 @@ impl Sweeper {
         Ok(Some(durable.into_iter().collect()))
     }
 
-    /// Returns true if a slot has fewer batches than it must have: the `durable` ones, and the others that this sweep
-    /// found to be `present`. Without the latter, new batches could hide the loss of durable ones.
-    pub(super) async fn has_lost_batches(
+    /// Compares each slot with the batches that it must have: the `durable` ones, and the others that this sweep found
+    /// to be `present`. Without the latter, new batches could hide the loss of durable ones.
+    pub(super) async fn find_mismatch(
         &self,
         contest: &LedgerContest,
         mut present: BatchCounts,
         durable: BatchCounts,
-    ) -> Result<bool, StoreError> {
+    ) -> Result<Option<CounterMismatch>, StoreError> {
         for (slot, batches) in durable {
             *present.entry(slot).or_default() += batches;
         }
+        let mut higher = Vec::new();
         for (slot, batches) in present {
-            if read_batch_count(&*self.stores.counters, contest, slot).await? < batches {
-                return Ok(true);
+            let counted = read_batch_count(&*self.stores.counters, contest, slot).await?;
+            if counted < batches {
+                return Ok(Some(CounterMismatch::Behind));
+            }
+            higher.extend((counted > batches).then_some((slot, counted)));
+        }
+        if !higher.is_empty() {
+            // Usually these are new batches. They were in the ledger before they were counted.
+            let entries = self.stores.ballots.count_durable_entries(&contest.name, 0).await?;
+            if higher.iter().any(|(slot, counted)| entries.get(slot).is_none_or(|entries| entries < counted)) {
+                return Ok(Some(CounterMismatch::Ahead));
             }
         }
         self.earlier_sweeps.with_contest(contest, |sweeps| sweeps.last_compared = Some(Instant::now()));
-        Ok(false)
+        Ok(None)
     }
 
     async fn read_batch_counts(&self, contest: &LedgerContest) -> Result<BTreeMap<u16, u64>, StoreError> {

@@ -153,6 +153,10 @@ impl BallotLog for FlakyLog {
         self.inner.sum_ledger(contest).await
     }
 
+    async fn sum_ballots_up_to(&self, contest: &str, producer: Uuid, number: u64) -> Result<u64, Error> {
+        self.inner.sum_ballots_up_to(contest, producer, number).await
+    }
+
     async fn delete_expired(&self, contest: &str, before: Timestamp) -> Result<u64, Error> {
         self.inner.delete_expired(contest, before).await
     }

@@ -56,6 +56,8 @@ async fn both_spellings_count_towards_the_row_of_an_earlier_version(harness: Har
         &harness.read_counts().await,
         contests::standings::StandingsStatus {
             settled: false,
+            lost: 0,
+            loss_accepted: false,
             version: 0,
             ..contests::standings::StandingsStatus::new(contests::gate::ContestState::Open)
         },

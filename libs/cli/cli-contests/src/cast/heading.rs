@@ -3,36 +3,25 @@
 use std::{io::BufRead, ops::RangeInclusive};
 
 use cli_base::failure::Failure;
-use client::Contest;
-use contests::{Definition, decimal, definition::FieldType};
+use contests::{Definition, FieldValue, decimal::parse_grouped};
 use document::{
     amounts::choose_form,
-    csv::{Dialect, Row, SEPARATORS, declared_separator, normalize_name, read_row, split_cells},
+    csv::{Dialect, Row, SEPARATORS, declared_separator, read_row, split_cells},
 };
-use serde_json::Value;
 
 use self::failures::{duplicate_column, missing_heading, unknown_columns};
-use super::{text::TextFile, unreadable, values::parse_grouped};
+use super::{
+    columns::{Column, ColumnNames, ExpectedColumns},
+    text::TextFile,
+    unreadable,
+};
 
 mod failures;
 #[cfg(test)]
 mod tests;
 
-/// Number of rows in which a heading is searched, if the first line is none.
-const MAX_ROWS_SEARCHED: usize = 20;
-/// Fields that every ballot may have in addition to those of its contest.
-const COMMON_FIELDS: [&str; 2] = ["id", "voter"];
-
-/// Column of a table.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Column {
-    /// Holds this field.
-    Field(String),
-    /// Is skipped, as the user asked.
-    Ignored,
-    /// Has no name, such as the empty columns that spreadsheets add at the end.
-    Unnamed,
-}
+/// Number of rows in which the heading is searched. A title or comments may stand above it.
+const MAX_ROWS_SEARCHED: usize = 50;
 
 /// Heading of a table.
 #[derive(Debug)]
@@ -41,8 +30,8 @@ pub struct Heading {
     pub dialect: Dialect,
     /// Columns from left to right.
     pub columns: Vec<Column>,
-    /// True if the types of the fields are known.
-    pub is_typed: bool,
+    /// Line of the heading, if a title or comments stand above it.
+    pub line_below_title: Option<u64>,
     /// Original text.
     pub text: Vec<u8>,
     /// Name of the column with ids, as the file spells it.
@@ -51,46 +40,37 @@ pub struct Heading {
     decimal_fields: Vec<(String, RangeInclusive<i64>)>,
 }
 
-/// Columns that a heading may have.
-pub struct ExpectedColumns<'a> {
-    /// Contest; `None` if the token may not read it. The server then refuses the ballots, too.
-    pub contest: Option<&'a Contest>,
-    /// Names of columns to skip.
-    pub ignored: &'a [String],
-}
-
 impl Heading {
     /// Reads the heading of a table. Returns `None` for an empty file.
     ///
     /// # Errors
     /// Fails if a column is not a field of the contest, if two columns hold the same field, if no column holds a
-    /// required field, or if the first line is not a heading.
+    /// required field, or if the table has no heading.
     pub fn read(
         file: &TextFile,
         reader: &mut impl BufRead,
         lines: &mut u64,
         expected: &ExpectedColumns<'_>,
     ) -> Result<Option<Self>, Failure> {
-        let mut next = || read_row(reader, Dialect::UNKNOWN, lines).map_err(|e| unreadable(file.path(), &e));
-        let Some(mut row) = next()? else { return Ok(None) };
-        let declared = declared_separator(&row);
-        if declared.is_some() {
-            let Some(below) = next()? else { return Ok(None) };
-            row = below;
-        }
-        let text = String::from_utf8_lossy(&row.text).into_owned();
-        let Some(best) = HeadingCandidate::best(&text, declared, expected) else { return Ok(None) };
+        let names = expected.list_names();
+        let mut candidates = list_candidates(file, &names)?;
+        let Some(first) = candidates.first() else { return Ok(None) };
         let name = file.path().display();
-        if best.known == 0 && expected.fields().is_some() {
-            let mut below = std::iter::from_fn(|| next().ok().flatten()).take(MAX_ROWS_SEARCHED);
-            let found = below.find(|row| HeadingCandidate::fits(row, declared, expected)).map(|row| row.line);
-            return Err(missing_heading(&format!("{name}:{}", row.line), &text, found, expected));
+        let refuse = |found| missing_heading(&format!("{name}:{}", first.row.line), &first.text(), found, expected);
+        let position = find_heading(&candidates, &names, expected).ok_or_else(|| refuse(None))?;
+        let above = &candidates[..position];
+        let best = &candidates[position];
+        if expected.definition().is_some_and(|definition| above.iter().any(|row| best.reads_ballot(row, &definition))) {
+            return Err(refuse(Some(best.row.line)));
         }
+        let best = candidates.swap_remove(position);
+        let mut next = || read_row(reader, Dialect::UNKNOWN, lines).map_err(|e| unreadable(file.path(), &e));
+        while next()?.is_some_and(|row| row.line < best.row.line) {}
         if let Some((first, second)) = best.duplicate_field() {
             return Err(duplicate_column(&name.to_string(), first, second));
         }
-        let missing = expected.missing_fields(&best.columns);
-        let unknown = best.list_unknown(expected);
+        let missing = expected.list_missing_fields(&best.columns);
+        let unknown = best.list_unknown(&names);
         if !unknown.is_empty() {
             return Err(unknown_columns(&name.to_string(), &unknown, &missing, expected));
         }
@@ -104,8 +84,8 @@ impl Heading {
             decimal_fields: expected.list_decimal_fields(),
             dialect: best.dialect,
             columns: best.columns,
-            is_typed: expected.contest.is_some(),
-            text: row.text,
+            line_below_title: (position > 0).then_some(best.row.line),
+            text: best.row.text,
         }))
     }
 
@@ -118,110 +98,108 @@ impl Heading {
     }
 }
 
-impl ExpectedColumns<'_> {
-    /// Returns the names that a column may have, or `None` if the fields of the contest are unknown.
-    fn fields(&self) -> Option<Vec<&str>> {
-        let fields = self.contest?.fields();
-        (!fields.is_empty()).then(|| fields.into_iter().chain(COMMON_FIELDS).collect())
-    }
-
-    /// Returns the definition of the contest. A newer server may send one that cannot be parsed here. It checks every
-    /// ballot anyway.
-    pub fn definition(&self) -> Option<Definition> {
-        Definition::parse_canonical_json(&self.contest?.more.get("definition")?.to_string()).ok()
-    }
-
-    fn list_decimal_fields(&self) -> Vec<(String, RangeInclusive<i64>)> {
-        let fields = self.definition().map(|definition| definition.fields).unwrap_or_default();
-        let ranges = fields.into_iter().filter(|field| field.decimals > 0).filter_map(|field| {
-            let FieldType::Integer { min, max } = field.field_type else { return None };
-            let scale = decimal::scale(field.decimals);
-            Some((field.name, min / scale..=max / scale))
-        });
-        ranges.collect()
-    }
-
-    /// Returns the required fields that no column holds, each between backticks.
-    fn missing_fields(&self, columns: &[Column]) -> Vec<String> {
-        let Some(definition) = self.definition() else { return vec![] };
-        let fields = definition.fields.iter().filter(|field| !field.optional && !field.draw);
-        let required = fields.map(|field| field.name.as_str()).chain(definition.voters.required.then_some("voter"));
-        let is_held = |name: &str| columns.iter().any(|column| matches!(column, Column::Field(held) if held == name));
-        required.filter(|name| !is_held(name)).map(|name| format!("`{name}`")).collect()
-    }
-
-    /// Returns the field with this title, unless several have it.
-    fn find_titled_field(&self, title: &str) -> Option<&str> {
-        let fields = self.contest?.more.get("definition")?.get("fields")?.as_object()?;
-        let has_title = |field: &Value| {
-            field.get("title").and_then(Value::as_str).is_some_and(|own| normalize_name(own) == normalize_name(title))
-        };
-        let mut found = fields.iter().filter(|(_, field)| has_title(field)).map(|(name, _)| name.as_str());
-        found.next().filter(|_| found.next().is_none())
-    }
-
-    /// Returns the column with this name, or with the title of a field. Letter case is ignored, and spaces, hyphens and
-    /// `_` between words are equal.
-    fn column(&self, name: &str) -> Column {
-        if name.is_empty() {
-            return Column::Unnamed;
-        }
-        if self.ignored.iter().any(|ignored| normalize_name(ignored) == normalize_name(name)) {
-            return Column::Ignored;
-        }
-        let fields = self.fields().unwrap_or_default();
-        // `marea contest export` writes `fields.time` for a field `time`, because `time` is that of the ballot.
-        if let Some(field) = name.strip_prefix("fields.").filter(|field| fields.contains(field)) {
-            return Column::Field(field.to_owned());
-        }
-        let mut alike = fields.iter().filter(|field| normalize_name(field) == normalize_name(name));
-        let field = match (fields.contains(&name), alike.next(), alike.next()) {
-            (false, Some(field), None) => *field,
-            (false, None, _) => self.find_titled_field(name).unwrap_or(name),
-            // An exact name, or one that could mean two fields and so matches neither.
-            _ => name,
-        };
-        Column::Field(field.to_owned())
-    }
+/// Returns the first rows of a table, without a line that declares its separator.
+fn list_candidates(file: &TextFile, names: &ColumnNames) -> Result<Vec<HeadingCandidate>, Failure> {
+    let failed = |e| unreadable(file.path(), &e);
+    let mut reader = file.open().map_err(failed)?;
+    let mut lines = 0;
+    let rows = std::iter::from_fn(|| read_row(&mut reader, Dialect::UNKNOWN, &mut lines).transpose());
+    let mut rows: Vec<Row> = rows.take(MAX_ROWS_SEARCHED).collect::<Result<_, _>>().map_err(failed)?;
+    let declared = rows.first().and_then(declared_separator);
+    rows.drain(..usize::from(declared.is_some()));
+    let separators = match declared {
+        Some(declared) => vec![declared],
+        None if names.are_known => SEPARATORS.chunks(1).collect(),
+        None => vec![guess_separator(&rows)],
+    };
+    Ok(rows.into_iter().map(|row| HeadingCandidate::new(row, &separators, names)).collect())
 }
 
-/// The first line, read with one separator.
+/// Returns the separator that splits the most rows into the same number of cells.
+fn guess_separator(rows: &[Row]) -> &'static [u8] {
+    let rate = |separators: &&'static [u8]| {
+        let dialect = Dialect { separators, spaced: true };
+        let widths: Vec<usize> =
+            rows.iter().map(|row| split_cells(&String::from_utf8_lossy(&row.text), dialect).len()).collect();
+        let count_equal = |width: &usize| widths.iter().filter(|other| *other == width).count();
+        let common = widths.iter().filter(|width| **width > 1).map(|width| (count_equal(width), *width)).max();
+        // Texts in a single column may contain any separator.
+        common.filter(|(count, _)| 2 * count > rows.len())
+    };
+    SEPARATORS.chunks(1).rev().max_by_key(rate).expect("there are separators")
+}
+
+/// Returns the position of the heading: the first row that is a complete one, else the one with the most known columns.
+/// Without a contest, it is the first row that has a word in most columns and is no comment.
+fn find_heading(rows: &[HeadingCandidate], names: &ColumnNames, expected: &ExpectedColumns<'_>) -> Option<usize> {
+    if !names.are_known {
+        let width = rows.iter().filter(|row| !row.is_comment()).map(|row| row.known).max()?;
+        let position = rows.iter().position(|row| !row.is_comment() && 2 * row.known > width)?;
+        let is_number = |name: &&String| name.replace(',', ".").parse::<f64>().is_ok_and(f64::is_finite);
+        return rows[position].names.iter().find(is_number).is_none().then_some(position);
+    }
+    let is_complete = |row: &HeadingCandidate| {
+        row.known > 0 && row.list_unknown(names).is_empty() && expected.list_missing_fields(&row.columns).is_empty()
+    };
+    let most = rows.iter().map(|row| row.known).max().filter(|most| *most > 0)?;
+    rows.iter().position(is_complete).or_else(|| rows.iter().position(|row| row.known == most))
+}
+
+/// A row, read as a heading.
 struct HeadingCandidate {
+    row: Row,
     dialect: Dialect,
     names: Vec<String>,
     columns: Vec<Column>,
-    /// Number of columns that are fields of the contest, or that the user asked to skip.
+    /// Number of columns that are fields of the contest, or that the user asked to skip. Without a contest, the number
+    /// of columns with a name.
     known: usize,
 }
 
 impl HeadingCandidate {
-    fn new(text: &str, separators: &'static [u8], expected: &ExpectedColumns<'_>) -> Self {
-        let dialect = Dialect::of_heading(text, separators);
-        let names = split_cells(text, dialect);
-        let columns: Vec<Column> = names.iter().map(|name| expected.column(name)).collect();
-        let fields = expected.fields();
-        let is_known = |column: &&Column| match (column, &fields) {
-            (Column::Field(name), Some(fields)) => fields.contains(&name.as_str()),
-            (Column::Field(_) | Column::Ignored, _) => true,
-            (Column::Unnamed, _) => false,
-        };
-        let known = columns.iter().filter(is_known).count();
-        Self { dialect, names, columns, known }
-    }
-
-    /// Returns the reading with the most known columns; if several have as many, the one whose separator is first in
-    /// [`SEPARATORS`].
-    fn best(text: &str, declared: Option<&'static [u8]>, expected: &ExpectedColumns<'_>) -> Option<Self> {
-        let separators = declared.map_or_else(|| SEPARATORS.chunks(1).collect(), |declared| vec![declared]);
-        let readings = separators.into_iter().map(|separator| Self::new(text, separator, expected));
-        readings.rev().max_by_key(|reading| reading.known)
-    }
-
-    /// Returns true if a row could be the heading.
-    fn fits(row: &Row, declared: Option<&'static [u8]>, expected: &ExpectedColumns<'_>) -> bool {
+    /// Reads a row with the separator that gives the most known columns; if several give as many, with the first.
+    fn new(row: Row, separators: &[&'static [u8]], expected: &ColumnNames) -> Self {
         let text = String::from_utf8_lossy(&row.text);
-        let reading = Self::best(&text, declared, expected);
-        reading.is_some_and(|reading| reading.known > 0 && reading.list_unknown(expected).is_empty())
+        let is_known = |column: &&Column| match column {
+            Column::Field(name) => !expected.are_known || expected.is_field(name),
+            Column::Ignored => true,
+            Column::Unnamed => false,
+        };
+        let readings = separators.iter().map(|separator| {
+            let dialect = Dialect::of_heading(&text, separator);
+            let names = split_cells(&text, dialect);
+            let columns: Vec<Column> = names.iter().map(|name| expected.find_column(name)).collect();
+            let known = columns.iter().filter(is_known).count();
+            (dialect, names, columns, known)
+        });
+        let (dialect, names, columns, known) =
+            readings.rev().max_by_key(|(.., known)| *known).expect("there are separators");
+        Self { row, dialect, names, columns, known }
+    }
+
+    fn text(&self) -> String {
+        String::from_utf8_lossy(&self.row.text).into_owned()
+    }
+
+    /// Returns true if the row begins with `#` or `//`. A column may be called `#`.
+    fn is_comment(&self) -> bool {
+        let is_marked = |cell: &String| cell.starts_with("//") || (cell.starts_with('#') && cell != "#");
+        self.names.first().is_some_and(is_marked) || self.names == ["#"]
+    }
+
+    /// Returns true if another row would be a ballot below this heading, so that skipping it could lose one. A single
+    /// cell above several columns is a title.
+    fn reads_ballot(&self, other: &Self, definition: &Definition) -> bool {
+        let cells = split_cells(&other.text(), self.dialect);
+        if other.is_comment() || cells.iter().filter(|cell| !cell.is_empty()).count() < self.known.min(2) {
+            return false;
+        }
+        let find_cell = |name: &str| {
+            let position = self.columns.iter().position(|column| matches!(column, Column::Field(own) if own == name));
+            position.and_then(|position| cells.get(position)).map_or("", String::as_str)
+        };
+        let values = definition.fields.iter().map(|field| FieldValue::Text(find_cell(&field.name).into()));
+        definition.check_values("", find_cell("voter"), values.collect()).is_ok()
     }
 
     /// Returns the names of two columns that hold the same field.
@@ -235,10 +213,9 @@ impl HeadingCandidate {
     }
 
     /// Returns the columns that are not fields of the contest.
-    fn list_unknown(&self, expected: &ExpectedColumns<'_>) -> Vec<&str> {
-        let Some(fields) = expected.fields() else { return vec![] };
+    fn list_unknown(&self, expected: &ColumnNames) -> Vec<&str> {
         let unknown = self.columns.iter().filter_map(|column| match column {
-            Column::Field(name) if !fields.contains(&name.as_str()) => Some(name.as_str()),
+            Column::Field(name) if expected.are_known && !expected.is_field(name) => Some(name.as_str()),
             _ => None,
         });
         unknown.collect()

@@ -5,17 +5,17 @@ use std::{
     io::{self, BufRead, BufReader, Read as _},
 };
 
-use cli_base::failure::Failure;
+use cli_base::{failure::Failure, report};
 use document::csv::{read_row, remove_byte_order_mark, split_cells};
 use serde::de::{Deserialize, Deserializer, MapAccess, Visitor};
 use serde_json::{Value, value::RawValue};
 
 use super::{
     Fields,
-    heading::{Column, ExpectedColumns, Heading},
+    columns::{Column, ColumnNames, ExpectedColumns},
+    heading::Heading,
     text::{TextFile, TextReader},
     unreadable,
-    values::guess_type,
 };
 use crate::options::FileFormat;
 
@@ -38,6 +38,7 @@ pub struct FileBallot {
 /// Reader of a file's ballots.
 pub struct Records {
     source: Source,
+    names: ColumnNames,
     /// Line read last, from 1; in a JSON array the position of the last ballot.
     line: u64,
     /// Length of the file in bytes.
@@ -72,7 +73,24 @@ impl Records {
             FileFormat::Ndjson if !begins_with(&mut reader, b'[').map_err(failed)? => Source::Lines(reader),
             FileFormat::Ndjson | FileFormat::Json => Source::Array(read_array(reader).map_err(failed)?.into_iter()),
         };
-        Ok(Self { source, line, file_bytes: file.bytes })
+        Ok(Self { source, names: expected.list_names(), line, file_bytes: file.bytes })
+    }
+
+    /// Prints a note if a title or comments above a table's heading are skipped.
+    pub fn report_title(&self, file: &TextFile) {
+        if let Source::Table(_, Heading { line_below_title: Some(line), .. }) = &self.source {
+            report!("note: the heading of {} is in line {line}; the lines above it are skipped", file.path().display());
+        }
+    }
+
+    /// Returns the names of a table's columns, without ignored ones.
+    pub fn list_columns(&self) -> Vec<&str> {
+        let Source::Table(_, heading) = &self.source else { return vec![] };
+        let names = heading.columns.iter().filter_map(|column| match column {
+            Column::Field(name) => Some(name.as_str()),
+            _ => None,
+        });
+        names.collect()
     }
 
     /// Returns the original text of a table's heading.
@@ -108,11 +126,12 @@ impl Records {
 
     /// Returns the next ballot.
     pub fn next(&mut self) -> io::Result<Option<FileBallot>> {
+        let parse_ballot = |json: &[u8]| Some(parse_object(json).and_then(|object| self.names.rename_keys(object)));
         Ok(match &mut self.source {
             Source::Empty => None,
             Source::Lines(reader) => read_line(reader, &mut self.line)?.map(|text| FileBallot {
                 line: self.line,
-                ballot: Some(parse_object(&text)),
+                ballot: parse_ballot(&text),
                 text,
             }),
             Source::Table(reader, heading) => read_row(reader, heading.dialect, &mut self.line)?
@@ -120,7 +139,7 @@ impl Records {
             Source::Array(items) => items.next().map(|item| {
                 self.line += 1;
                 let text = Box::<str>::from(item).into_string().into_bytes();
-                FileBallot { line: self.line, ballot: Some(parse_object(&text)), text }
+                FileBallot { line: self.line, ballot: parse_ballot(&text), text }
             }),
         })
     }
@@ -211,8 +230,7 @@ fn parse_row(heading: &Heading, text: &[u8]) -> Option<Result<Fields, String>> {
                 return Some(Err(format!("{name}: `{cell}` may be thousands or decimals; {advice} [wrong_type]")));
             }
             Some(Column::Field(name)) => {
-                let value = if heading.is_typed { cell.into() } else { guess_type(cell) };
-                fields.insert(name.clone(), value);
+                fields.insert(name.clone(), cell.into());
             }
             Some(Column::Ignored) => {}
             Some(Column::Unnamed) | None => {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use cli_base::{CommandResult, connect::RETRY_TIME, failure::Failure, ui::escape_controls};
 use client::Client;
 
-use super::{heading::ExpectedColumns, records::Records, text::TextFile, unreadable};
+use super::{columns::ExpectedColumns, records::Records, text::TextFile, unreadable};
 use crate::options::FileFormat;
 
 /// Highest id that is taken for the number of a row.

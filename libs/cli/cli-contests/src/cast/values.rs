@@ -1,19 +1,18 @@
-//! Converts values as people and spreadsheets write them to the types of the contest's fields.
+//! Converts values to the types of the contest's fields, by the server's rule, so that the journal finds equal ballots
+//! in files that write them differently.
 
 use cli_base::ui::format_count;
 use client::Contest;
-use contests::decimal::{self, MAX_DECIMALS};
+use contests::{
+    decimal::{self, MAX_DECIMALS},
+    spelling::join_lines,
+};
 use serde_json::Value;
 
 use super::Fields;
 
 #[cfg(test)]
 mod tests;
-
-/// Largest exponent of a 64-bit integer in scientific notation.
-const MAX_EXPONENT: usize = 18;
-/// Number of digits between two thousands separators.
-const GROUP_DIGITS: usize = 3;
 
 /// Converts the values of a ballot to the contest's types, if the contest is known.
 ///
@@ -46,18 +45,10 @@ fn find_decimals(contest: &Contest, field: &str) -> Option<u8> {
     u8::try_from(decimals).ok().filter(|decimals| *decimals <= MAX_DECIMALS)
 }
 
-/// Converts a value from the command line. Guesses its type if the token may not read the contest.
+/// Converts a value from the command line. Servers before 0.6.0 take no whole number in quotes.
 pub fn parse_argument(contest: Option<&Contest>, field: &str, text: String) -> Value {
-    match contest.map(|contest| contest.is_integer(field)) {
-        Some(Some(true)) => parse_whole(&text).map_or_else(|| text.into(), Value::from),
-        Some(_) => text.into(),
-        None => guess_type(text),
-    }
-}
-
-/// Converts text that looks like a number to a number.
-pub fn guess_type(text: String) -> Value {
-    text.trim().parse::<i64>().map_or_else(|_| text.into(), Value::from)
+    let is_integer = contest.and_then(|contest| contest.is_integer(field)) == Some(true);
+    decimal::parse_typed(text.trim(), 0).filter(|_| is_integer).map_or_else(|| text.into(), Value::from)
 }
 
 /// Converts a value to a number with at most this many decimals. Empty text becomes null, because spreadsheets write
@@ -71,39 +62,22 @@ fn convert_number(value: Value, decimals: u8) -> Result<Value, String> {
     if text.is_empty() {
         return Ok(Value::Null);
     }
-    let number = match decimals {
-        0 => parse_whole(&text).map(Value::from),
-        _ => decimal::parse(text.strip_prefix('+').unwrap_or(&text), decimals)
-            .map(|units| Value::from(decimal::to_json(units, decimals))),
-    };
+    let number = decimal::parse_typed(&text, decimals).map(|units| Value::from(decimal::to_json(units, decimals)));
     number.ok_or_else(|| {
         let expected = match decimals {
             0 => "a whole number".to_owned(),
             _ => format!("a number with at most {}", format_count(decimals, "decimal")),
         };
-        let is_grouped = value.is_string() && has_thousands_separators(&text);
+        let is_grouped = value.is_string() && decimal::has_thousands_separators(&text);
         let advice = if is_grouped { "; write numbers without thousands separators" } else { "" };
         format!("expected {expected}, found `{}`{advice} [wrong_type]", truncate(&text))
     })
 }
 
-/// Parses a text such as `12.000` with `separator` as the thousands separator.
-pub fn parse_grouped(text: &str, separator: char) -> Option<i64> {
-    let (first, rest) = text.trim_start_matches(['+', '-']).split_once(separator)?;
-    let is_grouped = (1..=GROUP_DIGITS).contains(&first.len())
-        && !first.starts_with('0')
-        && rest.split(separator).all(|group| group.len() == GROUP_DIGITS);
-    is_grouped.then(|| text.replace(separator, "").parse().ok())?
-}
-
-fn has_thousands_separators(text: &str) -> bool {
-    ['.', ','].into_iter().any(|separator| parse_grouped(text, separator).is_some())
-}
-
 /// Converts a value to text. A number that a tool wrote without quotes keeps its digits.
 fn convert_text(value: Value) -> Value {
     match value {
-        Value::String(text) => join_lines(text).into(),
+        Value::String(text) => join_lines(text.into()).into(),
         Value::Number(number) if !number.is_f64() => number.to_string().into(),
         other => other,
     }
@@ -112,7 +86,7 @@ fn convert_text(value: Value) -> Value {
 /// Converts an id or the name of a voter.
 fn convert_name(value: Value) -> Result<Value, String> {
     let text = match value {
-        Value::String(text) => join_lines(text),
+        Value::String(text) => join_lines(text.into()),
         Value::Number(number) if !number.is_f64() => return Ok(number.to_string().into()),
         Value::Number(_) => return Err("expected a text, found a number that is rounded; put it in quotes".to_owned()),
         other => return Ok(other),
@@ -124,15 +98,6 @@ fn convert_name(value: Value) -> Result<Value, String> {
         ));
     }
     Ok(text.trim().into())
-}
-
-/// Joins the lines of a text: each line break or tab, with the blanks around it, becomes a space.
-pub fn join_lines(text: String) -> String {
-    let breaks = |c: char| matches!(c, '\n' | '\r' | '\t' | '\u{b}' | '\u{c}' | '\u{85}' | '\u{2028}' | '\u{2029}');
-    if !text.contains(breaks) {
-        return text;
-    }
-    text.split(breaks).map(str::trim).filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
 /// Returns true for numbers in the notation that spreadsheets use for long ones: `1.75929E+17`.
@@ -147,27 +112,6 @@ fn is_rounded(text: &str) -> bool {
         && exponent
             .and_then(|exponent| exponent.parse::<usize>().ok())
             .is_some_and(|exponent| exponent > fraction.len())
-}
-
-/// Reads a whole number, also in the notations `4.0`, `4,0` and `1.989E+03`. Returns `None` if digits may have been
-/// rounded away, and for `12.000`, which may be twelve thousand.
-fn parse_whole(text: &str) -> Option<i64> {
-    let text = text.trim();
-    if let Ok(number) = text.parse() {
-        return Some(number);
-    }
-    if has_thousands_separators(text) {
-        return None;
-    }
-    let (digits, exponent) = text.split_once(['e', 'E']).unwrap_or((text, "0"));
-    let exponent: usize = exponent.strip_prefix('+').unwrap_or(exponent).parse().ok()?;
-    let (whole, fraction) = digits.split_once(['.', ',']).unwrap_or((digits, ""));
-    let sign_only = whole.trim_start_matches(['+', '-']).is_empty();
-    if sign_only || exponent > MAX_EXPONENT || !fraction.bytes().all(|byte| byte.is_ascii_digit()) {
-        return None;
-    }
-    let (moved, rest) = fraction.split_at_checked(exponent)?;
-    rest.bytes().all(|byte| byte == b'0').then(|| format!("{whole}{moved}").parse().ok())?
 }
 
 fn truncate(text: &str) -> String {

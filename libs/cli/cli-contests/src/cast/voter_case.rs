@@ -6,7 +6,7 @@ use cli_base::{CommandResult, report, ui::format_count};
 use contests::spelling::normalized;
 use serde_json::Value;
 
-use super::{content::digest_id, heading::ExpectedColumns, records::Records, text::TextFile, unreadable};
+use super::{columns::ExpectedColumns, content::digest_id, records::Records, text::TextFile, unreadable};
 use crate::options::FileFormat;
 
 /// Maximum number of voters that are remembered, which takes about 50 MB.

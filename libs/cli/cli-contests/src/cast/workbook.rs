@@ -9,10 +9,11 @@ use std::{
 
 use calamine::{DataRef, ExcelDateTime, Reader as _, SheetType, SheetVisible, Xlsx, XlsxError};
 use cli_base::{failure::Failure, report, ui::escape_controls};
+use contests::spelling::join_lines;
 use document::csv::csv_line;
 
-use super::{text::TextFile, unreadable, values::join_lines};
-use crate::options::CastOptions;
+use super::{text::TextFile, unreadable};
+use crate::options::ReadingOptions;
 
 #[cfg(test)]
 mod tests;
@@ -45,19 +46,18 @@ fn has_extension(path: &Path, extensions: &[&str]) -> bool {
 }
 
 /// Reads the chosen sheet. Its path is `FILE#SHEET`, so that each sheet has a journal of its own.
-pub fn read_sheet(options: &CastOptions) -> Result<TextFile, Failure> {
-    let path = options.file.as_path();
-    check_workbook(options)?;
+pub fn read_sheet(path: &Path, options: &ReadingOptions, participle: &str) -> Result<TextFile, Failure> {
+    check_workbook(path, options)?;
     let mut workbook: Workbook = calamine::open_workbook(path).map_err(|e| damaged_workbook(path, &e))?;
-    let sheet = choose_sheet(&workbook, options)?;
+    let sheet = choose_sheet(&workbook, path, options)?;
     let table = convert_sheet(&mut workbook, &sheet, path)?;
     let mut name = path.as_os_str().to_owned();
     name.push(format!("#{}", sheet.replace(|c: char| !c.is_alphanumeric() && !" -.".contains(c), "_")));
-    TextFile::from_text(PathBuf::from(name), &table, "cast")
+    TextFile::from_text(PathBuf::from(name), &table, participle)
 }
 
-fn check_workbook(options: &CastOptions) -> Result<(), Failure> {
-    let (path, shown) = (options.file.as_path(), options.file.display());
+fn check_workbook(path: &Path, options: &ReadingOptions) -> Result<(), Failure> {
+    let shown = path.display();
     let bytes = fs::metadata(path).map_err(|e| unreadable(path, &e))?.len();
     if !has_extension(path, &EXTENSIONS) {
         return Err(Failure::usage(format!("{shown} is a kind of workbook that cannot be read"))
@@ -73,7 +73,7 @@ fn check_workbook(options: &CastOptions) -> Result<(), Failure> {
 }
 
 /// Returns the name of the sheet that `--sheet` names, or of the first visible one.
-fn choose_sheet(workbook: &Workbook, options: &CastOptions) -> Result<String, Failure> {
+fn choose_sheet(workbook: &Workbook, path: &Path, options: &ReadingOptions) -> Result<String, Failure> {
     let sheets = || workbook.sheets_metadata().iter().filter(|sheet| sheet.typ == SheetType::WorkSheet);
     let found = match &options.sheet {
         Some(name) => sheets().find(|sheet| sheet.name.to_lowercase() == name.to_lowercase()),
@@ -82,7 +82,7 @@ fn choose_sheet(workbook: &Workbook, options: &CastOptions) -> Result<String, Fa
     let names = escape_controls(&sheets().map(|sheet| format!("`{}`", sheet.name)).collect::<Vec<_>>().join(", "));
     let Some(found) = found else {
         let wanted = options.sheet.as_ref().map_or("visible sheet".to_owned(), |name| format!("sheet `{name}`"));
-        return Err(Failure::usage(format!("{} has no {wanted}", options.file.display()))
+        return Err(Failure::usage(format!("{} has no {wanted}", path.display()))
             .hint(format_args!("choose one of {names} with --sheet NAME")));
     };
     if options.sheet.is_none() && sheets().count() > 1 {
@@ -118,7 +118,7 @@ fn convert_sheet(workbook: &mut Workbook, sheet: &str, path: &Path) -> Result<St
 
 /// Returns the value of a cell on one line. For a formula, that is the result which the spreadsheet saved.
 fn format_cell(value: &DataRef<'_>) -> String {
-    let format_text = |text: &str| join_lines(text.trim().to_owned());
+    let format_text = |text: &str| join_lines(text.trim().into()).into_owned();
     match value {
         DataRef::Empty => String::new(),
         DataRef::Int(number) => number.to_string(),

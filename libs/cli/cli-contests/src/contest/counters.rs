@@ -9,7 +9,7 @@ use cli_base::{
 use client::{Client, CounterDifference, VerifyResult};
 use serde_json::{Map, Value, json};
 
-use super::check_answer;
+use super::{check_answer, loss};
 
 /// Prints how ledger, log and counters compare, and fails if they do not agree.
 pub async fn verify(client: &Client, contest: &str, ui: &mut Ui) -> CommandResult {
@@ -20,6 +20,9 @@ pub async fn verify(client: &Client, contest: &str, ui: &mut Ui) -> CommandResul
     }
     if result.agrees {
         return Ok(());
+    }
+    if result.lost > 0 && !result.loss_accepted {
+        return Err(loss::explain_loss(contest, result.lost));
     }
     if result.moving {
         return Err(Failure::failed(
@@ -47,7 +50,11 @@ fn explain_difference(contest: &str, result: &VerifyResult) -> Failure {
 
 /// Prints the totals of the ledger and the counters side by side, then the counters that differ.
 fn print_comparison(contest: &str, result: &VerifyResult, ui: &mut Ui) -> CommandResult {
-    let word = if result.agrees { ui.paint(Tone::Good, "agree") } else { ui.paint(Tone::Bad, "do not agree") };
+    let word = match (result.agrees, result.lost) {
+        (true, _) => ui.paint(Tone::Good, "agree"),
+        (false, 1..) if !result.loss_accepted => ui.paint(Tone::Bad, "lack accepted ballots"),
+        (false, _) => ui.paint(Tone::Bad, "do not agree"),
+    };
     ui.print_line(format_args!("{contest}: ledger, log and counters {word}"))?;
     let mut table = Table::new(&["TOTAL", "LEDGER", "COUNTERS"]);
     for (name, in_ledger) in &result.ledger {
@@ -59,7 +66,11 @@ fn print_comparison(contest: &str, result: &VerifyResult, ui: &mut Ui) -> Comman
     }
     table.print(ui)?;
     let VerifyResult { logged, logged_over_limit, .. } = result;
-    Ok(ui.print_line(format_args!("log: {logged} counted, {logged_over_limit} over limit"))?)
+    ui.print_line(format_args!("log: {logged} counted, {logged_over_limit} over limit"))?;
+    if result.loss_accepted {
+        ui.print_line(format_args!("{}; an organizer has accepted the loss", loss::describe_loss(result.lost)))?;
+    }
+    Ok(())
 }
 
 /// Formats text without quotes, and any other value as JSON.

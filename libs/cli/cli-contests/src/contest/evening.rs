@@ -16,7 +16,7 @@ use client::Client;
 use contests::{Standings, gate::ContestState, strike::describe_scores};
 use serde_json::json;
 
-use super::{check_answer, gate::set_gate};
+use super::{check_answer, gate::set_gate, loss};
 use crate::options::{ClearOptions, GateOptions, RevealOptions};
 
 /// Time in which the standings of a closed contest usually become final.
@@ -25,7 +25,7 @@ const FINAL_TIMEOUT: Duration = Duration::from_secs(30);
 const FINAL_PAUSE: Duration = Duration::from_millis(500);
 
 /// Asks a question in the terminal. `None` if nobody is there to answer.
-fn confirm(question: &str) -> Option<bool> {
+pub(super) fn confirm(question: &str) -> Option<bool> {
     if !(io::stdin().is_terminal() && io::stderr().is_terminal()) {
         return None;
     }
@@ -115,6 +115,9 @@ pub async fn reveal(client: &Client, options: &RevealOptions, ui: &mut Ui) -> Co
         // The request names its place, so that a retry takes no second step.
         let next = standings.reveal.map_or(u64::MAX, |reveal| reveal.next.unwrap_or(1));
         match client.reveal(name, options.place.map_or(next, u64::from)).await {
+            Err(error) if error.has_code("not-final") && standings.lost > 0 && !standings.loss_accepted => {
+                return Err(loss::explain_loss(name, standings.lost));
+            }
             Err(error) if error.has_code("not-final") && Instant::now() < deadline => {
                 tokio::time::sleep(FINAL_PAUSE).await;
             }

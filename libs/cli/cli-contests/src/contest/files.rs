@@ -22,7 +22,8 @@ use contests::{
 use domain::{Problem, SourceFile};
 use serde_json::json;
 
-use crate::options::{FileFormat, GenerateOptions, InitOptions, KindName};
+use super::fit::fit_contest;
+use crate::options::{FileFormat, GenerateOptions, InitOptions, KindName, ReadingOptions};
 
 const VOTES_TEMPLATE: &str = include_str!("votes.yaml");
 const SCORES_TEMPLATE: &str = include_str!("scores.yaml");
@@ -38,8 +39,14 @@ pub fn init(options: &InitOptions, ui: &mut Ui) -> CommandResult {
     if name == RESERVED_NAME {
         return Err(Failure::usage(format!("`{name}` is reserved for Marea itself")).hint("choose another name"));
     }
-    let template = if options.kind == KindName::Votes { VOTES_TEMPLATE } else { SCORES_TEMPLATE };
-    let text = fill_template(template, name);
+    let text = match (&options.from, options.kind) {
+        (Some(ballots), _) => fit_contest(ballots, options)?,
+        (None, _) if options.reading != ReadingOptions::default() => {
+            return Err(Failure::usage("--format, --sheet, --encoding and --ignore-column need --from FILE"));
+        }
+        (None, KindName::Votes) => fill_template(VOTES_TEMPLATE, name),
+        (None, KindName::Scores) => fill_template(SCORES_TEMPLATE, name),
+    };
     if options.print {
         return Ok(ui.print_text(&text)?);
     }
@@ -48,7 +55,10 @@ pub fn init(options: &InitOptions, ui: &mut Ui) -> CommandResult {
         OpenOptions::new().write(true).create_new(true).open(&path).and_then(|mut f| f.write_all(text.as_bytes()));
     match written {
         Ok(()) => {
-            let sentence = format!("wrote {path}; check it with `{} contest check {path}`", ui.program);
+            let sentence = match options.from {
+                Some(_) => format!("wrote {path}; create the contest with `{} contest apply {path}`", ui.program),
+                None => format!("wrote {path}; check it with `{} contest check {path}`", ui.program),
+            };
             Ok(ui.print_result(&json!({ "files": [path] }), &path, sentence)?)
         }
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {

@@ -8,10 +8,9 @@ use cli_base::{
 };
 use client::{Client, Contest};
 use contests::{Audit, Round, gate::ContestState};
-use document::amounts::format_phrase;
 use serde_json::{Value, json};
 
-use super::check_answer;
+use super::{check_answer, loss::describe_loss};
 
 /// Returns the color of a contest's state.
 pub fn state_tone(state: ContestState) -> Tone {
@@ -75,24 +74,28 @@ pub async fn audit(client: &Client, name: &str, round: Option<Round>, ui: &mut U
         return Ok(());
     }
     let settled = if audit.settled { ui.paint(Tone::Good, "settled") } else { ui.paint(Tone::Busy, "not settled") };
-    let round = round.map(|round| format!(", round {round}")).unwrap_or_default();
-    ui.print_line(format_args!("{}{round}: {settled}", escape_controls(&audit.contest)))?;
+    let in_round = round.map(|round| format!(", round {round}")).unwrap_or_default();
+    ui.print_line(format_args!("{}{in_round}: {settled}", escape_controls(&audit.contest)))?;
     audit_rows(&audit)
         .into_iter()
-        .filter(|(what, number)| !matches!(*what, "replaced" | "struck" | "rulings") || number != "0")
+        .filter(|(what, number)| !matches!(*what, "replaced" | "struck" | "rulings" | "lost") || number != "0")
         .try_for_each(|(what, number)| ui.print_line(format_args!("  {what:<12} {number:>12}")))?;
-    if audit.lost > 0 {
-        let lost = format_phrase(
-            audit.lost,
-            "accepted ballot is missing: a queue lost it",
-            "accepted ballots are missing: a queue lost them",
-        );
-        ui.print_line(ui.paint(Tone::Bad, format_args!("  {lost}")))?;
+    if audit.loss_accepted {
+        ui.print_line(format_args!("{}; an organizer has accepted the loss", describe_loss(audit.lost)))?;
+    } else if audit.lost > 0 {
+        let round = round.map(|round| format!(" --round {round}")).unwrap_or_default();
+        ui.print_line(
+            ui.paint(Tone::Bad, format_args!("{}, so the standings cannot become final", describe_loss(audit.lost))),
+        )?;
+        let program = ui.program.clone();
+        ui.print_line(format_args!(
+            "see docs/runbooks/ballots-lost.md; to go on without them: {program} contest accept-loss {name}{round}"
+        ))?;
     }
     Ok(())
 }
 
-fn audit_rows(audit: &Audit) -> [(&'static str, String); 12] {
+fn audit_rows(audit: &Audit) -> [(&'static str, String); 13] {
     let totals = &audit.totals;
     let at_least = audit.in_flight.at_least;
     let in_flight = match audit.in_flight.at_most {
@@ -112,6 +115,7 @@ fn audit_rows(audit: &Audit) -> [(&'static str, String); 12] {
         ("rulings", totals.rulings.to_string()),
         ("dead", totals.dead.to_string()),
         ("in flight", in_flight),
+        ("lost", audit.lost.to_string()),
         ("abandoned", audit.abandoned.to_string()),
     ]
 }

@@ -164,6 +164,7 @@ fn format_heading(standings: &Standings, tally: &str, asks_for_round: bool, ui: 
         (totals.replaced, "replaced"),
         (totals.struck, "struck"),
         (totals.dead, "dead"),
+        (standings.lost, if standings.loss_accepted { "lost (accepted)" } else { "LOST" }),
     ]
     .into_iter()
     .filter(|(count, _)| *count > 0)

@@ -24,13 +24,10 @@ pub async fn run(client: &Client, options: &StrikeOptions, ui: &mut Ui) -> Comma
     let (name, voter) = find_judge(&jury, options)?;
     let choices = definition.voters.per.map(|per| definition.fields[per].field_type.values()).unwrap_or_default();
     let find_choice = |typed: &String| {
-        let found = choices
-            .iter()
-            .find(|choice| *choice == typed)
-            .or_else(|| choices.iter().find(|choice| fold_case(choice) == fold_case(typed)));
+        let found = definition.voters.per.and_then(|per| definition.fields[per].guess_choice(typed));
         let unknown =
             || escape_controls(&format!("{contest} has no choice `{typed}`; expected one of {}", choices.join(", ")));
-        found.cloned().ok_or_else(|| Failure::usage(unknown()))
+        found.map(str::to_owned).ok_or_else(|| Failure::usage(unknown()))
     };
     let choice = options.choice.as_ref().map(find_choice).transpose()?;
     let scores = escape_controls(&describe_scores(choice.as_deref(), name));

@@ -12,8 +12,8 @@ use encoding_rs::Encoding;
 use jiff::Timestamp;
 
 use super::{
-    ApplyContestOptions, ChoiceOptions, ClearOptions, CodesOptions, CopyOptions, CreateContestOptions, RenameOptions,
-    RevealOptions, StrikeOptions,
+    AcceptLossOptions, ApplyContestOptions, ChoiceOptions, ClearOptions, CodesOptions, CopyOptions,
+    CreateContestOptions, RenameOptions, RevealOptions, StrikeOptions,
 };
 
 /// Default of `--top`.
@@ -65,7 +65,7 @@ pub enum ContestCommand {
         /// Name of the contest.
         contest: String,
     },
-    /// Write a commented contest file, NAME.yaml, to start from.
+    /// Write a commented contest file, NAME.yaml: an example, or one that fits a file of ballots.
     Init(InitOptions),
     /// Check contest files on this computer, by the same rules as the server.
     ///
@@ -120,7 +120,7 @@ pub enum ContestCommand {
     /// If voters are devices or codes and no jury, ballots have no id and no time and are sorted by their content,
     /// so that nobody can link a voter to a choice.
     Log(BallotLogOptions),
-    /// Show what became of every accepted ballot: counted, duplicate, over the limit, replaced, struck, or still queued.
+    /// Show what became of every accepted ballot: counted, duplicate, over the limit, replaced, struck, queued or lost.
     Audit {
         /// Name of the contest.
         contest: String,
@@ -128,6 +128,11 @@ pub enum ContestCommand {
         #[arg(long, value_name = "N")]
         round: Option<Round>,
     },
+    /// Accept that ballots are lost, so that the standings can become final without them (organizers and administrators).
+    ///
+    /// Ballots are lost if a queue was purged, or if the ballot log was restored from an older backup. The standings
+    /// name the loss from then on, and the audit log records who accepted it.
+    AcceptLoss(AcceptLossOptions),
     /// Compare the ledger, the log and the counters of a contest (administrators only).
     Verify {
         /// Name of the contest.
@@ -159,6 +164,13 @@ pub struct InitOptions {
     /// Print the file instead of writing it.
     #[arg(long)]
     pub print: bool,
+    /// Write a contest that accepts the ballots in this file, with room for later values. Takes any file that `cast`
+    /// reads.
+    #[arg(long, value_name = "FILE")]
+    pub from: Option<PathBuf>,
+    /// How to read the file of `--from`.
+    #[command(flatten)]
+    pub reading: ReadingOptions,
 }
 
 /// Kind of ballots that a contest takes.
@@ -321,27 +333,38 @@ pub struct CastOptions {
     /// Name of the contest [default: the file's name up to its first dot].
     #[arg(long)]
     pub contest: Option<String>,
-    /// Format of the file [default: by its extension].
-    #[arg(long, value_enum)]
-    pub format: Option<FileFormat>,
-    /// Sheet of an .xlsx workbook, which may have up to 64 MiB [default: the first visible one].
-    #[arg(long, value_name = "NAME")]
-    pub sheet: Option<String>,
+    /// How to read the file.
+    #[command(flatten)]
+    pub reading: ReadingOptions,
     /// Rows to cast if the file was cast before and has changed since.
     #[arg(long, value_enum, value_name = "WHICH")]
     pub rows: Option<RowSelection>,
     /// Write refused rows to this new file, to be corrected and cast.
     #[arg(long, value_name = "FILE")]
     pub rejected: Option<PathBuf>,
-    /// Encoding of the file, for example windows-1252 [default: from the byte-order mark, or UTF-8].
-    #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
-    pub encoding: Option<&'static Encoding>,
-    /// Skip a column that the contest has no field for; may be repeated.
-    #[arg(long = "ignore-column", value_name = "NAME")]
-    pub ignored_columns: Vec<String>,
     /// Use the numbers in a column `ID` as ids even if the contest has ballots with them; those rows do not count again.
     #[arg(long)]
     pub keep_ids: bool,
+    /// Send nothing: print the valid ballots as NDJSON, with the names and values of the contest.
+    #[arg(long, conflicts_with_all = ["rows", "rejected", "keep_ids"])]
+    pub print: bool,
+}
+
+/// Options for reading a file of ballots.
+#[derive(Debug, Default, PartialEq, Eq, Args)]
+pub struct ReadingOptions {
+    /// Format of the file [default: by its extension].
+    #[arg(long, value_enum)]
+    pub format: Option<FileFormat>,
+    /// Sheet of an .xlsx workbook, which may have up to 64 MiB [default: the first visible one].
+    #[arg(long, value_name = "NAME")]
+    pub sheet: Option<String>,
+    /// Encoding of the file, for example windows-1252 [default: from the byte-order mark, or UTF-8].
+    #[arg(long, value_name = "NAME", value_parser = parse_encoding)]
+    pub encoding: Option<&'static Encoding>,
+    /// Skip a column, or a key of JSON objects, that is no field of the contest; may be repeated.
+    #[arg(long = "ignore-column", value_name = "NAME")]
+    pub ignored_columns: Vec<String>,
 }
 
 /// Rows of a file of ballots.

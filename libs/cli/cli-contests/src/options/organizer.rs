@@ -175,6 +175,19 @@ pub struct ClearOptions {
     pub yes: bool,
 }
 
+/// Options of `contest accept-loss`.
+#[derive(Debug, Args)]
+pub struct AcceptLossOptions {
+    /// Name of the contest.
+    pub contest: String,
+    /// Round that has lost ballots, from 1 [default: the current one].
+    #[arg(long, value_name = "N")]
+    pub round: Option<contests::Round>,
+    /// Do not ask for a confirmation.
+    #[arg(long, short)]
+    pub yes: bool,
+}
+
 /// Options of `contest strike`.
 #[derive(Debug, Args)]
 pub struct StrikeOptions {

@@ -236,6 +236,12 @@ fn sum_producer(db: &Connection, contest: i64, producer: Uuid) -> rusqlite::Resu
     Ok(ProducerSummary { entries_confirmed, ..found })
 }
 
+pub(super) fn sum_ballots_up_to(db: &Connection, contest: &str, producer: Uuid, number: u64) -> rusqlite::Result<u64> {
+    let Some(contest) = find_contest(db, contest)? else { return Ok(0) };
+    let sql = "SELECT coalesce(sum(ballots), 0) FROM entry WHERE contest = ?1 AND producer = ?2 AND place <= ?3";
+    db.prepare_cached(sql)?.query_row(params![contest, producer.as_bytes(), to_i64(number)], |row| read_count(row, 0))
+}
+
 /// Converts milliseconds since 1970.
 pub(super) fn to_timestamp(milliseconds: i64) -> Timestamp {
     Timestamp::from_millisecond(milliseconds).unwrap_or(Timestamp::MIN)

@@ -3,12 +3,12 @@
 use std::{sync::Arc, sync::atomic::AtomicBool, time::Duration};
 
 use mongodb::{
-    Client, Database, IndexModel,
-    bson::{Document, doc},
-    options::{ClientOptions, IndexOptions, ReadConcern, SelectionCriteria, WriteConcern},
+    Client, Database,
+    bson::Document,
+    options::{ClientOptions, ReadConcern, SelectionCriteria, WriteConcern},
 };
 
-use super::{ConnectError, MongoBallots, Store, sharding};
+use super::{ConnectError, MongoBallots, Store, indexes, sharding};
 use crate::read_permits::{self, ReadPermits};
 
 /// Timeout for finding a server. Replica sets elect a primary within seconds, and callers retry.
@@ -46,7 +46,7 @@ impl MongoBallots {
         let store = Store::new(client.database(&name));
         // First, because some indexes cannot be created in a wrongly sharded collection.
         sharding::check_sharding(&store.database).await?;
-        store.create_indexes().await.map_err(ConnectError::from_driver)?;
+        indexes::create_indexes(&store).await.map_err(ConnectError::from_driver)?;
         Ok(Self(Arc::new(store)))
     }
 }
@@ -61,35 +61,13 @@ impl Store {
             ledger: collection("ledger"),
             contests: collection("contests"),
             producers: collection("producers"),
-            known_slots: parking_lot::Mutex::default(),
-            known_producers: parking_lot::Mutex::default(),
-            cached_sums: super::sums::CachedSums::default(),
+            memory: parking_lot::Mutex::default(),
+            lacks_indexes: AtomicBool::new(false),
             down: AtomicBool::new(false),
             searches: ReadPermits::default(),
             receipts: super::receipts::Questions::default(),
             audits: ReadPermits::default(),
             database: database.clone(),
         }
-    }
-
-    async fn create_indexes(&self) -> mongodb::error::Result<()> {
-        // MongoDB deletes rows when `ends` passes. Rows without it are not in this index.
-        let expiry = IndexOptions::builder().expire_after(Duration::ZERO).sparse(true).build();
-        let ends = IndexModel::builder().keys(doc! { "ends": 1 }).options(expiry).build();
-        let plain = |keys| IndexModel::builder().keys(keys).build();
-        let newest = plain(doc! { "contest": 1, "time": -1, "_id": -1 });
-        self.ballots.create_indexes([newest, ends.clone()]).await?;
-        let unique = IndexOptions::builder().unique(true).build();
-        let unique_index = |keys| IndexModel::builder().keys(keys).options(unique.clone()).build();
-        self.claims.create_indexes([plain(doc! { "voter": 1 }), unique_index(doc! { "ballot": 1 }), ends]).await?;
-        self.keys.create_index(unique_index(doc! { "key": 1 })).await?;
-        let ledger = [
-            plain(doc! { "contest": 1, "_id": 1 }),
-            plain(doc! { "contest": 1, "mark": 1, "added": 1 }),
-            plain(doc! { "contest": 1, "producer": 1, "number": -1 }),
-        ];
-        self.ledger.create_indexes(ledger).await?;
-        self.producers.create_index(plain(doc! { "contest": 1 })).await?;
-        Ok(())
     }
 }

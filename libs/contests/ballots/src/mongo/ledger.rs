@@ -15,7 +15,10 @@ use mongodb::{
 };
 use uuid::Uuid;
 
-use super::{MAX_COMMAND_DOCUMENTS, Store, invalid_field, to_binary, to_date, to_i64, unique::insert_new};
+use super::{
+    MAX_COMMAND_DOCUMENTS, Store, invalid_field, replacement::DatabaseMemory, to_binary, to_date, to_i64,
+    unique::insert_new,
+};
 use crate::{Error, LedgerContest, StoredEntry};
 
 /// Maximum number of entries that one command marks as durable. Some servers that are compatible with MongoDB use no
@@ -120,9 +123,18 @@ pub(super) fn write_entries<'a>(
     entries: &'a [LedgerEntry],
 ) -> BoxFuture<'a, Result<Vec<StoredEntry>, Error>> {
     Box::pin(async move {
-        register_sources(store, entries).await?;
+        let memory = store.memory();
+        let witness = *memory.last_written.lock();
+        register_sources(store, &memory, entries).await?;
         let rows: Vec<Document> = entries.iter().map(entry_document).collect();
         let refused = insert_new(&store.ledger, rows.iter().collect()).await?;
+        if !store.check_batch(&memory, witness).await? {
+            // Their ballots may be gone, too, and their slots and producers are not registered.
+            return Err(Error("the database was replaced during a write".into()));
+        }
+        let newest =
+            entries.iter().enumerate().rfind(|(at, _)| witness.is_none() || refused.binary_search(at).is_err());
+        remember_sources(&memory, entries, newest.map(|(_, entry)| entry.batch));
         let ids: Vec<Bson> = refused.iter().map(|at| to_binary(entries[*at].batch).into()).collect();
         let mut stored = HashMap::new();
         for chunk in ids.chunks(MAX_COMMAND_DOCUMENTS) {
@@ -143,11 +155,11 @@ pub(super) fn write_entries<'a>(
 
 /// Registers contests, slots and producers before their first entry is written, because sums over a contest include
 /// only what is registered.
-async fn register_sources(store: &Store, entries: &[LedgerEntry]) -> Result<(), Error> {
-    register_producers(store, entries).await?;
+async fn register_sources(store: &Store, memory: &DatabaseMemory, entries: &[LedgerEntry]) -> Result<(), Error> {
+    register_producers(store, memory, entries).await?;
     let mut unknown: BTreeMap<&str, Vec<u16>> = BTreeMap::new();
     {
-        let known = store.known_slots.lock();
+        let known = memory.slots.lock();
         for entry in entries.iter().filter(|e| !known.contains(&(e.contest.clone(), e.slot))) {
             unknown.entry(&entry.contest).or_default().push(entry.slot);
         }
@@ -157,14 +169,22 @@ async fn register_sources(store: &Store, entries: &[LedgerEntry]) -> Result<(), 
         let new = doc! { "generation": 1_i64, "swept": to_date(Timestamp::UNIX_EPOCH) };
         let change = doc! { "$setOnInsert": new, "$addToSet": { "slots": { "$each": each } } };
         store.contests.update_one(doc! { "_id": contest }, change).upsert(true).await?;
-        store.known_slots.lock().extend(slots.into_iter().map(|slot| (contest.to_owned(), slot)));
     }
     Ok(())
 }
 
-async fn register_producers(store: &Store, entries: &[LedgerEntry]) -> Result<(), Error> {
+/// Remembers the registrations of written entries, with a new witness if there is one.
+fn remember_sources(memory: &DatabaseMemory, entries: &[LedgerEntry], witness: Option<Uuid>) {
+    if witness.is_some() {
+        *memory.last_written.lock() = witness;
+    }
+    memory.slots.lock().extend(entries.iter().map(|entry| (entry.contest.clone(), entry.slot)));
+    memory.producers.lock().extend(entries.iter().map(|entry| (entry.contest.clone(), entry.producer)));
+}
+
+async fn register_producers(store: &Store, memory: &DatabaseMemory, entries: &[LedgerEntry]) -> Result<(), Error> {
     let unknown: BTreeSet<(&str, Uuid)> = {
-        let known = store.known_producers.lock();
+        let known = memory.producers.lock();
         let key = |entry: &LedgerEntry| (entry.contest.clone(), entry.producer);
         let unknown = entries.iter().filter(|entry| !known.contains(&key(entry)));
         unknown.map(|entry| (entry.contest.as_str(), entry.producer)).collect()
@@ -173,7 +193,6 @@ async fn register_producers(store: &Store, entries: &[LedgerEntry]) -> Result<()
         let new = doc! { "$setOnInsert": { "contest": contest, "producer": to_binary(producer) } };
         let id = doc! { "_id": format!("{contest}/{producer}") };
         store.producers.update_one(id, new).upsert(true).await?;
-        store.known_producers.lock().insert((contest.to_owned(), producer));
     }
     Ok(())
 }

@@ -33,6 +33,7 @@ pub(super) async fn publish_report(store: &Store, report: &InFlightReport) -> Re
         "report": to_i64(report.times_caught_up),
         "turn": to_i64(report.check),
         "touched": encode_numbers(&report.busy_contests),
+        "busy_since": encode_numbers(&report.busy_since),
         "subscriptions": to_i64(report.subscriptions),
     };
     document.extend(report.markers.as_ref().map(|markers| ("markers".to_owned(), encode_numbers(markers).into())));
@@ -46,7 +47,7 @@ pub(super) async fn list_reports(store: &Store) -> Result<Vec<InFlightReport>, E
     found.map_err(Error::from).and_then(async |row| read_report(&row)).try_collect().await
 }
 
-/// Reads a report. Reports of older releases may lack `markers`, `subscriptions` and `stale_gates`.
+/// Reads a report. Reports of older releases may lack `busy_since`, `markers`, `subscriptions` and `stale_gates`.
 fn read_report(row: &Document) -> Result<InFlightReport, Error> {
     let has = |field: &str| row.contains_key(field);
     Ok(InFlightReport {
@@ -54,6 +55,7 @@ fn read_report(row: &Document) -> Result<InFlightReport, Error> {
         times_caught_up: ledger::read_number(row, "report")?,
         check: ledger::read_number(row, "turn")?,
         busy_contests: decode_numbers(row, "touched")?,
+        busy_since: if has("busy_since") { decode_numbers(row, "busy_since")? } else { BTreeMap::new() },
         markers: has("markers").then(|| decode_numbers(row, "markers")).transpose()?,
         subscriptions: if has("subscriptions") { ledger::read_number(row, "subscriptions")? } else { 0 },
         stale_gates: has("stale_gates").then(|| ledger::read_time(row, "stale_gates")).transpose()?,
@@ -67,6 +69,11 @@ fn encode_numbers(numbers: &BTreeMap<String, u64>) -> Document {
 fn decode_numbers(row: &Document, field: &str) -> Result<BTreeMap<String, u64>, Error> {
     let numbers = row.get_document(field).map_err(|_| invalid_field(field))?;
     numbers.keys().map(|name| Ok((name.clone(), ledger::read_number(numbers, name)?))).collect()
+}
+
+/// Sends a write that changes nothing.
+pub(super) async fn try_write(store: &Store) -> mongodb::error::Result<()> {
+    report_collection(store).update_one(process_id(Uuid::nil()), doc! { "$set": { "turn": 0_i64 } }).await.map(drop)
 }
 
 pub(super) async fn withdraw_report(store: &Store, process: Uuid) -> Result<(), Error> {

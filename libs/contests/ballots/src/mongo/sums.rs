@@ -10,23 +10,41 @@ use mongodb::bson::{Document, doc};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-use super::{MAX_CONCURRENT_COMMANDS, Store, invalid_field, ledger, to_i64};
+use super::{MAX_CONCURRENT_COMMANDS, Store, invalid_field, ledger, to_binary, to_date, to_i64};
 use crate::{Error, LedgerSums};
 
 /// Batch numbers summed per query, which takes a few hundredths of a second.
 const MAX_RANGE_ENTRIES: u64 = 20_000;
 
-/// Cached sums by contest and producer.
+/// Cached sums by contest.
 #[derive(Debug, Default)]
-pub(super) struct CachedSums(Mutex<HashMap<String, HashMap<Uuid, ProducerSums>>>);
+pub(super) struct CachedSums(Mutex<HashMap<String, ContestSums>>);
+
+#[derive(Debug, Default)]
+struct ContestSums {
+    by_producer: HashMap<Uuid, ProducerSums>,
+    /// [Witness](super::replacement) for the sums: the time at which their last entry was written, and its producer.
+    witness: Option<(Timestamp, Uuid)>,
+}
 
 impl CachedSums {
     fn get(&self, contest: &str, producer: Uuid) -> ProducerSums {
-        self.0.lock().get(contest).and_then(|producers| producers.get(&producer)).cloned().unwrap_or_default()
+        self.0.lock().get(contest).and_then(|sums| sums.by_producer.get(&producer)).cloned().unwrap_or_default()
     }
 
     fn store(&self, contest: &str, producer: Uuid, sums: &ProducerSums) {
-        self.0.lock().entry(contest.to_owned()).or_default().insert(producer, sums.clone());
+        self.0.lock().entry(contest.to_owned()).or_default().by_producer.insert(producer, sums.clone());
+    }
+
+    fn find_witness(&self, contest: &str) -> Option<(Timestamp, Uuid)> {
+        self.0.lock().get(contest)?.witness
+    }
+
+    fn advance_witness(&self, contest: &str) {
+        let mut all = self.0.lock();
+        let Some(sums) = all.get_mut(contest) else { return };
+        let summed = sums.by_producer.iter().filter(|(_, sums)| sums.totals.batches > 0);
+        sums.witness = summed.map(|(producer, sums)| (sums.added, *producer)).max();
     }
 }
 
@@ -38,6 +56,8 @@ struct ProducerSums {
     confirmed: u64,
     cumulative: u64,
     newest: Timestamp,
+    /// Time of the last write.
+    added: Timestamp,
     /// Highest batch number. The following fields describe its entry.
     highest: u64,
     last: bool,
@@ -57,6 +77,7 @@ impl ProducerSums {
             confirmed: self.confirmed.max(later.confirmed),
             cumulative: self.cumulative.max(later.cumulative),
             newest: self.newest.max(later.newest),
+            added: self.added.max(later.added),
             highest: latest.highest,
             last: latest.last,
             beat: latest.beat,
@@ -83,6 +104,7 @@ impl ProducerSums {
             confirmed: ledger::read_number(row, "confirmed")?,
             cumulative: ledger::read_number(row, "cumulative")?,
             newest: ledger::read_time(row, "newest")?,
+            added: ledger::read_time(row, "added")?,
             highest: ledger::read_number(row, "highest")?,
             last: row.get_bool("last").map_err(|_| invalid_field("last"))?,
             beat: ledger::read_number(row, "newest_ballots")? == 0,
@@ -97,9 +119,35 @@ struct SummedProducer {
 }
 
 pub(super) async fn sum_ledger(store: &Store, contest: &str) -> Result<LedgerSums, Error> {
+    loop {
+        let memory = store.memory();
+        let witness = memory.sums.find_witness(contest);
+        let sums = sum_producers(store, &memory.sums, contest).await?;
+        if let Some((added, producer)) = witness {
+            let entry = doc! { "contest": contest, "producer": to_binary(producer), "added": to_date(added) };
+            if !store.check_witness(&memory, entry, Some(order_newest_first())).await? {
+                continue;
+            }
+        }
+        memory.sums.advance_witness(contest);
+        return Ok(sums);
+    }
+}
+
+pub(super) async fn sum_ballots_up_to(store: &Store, contest: &str, producer: Uuid, number: u64) -> Result<u64, Error> {
+    let cached = Some(store.memory().sums.get(contest, producer)).filter(|sums| sums.highest <= number);
+    let cached = cached.unwrap_or_default();
+    Ok(cached.ballots + sum_range(store, contest, producer, cached.highest, Some(number)).await?.ballots)
+}
+
+fn order_newest_first() -> Document {
+    doc! { "contest": 1, "producer": 1, "number": -1 }
+}
+
+async fn sum_producers(store: &Store, cache: &CachedSums, contest: &str) -> Result<LedgerSums, Error> {
     let rows = store.producers.find(doc! { "contest": contest }).await?;
     let producers: Vec<Uuid> = rows.map(|row| ledger::read_uuid(&row?, "producer")).try_collect().await?;
-    let summaries = producers.into_iter().map(|producer| sum_producer(store, contest, producer));
+    let summaries = producers.into_iter().map(|producer| sum_producer(store, cache, contest, producer));
     let found: Vec<Option<SummedProducer>> =
         stream::iter(summaries).buffered(MAX_CONCURRENT_COMMANDS).try_collect().await?;
     let mut snapshot = LedgerSums::default();
@@ -112,8 +160,13 @@ pub(super) async fn sum_ledger(store: &Store, contest: &str) -> Result<LedgerSum
 }
 
 /// Sums up one producer; `None` if it has no entries.
-async fn sum_producer(store: &Store, contest: &str, producer: Uuid) -> Result<Option<SummedProducer>, Error> {
-    let all = sum_all_entries(store, contest, producer).await?;
+async fn sum_producer(
+    store: &Store,
+    cache: &CachedSums,
+    contest: &str,
+    producer: Uuid,
+) -> Result<Option<SummedProducer>, Error> {
+    let all = sum_all_entries(store, cache, contest, producer).await?;
     if all.totals.batches == 0 {
         return Ok(None);
     }
@@ -122,7 +175,7 @@ async fn sum_producer(store: &Store, contest: &str, producer: Uuid) -> Result<Op
         entries: all.totals.batches,
         highest: all.highest,
         confirmed: all.confirmed,
-        entries_confirmed: count_confirmed_entries(store, contest, producer, &all).await?,
+        entries_confirmed: count_confirmed_entries(store, cache, contest, producer, &all).await?,
         cumulative: all.cumulative,
         ballots: all.ballots,
         last: all.last,
@@ -133,21 +186,26 @@ async fn sum_producer(store: &Store, contest: &str, producer: Uuid) -> Result<Op
 }
 
 /// Sums up all entries of a producer, starting from the cached sums.
-async fn sum_all_entries(store: &Store, contest: &str, producer: Uuid) -> Result<ProducerSums, Error> {
-    let mut sums = store.cached_sums.get(contest, producer);
+async fn sum_all_entries(
+    store: &Store,
+    cache: &CachedSums,
+    contest: &str,
+    producer: Uuid,
+) -> Result<ProducerSums, Error> {
+    let mut sums = cache.get(contest, producer);
     // After the producer's last batch there is nothing to add.
     while !sums.last {
         let end = sums.highest + MAX_RANGE_ENTRIES;
         let range = sum_range(store, contest, producer, sums.highest, Some(end)).await?;
         if range.totals.batches == MAX_RANGE_ENTRIES {
             sums = sums.add_later(&range);
-            store.cached_sums.store(contest, producer, &sums);
+            cache.store(contest, producer, &sums);
             continue;
         }
         let rest = sum_range(store, contest, producer, end, None).await?;
         let all = sums.add_later(&range).add_later(&rest);
         if all.has_no_gaps() {
-            store.cached_sums.store(contest, producer, &all);
+            cache.store(contest, producer, &all);
         }
         return Ok(all);
     }
@@ -159,6 +217,7 @@ async fn sum_all_entries(store: &Store, contest: &str, producer: Uuid) -> Result
 /// but not in this count, so the audit does not call it lost.
 async fn count_confirmed_entries(
     store: &Store,
+    cache: &CachedSums,
     contest: &str,
     producer: Uuid,
     all: &ProducerSums,
@@ -166,7 +225,7 @@ async fn count_confirmed_entries(
     if all.has_no_gaps() {
         return Ok(all.confirmed.min(all.highest));
     }
-    let from = store.cached_sums.get(contest, producer).highest.min(all.confirmed);
+    let from = cache.get(contest, producer).highest.min(all.confirmed);
     let counted = number_range(contest, producer, from, Some(all.confirmed));
     Ok(from + store.ledger.count_documents(counted).await?)
 }
@@ -174,7 +233,7 @@ async fn count_confirmed_entries(
 fn number_range(contest: &str, producer: Uuid, above: u64, up_to: Option<u64>) -> Document {
     let mut number = doc! { "$gt": to_i64(above) };
     number.extend(up_to.map(|up_to| ("$lte".to_owned(), to_i64(up_to).into())));
-    doc! { "contest": contest, "producer": super::to_binary(producer), "number": number }
+    doc! { "contest": contest, "producer": to_binary(producer), "number": number }
 }
 
 /// Sums up the entries with batch numbers above `above`, and up to `up_to` if set. A single query computes all sums, so
@@ -190,7 +249,7 @@ async fn sum_range(
     let max = |field: &str| doc! { "$max": format!("${field}") };
     let steps = [
         doc! { "$match": number_range(contest, producer, above, up_to) },
-        doc! { "$sort": { "contest": 1, "producer": 1, "number": -1 } },
+        doc! { "$sort": order_newest_first() },
         doc! { "$group": {
             "_id": "$producer",
             "entries": { "$sum": 1 },
@@ -201,6 +260,7 @@ async fn sum_range(
             "cumulative": max("cumulative"),
             "ballots": sum("ballots"),
             "newest": max("time"),
+            "added": max("added"),
             "counted": sum("counted"),
             "duplicate": sum("duplicate"),
             "conflicting": sum("conflicting"),

@@ -63,6 +63,15 @@ pub struct RoundCommand {
     pub round: Round,
 }
 
+/// Command to accept that ballots are lost, so that the standings can become final without them.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct LossCommand {
+    /// Number of lost ballots, as the audit reports it.
+    #[schema(minimum = 1)]
+    pub lost: u64,
+}
+
 /// Command to reveal places of a closed contest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use uuid::Uuid;
 
-use crate::{ContestKind, ContestRevision, batch::BatchHeader, definition::RESERVED_NAME};
+use crate::{ContestKind, ContestRevision, batch::BatchHeader, definition::RESERVED_NAME, round::parse_log_name};
 
 /// Message from one process to all tally services.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,6 +25,13 @@ pub enum Signal {
         /// Start of its last successful read.
         read_at: Timestamp,
     },
+    /// An ingest process has accepted ballots, and cannot store their [number](super::AcceptedCount).
+    UnstoredCount {
+        /// The ingest process.
+        sender: Uuid,
+        /// Log name of the contest.
+        contest: String,
+    },
 }
 
 impl Signal {
@@ -39,6 +46,7 @@ impl Signal {
         match self {
             Self::Marker { sender, queue, number } => format!("signals/marker/{sender}/{queue}/{number}"),
             Self::StaleGates { sender, read_at } => format!("signals/stale-gates/{sender}/{read_at}"),
+            Self::UnstoredCount { sender, contest } => format!("signals/unstored-count/{sender}/{contest}"),
         }
     }
 
@@ -54,6 +62,10 @@ impl Signal {
             ["signals", "stale-gates", sender, read_at] => {
                 Some(Self::StaleGates { sender: sender.parse().ok()?, read_at: read_at.parse().ok()? })
             }
+            ["signals", "unstored-count", sender, contest] => {
+                parse_log_name(contest)?;
+                Some(Self::UnstoredCount { sender: sender.parse().ok()?, contest: contest.to_owned() })
+            }
             _ => None,
         }
     }
@@ -62,7 +74,7 @@ impl Signal {
     pub fn to_body(&self, batch: Uuid, now: Timestamp) -> Vec<u8> {
         let (producer, number) = match self {
             Self::Marker { sender, number, .. } => (*sender, *number),
-            Self::StaleGates { sender, .. } => (*sender, 1),
+            Self::StaleGates { sender, .. } | Self::UnstoredCount { sender, .. } => (*sender, 1),
         };
         let header = BatchHeader {
             batch,
@@ -89,10 +101,14 @@ mod tests {
     use super::*;
     use crate::{Batch, LedgerEntry, definition::is_contest_name};
 
-    fn signals() -> [Signal; 2] {
+    fn signals() -> [Signal; 3] {
         let sender = Uuid::from_u128(1);
         let read_at = Timestamp::from_millisecond(1_700_000_000_123).expect("a time");
-        [Signal::Marker { sender, queue: "votes-3".to_owned(), number: 7 }, Signal::StaleGates { sender, read_at }]
+        [
+            Signal::Marker { sender, queue: "votes-3".to_owned(), number: 7 },
+            Signal::StaleGates { sender, read_at },
+            Signal::UnstoredCount { sender, contest: "songs~2".to_owned() },
+        ]
     }
 
     #[test]

@@ -1,17 +1,10 @@
 //! Checks values against a contest's fields.
 
-use std::borrow::Cow;
-
 use super::{BallotFault, FieldValue};
 use crate::{
     decimal,
     definition::{BallotField, CHOICE_SEPARATOR, Definition, FieldType, MAX_TEXT_LENGTH},
-    spelling::normalized,
 };
-
-/// Maximum number of bytes that one character takes in any spelling. A text with more than `max_length` times this
-/// number of bytes is too long in every spelling.
-const MAX_CHARACTER_BYTES: usize = 16;
 
 impl Definition {
     /// Returns the index in `lanes` for a ballot whose values passed the checks.
@@ -44,26 +37,6 @@ pub(crate) fn missing_fault(field: &str) -> BallotFault {
     BallotFault::new(field, "missing", "this field is required")
 }
 
-/// Takes a trimmed, non-empty text, and returns it in a spelling that fits the field: as sent, as the field lists it,
-/// or normalized if only that is short enough.
-fn fit_text<'a>(field: &BallotField, text: Cow<'a, str>) -> Result<Cow<'a, str>, BallotFault> {
-    if field.max_choices.is_some() {
-        return join_choices(field, &text).map(Cow::Owned);
-    }
-    let Err(fault) = check_text(field, &text) else { return Ok(text) };
-    if let Some(current) = Some(field).filter(|field| !field.renamed.is_empty()).and_then(|f| f.find_choice(&text)) {
-        return Ok(current.to_owned().into());
-    }
-    let is_long = |max: usize| text.len() > max.saturating_mul(MAX_CHARACTER_BYTES);
-    if text.is_ascii() || matches!(field.field_type, FieldType::Text { max_length, .. } if is_long(max_length)) {
-        return Err(fault);
-    }
-    let normalized_text = normalized(&text);
-    let listed = field.field_type.values().iter().find(|value| normalized(value) == normalized_text);
-    let fitting = listed.map_or_else(|| normalized_text.into_owned(), Clone::clone);
-    check_text(field, &fitting).map(|()| Cow::Owned(fitting))
-}
-
 /// Checks a trimmed, non-empty text.
 pub(super) fn check_text(field: &BallotField, text: &str) -> Result<(), BallotFault> {
     let FieldType::Text { max_length, values } = &field.field_type else {
@@ -80,7 +53,7 @@ pub(super) fn check_text(field: &BallotField, text: &str) -> Result<(), BallotFa
     Err(fault)
 }
 
-fn not_a_value(field: &BallotField, how_many: &str) -> BallotFault {
+pub(super) fn not_a_value(field: &BallotField, how_many: &str) -> BallotFault {
     let message = format!("expected {how_many} of {}", join_values(field.field_type.values()));
     BallotFault::new(&field.name, "not_a_value", message)
 }
@@ -96,14 +69,14 @@ pub(super) fn wrong_type(field: &BallotField, found: &str) -> BallotFault {
 }
 
 /// Returns the choices in a text in the order of the field, each once. Forms separate them by semicolons or commas.
-fn join_choices(field: &BallotField, text: &str) -> Result<String, BallotFault> {
+pub(super) fn join_choices(field: &BallotField, text: &str) -> Result<String, BallotFault> {
     let (values, limit) = (field.field_type.values(), field.max_choices.unwrap_or(1));
     check_characters(&field.name, text, 2 * MAX_TEXT_LENGTH)?;
     let mut chosen = Vec::new();
     for part in text.split(CHOICE_SEPARATOR).map(str::trim).filter(|part| !part.is_empty()) {
-        match field.find_choice(part) {
+        match field.guess_choice(part) {
             Some(choice) => chosen.push(Some(choice)),
-            None => chosen.extend(part.split(',').map(|part| field.find_choice(part.trim()))),
+            None => chosen.extend(part.split(',').map(|part| field.guess_choice(part.trim()))),
         }
     }
     let listed: Vec<&str> = values.iter().map(String::as_str).filter(|value| chosen.contains(&Some(value))).collect();
@@ -114,26 +87,6 @@ fn join_choices(field: &BallotField, text: &str) -> Result<String, BallotFault> 
         return Err(BallotFault::new(&field.name, "too_many_choices", format!("expected at most {limit} choices")));
     }
     Ok(listed.join(&CHOICE_SEPARATOR.to_string()))
-}
-
-/// Checks a trimmed, non-empty text for any field. A decimal field takes numbers as text, too.
-pub(super) fn read_text<'a>(field: &BallotField, text: Cow<'a, str>) -> Result<FieldValue<'a>, BallotFault> {
-    match field.decimals {
-        0 => fit_text(field, text).map(FieldValue::Text),
-        decimals => read_units(field, decimal::parse(&text, decimals)),
-    }
-}
-
-/// Checks a whole number for any field.
-pub(super) fn read_integer(field: &BallotField, number: i64) -> Result<FieldValue<'static>, BallotFault> {
-    read_units(field, number.checked_mul(decimal::scale(field.decimals)))
-}
-
-/// Checks a number in the units of the field. `None` is a number that has no such form.
-pub(super) fn read_units(field: &BallotField, units: Option<i64>) -> Result<FieldValue<'static>, BallotFault> {
-    // Outside of the limits of every field.
-    let units = units.unwrap_or(i64::MAX);
-    check_integer(field, units).map(|()| FieldValue::Integer(units))
 }
 
 /// Lists the first ten values, so that the message stays short.

@@ -7,12 +7,12 @@ use std::{borrow::Cow, fmt};
 use serde::de::{DeserializeSeed, Deserializer, IgnoredAny, MapAccess, SeqAccess, Visitor};
 
 use super::{
-    Ballot, BallotFault, FieldValue, check, is_ballot_id,
+    Ballot, BallotFault, FieldValue, check, input, is_ballot_id,
     scalar::{ScalarReader, ScalarValue},
 };
 use crate::{
-    decimal,
-    definition::{BallotField, Definition, FieldType},
+    definition::{BallotField, Definition},
+    spelling::join_lines,
 };
 
 /// Maximum number of faults reported per ballot.
@@ -136,7 +136,7 @@ impl<'d, 'v> BallotDraft<'d, 'v> {
     }
 
     fn read_id<'de: 'v, A: MapAccess<'de>>(&mut self, map: &mut A) -> Result<(), A::Error> {
-        let found = map.next_value_seed(ScalarReader)?;
+        let found = map.next_value_seed(ScalarReader)?.into_name();
         self.mark_present(ID_BIT, "id");
         match found {
             ScalarValue::Text(text) if is_ballot_id(&text) => self.ballot.id = Some(text),
@@ -151,13 +151,16 @@ impl<'d, 'v> BallotDraft<'d, 'v> {
     }
 
     fn read_voter<'de: 'v, A: MapAccess<'de>>(&mut self, map: &mut A) -> Result<(), A::Error> {
-        let found = map.next_value_seed(ScalarReader)?;
+        let found = map.next_value_seed(ScalarReader)?.into_name();
         self.mark_present(VOTER_BIT, "voter");
         match found {
-            ScalarValue::Text(text) => match super::parse_voter(&text) {
-                Ok(name) => self.ballot.voter = name.is_some().then(|| trim_text(text)),
-                Err(fault) => self.add_fault(fault),
-            },
+            ScalarValue::Text(text) => {
+                let line = input::trim_text(join_lines(text));
+                match super::parse_voter(&line) {
+                    Ok(name) => self.ballot.voter = name.is_some().then_some(line),
+                    Err(fault) => self.add_fault(fault),
+                }
+            }
             ScalarValue::Null => {}
             other => self.add_fault(BallotFault::new(
                 "voter",
@@ -206,30 +209,12 @@ const VOTER_BIT: u32 = 1 << 31;
 fn check_scalar<'v>(field: &BallotField, found: ScalarValue<'v>) -> Result<FieldValue<'v>, BallotFault> {
     match found {
         ScalarValue::Null => Ok(FieldValue::Missing),
-        ScalarValue::Integer(number) => check::read_integer(field, number),
-        ScalarValue::Float(number) if field.decimals > 0 => {
-            check::read_units(field, decimal::from_float(number, field.decimals))
-        }
-        ScalarValue::Texts(joined) if field.max_choices.is_some() => {
-            check_scalar(field, ScalarValue::Text(joined.into()))
-        }
-        ScalarValue::Text(text) => {
-            let text = trim_text(text);
-            // Spreadsheets export an empty cell as an empty text.
-            if text.is_empty() && matches!(field.field_type, FieldType::Text { .. }) {
-                return Ok(FieldValue::Missing);
-            }
-            check::read_text(field, text)
-        }
+        ScalarValue::Integer(number) => input::read_integer(field, number),
+        ScalarValue::Float(number) => input::read_float(field, number),
+        ScalarValue::Flag(flag) => input::read_flag(field, flag),
+        ScalarValue::Texts(joined) if field.max_choices.is_some() => input::read_text(field, joined.into()),
+        ScalarValue::Text(text) => input::read_text(field, text),
         other => Err(check::wrong_type(field, other.describe_type())),
-    }
-}
-
-fn trim_text(text: Cow<'_, str>) -> Cow<'_, str> {
-    match text {
-        Cow::Borrowed(text) => Cow::Borrowed(text.trim()),
-        Cow::Owned(text) if text.trim().len() == text.len() => Cow::Owned(text),
-        Cow::Owned(text) => Cow::Owned(text.trim().to_owned()),
     }
 }
 
@@ -258,11 +243,13 @@ impl Visitor<'_> for KeyReader<'_> {
     }
 
     fn visit_str<E>(self, name: &str) -> Result<BallotKey, E> {
-        Ok(match (self.0.field_position(name), name) {
-            (Some(i), _) => BallotKey::Field(i),
-            (None, "id") => BallotKey::Id,
-            (None, "voter") => BallotKey::Voter,
-            (None, _) => BallotKey::Unknown(name.chars().take(MAX_REPEATED_NAME).collect()),
-        })
+        let find = |exact: &str| match (self.0.field_position(exact), exact) {
+            (Some(i), _) => Some(BallotKey::Field(i)),
+            (None, "id") => Some(BallotKey::Id),
+            (None, "voter") => Some(BallotKey::Voter),
+            (None, _) => None,
+        };
+        let found = find(name).or_else(|| find(self.0.guess_name(name)?));
+        Ok(found.unwrap_or_else(|| BallotKey::Unknown(name.chars().take(MAX_REPEATED_NAME).collect())))
     }
 }

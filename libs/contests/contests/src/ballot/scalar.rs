@@ -7,29 +7,33 @@ use serde_json::value::RawValue;
 
 use crate::definition::CHOICE_SEPARATOR;
 
-/// 2^53: up to here a floating-point number holds every whole number exactly.
-const MAX_EXACT: f64 = 9_007_199_254_740_992.0;
-
 /// JSON value, reduced to the types that a field can hold.
 pub(super) enum ScalarValue<'v> {
     Null,
     Integer(i64),
-    /// Number with a fraction, or beyond 2^53.
+    /// Number with a point or an exponent, or beyond 64 bits.
     Float(f64),
+    Flag(bool),
     Text(Cow<'v, str>),
-    /// List of texts, joined by [`CHOICE_SEPARATOR`].
+    /// List of texts and whole numbers, joined by [`CHOICE_SEPARATOR`].
     Texts(String),
     /// Description of a value that no field can hold.
     Other(&'static str),
 }
 
 impl ScalarValue<'_> {
+    /// Returns the value of `id` or `voter`, for which a whole number is its digits.
+    pub(super) fn into_name(self) -> Self {
+        if let Self::Integer(number) = self { Self::Text(number.to_string().into()) } else { self }
+    }
+
     /// Names the type for error messages.
     pub(super) fn describe_type(&self) -> &'static str {
         match self {
             Self::Null => "null",
             Self::Integer(_) => "a number",
             Self::Float(_) => "a number with a fraction, or beyond 2^53",
+            Self::Flag(_) => "true or false",
             Self::Text(_) => "a text",
             Self::Texts(_) => "a list",
             Self::Other(description) => description,
@@ -59,8 +63,8 @@ impl<'de> Visitor<'de> for ScalarReader {
         Ok(ScalarValue::Null)
     }
 
-    fn visit_bool<E>(self, _: bool) -> Result<ScalarValue<'de>, E> {
-        Ok(ScalarValue::Other("true or false"))
+    fn visit_bool<E>(self, flag: bool) -> Result<ScalarValue<'de>, E> {
+        Ok(ScalarValue::Flag(flag))
     }
 
     fn visit_i64<E>(self, number: i64) -> Result<ScalarValue<'de>, E> {
@@ -68,14 +72,10 @@ impl<'de> Visitor<'de> for ScalarReader {
     }
 
     fn visit_u64<E>(self, number: u64) -> Result<ScalarValue<'de>, E> {
-        Ok(i64::try_from(number).map_or(ScalarValue::Other("a number beyond 64 bits"), ScalarValue::Integer))
+        Ok(i64::try_from(number).map_or_else(|_| ScalarValue::Text(number.to_string().into()), ScalarValue::Integer))
     }
 
     fn visit_f64<E>(self, number: f64) -> Result<ScalarValue<'de>, E> {
-        if number.fract() == 0.0 && number.abs() <= MAX_EXACT {
-            #[expect(clippy::cast_possible_truncation, reason = "a whole number below 2^53")]
-            return Ok(ScalarValue::Integer(number as i64));
-        }
         Ok(ScalarValue::Float(number))
     }
 
@@ -91,7 +91,8 @@ impl<'de> Visitor<'de> for ScalarReader {
         let mut joined = Some(String::new());
         // Raw, so that the depth of nested lists has no limit.
         while let Some(element) = seq.next_element::<&RawValue>()? {
-            let text = serde_json::from_str::<String>(element.get()).ok();
+            let digits = || element.get().parse::<i64>().ok().map(|number| number.to_string());
+            let text = serde_json::from_str::<String>(element.get()).ok().or_else(digits);
             joined = joined.zip(text).map(|(joined, text)| joined + &text + CHOICE_SEPARATOR.encode_utf8(&mut [0; 4]));
         }
         Ok(joined.map_or(ScalarValue::Other("a list"), ScalarValue::Texts))

@@ -40,8 +40,12 @@ fn each_fault_names_its_field_and_a_code() {
         (r#"{"name":"A","album":"x","year":99999,"rank":1}"#, "year out_of_range"),
         (r#"{"name":"A","album":"x","year":2000.5,"rank":1}"#, "year wrong_type"),
         (r#"{"name":"A","album":"x","year":18446744073709551616,"rank":1}"#, "year wrong_type"),
-        (r#"{"name":"A","album":"x","year":"2000","rank":1}"#, "year wrong_type"),
-        (r#"{"name":7,"album":"x","year":2000,"rank":1}"#, "name wrong_type"),
+        (r#"{"name":"A","album":"x","year":"2.000","rank":1}"#, "year wrong_type"),
+        (r#"{"name":"A","album":"x","year":2000,"rank":"four"}"#, "rank wrong_type"),
+        (r#"{"name":"A","album":"x","year":"","rank":1}"#, "year missing"),
+        (r#"{"name":"A","NAME":"B","album":"x","year":2000,"rank":1}"#, "name duplicate_field"),
+        (r#"{"name":true,"album":"x","year":2000,"rank":1}"#, "name wrong_type"),
+        (r#"{"name":7.0,"album":"x","year":2000,"rank":1}"#, "name wrong_type"),
         (r#"{"name":["A"],"album":"x","year":2000,"rank":1}"#, "name wrong_type"),
         (r#"{"name":{"a":{"b":1}},"album":"x","year":2000,"rank":1}"#, "name wrong_type"),
         (r#"{"name":" ","album":"x","year":2000,"rank":1}"#, "name missing"),
@@ -51,8 +55,8 @@ fn each_fault_names_its_field_and_a_code() {
         (r#"{"name":"A","name":"B","album":"x","year":2000,"rank":1}"#, "name duplicate_field"),
         (r#"{"name":"A","album":"x","year":2000,"rank":1,"colour":1}"#, "colour unknown_field"),
         (r#"{"name":"A","album":"x","year":2000,"rank":1,"id":""}"#, "id not_an_id"),
-        (r#"{"name":"A","album":"x","year":2000,"rank":1,"id":7}"#, "id not_an_id"),
-        (r#"{"name":"A","album":"x","year":2000,"rank":1,"voter":7}"#, "voter wrong_type"),
+        (r#"{"name":"A","album":"x","year":2000,"rank":1,"id":7.5}"#, "id not_an_id"),
+        (r#"{"name":"A","album":"x","year":2000,"rank":1,"voter":true}"#, "voter wrong_type"),
         ("[]", " not_an_object"),
         ("true", " not_an_object"),
         ("7", " not_an_object"),
@@ -192,5 +196,71 @@ fn a_text_may_be_short_enough_in_any_spelling() {
     let ballot = tunes.parse_ballot(json.as_bytes(), None).expect("sound");
     assert_eq!(ballot.values[1], FieldValue::Text("Cobóna".into()));
     assert_eq!(faults(&tunes, &town("Cobo\u{301}nax")), ["town too_long"]);
-    assert_eq!(faults(&tunes, &town("x").replace("Luna", "Corazo\u{300}n")), ["tune not_a_value"]);
+    assert_eq!(faults(&tunes, &town("x").replace("Luna", "Corazo\u{301}m")), ["tune not_a_value"]);
+}
+
+const CHOICES: &str = "
+name: a
+title: A
+kind: votes
+fields:
+  word: {type: string, values: [Papa, Papá, Año, José, Sol, '1.50', 'TRUE'], renamed: {'2': Sol, Luña: Sol, Mär: Gone}, removed: [Gone, sól]}
+  first_name: {type: string, title: Compañero, optional: true}
+  year: {type: integer, optional: true}
+  days: {type: string, values: [Mié, '7'], max_choices: 2, optional: true}
+tallies: {t: {by: [word]}}
+";
+
+#[test]
+fn json_and_typed_values_are_read_by_one_rule() {
+    let contest = Definition::parse(CHOICES).expect("a contest");
+    let text = |text: &'static str| Some(FieldValue::Text(text.into()));
+    for (field, json, expected) in [
+        (0, r#""Papa""#, text("Papa")),
+        (0, r#""PAPÁ""#, text("Papá")),
+        (0, r#""papa""#, None),
+        (0, r#""ano""#, text("Año")),
+        (0, r#""jóse""#, text("José")),
+        (0, r#""LUNA""#, text("Sol")),
+        (0, r#""sol""#, None),
+        (0, r#""mar""#, None),
+        (0, "2", text("Sol")),
+        (0, "3", None),
+        (0, "1.5", text("1.50")),
+        (0, "true", text("TRUE")),
+        (1, "1349", text("1349")),
+        (1, r#""one \r\n two""#, text("one two")),
+        (2, r#"" +1989 ""#, Some(FieldValue::Integer(1989))),
+        (2, r#""1989,0""#, Some(FieldValue::Integer(1989))),
+        (2, r#""""#, Some(FieldValue::Missing)),
+        (2, r#""1,989""#, None),
+        (3, r#""7, mie""#, text("Mié;7")),
+        (3, r#"[7, "MIE"]"#, text("Mié;7")),
+    ] {
+        let name = &contest.fields[field].name;
+        let word = if field == 0 { "" } else { r#", "word": "Sol""# };
+        let body = format!(r#"{{"{name}": {json}{word}}}"#);
+        let parsed = contest.parse_ballot(body.as_bytes(), None).ok().map(|ballot| ballot.values[field].clone());
+        assert_eq!(parsed, expected, "{body}");
+        let mut values = vec![FieldValue::Missing; 4];
+        values[0] = FieldValue::Text("Sol".into());
+        values[field] = match (serde_json::from_str::<String>(json), json.parse()) {
+            (Ok(text), _) => FieldValue::Text(text.into()),
+            (_, Ok(number)) => FieldValue::Integer(number),
+            _ => continue,
+        };
+        assert_eq!(contest.check_values("", "", values).ok().map(|ballot| ballot.values[field].clone()), expected);
+    }
+}
+
+#[test]
+fn a_field_is_found_in_another_letter_case_and_by_its_title() {
+    let contest = Definition::parse(CHOICES).expect("a contest");
+    for name in ["FIRST_NAME", "First name", "firstName", "compañero", "Companero"] {
+        assert_eq!(contest.guess_position(name), Some(1), "{name}");
+    }
+    assert_eq!([contest.guess_name("first"), contest.guess_name(""), contest.guess_name("_")], [None; 3]);
+    let ballot = contest.parse_ballot(br#"{"Word": "Sol", "ID": 7, "Voter": 18446744073709551615}"#, None);
+    let ballot = ballot.expect("sound");
+    assert_eq!((ballot.id.as_deref(), ballot.voter.as_deref()), (Some("7"), Some("18446744073709551615")));
 }

@@ -2,29 +2,27 @@
 
 use std::{borrow::Cow, mem};
 
-use super::{Ballot, BallotFault, BallotResult, FieldValue, check, is_ballot_id};
+use super::{Ballot, BallotFault, BallotResult, FieldValue, check, input, is_ballot_id};
 use crate::definition::Definition;
 
 impl Definition {
     /// Checks a ballot with one value per field of the definition, in its order. Texts are trimmed; an empty text, `id`
-    /// or `voter` counts as missing. Fields that the contest draws may be missing. A decimal field takes a whole number
-    /// or a text.
+    /// or `voter` counts as missing. Fields that the contest draws may be missing.
     ///
     /// # Errors
     /// All faults of the ballot.
     pub fn check_values<'a>(&self, id: &'a str, voter: &'a str, mut values: Vec<FieldValue<'a>>) -> BallotResult<'a> {
         let mut faults = Vec::new();
         for (field, value) in self.fields.iter().zip(&mut values) {
-            trim_value(value);
-            if field.draw && *value == FieldValue::Missing {
-                continue;
-            }
             let checked = match value {
-                FieldValue::Text(text) => check::read_text(field, mem::take(text)),
-                FieldValue::Integer(number) => check::read_integer(field, *number),
-                FieldValue::Missing => check::find_value_fault(field, value).map_or(Ok(FieldValue::Missing), Err),
+                FieldValue::Text(text) => input::read_text(field, mem::take(text)),
+                FieldValue::Integer(number) => input::read_integer(field, *number),
+                FieldValue::Missing => Ok(FieldValue::Missing),
             };
             match checked {
+                Ok(FieldValue::Missing) if !field.optional && !field.draw => {
+                    faults.push(check::missing_fault(&field.name));
+                }
                 Ok(checked) => *value = checked,
                 Err(fault) => faults.push(fault),
             }
@@ -52,15 +50,5 @@ impl Definition {
             voter: voter.map(Cow::Borrowed),
             values,
         })
-    }
-}
-
-fn trim_value(value: &mut FieldValue<'_>) {
-    let FieldValue::Text(text) = value else { return };
-    let trimmed = text.trim();
-    if trimmed.is_empty() {
-        *value = FieldValue::Missing;
-    } else if trimmed.len() != text.len() {
-        *text = Cow::Owned(trimmed.to_owned());
     }
 }

@@ -1,7 +1,7 @@
 //! Listed values of a field: their earlier names, and several of them in one ballot.
 
 use super::BallotField;
-use crate::spelling::is_same_text;
+use crate::spelling::{fold_accents, fold_letters, is_same_text};
 
 /// Separates the choices of a field with `max_choices`, in ballots and in the log.
 pub const CHOICE_SEPARATOR: char = ';';
@@ -13,6 +13,35 @@ impl BallotField {
         let listed = values.iter().find(|value| *value == text);
         let listed = listed.or_else(|| values.iter().find(|value| is_same_text(value, text)));
         listed.or_else(|| self.find_new_name(text).filter(|new| values.contains(new))).map(String::as_str)
+    }
+
+    /// Returns the listed value that a client means: as [`Self::find_choice`], or the only one that differs in letter
+    /// case or accents. Stored ballots must not be read by this rule, because a later value can change its answer.
+    pub fn guess_choice(&self, text: &str) -> Option<&str> {
+        let lacks_only_accents =
+            |name: &str| fold_letters(name).eq(fold_letters(text)) || fold_accents(name).eq(fold_letters(text));
+        let has_same_letters = |name: &str| fold_accents(name).eq(fold_accents(text));
+        self.find_choice(text).or_else(|| self.find_only_choice(&[&lacks_only_accents, &has_same_letters]))
+    }
+
+    /// Returns the only listed value that is this number, such as `1.50` for 1.5.
+    pub fn find_numeric_choice(&self, number: f64) -> Option<&str> {
+        self.find_only_choice(&[&|name| name.parse() == Ok(number)])
+    }
+
+    /// Returns the value whose current or earlier name fits the first rule that any name fits. Returns `None` if
+    /// several values fit that rule, or a removed one does.
+    fn find_only_choice(&self, rules: &[&dyn Fn(&str) -> bool]) -> Option<&str> {
+        let values = self.field_type.values();
+        let current = values.iter().chain(&self.removed).map(|value| (value, value));
+        let names = current.chain(self.renamed.iter().map(|(old, new)| (old, new)));
+        for fits in rules {
+            let mut found = names.clone().filter(|(name, _)| fits(name)).map(|(_, value)| value);
+            if let Some(first) = found.next() {
+                return (found.all(|other| other == first) && values.contains(first)).then_some(first);
+            }
+        }
+        None
     }
 
     fn find_new_name(&self, text: &str) -> Option<&String> {

@@ -7,8 +7,8 @@ use document::{Reader, Root, YamlMap, YamlValue};
 use sha2::{Digest as _, Sha256};
 
 use super::{
-    BallotField, ContestKind, ContestRevision, Definition, MAX_FILE_BYTES, OpenPeriod, RESERVED_NAME, canonical,
-    is_contest_name,
+    BallotField, ContestKind, ContestRevision, Definition, MAX_FILE_BYTES, MAX_TITLE_LENGTH, OpenPeriod, RESERVED_NAME,
+    canonical, is_contest_name,
 };
 
 mod fields;
@@ -36,8 +36,6 @@ const TOP_LEVEL_KEYS: [&str; 13] = [
     "access",
     "audience",
 ];
-/// Longest title, in characters.
-const MAX_TITLE_LENGTH: usize = 200;
 
 impl Definition {
     /// Parses a contest's file of at most 64 KiB.

@@ -4,7 +4,7 @@ use serde_json::{Map, Value};
 
 use document::csv::csv_line;
 
-use super::{json_number, random::Random};
+use super::random::Random;
 use crate::{
     decimal,
     definition::{Definition, FieldType},
@@ -71,7 +71,7 @@ pub(super) fn make_invalid(
         (6, true, _) if field.decimals > 0 => serde_json::json!(0.123_456_7),
         (6, true, _) => serde_json::json!(2.5),
         (3 | 4, _, FieldType::Text { max_length, .. }) => "x".repeat(max_length + 1).into(),
-        (5, false, _) => json_number(7),
+        (5, false, _) => serde_json::json!([[7]]),
         (6, false, _) => "a\u{0}b\u{1b}[31m".into(),
         (7, ..) => serde_json::json!({ "$ne": name }),
         _ => serde_json::json!([name]),

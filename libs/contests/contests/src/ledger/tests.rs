@@ -166,6 +166,8 @@ fn show_rankings(definition: &Definition, entries: &[LedgerEntry]) -> BTreeMap<S
     entries.iter().for_each(|entry| counts.add_entry(entry));
     let status = crate::standings::StandingsStatus {
         settled: true,
+        lost: 0,
+        loss_accepted: false,
         version: 1,
         ..crate::standings::StandingsStatus::new(crate::gate::ContestState::Open)
     };

@@ -94,6 +94,10 @@ pub struct StandingsStatus {
     pub state: ContestState,
     /// True if every ballot that was accepted until a few seconds ago is included.
     pub settled: bool,
+    /// Accepted ballots that are lost.
+    pub lost: u64,
+    /// True if an organizer has accepted that loss.
+    pub loss_accepted: bool,
     /// Version of the counters: their number of batches.
     pub version: u64,
     /// Round of the counters.
@@ -105,7 +109,15 @@ pub struct StandingsStatus {
 impl StandingsStatus {
     /// Returns the status of a first round that is not settled.
     pub const fn new(state: ContestState) -> Self {
-        Self { state, settled: false, version: 0, round: Round::FIRST, revealed_from: None }
+        Self {
+            state,
+            settled: false,
+            lost: 0,
+            loss_accepted: false,
+            version: 0,
+            round: Round::FIRST,
+            revealed_from: None,
+        }
     }
 }
 
@@ -146,6 +158,8 @@ impl Standings {
             state: status.state,
             r#final: status.state == ContestState::Closed && status.settled,
             settled: status.settled,
+            lost: status.lost,
+            loss_accepted: status.loss_accepted,
             version: status.version,
             totals,
             board: definition.tallies.get(definition.board).map(|t| t.name.clone()).unwrap_or_default(),

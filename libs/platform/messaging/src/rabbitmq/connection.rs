@@ -1,5 +1,5 @@
 //! Supervised connection: reconnects without end, with backoff, and tries the nodes in turn. Logs once when the
-//! connection is lost, and once when it is restored.
+//! connection is lost, once when the broker refuses it, and once when it is restored.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,8 +16,9 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::{Config, ConnectError, declare};
-use crate::topology::BrokerNames;
+use super::broker::Broker;
+use super::declare::{Declarer, Purpose};
+use super::{Config, ConnectError};
 
 #[cfg(test)]
 mod tests;
@@ -27,7 +28,7 @@ mod tests;
 pub(super) const RECONNECT_BACKOFF: Backoff =
     Backoff::new(Duration::from_millis(200), Duration::from_secs(5)).with_full_jitter();
 /// Time limit for declaring some twenty quorum queues on a broker that has just started.
-const DECLARE_TIMEOUT: Duration = Duration::from_secs(30);
+pub(super) const DECLARE_TIMEOUT: Duration = Duration::from_secs(30);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Seconds between heartbeats. A connection ends after two such intervals without data.
 const HEARTBEAT_SECONDS: u16 = 5;
@@ -65,12 +66,13 @@ pub(crate) struct SupervisedConnection {
 }
 
 impl SupervisedConnection {
-    pub(crate) fn start(role: &'static str, config: &Arc<Config>) -> Self {
+    pub(crate) fn start(role: &'static str, broker: &Arc<Broker>) -> Self {
         let (state, watched) = watch::channel(ConnectionState::Starting);
         let (broken, reports) = mpsc::channel(1);
         let stop = CancellationToken::new();
+        let broker = broker.clone();
         let mut supervisor =
-            Supervisor { role, config: config.clone(), state, reports, node: 0, is_outage_logged: false };
+            Supervisor { role, broker, state, reports, node: 0, purpose: Purpose::Create, logged: LoggedOutage::None };
         let stopped = stop.clone();
         // Stopped by `_stop` when the handle is dropped.
         tokio::spawn(async move {
@@ -117,13 +119,23 @@ impl SupervisedConnection {
     }
 }
 
+/// What the log says about the current outage.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum LoggedOutage {
+    None,
+    Down,
+    Refused,
+}
+
 struct Supervisor {
     role: &'static str,
-    config: Arc<Config>,
+    broker: Arc<Broker>,
     state: watch::Sender<ConnectionState>,
     reports: mpsc::Receiver<BrokenConnection>,
     node: usize,
-    is_outage_logged: bool,
+    /// Reason for declaring the topology on the next connection.
+    purpose: Purpose,
+    logged: LoggedOutage,
 }
 
 impl Supervisor {
@@ -133,6 +145,7 @@ impl Supervisor {
             match self.connect().await {
                 Ok(connection) => {
                     backoff.reset();
+                    self.purpose = Purpose::Restore;
                     let why = self.offer(&connection).await;
                     self.record_failure(ConnectionState::Down(why.into()));
                     close(&connection).await;
@@ -154,7 +167,8 @@ impl Supervisor {
     }
 
     async fn connect(&self) -> Result<Arc<Connection>, ConnectionState> {
-        let url = &self.config.urls[self.node % self.config.urls.len()];
+        let urls = &self.broker.config.urls;
+        let url = &urls[self.node % urls.len()];
         let lost = |why: String| ConnectionState::Down(why.into());
         let properties = ConnectionProperties::default().with_connection_name(self.connection_name());
         let mut uri = amqp::parse_url(url).map_err(lost)?;
@@ -164,22 +178,26 @@ impl Supervisor {
         let connection = connecting
             .map_err(|_| lost(format!("no handshake within {HANDSHAKE_TIMEOUT:?}")))?
             .map_err(classify_error)?;
-        let names = BrokerNames::new(&self.config.prefix);
-        let declaring = timeout(DECLARE_TIMEOUT, declare::declare_topology(&connection, &names)).await;
-        declaring
+        let declaring = Box::pin(async {
+            let mut declarer = Declarer::open(&connection, &self.broker, self.purpose).await?;
+            declarer.declare_topology().await?;
+            declarer.close().await
+        });
+        timeout(DECLARE_TIMEOUT, declaring)
+            .await
             .map_err(|_| lost(format!("the topology was not declared within {DECLARE_TIMEOUT:?}")))?
             .map_err(classify_error)?;
         Ok(Arc::new(connection))
     }
 
     fn connection_name(&self) -> LongString {
-        format!("{} {}", self.config.name, self.role).into()
+        format!("{} {}", self.broker.config.name, self.role).into()
     }
 
     /// Offers the connection to callers until it ends, and returns the reason for the end.
     async fn offer(&mut self, connection: &Arc<Connection>) -> String {
         let mut events = Box::pin(connection.events_listener());
-        if std::mem::take(&mut self.is_outage_logged) {
+        if std::mem::replace(&mut self.logged, LoggedOutage::None) != LoggedOutage::None {
             tracing::info!(connection.role = self.role, "connected to the broker again");
         }
         self.state.send_replace(ConnectionState::Up(connection.clone()));
@@ -203,10 +221,17 @@ impl Supervisor {
     }
 
     fn record_failure(&mut self, state: ConnectionState) {
-        if !std::mem::replace(&mut self.is_outage_logged, true) {
-            let why = state.failure_reason();
-            tracing::warn!(connection.role = self.role, why, "no connection to the broker; trying again");
+        let why = state.failure_reason();
+        let outage =
+            if matches!(state, ConnectionState::Refused(_)) { LoggedOutage::Refused } else { LoggedOutage::Down };
+        match &state {
+            _ if outage <= self.logged => {}
+            ConnectionState::Refused(error) if matches!(**error, ConnectError::Access(_)) => {
+                tracing::error!(connection.role = self.role, why, "the broker refused the login; trying again");
+            }
+            _ => tracing::warn!(connection.role = self.role, why, "no connection to the broker; trying again"),
         }
+        self.logged = self.logged.max(outage);
         self.state.send_replace(state);
     }
 }

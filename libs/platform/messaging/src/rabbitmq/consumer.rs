@@ -18,6 +18,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::RabbitMqBus;
 use super::acks::{Ack, PendingAcks};
+use super::channel::open_channel;
 use super::connection::SupervisedConnection;
 use super::properties::{self, ReceivedMessage};
 use super::read_progress::{self, SubscriptionProgress};
@@ -55,7 +56,7 @@ pub(crate) async fn run(
     handler: Arc<dyn Handler>,
     shutdown: CancellationToken,
 ) {
-    let supervised = SupervisedConnection::start(queue.name, &bus.config);
+    let supervised = SupervisedConnection::start(queue.name, &bus.broker);
     let processor = Arc::new(DeliveryProcessor::new(queue, handler));
     let suspects = SuspectConsumer::new(bus, queue, &processor);
     let mut backoff = RECONNECT_BACKOFF;
@@ -119,7 +120,7 @@ impl ConsumerSession<'_> {
     }
 
     async fn consume_queue(&self, connection: &Connection, name: &str) -> SessionEnd {
-        let channel = match super::await_answer(SUBSCRIBE_TIMEOUT, connection.create_channel()).await {
+        let channel = match super::await_answer(SUBSCRIBE_TIMEOUT, open_channel(connection)).await {
             Ok(channel) => channel,
             Err(error) => return SessionEnd::ConnectionUnusable(error.to_string()),
         };
@@ -142,7 +143,7 @@ impl ConsumerSession<'_> {
 
     async fn subscribe(&self, channel: &Channel, name: &str) -> lapin::Result<lapin::Consumer> {
         channel.basic_qos(self.queue.prefetch, BasicQosOptions::default()).await?;
-        let (name, tag) = (self.bus.names.add_prefix(name), String::new());
+        let (name, tag) = (self.bus.broker.names.add_prefix(name), String::new());
         channel.basic_consume(name.into(), tag.into(), BasicConsumeOptions::default(), FieldTable::default()).await
     }
 

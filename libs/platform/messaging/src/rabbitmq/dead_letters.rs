@@ -19,6 +19,7 @@ use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
 use self::scan::{DeadLetterScan, OldestLetters};
+use super::channel::open_channel;
 use super::{ANSWER_TIMEOUT, RabbitMqBus, await_answer, declare, properties};
 use crate::topology::DEAD_LETTER_QUEUE;
 use crate::{BrokerError, DeadLetter, DeadLetterError};
@@ -105,7 +106,7 @@ async fn run_scan(
     // Letters must not be read while publishing is impossible.
     bus.publisher.check_ready().map_err(BrokerError)?;
     let connection = bus.admin_connection().await?;
-    let lock = bus.names.add_prefix(&format!("{DEAD_LETTER_QUEUE}.reader"));
+    let lock = bus.broker.names.add_prefix(&format!("{DEAD_LETTER_QUEUE}.reader"));
     let channel = lock_scans(&connection, &lock).await?;
     let scanned = DeadLetterScan::new(bus, &channel, oldest, wanted).run().await;
     // Returns the unacknowledged letters of a failed scan to the queue. Awaited, so that the next scan sees them.
@@ -119,7 +120,7 @@ async fn run_scan(
 async fn lock_scans(connection: &Connection, lock: &str) -> Result<Channel, BrokerError> {
     let until = Instant::now() + LOCK_TIMEOUT;
     loop {
-        let channel = await_answer(ANSWER_TIMEOUT, connection.create_channel()).await?;
+        let channel = await_answer(ANSWER_TIMEOUT, open_channel(connection)).await?;
         let options = QueueDeclareOptions { exclusive: true, ..QueueDeclareOptions::default() };
         let declared = channel.queue_declare(lock.into(), options, declare::classic_queue_arguments());
         match tokio::time::timeout(ANSWER_TIMEOUT, declared).await {
@@ -135,7 +136,7 @@ async fn lock_scans(connection: &Connection, lock: &str) -> Result<Channel, Brok
 }
 
 async fn unlock_scans(connection: &Connection, lock: &str) -> Result<(), BrokerError> {
-    let channel = await_answer(ANSWER_TIMEOUT, connection.create_channel()).await?;
+    let channel = await_answer(ANSWER_TIMEOUT, open_channel(connection)).await?;
     await_answer(ANSWER_TIMEOUT, channel.queue_delete(lock.into(), QueueDeleteOptions::default())).await?;
     await_answer(ANSWER_TIMEOUT, channel.close(200, "looked".into())).await
 }

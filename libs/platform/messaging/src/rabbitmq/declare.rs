@@ -5,73 +5,151 @@ use lapin::protocol::{AMQPErrorKind, AMQPSoftError};
 use lapin::types::{AMQPValue, FieldTable};
 use lapin::{Channel, Connection, ErrorKind, ExchangeKind};
 
+use super::broker::Broker;
+use super::channel::open_channel;
 use crate::QueueDepth;
 use crate::topology::{
-    BrokerNames, DEAD_LETTER_QUEUE, Delay, QueueSet, REGISTER_EXCHANGE, REGISTERED_EXCHANGE, TASK_QUEUES,
-    delay_queue_name, suspects_queue_name,
+    BALLOTS_EXCHANGE, DEAD_LETTER_QUEUE, Delay, QueueSet, REGISTER_EXCHANGE, REGISTERED_EXCHANGE, TASK_QUEUES,
+    TASKS_EXCHANGE, delay_queue_name, suspects_queue_name,
 };
 
-/// Declares all exchanges and task queues. Existing objects with other properties cause PRECONDITION_FAILED.
-pub(crate) async fn declare_topology(connection: &Connection, names: &BrokerNames) -> lapin::Result<()> {
-    let channel = connection.create_channel().await?;
-    for (exchange, kind) in [
-        (names.tasks_exchange(), ExchangeKind::Topic),
-        (names.ballots_exchange(), ExchangeKind::Topic),
-        (names.add_prefix(REGISTER_EXCHANGE), ExchangeKind::Direct),
-        (names.add_prefix(REGISTERED_EXCHANGE), ExchangeKind::Fanout),
-    ] {
-        let options = ExchangeDeclareOptions { durable: true, ..Default::default() };
-        channel.exchange_declare(exchange.into(), kind, options, FieldTable::default()).await?;
+/// Reason for declaring.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// The objects may be new. Existing ones with other properties cause PRECONDITION_FAILED.
+    Create,
+    /// The objects have existed, so each missing one is logged.
+    Restore,
+}
+
+/// Declares exchanges, queues and bindings one after the other. Takes names without the prefix.
+pub(super) struct Declarer<'a> {
+    connection: &'a Connection,
+    broker: &'a Broker,
+    purpose: Purpose,
+    /// Replaced after each expected error, because the broker closes it then.
+    pub(super) channel: Channel,
+}
+
+impl<'a> Declarer<'a> {
+    pub(super) async fn open(connection: &'a Connection, broker: &'a Broker, purpose: Purpose) -> lapin::Result<Self> {
+        Ok(Self { connection, broker, purpose, channel: open_channel(connection).await? })
     }
-    declare_quorum_queue(&channel, names.add_prefix(DEAD_LETTER_QUEUE), []).await?;
-    futures::future::try_join_all(TASK_QUEUES.iter().map(|queue| declare_task_queue(&channel, names, queue))).await?;
-    channel.close(200, "declared".into()).await
-}
 
-async fn declare_task_queue(channel: &Channel, names: &BrokerNames, queue: &QueueSet) -> lapin::Result<()> {
-    let name = names.add_prefix(queue.name);
-    declare_quorum_queue(channel, name.clone(), []).await?;
-    for fact in queue.facts {
-        bind_queue(channel, &name, names.tasks_exchange(), fact).await?;
+    pub(super) async fn close(self) -> lapin::Result<()> {
+        self.channel.close(200, "declared".into()).await
     }
-    declare_helper_queues(channel, names, queue).await
-}
 
-async fn bind_queue(channel: &Channel, queue: &str, exchange: String, key: &str) -> lapin::Result<()> {
-    let options = QueueBindOptions::default();
-    channel.queue_bind(queue.into(), exchange.into(), key.into(), options, FieldTable::default()).await
-}
-
-/// Declares the queues for delayed messages and suspects of a queue or group.
-pub(super) async fn declare_helper_queues(
-    channel: &Channel,
-    names: &BrokerNames,
-    queue: &QueueSet,
-) -> lapin::Result<()> {
-    declare_quorum_queue(channel, names.add_prefix(&suspects_queue_name(queue.name)), []).await?;
-    let address = names.add_prefix(&queue.first_queue_name());
-    for delay in Delay::ALL {
-        let delay_queue = names.add_prefix(&delay_queue_name(delay, queue.name));
-        declare_quorum_queue(channel, delay_queue, delay_arguments(delay, &address)).await?;
+    /// Declares all exchanges and task queues.
+    pub(super) async fn declare_topology(&mut self) -> lapin::Result<()> {
+        self.declare_exchange(TASKS_EXCHANGE, ExchangeKind::Topic).await?;
+        self.declare_exchange(BALLOTS_EXCHANGE, ExchangeKind::Topic).await?;
+        self.declare_exchange(REGISTER_EXCHANGE, ExchangeKind::Direct).await?;
+        self.declare_exchange(REGISTERED_EXCHANGE, ExchangeKind::Fanout).await?;
+        // Every version declares this queue first, so it shows whether an older one has set up the broker.
+        self.declare_queue(DEAD_LETTER_QUEUE, &[]).await?;
+        for queue in TASK_QUEUES {
+            self.declare_queue(queue.name, &[]).await?;
+            for fact in queue.facts {
+                self.bind_queue(queue.name, TASKS_EXCHANGE, fact).await?;
+            }
+            self.declare_helper_queues(queue).await?;
+        }
+        Ok(())
     }
-    Ok(())
+
+    /// Declares the queues for delayed messages and suspects of a queue or group.
+    pub(super) async fn declare_helper_queues(&mut self, queue: &QueueSet) -> lapin::Result<()> {
+        self.declare_queue(&suspects_queue_name(queue.name), &[]).await?;
+        let address = self.broker.names.add_prefix(&queue.first_queue_name());
+        for delay in Delay::ALL {
+            self.declare_queue(&delay_queue_name(delay, queue.name), &delay_arguments(delay, &address)).await?;
+        }
+        Ok(())
+    }
+
+    /// Declares a queue of a group. Returns its depth if it did not have to be restored.
+    pub(super) async fn declare_member(&mut self, group: &QueueSet, index: usize) -> lapin::Result<Option<QueueDepth>> {
+        self.declare_queue(&group.member_name(index), &[]).await
+    }
+
+    /// Binds a queue of a group to the exchange for ballots.
+    pub(super) async fn bind_member(&self, group: &QueueSet, index: usize) -> lapin::Result<()> {
+        let key = format!("#.{}.{index}", group.short_name());
+        self.bind_queue(&group.member_name(index), BALLOTS_EXCHANGE, &key).await
+    }
+
+    async fn bind_queue(&self, queue: &str, exchange: &str, key: &str) -> lapin::Result<()> {
+        let [queue, exchange] = [queue, exchange].map(|name| self.broker.names.add_prefix(name).into());
+        self.channel.queue_bind(queue, exchange, key.into(), QueueBindOptions::default(), FieldTable::default()).await
+    }
+
+    async fn declare_exchange(&mut self, name: &str, kind: ExchangeKind) -> lapin::Result<()> {
+        let exchange = self.broker.names.add_prefix(name);
+        let declare = async |channel: &Channel, passive| {
+            let options = ExchangeDeclareOptions { durable: true, passive, ..Default::default() };
+            channel.exchange_declare(exchange.as_str().into(), kind.clone(), options, FieldTable::default()).await
+        };
+        match declare(&self.channel, self.purpose == Purpose::Restore).await {
+            Err(error) if is_not_found(&error) => {
+                self.channel = open_channel(self.connection).await?;
+                declare(&self.channel, false).await?;
+                tracing::warn!(exchange, "exchange was missing; declared again");
+                Ok(())
+            }
+            declared => declared,
+        }
+    }
+
+    async fn declare_queue(&mut self, name: &str, arguments: &[QueueArgument]) -> lapin::Result<Option<QueueDepth>> {
+        let queue = self.broker.names.add_prefix(name);
+        if self.purpose == Purpose::Restore {
+            match read_depth_on(&self.channel, &queue).await {
+                Err(error) if is_not_found(&error) => self.channel = open_channel(self.connection).await?,
+                found => return found.map(Some),
+            }
+        }
+        self.create_queue(&queue, arguments).await?;
+        if self.purpose == Purpose::Restore {
+            tracing::warn!(queue, "queue was missing; declared again, without the messages that it held");
+        }
+        Ok(None)
+    }
+
+    /// Creates a queue that refuses messages when it is full. Accepts an existing one that differs only in this.
+    async fn create_queue(&mut self, name: &str, arguments: &[QueueArgument]) -> lapin::Result<()> {
+        let declare = async |channel: &Channel, rejects: bool| {
+            let mut table = FieldTable::default();
+            table.insert("x-queue-type".into(), AMQPValue::LongString("quorum".into()));
+            let overflow = rejects.then(reject_publish);
+            for (argument, value) in arguments.iter().cloned().chain(overflow) {
+                table.insert(argument.into(), value);
+            }
+            channel.queue_declare(name.into(), QueueDeclareOptions::durable(), table).await.map(drop)
+        };
+        let rejects = !self.broker.has_older_queues();
+        match declare(&self.channel, rejects).await {
+            Err(error) if has_code(&error, AMQPSoftError::PRECONDITIONFAILED) => {
+                self.channel = open_channel(self.connection).await?;
+                declare(&self.channel, !rejects).await?;
+                self.broker.note_older_queue();
+                Ok(())
+            }
+            declared => declared,
+        }
+    }
 }
 
-/// Declares a queue of a group, and binds the queue to the exchange for ballots.
-pub(super) async fn declare_member(
-    channel: &Channel,
-    names: &BrokerNames,
-    group: &QueueSet,
-    index: usize,
-) -> lapin::Result<()> {
-    let name = names.add_prefix(&group.member_name(index));
-    declare_quorum_queue(channel, name.clone(), []).await?;
-    bind_queue(channel, &name, names.ballots_exchange(), &format!("#.{}.{index}", group.short_name())).await
+type QueueArgument = (&'static str, AMQPValue);
+
+/// Makes a queue with a length limit refuse new messages. By default, it drops its oldest ones and still confirms.
+fn reject_publish() -> QueueArgument {
+    ("x-overflow", AMQPValue::LongString("reject-publish".into()))
 }
 
 /// Arguments of a delay queue, whose messages expire into their target queue. `at-least-once` needs `reject-publish`;
 /// the default strategy may lose messages.
-fn delay_arguments(delay: Delay, queue: &str) -> [(&'static str, AMQPValue); 5] {
+fn delay_arguments(delay: Delay, queue: &str) -> [QueueArgument; 5] {
     let text = |text: &str| AMQPValue::LongString(text.into());
     let milliseconds = i64::try_from(delay.duration().as_millis()).expect("the longest delay is 15 s");
     [
@@ -79,7 +157,7 @@ fn delay_arguments(delay: Delay, queue: &str) -> [(&'static str, AMQPValue); 5] 
         ("x-dead-letter-exchange", text("")),
         ("x-dead-letter-routing-key", text(queue)),
         ("x-dead-letter-strategy", text("at-least-once")),
-        ("x-overflow", text("reject-publish")),
+        reject_publish(),
     ]
 }
 
@@ -88,19 +166,6 @@ pub(crate) fn classic_queue_arguments() -> FieldTable {
     let mut table = FieldTable::default();
     table.insert("x-queue-type".into(), AMQPValue::LongString("classic".into()));
     table
-}
-
-async fn declare_quorum_queue(
-    channel: &Channel,
-    name: String,
-    arguments: impl IntoIterator<Item = (&'static str, AMQPValue)>,
-) -> lapin::Result<()> {
-    let mut table = FieldTable::default();
-    table.insert("x-queue-type".into(), AMQPValue::LongString("quorum".into()));
-    for (argument, value) in arguments {
-        table.insert(argument.into(), value);
-    }
-    channel.queue_declare(name.into(), QueueDeclareOptions::durable(), table).await.map(drop)
 }
 
 /// Like [`read_depth`], but returns `None` if the queue does not exist.
@@ -113,14 +178,17 @@ pub(crate) async fn find_depth(connection: &Connection, queue: &str) -> lapin::R
 }
 
 pub(super) fn is_not_found(error: &lapin::Error) -> bool {
-    let not_found = AMQPErrorKind::Soft(AMQPSoftError::NOTFOUND);
-    matches!(error.kind(), ErrorKind::ProtocolError(protocol) if *protocol.kind() == not_found)
+    has_code(error, AMQPSoftError::NOTFOUND)
+}
+
+fn has_code(error: &lapin::Error, code: AMQPSoftError) -> bool {
+    matches!(error.kind(), ErrorKind::ProtocolError(protocol) if *protocol.kind() == AMQPErrorKind::Soft(code))
 }
 
 /// Returns the depth of a queue, by full name. Uses a separate channel, because the broker closes the channel if the
 /// queue is missing.
 pub(crate) async fn read_depth(connection: &Connection, queue: &str) -> lapin::Result<QueueDepth> {
-    let channel = connection.create_channel().await?;
+    let channel = open_channel(connection).await?;
     let depth = read_depth_on(&channel, queue).await?;
     channel.close(200, "answered".into()).await?;
     Ok(depth)

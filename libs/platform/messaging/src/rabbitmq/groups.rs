@@ -16,17 +16,22 @@ use lapin::types::FieldTable;
 use parking_lot::Mutex;
 use tokio::time::Instant;
 
+use super::broker::Broker;
+use super::declare::{Declarer, Purpose};
 use super::publisher::{NACK_REASON, Publisher, Target};
 use super::register::{self, QueueRegister};
-use super::{ANSWER_TIMEOUT, RabbitMqBus, await_answer, connection, declare};
-use crate::topology::{BALLOTS_CONFIRM_TIMEOUT, BrokerNames, MAX_GROUP_QUEUES, QueueSet};
-use crate::{BrokerError, Message, PublishError, QueueDepth};
+use super::{ANSWER_TIMEOUT, RabbitMqBus, await_answer, connection, declare, properties};
+use crate::processor::DeliveryCounters;
+use crate::topology::{BALLOTS_CONFIRM_TIMEOUT, MAX_GROUP_QUEUES, QueueSet};
+use crate::{BrokerError, Message, PublishError, QueueDepth, Route};
 
 /// Time limit for declaring queues. Each quorum queue elects its leader first.
 const DECLARE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Time in which a queue that another client is creating starts. It takes milliseconds, unless the broker is busy.
 const QUEUE_START_TIME: Duration = Duration::from_secs(5);
 const REPEAT_BACKOFF: Backoff = Backoff::new(Duration::from_millis(10), Duration::from_millis(160));
+/// Routing key of probes, without group and index. A user's binding for votes or scores does not match it.
+const PROBE_KEY: &str = "markers";
 
 /// Publisher of ballots, and the declared queues.
 #[derive(Default)]
@@ -62,14 +67,15 @@ impl BallotGroups {
             self.declare_up_to(bus, group, index).await.map_err(|e| PublishError::Unreachable(e.0))?;
             let published = publisher.publish(target.clone(), message, build_headers()).await;
             let Err(PublishError::Refused(why)) = &published else { return published };
-            // The queue may have been removed. The next attempt declares it again.
-            self.declared.lock().remove(group.name);
             let is_returned = *why == target.explain_return();
-            let may_repeat = if self.may_be_starting(group, index) {
-                is_returned || why == NACK_REASON
-            } else {
-                is_returned && repeats == 0
-            };
+            let may_be_starting = self.may_be_starting(group, index);
+            // The next attempt declares the queue again.
+            if is_returned && self.declared.lock().remove(group.name).is_some() && !may_be_starting {
+                let queue = bus.broker.names.add_prefix(&group.member_name(index));
+                tracing::warn!(queue, "queue or binding is missing; declaring it again");
+            }
+            let may_repeat =
+                if may_be_starting { is_returned || why == NACK_REASON } else { is_returned && repeats == 0 };
             if !may_repeat {
                 return published;
             }
@@ -78,12 +84,26 @@ impl BallotGroups {
         }
     }
 
+    /// Sends a probe to a queue of a group. Returns true if no queue is bound for it.
+    pub(super) async fn is_probe_returned(
+        &self,
+        bus: &RabbitMqBus,
+        group: &'static QueueSet,
+        index: usize,
+        probe: &Message,
+    ) -> bool {
+        let target = bus.target(&Route::Ballots { key: PROBE_KEY.into(), group, index });
+        let headers = properties::build_headers(probe, DeliveryCounters::default());
+        let published = self.publisher(bus).publish(target.clone(), probe, headers).await;
+        matches!(published, Err(PublishError::Refused(why)) if why == target.explain_return())
+    }
+
     fn may_be_starting(&self, group: &QueueSet, index: usize) -> bool {
         self.first_declared.lock().get(&(group.name, index)).is_some_and(|at| at.elapsed() < QUEUE_START_TIME)
     }
 
     fn publisher(&self, bus: &RabbitMqBus) -> &Publisher {
-        let start = || Publisher::start("ballots", &bus.config, bus.names.clone(), BALLOTS_CONFIRM_TIMEOUT);
+        let start = || Publisher::start("ballots", &bus.broker, BALLOTS_CONFIRM_TIMEOUT);
         self.publisher.get_or_init(start)
     }
 
@@ -131,7 +151,7 @@ impl BallotGroups {
             let connection = bus.admin_connection().await?;
             // Registering queue 0 marks the register as complete, so look for unregistered queues first.
             count_or_register_queues(bus, &connection, group).await?;
-            declare_members(&connection, &bus.names, group, index).await?;
+            declare_members(&connection, &bus.broker, group, index).await?;
             for index in 0..=index {
                 self.first_declared.lock().entry((group.name, index)).or_insert_with(Instant::now);
             }
@@ -145,6 +165,11 @@ impl BallotGroups {
     /// Checks that ballots can be published now. Always succeeds before the first ballot.
     pub(super) fn check_ready(&self) -> Result<(), String> {
         self.publisher.get().map_or(Ok(()), Publisher::check_ready)
+    }
+
+    /// Returns true if a queue has been refusing ballots.
+    pub(super) fn is_refused(&self) -> bool {
+        self.publisher.get().is_some_and(Publisher::is_refused)
     }
 }
 
@@ -171,7 +196,7 @@ pub(super) async fn count_or_declare_queues(
     let count = count_or_register_queues(bus, connection, group).await?;
     if count == 0 {
         let _one = bus.ballots.declaring.lock().await;
-        declare_members(connection, &bus.names, group, 0).await?;
+        declare_members(connection, &bus.broker, group, 0).await?;
     }
     Ok(count.max(1))
 }
@@ -179,7 +204,7 @@ pub(super) async fn count_or_declare_queues(
 /// Declares and registers a group's queues up to `index`, within [`DECLARE_TIMEOUT`].
 async fn declare_members(
     connection: &Connection,
-    names: &BrokerNames,
+    broker: &Broker,
     group: &QueueSet,
     index: usize,
 ) -> Result<(), BrokerError> {
@@ -187,7 +212,7 @@ async fn declare_members(
         let began = Instant::now();
         let mut backoff = REPEAT_BACKOFF;
         loop {
-            match declare_and_register(connection, names, group, index).await {
+            match declare_and_register(connection, broker, group, index).await {
                 // While another client creates the same queue, RabbitMQ may report that its node is down.
                 Err(error) if declare::is_not_found(&error) && began.elapsed() < QUEUE_START_TIME => {
                     tokio::time::sleep(backoff.next_pause()).await;
@@ -204,17 +229,18 @@ async fn declare_members(
 /// The queues for delays and suspects come first, so that they exist when a consumer finds queue 0.
 async fn declare_and_register(
     connection: &Connection,
-    names: &BrokerNames,
+    broker: &Broker,
     group: &QueueSet,
     index: usize,
 ) -> lapin::Result<()> {
-    let channel = connection.create_channel().await?;
-    declare::declare_helper_queues(&channel, names, group).await?;
+    let mut declarer = Declarer::open(connection, broker, Purpose::Create).await?;
+    declarer.declare_helper_queues(group).await?;
     for index in 0..=index {
-        declare::declare_member(&channel, names, group, index).await?;
+        declarer.declare_member(group, index).await?;
+        declarer.bind_member(group, index).await?;
     }
-    register::register_queues(&channel, names, group, index).await?;
-    channel.close(200, "declared".into()).await
+    register::register_queues(&declarer.channel, &broker.names, group, index).await?;
+    declarer.close().await
 }
 
 /// Searches without the register for queues from index `from` up, registers them, and returns the number of queues of
@@ -230,7 +256,7 @@ pub(super) async fn search_queues(
         count += 1;
     }
     if count > from {
-        declare_members(connection, &bus.names, group, count - 1).await?;
+        declare_members(connection, &bus.broker, group, count - 1).await?;
     }
     Ok(count)
 }
@@ -242,8 +268,11 @@ async fn find_member_depth(
     group: &QueueSet,
     index: usize,
 ) -> Result<Option<QueueDepth>, BrokerError> {
-    await_answer(ANSWER_TIMEOUT, declare::find_depth(connection, &bus.names.add_prefix(&group.member_name(index))))
-        .await
+    await_answer(
+        ANSWER_TIMEOUT,
+        declare::find_depth(connection, &bus.broker.names.add_prefix(&group.member_name(index))),
+    )
+    .await
 }
 
 /// Returns the depth of each queue of a group, by index. Unregisters queues that an operator has deleted.
@@ -255,8 +284,11 @@ pub(super) async fn list_depths(
     let (count, mut found) = (count_or_register_queues(bus, connection, group).await?, Vec::new());
     for index in 0..count {
         let Some(depth) = find_member_depth(bus, connection, group, index).await? else {
-            await_answer(ANSWER_TIMEOUT, register::unregister_queues(connection, &bus.names, group, index..count))
-                .await?;
+            await_answer(
+                ANSWER_TIMEOUT,
+                register::unregister_queues(connection, &bus.broker.names, group, index..count),
+            )
+            .await?;
             // A publisher may have declared the queues again meanwhile.
             search_queues(bus, connection, group, index).await?;
             break;

@@ -11,13 +11,15 @@ use std::time::Duration;
 use bytes::Bytes;
 use lapin::types::FieldTable;
 use lapin::{BasicProperties, Connection};
+use parking_lot::Mutex;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot, watch};
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 use self::session::ChannelEnd;
+use super::broker::Broker;
 use super::connection::SupervisedConnection;
-use super::{Config, properties};
+use super::properties;
 use crate::processor::record_publish;
 use crate::rabbitmq::connection::RECONNECT_BACKOFF;
 use crate::topology::{BrokerNames, MAX_UNCONFIRMED_MESSAGES};
@@ -25,6 +27,9 @@ use crate::{Message, PublishError};
 
 /// Longest wait for a connection, or for room among unconfirmed messages. After that, a publish fails unsent.
 const SEND_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Time for which a queue counts as refusing after a channel had to be replaced because of its nacks.
+const REFUSAL_TIME: Duration = Duration::from_secs(10);
 
 /// Exchange and routing key of a message.
 #[derive(Debug, Clone, PartialEq, Eq, Hash)]
@@ -61,6 +66,8 @@ pub(crate) struct Publisher {
     unconfirmed_limit: Arc<Semaphore>,
     names: BrokerNames,
     confirm_timeout: Duration,
+    /// Time at which a channel was last replaced because of nacks.
+    refused_at: Arc<Mutex<Option<Instant>>>,
     _stop: DropGuard,
 }
 
@@ -72,21 +79,17 @@ enum PublisherState {
 
 impl Publisher {
     /// Starts to connect. `role` names the connection.
-    pub(crate) fn start(
-        role: &'static str,
-        config: &Arc<Config>,
-        names: BrokerNames,
-        confirm_timeout: Duration,
-    ) -> Self {
+    pub(crate) fn start(role: &'static str, broker: &Arc<Broker>, confirm_timeout: Duration) -> Self {
         let (requests, queue) = mpsc::channel(MAX_UNCONFIRMED_MESSAGES);
         let (sender, state) = watch::channel(PublisherState::Down("not connected yet".to_owned()));
         let stop = CancellationToken::new();
-        let supervised = SupervisedConnection::start(role, config);
-        let stopped = stop.clone();
+        let refused_at = Arc::<Mutex<_>>::default();
+        let supervising = supervise(SupervisedConnection::start(role, broker), queue, sender, refused_at.clone());
         // Stopped by `_stop` when the publisher is dropped.
-        tokio::spawn(async move { stopped.run_until_cancelled_owned(supervise(supervised, queue, sender)).await });
+        tokio::spawn(stop.clone().run_until_cancelled_owned(supervising));
         let unconfirmed_limit = Arc::new(Semaphore::new(MAX_UNCONFIRMED_MESSAGES));
-        Self { requests, state, unconfirmed_limit, names, confirm_timeout, _stop: stop.drop_guard() }
+        let names = broker.names.clone();
+        Self { requests, state, unconfirmed_limit, names, confirm_timeout, refused_at, _stop: stop.drop_guard() }
     }
 
     /// Publishes and awaits the confirm.
@@ -160,6 +163,11 @@ impl Publisher {
             PublisherState::Down(why) => Err(why.clone()),
         }
     }
+
+    /// Returns true if a queue has recently refused all messages for a while.
+    pub(crate) fn is_refused(&self) -> bool {
+        self.refused_at.lock().is_some_and(|at| at.elapsed() < REFUSAL_TIME)
+    }
 }
 
 pub(crate) const NACK_REASON: &str = "a queue is full or unavailable";
@@ -174,6 +182,7 @@ async fn supervise(
     supervised: SupervisedConnection,
     mut requests: mpsc::Receiver<PublishRequest>,
     state: watch::Sender<PublisherState>,
+    refused_at: Arc<Mutex<Option<Instant>>>,
 ) {
     let mut backoff = RECONNECT_BACKOFF;
     while let Some(connection) = supervised.wait_for_connection().await {
@@ -183,7 +192,10 @@ async fn supervise(
             })
             .await
             {
-                ChannelEnd::Renew => backoff.reset(),
+                ChannelEnd::Renew => {
+                    *refused_at.lock() = Some(Instant::now());
+                    backoff.reset();
+                }
                 ChannelEnd::Lost(why) => break why,
             }
         };

@@ -17,6 +17,7 @@ use lapin::types::{FieldTable, ShortString};
 use lapin::{BasicProperties, Channel, Connection};
 use uuid::Uuid;
 
+use super::channel::open_channel;
 use super::connection::SupervisedConnection;
 use super::publisher::BLOCKED_REASON;
 use super::{ANSWER_TIMEOUT, RabbitMqBus, await_answer, declare};
@@ -49,7 +50,7 @@ pub(super) async fn unregister_queues(
     group: &QueueSet,
     removed: Range<usize>,
 ) -> lapin::Result<()> {
-    let channel = connection.create_channel().await?;
+    let channel = open_channel(connection).await?;
     for index in removed {
         let (to, from) = (names.add_prefix(REGISTERED_EXCHANGE), names.add_prefix(REGISTER_EXCHANGE));
         let (key, options) = (register_key(group, index), ExchangeUnbindOptions::default());
@@ -69,7 +70,7 @@ pub(super) struct QueueRegister {
 impl QueueRegister {
     /// Returns how many queues of a group are registered without a gap from 0.
     pub(super) async fn count(&self, bus: &RabbitMqBus, group: &QueueSet) -> Result<usize, BrokerError> {
-        let supervised = self.supervised.get_or_init(|| SupervisedConnection::start("register", &bus.config));
+        let supervised = self.supervised.get_or_init(|| SupervisedConnection::start("register", &bus.broker));
         let connection = supervised.wait_until_up(ANSWER_TIMEOUT).await.map_err(BrokerError)?;
         if connection.status().blocked() {
             return Err(BrokerError(BLOCKED_REASON.to_owned()));
@@ -78,7 +79,7 @@ impl QueueRegister {
         // A reader that failed, or whose caller stopped waiting, is not used again.
         let mut reader = match cached.take().filter(|reader| reader.channel.status().connected()) {
             Some(reader) => reader,
-            None => await_answer(ANSWER_TIMEOUT, RegisterReader::open(&connection, &bus.names)).await?,
+            None => await_answer(ANSWER_TIMEOUT, RegisterReader::open(&connection, &bus.broker.names)).await?,
         };
         let registered = await_answer(ANSWER_TIMEOUT, reader.read_keys(group)).await?;
         let registered =
@@ -99,7 +100,7 @@ struct RegisterReader {
 
 impl RegisterReader {
     async fn open(connection: &Connection, names: &BrokerNames) -> lapin::Result<Self> {
-        let channel = connection.create_channel().await?;
+        let channel = open_channel(connection).await?;
         let register = names.add_prefix(REGISTER_EXCHANGE);
         let queue = ShortString::from(format!("{register}.{}", Uuid::now_v7()));
         let options = QueueDeclareOptions { exclusive: true, auto_delete: true, ..QueueDeclareOptions::default() };

@@ -14,6 +14,7 @@ use lapin::{Channel, Connection};
 use parking_lot::Mutex;
 use tokio_util::sync::CancellationToken;
 
+use super::channel::open_channel;
 use super::properties::{self, ReceivedMessage};
 use super::verdict::apply_verdict;
 use super::{ANSWER_TIMEOUT, RabbitMqBus, await_answer, declare};
@@ -35,7 +36,7 @@ pub(crate) struct SuspectConsumer<'a> {
 
 impl<'a> SuspectConsumer<'a> {
     pub(crate) fn new(bus: &'a RabbitMqBus, queue: &'static QueueSet, processor: &'a Arc<DeliveryProcessor>) -> Self {
-        let name = bus.names.add_prefix(&suspects_queue_name(queue.name));
+        let name = bus.broker.names.add_prefix(&suspects_queue_name(queue.name));
         Self { bus, queue, processor, name, handling: Mutex::default() }
     }
 
@@ -60,7 +61,7 @@ impl<'a> SuspectConsumer<'a> {
         if await_answer(ANSWER_TIMEOUT, self.read_depth(connection, check_channel)).await?.ready == 0 {
             return Ok(());
         }
-        let channel = await_answer(ANSWER_TIMEOUT, connection.create_channel()).await?;
+        let channel = await_answer(ANSWER_TIMEOUT, open_channel(connection)).await?;
         let handled = self.handle_all(&channel, stop).await;
         let closed = await_answer(ANSWER_TIMEOUT, channel.close(200, "no suspects".into())).await;
         if closed.is_err() && connection.status().connected() {
@@ -78,7 +79,7 @@ impl<'a> SuspectConsumer<'a> {
     ) -> lapin::Result<QueueDepth> {
         let channel = match check_channel.take().filter(|channel| channel.status().connected()) {
             Some(open) => open,
-            None => connection.create_channel().await?,
+            None => open_channel(connection).await?,
         };
         let depth = declare::read_depth_on(&channel, &self.name).await?;
         *check_channel = Some(channel);

@@ -51,8 +51,8 @@ pub fn set_ballot_groups(names: &[String]) -> Result<(), InvalidGroups> {
 /// batch. The whole group shares one queue for suspects, which may crash their consumer, and one queue per delay, whose
 /// messages expire into queue 0.
 ///
-/// To shrink a group, delete empty queues from the highest index down: consumers find queues from 0 up to the first
-/// gap.
+/// To shrink a group, first lower the number in the publishers, which would restore the queues. Then delete empty
+/// queues from the highest index down: consumers find queues from 0 up to the first gap.
 pub fn ballot_groups() -> impl Iterator<Item = &'static QueueSet> + Clone {
     GROUPS.get_or_init(|| make_groups(&DEFAULT_GROUPS)).iter().copied()
 }

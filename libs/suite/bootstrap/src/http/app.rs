@@ -23,7 +23,7 @@ use super::{
     meters::Meters,
     middleware::{MiddlewareState, handle_request},
 };
-use crate::{Caller, CoreContext, ProcessContext, telemetry};
+use crate::{Caller, CoreContext, ProcessContext, ReadinessReport, telemetry};
 
 /// Non-default options for the routes of a service.
 #[derive(Debug, Clone, Default)]
@@ -108,7 +108,7 @@ async fn render_private_metrics(mut head: Parts) -> Result<String, HttpError> {
 }
 
 async fn report_readiness(State(process): State<Arc<ProcessContext>>) -> Response {
-    let (mut missing, tolerated) = process.readiness.all_outages().await;
+    let ReadinessReport { mut missing, tolerated, refusing } = process.readiness.check_all().await;
     if process.stopping.is_cancelled() {
         missing.insert("process", "the process is stopping".to_owned());
     }
@@ -116,6 +116,9 @@ async fn report_readiness(State(process): State<Arc<ProcessContext>>) -> Respons
     let status = if ready { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
     missing.extend(tolerated);
     let mut body = json!({ "service": process.service, "ready": ready, "not_ready": missing });
+    if !refusing.is_empty() {
+        body["refuses_writes"] = json!(refusing);
+    }
     let details = process.readiness.details();
     if !details.is_empty() {
         body["details"] = json!(details);

@@ -1,37 +1,31 @@
 //! HTTP/1 and HTTP/2 server on one port, with limits for connections and time.
 
-use std::{convert::Infallible, io, net::SocketAddr, sync::Arc, time::Duration};
+use std::{convert::Infallible, io, net::SocketAddr, pin::pin, time::Duration};
 
 use axum::{Router, response::Response};
-use http::{Method, Request};
+use http::{Method, Request, Uri};
 use hyper::{
     body::Incoming,
     service::{Service, service_fn},
 };
 use hyper_util::{
     rt::{TokioExecutor, TokioIo, TokioTimer},
-    server::{conn::auto::Builder, graceful::GracefulShutdown},
+    server::conn::auto::Builder,
     service::TowerToHyperService,
 };
 use socket2::{SockRef, TcpKeepalive};
-use tokio::{
-    net::{TcpListener, TcpSocket, TcpStream},
-    sync::{OwnedSemaphorePermit, Semaphore},
-    task::JoinSet,
-};
+use tokio::net::{TcpListener, TcpSocket};
 use tokio_util::sync::CancellationToken;
 
 use super::{
-    accept_failures::AcceptFailures, head_timer::HeadTimer, idle_suspensions::IdleSuspensions,
-    idle_timeout::IdleTimeout,
+    head_timer::HeadTimer, idle_suspensions::IdleSuspensions, idle_timeout::IdleTimeout,
+    open_connections::OpenConnections,
 };
 use crate::CoreContext;
 
 /// Connections that may wait in the kernel's queue: the limit of Linux (`net.core.somaxconn`). With tokio's default of
 /// 128, connections of a burst are reset.
 const BACKLOG: u32 = 4_096;
-/// Pause after a failed accept. The process is out of file descriptors, and may get one back.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(50);
 /// Time without traffic after which TCP sends a probe to the client, and time between two probes.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(30);
 /// Number of unanswered probes after which the connection counts as lost.
@@ -40,7 +34,7 @@ const MAX_KEEP_ALIVE_PROBES: u32 = 4;
 /// Limits for connections.
 #[derive(Debug, Clone, Copy)]
 pub struct Limits {
-    /// Maximum number of connections; more wait in the kernel's queue.
+    /// Maximum number of connections; more wait in the kernel's queue, and silent ones make room for them.
     pub connections: usize,
     /// Time limit for the head of a request, and for a connection without a request.
     pub head: Duration,
@@ -137,39 +131,48 @@ impl Server {
         S: Service<Request<Incoming>, Response = Response, Error = Infallible> + Clone + Send + 'static,
         S::Future: Send + 'static,
     {
-        let slots = Arc::new(Semaphore::new(self.limits.connections));
-        let (graceful, builder) = (GracefulShutdown::new(), self.create_builder());
-        let (mut running, mut failures) = (JoinSet::new(), AcceptFailures::default());
-        loop {
-            let (stream, slot) = tokio::select! {
-                () = shutdown.cancelled() => break,
-                Some(_) = running.join_next() => continue,
-                accepted = accept_connection(&listener, &slots, &mut failures) => accepted,
-            };
+        let builder = self.create_builder();
+        let mut connections = OpenConnections::new(self.limits.connections);
+        while let Some(stream) = shutdown.run_until_cancelled(connections.accept(&listener)).await {
+            // Responses are written as a whole, so waiting for more data would only delay them.
+            let _ = stream.set_nodelay(true);
+            // Only silent responses need keep-alive, and even these work without.
+            let _ = SockRef::from(&stream).set_tcp_keepalive(&keep_alive_options());
             let (idle_suspensions, peer) = (IdleSuspensions::default(), stream.peer_addr().ok().map(Peer));
             let io = TokioIo::new(IdleTimeout::new(stream, self.limits.idle, idle_suspensions.clone()));
             let service = service.clone();
-            let limited_service = service_fn(move |mut request: Request<Incoming>| {
-                // An extension takes three allocations, and only responses to GET can be silent for long.
-                if request.method() == Method::GET {
-                    request.extensions_mut().insert(idle_suspensions.clone());
-                    request.extensions_mut().insert(peer);
-                }
-                service.call(request)
-            });
-            let connection = graceful.watch(builder.serve_connection_with_upgrades(io, limited_service).into_owned());
-            running.spawn(async move {
-                // Connections fail because of their clients: resets, timeouts, or data that is not HTTP.
-                if let Err(error) = PEER.scope(peer, connection).await {
-                    tracing::debug!(error = %error, "connection ended early");
-                }
-                drop(slot);
+            connections.spawn(|usage| {
+                let closing = usage.closing.clone();
+                let limited_service = service_fn(move |mut request: Request<Incoming>| {
+                    usage.record_request();
+                    remove_trailing_slashes(request.uri_mut());
+                    // An extension takes three allocations, and only responses to GET can be silent for long.
+                    if request.method() == Method::GET {
+                        request.extensions_mut().insert(idle_suspensions.clone());
+                        request.extensions_mut().insert(peer);
+                    }
+                    service.call(request)
+                });
+                let connection = builder.serve_connection_with_upgrades(io, limited_service).into_owned();
+                PEER.scope(peer, async move {
+                    let mut connection = pin!(connection);
+                    let ended = tokio::select! {
+                        biased;
+                        ended = connection.as_mut() => ended,
+                        () = closing.cancelled() => {
+                            connection.as_mut().graceful_shutdown();
+                            connection.await
+                        }
+                    };
+                    // Connections fail because of their clients: resets, timeouts, or data that is not HTTP.
+                    if let Err(error) = ended {
+                        tracing::debug!(error = %error, "connection ended early");
+                    }
+                })
             });
         }
         drop(listener);
-        if tokio::time::timeout(self.limits.drain, graceful.shutdown()).await.is_err() {
-            tracing::warn!(connections = running.len(), "time limit reached; closing open connections");
-        }
+        connections.drain(self.limits.drain).await;
     }
 
     fn create_builder(&self) -> Builder<TokioExecutor> {
@@ -191,26 +194,18 @@ impl Server {
     }
 }
 
-async fn accept_connection(
-    listener: &TcpListener,
-    slots: &Arc<Semaphore>,
-    failures: &mut AcceptFailures,
-) -> (TcpStream, OwnedSemaphorePermit) {
-    let slot = slots.clone().acquire_owned().await.expect("the semaphore is never closed");
-    loop {
-        match listener.accept().await {
-            Ok((stream, _)) => {
-                // Responses are written as a whole, so waiting for more data would only delay them.
-                let _ = stream.set_nodelay(true);
-                // Only silent responses need keep-alive, and even these work without.
-                let _ = SockRef::from(&stream).set_tcp_keepalive(&keep_alive_options());
-                return (stream, slot);
-            }
-            Err(error) => {
-                failures.record(&error);
-                tokio::time::sleep(ACCEPT_PAUSE).await;
-            }
-        }
+/// Makes `/votes/` the same as `/votes`, before any route or guard sees the path. Load generators append a slash to
+/// the address that they are given.
+fn remove_trailing_slashes(uri: &mut Uri) {
+    let path = uri.path().trim_end_matches('/');
+    if path.is_empty() || path.len() == uri.path().len() {
+        return;
+    }
+    let trimmed = uri.query().map_or_else(|| path.to_owned(), |query| format!("{path}?{query}"));
+    let mut parts = uri.clone().into_parts();
+    parts.path_and_query = trimmed.parse().ok();
+    if let Ok(trimmed) = Uri::from_parts(parts) {
+        *uri = trimmed;
     }
 }
 

@@ -67,6 +67,12 @@ pub const METRICS: &[Metric] = {
         metric("entrypoint_confirm_duration_seconds", Histogram, &[], "Time until the broker confirmed a new command"),
         metric("http_request_duration_seconds", Histogram, &["method", "path", "status"], "Time to answer a request"),
         metric("http_requests_total", Counter, &["method", "path", "status"], "Requests over HTTP and gRPC"),
+        metric(
+            "ingest_accepted_count_lag_seconds",
+            Gauge,
+            &[],
+            "Age of the oldest accepted ballot that the counts in object storage lack",
+        ),
         metric("ingest_arriving_bytes", Gauge, &[], "Memory of requests whose body is still arriving"),
         metric(
             "ingest_ballots_total",
@@ -126,6 +132,12 @@ pub const METRICS: &[Metric] = {
         ),
         metric("marea_cluster_retries_total", Counter, &[], "Requests to Kubernetes API servers that were sent again"),
         metric(
+            "marea_dependency_refuses_writes",
+            Gauge,
+            &["dependency"],
+            "1 if a store in `/readyz` answers but refuses writes, for example because it is full, else 0",
+        ),
+        metric(
             "marea_dependency_up",
             Gauge,
             &["dependency"],
@@ -170,6 +182,12 @@ pub const METRICS: &[Metric] = {
         ),
         metric("tally_lag_seconds", Histogram, &["contest"], "Time from building a batch to counting it"),
         metric("tally_ledger_backlog_entries", Gauge, &["contest"], "Ledger entries that Redis may not hold yet"),
+        metric(
+            "tally_lost_ballots",
+            Gauge,
+            &["contest"],
+            "Accepted ballots that the last audit found lost; 0 once an organizer has accepted the loss",
+        ),
         metric("tally_rebuilds_total", Counter, &["contest"], "Rebuilds of a contest's counters from its ledger"),
         metric(
             "tally_restored_entries_total",

@@ -59,3 +59,27 @@ async fn the_number_of_connections_is_limited() {
     let response = tokio::time::timeout(Duration::from_secs(5), second).await.expect("in time").expect("ran");
     assert_eq!(response.expect("answered").status(), 200);
 }
+
+#[tokio::test]
+async fn silent_connections_make_room_for_a_probe() {
+    let running = start_server(App::default(), Limits { connections: 20, ..Limits::default() }).await;
+    for said in ["", "GET /me HTTP/1.1\r\nhost: loc", "GET /me HTTP/1.1\r\nhost: localhost\r\n\r\n"] {
+        let mut silent = Vec::new();
+        for _ in 0..30 {
+            let mut stream = TcpStream::connect(running.address).await.expect("connected");
+            stream.write_all(said.as_bytes()).await.expect("written");
+            silent.push(stream);
+        }
+        let probe = running.http.get(running.url("/livez")).header("connection", "close").send();
+        let response = tokio::time::timeout(Duration::from_secs(10), probe).await.expect("before the limit for heads");
+        assert_eq!(response.expect("answered").status(), 200, "{said}");
+    }
+}
+
+#[tokio::test]
+async fn a_slash_at_the_end_of_a_path_is_ignored() {
+    let running = start_server(App::default(), Limits::default()).await;
+    for (path, status) in [("/me/", 200), ("/livez//?a=/", 200), ("/other/", 404), ("/me/x/", 404)] {
+        assert_eq!(running.http.get(running.url(path)).send().await.expect("answered").status(), status, "{path}");
+    }
+}

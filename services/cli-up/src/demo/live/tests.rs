@@ -22,6 +22,8 @@ fn standings(tally: &str, rows: Vec<RankingRow>, counted: u64) -> Standings {
         state: ContestState::Open,
         r#final: false,
         settled: true,
+        lost: 0,
+        loss_accepted: false,
         version: 1,
         totals: Totals { counted, ..Totals::default() },
         board: tally.to_owned(),

@@ -7,7 +7,10 @@ use maud::{Markup, html};
 
 use super::{jury::render_jury, manage_path};
 use crate::{
-    page::{format_number, standings::state_badge},
+    page::{
+        format_number,
+        standings::{render_loss, state_badge},
+    },
     time::render_time_left,
 };
 
@@ -59,6 +62,7 @@ pub fn manage_live(managed: &ManagedContest) -> Markup {
         @if let Some(warning) = moved.filter(|_| managed.definition.audience.is_some()) {
             p #moved .reason.busy role="alert" data-key="moved" { (warning) }
         }
+        @if let Some(standings) = standings { (render_loss(&standings.contest, standings.lost, standings.loss_accepted)) }
         dl.facts {
             div { dt { "State" } dd #state { (state_badge(state, standings.is_some_and(|standings| standings.r#final))) } }
             @if let Some(standings) = standings {
@@ -112,7 +116,7 @@ fn render_commands(managed: &ManagedContest) -> Markup {
                 @if has_planned_close { (render_button("Keep open", true)) }
             } @else {
                 @if let Some((standings, reveal)) = managed.standings.as_ref().and_then(|all| Some((all, all.reveal?))) {
-                    (render_reveal(&managed.contest.name, reveal, standings.r#final))
+                    @if standings.lost == 0 || standings.loss_accepted { (render_reveal(&managed.contest.name, reveal, standings.r#final)) }
                 }
                 (render_button("Open now", true))
             }

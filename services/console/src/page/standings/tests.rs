@@ -45,6 +45,8 @@ fn a_shared_lead_is_reported_as_tied() {
     assert!(render_chart(tally).into_string().contains("<rect width=\"100.00%\""));
     let situation = contests::standings::StandingsStatus {
         settled: true,
+        lost: 0,
+        loss_accepted: false,
         version: 1,
         ..contests::standings::StandingsStatus::new(ContestState::Open)
     };

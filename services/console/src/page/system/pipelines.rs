@@ -102,7 +102,16 @@ fn render_queue(flow: &Flow, consumer: &ServiceFlow) -> Markup {
 }
 
 fn find_store_tone(store: &StoreFlow) -> &'static str {
-    store.answers.map_or("soft", |answers| if answers { "good" } else { "bad" })
+    if store.is_failing() { "bad" } else { store.answers.map_or("soft", |_| "good") }
+}
+
+fn describe_store(store: &StoreFlow) -> &'static str {
+    match (store.answers, store.refuses_writes) {
+        (Some(false), _) => "does not answer",
+        (_, Some(true)) => "refuses writes",
+        (Some(true), _) => "answers",
+        (None, _) => "state unknown",
+    }
 }
 
 /// Renders the stores, and the dead letters.
@@ -112,11 +121,9 @@ pub fn render_stores(flow: &Flow) -> Markup {
             h2 #flow-stores { "Stores" }
             div.nodes {
                 @for store in &flow.stores {
-                    div #{ "store-" (store.name) } class={ "node " (if store.answers == Some(false) { "stopped" } else { "" }) } {
+                    div #{ "store-" (store.name) } class={ "node " (if store.is_failing() { "stopped" } else { "" }) } {
                         h3 { (store.title) }
-                        p class={ "job " (find_store_tone(store)) } {
-                            (store.answers.map_or("state unknown", |answers| if answers { "answers" } else { "does not answer" }))
-                        }
+                        p class={ "job " (find_store_tone(store)) } { (describe_store(store)) }
                         dl {
                             dt { "calls" } dd { (render_rate(store.calls_per_second)) }
                             dt { "p99" } dd { (render_p99(store.p99_seconds, store.calls_per_second)) }

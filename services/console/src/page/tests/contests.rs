@@ -59,7 +59,7 @@ pub(super) fn contest_pages() -> [(&'static str, String); 8] {
         is_repeat: true,
         receipt: Some(EVIL.into()),
     };
-    let circumstances = AuditContext { now: Timestamp::UNIX_EPOCH, complete: true };
+    let circumstances = AuditContext { now: Timestamp::UNIX_EPOCH, complete: true, ..Default::default() };
     let audit = Audit::from_summaries(EVIL, &[], Totals::default(), circumstances);
     [
         ("contests", page::contests(&list, Some("")).into_string()),

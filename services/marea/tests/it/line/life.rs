@@ -100,7 +100,10 @@ async fn check_trace(otlp: &Otlp, task: &str) {
         });
         let validated = summaries.iter().any(|(service, name, _)| (*service, *name) == ("yaml-manager", "consume"));
         let ready = summaries.iter().any(|(_, _, about)| about.get("task.stage").is_some_and(|stage| stage == "ready"));
-        if posted && validated && ready { Ok(()) } else { Err(format!("{summaries:#?}")) }
+        let stored = summaries.iter().any(|(service, _, about)| {
+            *service == "status-worker" && about.get("message.kind").is_some_and(|kind| kind.contains("task.applied"))
+        });
+        if posted && validated && ready && stored { Ok(()) } else { Err(format!("{summaries:#?}")) }
     };
     until("one trace from the POST to the last step", Duration::from_secs(30), covered)
         .await

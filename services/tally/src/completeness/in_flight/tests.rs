@@ -32,7 +32,29 @@ fn is_busy(tracker: &InFlightTracker) -> bool {
     // The first report may still cover a batch that was counted since the previous one.
     tracker.create_report(PROCESS);
     let report = tracker.create_report(PROCESS);
-    report.was_busy("c", report.check)
+    let is_busy = report.was_busy("c", report.check);
+    assert_eq!(report.busy_since["c"] <= report.check, is_busy, "older releases see the same");
+    is_busy
+}
+
+#[test]
+fn under_load_a_report_shows_that_earlier_batches_are_counted() {
+    let tracker = Arc::new(InFlightTracker::default());
+    let earlier = tracker.note_delivery(&message()).expect("a batch");
+    let check = tracker.create_report(PROCESS).check;
+    let _later = tracker.note_delivery(&message());
+    assert!(tracker.create_report(PROCESS).busy_since["c"] <= check);
+    tracker.note_handled("m");
+    earlier.complete();
+    assert!(tracker.create_report(PROCESS).busy_since["c"] > check);
+}
+
+#[test]
+fn a_contest_is_busy_while_ingest_cannot_store_its_count() {
+    let tracker = Arc::new(InFlightTracker::default());
+    let subject = Signal::UnstoredCount { sender: PROCESS, contest: "c".to_owned() }.to_subject();
+    let signal = Message::binary(Signal::EVENT_TYPE, "s".to_owned(), &subject, Timestamp::UNIX_EPOCH, Bytes::new());
+    assert!(tracker.note_delivery(&signal).is_none() && is_busy(&tracker));
 }
 
 #[test]

@@ -17,11 +17,14 @@ pub fn missing_heading(place: &str, text: &str, found: Option<u64>, expected: &E
     let failure =
         Failure::usage(format!("{place}: expected the names of the fields, found `{}`", escape_controls(&line)));
     match found {
-        Some(line) => failure.hint(format_args!("the heading is in line {line}: delete the lines above it")),
+        Some(line) => failure.hint(format_args!(
+            "the heading is in line {line}, and a line above it could be a ballot: move it below the heading, or delete it"
+        )),
         None => {
             let definition = expected.definition();
             let fields = || expected.contest.map(Contest::fields).unwrap_or_default();
             let example = csv_line(definition.as_ref().map_or_else(fields, csv_columns));
+            let example = if example.is_empty() { "name,album,stars" } else { &example };
             failure.hint(format_args!("begin the file with a line that names its columns, for example: {example}"))
         }
     }

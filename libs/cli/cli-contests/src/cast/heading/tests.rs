@@ -1,6 +1,7 @@
 use std::fs;
 
-use serde_json::json;
+use client::Contest;
+use serde_json::{Value, json};
 
 use super::*;
 
@@ -84,10 +85,16 @@ fn a_column_that_could_mean_two_fields_and_two_columns_for_one_are_refused() {
 }
 
 #[test]
-fn a_title_above_the_heading_is_shown_with_the_line_of_the_heading() {
-    let said = read("Votación 2026,,,\n\nsong,stars\nLuna,5\n", &[]).expect_err("a title");
-    assert!(said.contains("songs.csv:1: expected the names of the fields, found `Votación 2026,,,`"), "{said}");
-    assert!(said.contains("the heading is in line 3: delete the lines above it"), "{said}");
+fn a_title_or_comments_above_the_heading_are_skipped_but_never_a_ballot() {
+    for above in ["Votación 2026,,,\n", "# dish, 3, voter\n# exported", "Dish of the day\nSaved by:,Ana"] {
+        let heading = read_for(&lunch(), &format!("{above}\ndish;hunger;voter\nSoup;5;ana\n"), &[]).expect(above);
+        assert_eq!((fields(&heading), heading.line_below_title), (vec!["dish", "hunger", "voter"], Some(3)));
+    }
+    let said = read_for(&lunch(), "Lunch\nTime,dish,hunger,voter\n", &[]).expect_err("an unknown column");
+    assert!(said.contains("--ignore-column 'Time'"), "{said}");
+    let said = read_for(&lunch(), "Soup,5,ana\ndish,hunger,voter\nPie,4,luis\n", &[]).expect_err("a sorted table");
+    assert!(said.contains("songs.csv:1: expected the names of the fields, found `Soup,5,ana`"), "{said}");
+    assert!(said.contains("the heading is in line 2, and a line above it could be a ballot"), "{said}");
     let said = read("Luna,5\nMás,4\n", &[]).expect_err("no heading");
     assert!(said.contains("for example: "), "{said}");
 }

@@ -54,8 +54,7 @@ fn ids_and_voters_keep_every_digit_or_are_refused() {
 }
 
 #[test]
-fn types_are_guessed_if_the_contest_may_not_be_read() {
-    assert_eq!(parse_argument(None, "stars", "5".to_owned()), json!(5));
+fn an_argument_gets_the_type_of_its_field() {
     assert_eq!(parse_argument(Some(&contest()), "song", "5".to_owned()), json!("5"));
     assert_eq!(parse_argument(Some(&contest()), "stars", "5.0".to_owned()), json!(5));
 }

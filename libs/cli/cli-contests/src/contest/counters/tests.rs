@@ -6,6 +6,8 @@ fn explain(logged: u64, in_counters: u64, expires: bool) -> String {
     let totals = |counted| BTreeMap::from([("counted".to_owned(), counted), ("over_limit".to_owned(), 0)]);
     let result = VerifyResult {
         agrees: false,
+        lost: 0,
+        loss_accepted: false,
         moving: false,
         ledger: totals(5),
         counters: totals(in_counters),

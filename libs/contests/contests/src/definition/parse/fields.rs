@@ -3,13 +3,14 @@
 use document::{Reader, YamlMap, YamlValue};
 
 use super::{
-    super::{BallotField, CHOICE_SEPARATOR, DEFAULT_TEXT_LENGTH, FieldType, MAX_FIELDS, MAX_INTEGER, MAX_TEXT_LENGTH},
+    super::{
+        BallotField, CHOICE_SEPARATOR, COMMON_FIELDS, DEFAULT_TEXT_LENGTH, FieldType, MAX_FIELDS, MAX_INTEGER,
+        MAX_TEXT_LENGTH, MAX_VALUES,
+    },
     parse_title,
 };
 use crate::{decimal, spelling::is_same_text};
 
-/// Names that every ballot already uses.
-const RESERVED_NAMES: [&str; 2] = ["id", "voter"];
 /// Keys of a field.
 const KEYS: [&str; 12] = [
     "type",
@@ -27,8 +28,6 @@ const KEYS: [&str; 12] = [
 ];
 /// Default `decimals` of a decimal field.
 const DEFAULT_DECIMALS: u8 = 2;
-/// Maximum number of values that a field may list.
-const MAX_VALUES: usize = 256;
 
 /// Returns the fields, or `None` if any of them has a problem.
 pub(super) fn read_fields(reader: &mut Reader, map: &YamlMap<'_>) -> Option<Vec<BallotField>> {
@@ -50,7 +49,7 @@ fn read_field_map(reader: &mut Reader, map: &YamlMap<'_>) -> Option<Vec<BallotFi
 
 fn read_field(reader: &mut Reader, name: &str, at: &YamlValue<'_>) -> Option<BallotField> {
     check_word(reader, name, at);
-    if RESERVED_NAMES.contains(&name) {
+    if COMMON_FIELDS.contains(&name) {
         reader.report_problem(at, "reserved", format!("`{name}` is part of every ballot; choose another name"));
     }
     let map = reader.map(at, &KEYS)?;

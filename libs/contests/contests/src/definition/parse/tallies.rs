@@ -4,7 +4,8 @@ use document::{Node, Reader, YamlMap, YamlValue};
 
 use super::{
     super::{
-        BallotField, Condition, DEFAULT_TALLY_KEYS, ExpectedValue, FieldType, MAX_TALLY_KEYS, Measure, Order, Tally,
+        BallotField, Condition, DEFAULT_TALLY_KEYS, ExpectedValue, FieldType, MAX_SUMMED, MAX_TALLY_KEYS, Measure,
+        Order, Tally,
     },
     fields::{check_word, is_possible_text, read_units},
     parse_title,
@@ -15,8 +16,6 @@ use crate::{decimal, spelling::normalized};
 const MAX_TALLIES: usize = 32;
 /// Maximum number of fields in a tally's key.
 const MAX_KEY_FIELDS: usize = 4;
-/// Greatest absolute value of a summed field. Counters stop at 2^53, which is the sum of nine million such values.
-const MAX_SUMMED: i64 = 1_000_000_000;
 
 pub(super) fn read_tallies(reader: &mut Reader, map: &YamlMap<'_>, fields: &[BallotField]) -> Vec<Tally> {
     let Some(at) = map.get("tallies") else {

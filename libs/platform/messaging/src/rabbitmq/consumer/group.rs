@@ -79,6 +79,7 @@ impl ConsumerSession<'_> {
             groups::list_depths(self.bus, connection, self.queue).await?;
         }
         let count = groups::count_or_declare_queues(self.bus, connection, self.queue).await?;
+        self.bus.kept_groups.add(self.queue, None);
         if !search.is_due() {
             return Ok(count);
         }

@@ -76,7 +76,7 @@ impl<'a> DeadLetterScan<'a> {
         for request in requests {
             wanted.entry(request.id.clone()).or_default().push(request);
         }
-        let (queue, name) = (bus.names.add_prefix(DEAD_LETTER_QUEUE), Uuid::now_v7().to_string());
+        let (queue, name) = (bus.broker.names.add_prefix(DEAD_LETTER_QUEUE), Uuid::now_v7().to_string());
         let (moved, acks, awaiting_ack) = Default::default();
         Self { bus, channel, queue, name, oldest, wanted, moved, acks, awaiting_ack, is_over: false }
     }

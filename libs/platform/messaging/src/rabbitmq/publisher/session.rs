@@ -17,6 +17,7 @@ use lapin::{BasicProperties, Channel, Confirmation, Connection, ErrorKind};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
+use super::super::channel::open_channel;
 use super::super::{ANSWER_TIMEOUT, await_answer};
 use super::{NACK_REASON, PublishRequest, Target};
 use crate::PublishError;
@@ -46,8 +47,8 @@ struct ConfirmedRequest {
     returned: Option<ReturnedMessage>,
 }
 
-async fn open_channel(connection: &Connection) -> lapin::Result<Channel> {
-    let channel = connection.create_channel().await?;
+async fn open_confirming_channel(connection: &Connection) -> lapin::Result<Channel> {
+    let channel = open_channel(connection).await?;
     channel.confirm_select(ConfirmSelectOptions::default()).await?;
     Ok(channel)
 }
@@ -58,7 +59,7 @@ pub(super) async fn run(
     requests: &mut mpsc::Receiver<PublishRequest>,
     opened: impl FnOnce(),
 ) -> ChannelEnd {
-    let channel = match await_answer(ANSWER_TIMEOUT, open_channel(connection)).await {
+    let channel = match await_answer(ANSWER_TIMEOUT, open_confirming_channel(connection)).await {
         Ok(channel) => channel,
         Err(error) => return ChannelEnd::Lost(error.to_string()),
     };

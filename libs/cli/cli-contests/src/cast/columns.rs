@@ -1,0 +1,128 @@
+//! Finds the field that a column of a table, or a key of a JSON object, holds.
+
+use std::ops::RangeInclusive;
+
+use client::Contest;
+use contests::{
+    Definition, decimal,
+    definition::{COMMON_FIELDS, FieldType, find_label},
+};
+use document::csv::normalize_name;
+use serde_json::Value;
+
+use super::Fields;
+
+/// Column of a table.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum Column {
+    /// Holds this field.
+    Field(String),
+    /// Is skipped, as the user asked.
+    Ignored,
+    /// Has no name, such as the empty columns that spreadsheets add at the end.
+    Unnamed,
+}
+
+/// Columns that a file may have.
+pub struct ExpectedColumns<'a> {
+    /// Contest; `None` if it does not exist yet, or the token may not read it.
+    pub contest: Option<&'a Contest>,
+    /// Names of columns to skip.
+    pub ignored: &'a [String],
+}
+
+impl ExpectedColumns<'_> {
+    /// Returns the definition of the contest. A newer server may send one that cannot be parsed here. It checks every
+    /// ballot anyway.
+    pub fn definition(&self) -> Option<Definition> {
+        Definition::parse_canonical_json(&self.contest?.more.get("definition")?.to_string()).ok()
+    }
+
+    /// Returns the names that columns may have.
+    pub fn list_names(&self) -> ColumnNames {
+        let fields = self.contest.and_then(|contest| contest.more.get("definition")?.get("fields")?.as_object());
+        let find_title = |field: &Value| field.get("title").and_then(Value::as_str).map(str::to_owned);
+        let mut labels: Vec<_> =
+            fields.into_iter().flatten().map(|(name, field)| (name.clone(), find_title(field))).collect();
+        let are_known = !labels.is_empty();
+        labels.extend(COMMON_FIELDS.map(|name| (name.to_owned(), None)));
+        ColumnNames { labels, are_known, ignored: self.ignored.iter().map(|name| normalize_name(name)).collect() }
+    }
+
+    /// Returns the decimal fields, each with the range of its whole numbers.
+    pub fn list_decimal_fields(&self) -> Vec<(String, RangeInclusive<i64>)> {
+        let fields = self.definition().map(|definition| definition.fields).unwrap_or_default();
+        let ranges = fields.into_iter().filter(|field| field.decimals > 0).filter_map(|field| {
+            let FieldType::Integer { min, max } = field.field_type else { return None };
+            let scale = decimal::scale(field.decimals);
+            Some((field.name, min / scale..=max / scale))
+        });
+        ranges.collect()
+    }
+
+    /// Returns the required fields that no column holds, each between backticks.
+    pub fn list_missing_fields(&self, columns: &[Column]) -> Vec<String> {
+        let Some(definition) = self.definition() else { return vec![] };
+        let fields = definition.fields.iter().filter(|field| !field.optional && !field.draw);
+        let required = fields.map(|field| field.name.as_str()).chain(definition.voters.required.then_some("voter"));
+        let is_held = |name: &str| columns.iter().any(|column| matches!(column, Column::Field(held) if held == name));
+        required.filter(|name| !is_held(name)).map(|name| format!("`{name}`")).collect()
+    }
+}
+
+/// Names that the columns of a file may have.
+pub struct ColumnNames {
+    /// Name and title of each field, followed by `id` and `voter`.
+    labels: Vec<(String, Option<String>)>,
+    /// False without a contest.
+    pub are_known: bool,
+    /// Normalized names of the columns to skip.
+    ignored: Vec<String>,
+}
+
+impl ColumnNames {
+    /// Returns true if this is the exact name of a field, `id` or `voter`.
+    pub fn is_field(&self, name: &str) -> bool {
+        self.labels.iter().any(|(own, _)| own == name)
+    }
+
+    /// Returns the column with this name, by the server's rule for the names of fields. An unknown name is kept.
+    pub fn find_column(&self, name: &str) -> Column {
+        if name.is_empty() {
+            return Column::Unnamed;
+        }
+        if self.ignored.contains(&normalize_name(name)) {
+            return Column::Ignored;
+        }
+        // `marea contest export` writes `fields.time` for a field `time`, because `time` is that of the ballot.
+        if let Some(field) = name.strip_prefix("fields.").filter(|field| self.is_field(field)) {
+            return Column::Field(field.to_owned());
+        }
+        let labels = self.labels.iter().map(|(name, title)| (name.as_str(), title.as_deref()));
+        let found = find_label(labels, name).and_then(|position| self.labels.get(position));
+        Column::Field(found.map_or(name, |(name, _)| name).to_owned())
+    }
+
+    /// Gives the keys of a JSON object the exact names of their fields, and leaves out ignored ones.
+    ///
+    /// # Errors
+    /// Fails if two keys mean one field.
+    pub fn rename_keys(&self, object: Fields) -> Result<Fields, String> {
+        if self.ignored.is_empty() && object.keys().all(|name| self.is_field(name)) {
+            return Ok(object);
+        }
+        let mut renamed = Fields::new();
+        for (key, value) in object {
+            let name = match self.find_column(&key) {
+                Column::Field(name) => name,
+                Column::Unnamed => key,
+                Column::Ignored => continue,
+            };
+            if renamed.contains_key(&name) {
+                return Err(format!("{name}: expected the field once [duplicate_field]"));
+            }
+            renamed.insert(name, value);
+        }
+        Ok(renamed)
+    }
+}

@@ -1,0 +1,96 @@
+//! Notices that the database was emptied, or replaced by an older copy, while this process runs.
+//!
+//! The process remembers what it has registered and summed. With that, it remembers *witnesses*: the newest ledger
+//! entries that it knows. Entries are never removed, so if a witness is gone, all that it remembers is void. A witness
+//! is checked after the work that relies on it, so that no replacement slips in between.
+
+use std::{
+    collections::HashSet,
+    sync::{Arc, atomic::Ordering},
+};
+
+use mongodb::bson::{Document, doc};
+use parking_lot::Mutex;
+use uuid::Uuid;
+
+use super::{Store, indexes, sums::CachedSums, to_binary};
+use crate::Error;
+
+/// What this process remembers of the database.
+#[derive(Debug, Default)]
+pub(super) struct DatabaseMemory {
+    /// Number of replacements before this memory began.
+    replacements: u64,
+    /// Contests and slots that are already registered.
+    pub(super) slots: Mutex<HashSet<(String, u16)>>,
+    /// Contests and producers that are already registered.
+    pub(super) producers: Mutex<HashSet<(String, Uuid)>>,
+    /// Witness for these registrations: the batch of the entry that this process wrote last.
+    pub(super) last_written: Mutex<Option<Uuid>>,
+    /// Sums of the audit, with their witnesses.
+    pub(super) sums: CachedSums,
+}
+
+impl Store {
+    /// Returns the current memory. Work that began before a replacement only changes the earlier one.
+    pub(super) fn memory(&self) -> Arc<DatabaseMemory> {
+        self.memory.lock().clone()
+    }
+
+    /// Returns true if the entry of this batch still exists, or if there is no such witness.
+    pub(super) async fn check_batch(&self, memory: &DatabaseMemory, batch: Option<Uuid>) -> Result<bool, Error> {
+        let Some(batch) = batch else { return Ok(true) };
+        self.check_witness(memory, doc! { "_id": to_binary(batch) }, None).await
+    }
+
+    /// Returns true if an entry matches. Otherwise, begins a new memory and creates the indexes.
+    pub(super) async fn check_witness(
+        &self,
+        memory: &DatabaseMemory,
+        witness: Document,
+        order: Option<Document>,
+    ) -> Result<bool, Error> {
+        let mut find = self.ledger.find_one(witness).projection(doc! { "_id": 1 });
+        if let Some(order) = order {
+            find = find.sort(order);
+        }
+        let exists = find.await?.is_some();
+        if !exists {
+            self.forget_memory(memory, "entries of the ledger are gone");
+            self.restore_indexes().await?;
+        }
+        Ok(exists)
+    }
+
+    fn forget_memory(&self, void: &DatabaseMemory, sign: &str) {
+        let mut memory = self.memory.lock();
+        if memory.replacements == void.replacements {
+            *memory = Arc::new(DatabaseMemory { replacements: void.replacements + 1, ..DatabaseMemory::default() });
+            self.lacks_indexes.store(true, Ordering::Relaxed);
+            tracing::error!(
+                sign,
+                "MongoDB's database was emptied or replaced; making its indexes again, and counting on"
+            );
+        }
+    }
+
+    async fn restore_indexes(&self) -> Result<(), Error> {
+        if self.lacks_indexes.load(Ordering::Relaxed) {
+            indexes::create_indexes(self).await?;
+            self.lacks_indexes.store(false, Ordering::Relaxed);
+        }
+        Ok(())
+    }
+}
+
+pub(super) async fn count_replacements(store: &Store) -> Result<u64, Error> {
+    store.restore_indexes().await?;
+    let memory = store.memory();
+    let last_written = *memory.last_written.lock();
+    // A process that has written nothing has no witness.
+    if store.check_batch(&memory, last_written).await? && !indexes::has_ledger_indexes(store).await? {
+        store.forget_memory(&memory, "indexes of the ledger are gone");
+        store.restore_indexes().await?;
+    }
+    Ok(store.memory().replacements)
+}

@@ -1,0 +1,29 @@
+//! What all connections of a bus know about their broker.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::Config;
+use crate::topology::BrokerNames;
+
+/// Settings and state that all connections share.
+pub(crate) struct Broker {
+    pub(super) config: Config,
+    pub(super) names: BrokerNames,
+    has_older_queues: AtomicBool,
+}
+
+impl Broker {
+    pub(super) fn new(config: Config) -> Self {
+        Self { names: BrokerNames::new(&config.prefix), config, has_older_queues: AtomicBool::new(false) }
+    }
+
+    /// Returns true if the broker has queues without the argument `x-overflow`, which versions before 0.6.0 created.
+    /// Such a version may still run or return, and it fails on a queue with the argument. So new queues lack it, too.
+    pub(super) fn has_older_queues(&self) -> bool {
+        self.has_older_queues.load(Ordering::Relaxed)
+    }
+
+    pub(super) fn note_older_queue(&self) {
+        self.has_older_queues.store(true, Ordering::Relaxed);
+    }
+}

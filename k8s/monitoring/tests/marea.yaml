@@ -55,6 +55,46 @@ tests:
       - alertname: DeadLetters
         eval_time: 20m
         exp_alerts: []
+  - name: retries and markers are no progress, and a full store and lost ballots fire
+    interval: 1m
+    input_series:
+      - series: 'rabbitmq_detailed_queue_messages{queue="marea.ballots.votes.0"}'
+        values: '0x30'
+      - series: 'messaging_deliveries_total{job="marea", service="tally", queue="marea.ballots.votes", outcome="retried"}'
+        values: '0+10x30'
+      - series: 'messaging_deliveries_total{job="marea", service="tally", queue="marea.ballots.votes", outcome="handled"}'
+        values: '0+10x30'
+      - series: 'tally_finished_ballots_total{job="marea", service="tally", outcome="counted"}'
+        values: '5x10 6+1x20'
+      - series: 'marea_dependency_refuses_writes{job="marea", service="tally", dependency="tallies"}'
+        values: '1x10 0x20'
+      - series: 'tally_lost_ballots{job="marea", pod="a", contest="bands"}'
+        values: '20x10 0x20'
+    alert_rule_test:
+      - alertname: QueueStands
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: critical, service: tally}
+            exp_annotations:
+              summary: "tally has not handled any message for 5 minutes (waiting: 0)"
+              runbook: docs/runbooks/queue-age.md
+      - alertname: StoreRefusesWrites
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, dependency: tallies}
+            exp_annotations:
+              summary: "The store for tallies answers, but has refused writes for a minute"
+              runbook: docs/runbooks/store-refuses-writes.md
+      - alertname: BallotsAreLost
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: critical, contest: bands}
+            exp_annotations:
+              summary: "bands has lost accepted ballots, so its standings cannot become final (lost: 20)"
+              runbook: docs/runbooks/ballots-lost.md
+      - {alertname: QueueStands, eval_time: 13m, exp_alerts: []}
+      - {alertname: StoreRefusesWrites, eval_time: 13m, exp_alerts: []}
+      - {alertname: BallotsAreLost, eval_time: 13m, exp_alerts: []}
   - name: dead letters fire, and so do missing queue metrics
     interval: 1m
     input_series:

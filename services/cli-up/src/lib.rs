@@ -152,7 +152,7 @@ async fn start(
     signals: &Signals,
     local_runs: Vec<LocalRuns>,
 ) -> Result<(RunningServices, Cluster, Vec<String>), Failure> {
-    let (mut context, stores) = parts::connect(options, settings, data).await?;
+    let (mut context, stores) = Box::pin(parts::connect(options, settings, data)).await?;
     context.stopping = signals.drain.clone();
     parts::set_draw_key(settings, data).await?;
     let cluster = cluster::connect(settings, &settings.select_handler_database(data)).await?;

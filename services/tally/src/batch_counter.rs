@@ -89,6 +89,7 @@ impl BatchCounter {
     }
 
     async fn run_steps(&self, delivered: &[DeliveredBatch]) -> Result<Vec<Result<(), CountError>>, RoundError> {
+        let replacements = self.stores.ballots.count_replacements();
         let logged = self.log_ballots(delivered).await?;
         let entries: Vec<LedgerEntry> = logged.iter().flatten().cloned().collect();
         // Deadline after which the counters refuse these entries. It is computed before `write_entries` reads which
@@ -96,6 +97,10 @@ impl BatchCounter {
         // the counters forget its batch id. If the entry reached them only then, they would count it again.
         let until = counting_deadline(self.settle_time);
         let stored = self.write_entries(&entries).await?;
+        if self.stores.ballots.count_replacements() != replacements {
+            // The ballots may have gone into the earlier database. The next attempt logs them again.
+            return Err(ballots::Error("the database was replaced during a write".into()).into());
+        }
         let mut counted = self.update_counters(stored, until).await?.into_iter();
         let mut results = Vec::with_capacity(logged.len());
         let (mut finished, mut finished_counted) = (0, 0);

@@ -14,7 +14,10 @@ pub(crate) async fn follow_replacements(parts: &ServiceParts) {
     loop {
         tokio::time::sleep(CHECK_PAUSE).await;
         // The store logs its outages.
-        let Ok(replacements) = parts.stores.ballots.count_replacements().await else { continue };
+        if parts.stores.ballots.check_for_replacement().await.is_err() {
+            continue;
+        }
+        let replacements = parts.stores.ballots.count_replacements();
         if std::mem::replace(&mut handled, replacements) == replacements {
             continue;
         }

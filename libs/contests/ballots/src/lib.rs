@@ -176,9 +176,14 @@ pub trait BallotLog: Send + Sync + 'static {
     }
 
     /// Checks whether the database was emptied or replaced under this process, and if so, makes it usable again.
-    /// Returns how often that has happened. Whatever a caller remembers of the database is void when the number rises.
-    async fn count_replacements(&self) -> Result<u64, Error> {
-        Ok(0)
+    async fn check_for_replacement(&self) -> Result<(), Error> {
+        Ok(())
+    }
+
+    /// Returns how many replacements any operation has noticed. Whatever a caller remembers of the database is void
+    /// when the number rises.
+    fn count_replacements(&self) -> u64 {
+        0
     }
 
     /// Checks that the store answers, for `/readyz`.

@@ -6,6 +6,7 @@
 //! reports, which need not be durable.
 
 mod claims;
+mod collections;
 mod connect;
 mod connect_error;
 mod errors;
@@ -36,7 +37,7 @@ use futures::{
     stream::{self, BoxStream},
 };
 use jiff::Timestamp;
-use mongodb::{Collection, Cursor, Database, action::Find, bson::Document};
+use mongodb::{Cursor, action::Find, bson::Document, options::ClientOptions};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
@@ -66,15 +67,8 @@ pub struct MongoBallots(Arc<Store>);
 
 #[derive(Debug)]
 struct Store {
-    database: Database,
-    ballots: Collection<Document>,
-    claims: Collection<Document>,
-    /// Keys for which tallies have counters.
-    keys: Collection<Document>,
-    ledger: Collection<Document>,
-    contests: Collection<Document>,
-    /// Ingest processes by contest.
-    producers: Collection<Document>,
+    options: ClientOptions,
+    first_collections: collections::Collections,
     memory: Mutex<Arc<replacement::DatabaseMemory>>,
     /// True from a replacement of the database until its indexes are made.
     lacks_indexes: AtomicBool,
@@ -240,8 +234,17 @@ impl BallotLog for MongoBallots {
         self.run_operation("withdraw", reports::withdraw_report(&self.0, process)).await
     }
 
-    async fn count_replacements(&self) -> Result<u64, Error> {
-        self.run_within(LONG_TIMEOUT, "replacements", replacement::count_replacements(&self.0)).await
+    async fn check_for_replacement(&self) -> Result<(), Error> {
+        let used = self.0.collections();
+        let checked = self.run_within(LONG_TIMEOUT, "replacements", replacement::check_for_replacement(&self.0)).await;
+        if let Err(error) = &checked {
+            Box::pin(self.0.reconnect_if_stale(used, error)).await?;
+        }
+        checked
+    }
+
+    fn count_replacements(&self) -> u64 {
+        self.0.memory().replacements
     }
 
     async fn find_write_refusal(&self) -> Option<String> {
@@ -251,7 +254,7 @@ impl BallotLog for MongoBallots {
 
     async fn check_ready(&self) -> Result<(), Error> {
         self.run_operation("ready", async {
-            self.0.database.run_command(mongodb::bson::doc! { "ping": 1 }).await?;
+            self.0.collections().database.run_command(mongodb::bson::doc! { "ping": 1 }).await?;
             Ok(())
         })
         .await

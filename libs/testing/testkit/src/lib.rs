@@ -55,7 +55,7 @@ pub use programs::{
     SERVERS, assert_level_has_servers, cache_folder, find_programs, is_ci, kubernetes_version, report_skipped,
     report_unsuitable,
 };
-pub use rabbitmq::{QueueDepth, RabbitMq, TlsListener};
+pub use rabbitmq::{BrokerOperator, QueueDepth, RabbitMq, TlsListener};
 pub use redis::{RedisCluster, RedisServer, SlotMove};
 pub use s3::S3;
 pub use service::{Service, binary};

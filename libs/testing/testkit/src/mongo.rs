@@ -4,21 +4,21 @@ mod node;
 mod replica_set;
 mod sharded;
 
-use std::{fs, os::unix::fs::PermissionsExt as _};
+use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, process::Command};
 
 use mongodb::bson::doc;
 use tokio::sync::OnceCell;
 
-use self::node::{Node, SET_NAME};
+use self::node::{Node, SET_NAME, START_TIMEOUT};
 pub use self::{replica_set::MongoReplicaSet, sharded::ShardedMongo};
-use crate::{Folder, free_port, programs, shared};
+use crate::{Folder, free_port, programs, shared, until};
 
 /// A replica set with one member.
 #[derive(Debug)]
 pub struct Mongo {
     port: u16,
     node: Option<Node>,
-    _folder: Option<Folder>,
+    folder: Option<Folder>,
 }
 
 impl Mongo {
@@ -31,7 +31,7 @@ impl Mongo {
         let folder = Folder::new("mongo");
         let node = Node::start_mongod(&mongod, free_port(), folder.path(), SET_NAME, &[]);
         node.form_own_set(SET_NAME).await;
-        Some(Self { port: node.port(), node: Some(node), _folder: Some(folder) })
+        Some(Self { port: node.port(), node: Some(node), folder: Some(folder) })
     }
 
     /// Starts a server like [`Mongo::start`] that requires a login. Its only user is `marea` in the database `admin`,
@@ -48,7 +48,7 @@ impl Mongo {
         let node = Node::start_mongod(&mongod, free_port(), folder.path(), SET_NAME, &[&option]);
         node.form_own_set(SET_NAME).await;
         node.run_until_done(doc! { "createUser": "marea", "pwd": password, "roles": ["root", "__system"] }).await;
-        Some(Self { port: node.port(), node: Some(node), _folder: Some(folder) })
+        Some(Self { port: node.port(), node: Some(node), folder: Some(folder) })
     }
 
     /// Returns the server that all tests of a binary, or of the whole run, share. Use your own database.
@@ -93,14 +93,63 @@ impl Mongo {
         self.node().process.resume();
     }
 
+    /// Drops a database.
+    ///
+    /// # Panics
+    /// If the server refuses.
+    pub async fn drop_database(&self, database: &str) {
+        let client = Box::pin(mongodb::Client::with_uri_str(self.url(database))).await.expect("the URL is our own");
+        let database = client.database(database);
+        // Fails while an index is being built.
+        until("the database is dropped", START_TIMEOUT, || database.drop().into_future()).await.expect("it answers");
+    }
+
+    /// Copies the server's files, as a snapshot of its disk does.
+    pub fn take_snapshot(&self) -> Folder {
+        let snapshot = Folder::new("mongo-snapshot");
+        self.pause();
+        copy_files(&self.locate_data(), snapshot.path());
+        self.resume();
+        snapshot
+    }
+
+    /// Kills the server, and restarts it on the files of a snapshot.
+    ///
+    /// # Panics
+    /// If it does not start.
+    pub async fn restore_snapshot(&self, snapshot: &Folder) {
+        self.kill();
+        let data = self.locate_data();
+        for entry in fs::read_dir(&data).expect("the folder is our own").flatten() {
+            if entry.path() != self.node().process.log() {
+                let removed = fs::remove_file(entry.path()).or_else(|_| fs::remove_dir_all(entry.path()));
+                removed.expect("the folder is our own");
+            }
+        }
+        copy_files(snapshot.path(), &data);
+        self.restart().await;
+    }
+
+    fn locate_data(&self) -> std::path::PathBuf {
+        self.folder.as_ref().expect("a server of our own has a folder").path().join(self.port.to_string())
+    }
+
     fn node(&self) -> &Node {
         self.node.as_ref().expect("a server from the environment is for sharing; use Mongo::start to pause it")
     }
+}
+
+/// Copies all files of a folder that the other one lacks.
+fn copy_files(from: &Path, to: &Path) {
+    let entries = fs::read_dir(from).expect("the folder is our own").flatten();
+    let files = entries.filter(|entry| !to.join(entry.file_name()).exists()).map(|entry| entry.path());
+    let copied = Command::new("cp").arg("-R").args(files).arg(to).status();
+    assert!(copied.as_ref().is_ok_and(std::process::ExitStatus::success), "{copied:?}");
 }
 
 async fn shared_once() -> Option<Mongo> {
     let Some(ports) = shared::read_list(shared::MONGO) else { return Mongo::start().await };
     let port = ports.first().and_then(|port| port.parse().ok());
     let port = port.unwrap_or_else(|| panic!("{} is not a port", shared::MONGO));
-    Some(Mongo { port, node: None, _folder: None })
+    Some(Mongo { port, node: None, folder: None })
 }

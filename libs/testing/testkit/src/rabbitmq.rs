@@ -2,6 +2,7 @@
 
 mod management;
 mod node;
+mod operator;
 mod tls;
 
 use std::time::{Duration, Instant};
@@ -10,6 +11,7 @@ use tokio::{sync::OnceCell, time::sleep};
 
 pub use self::management::QueueDepth;
 use self::node::{Cluster, Node};
+pub use self::operator::BrokerOperator;
 pub use self::tls::TlsListener;
 use crate::{Folder, Process, free_port, programs, shared, until};
 

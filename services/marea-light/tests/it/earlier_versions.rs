@@ -12,8 +12,13 @@ use crate::PROGRAM;
 
 #[test]
 fn released_grids_steps_batches_and_persistent_commands_are_reused() {
+    check_composed_runs("7afdc0a7");
+    check_composed_runs("70dba836");
+}
+
+fn check_composed_runs(version: &str) {
     let user = User::new(PROGRAM);
-    unpack(&locate_version("7afdc0a7").join("runs-and-audience.tar.gz"), user.root.path());
+    unpack(&locate_version(version).join("runs-and-audience.tar.gz"), user.root.path());
     let runs: [(&str, &[&str], &str, &str); 4] = [
         ("run sums --grid a=1..3 --grid b=10,20 -- expr {a} + {b}", &[], "6 reused", "11\n21\n12\n22\n13\n23\n"),
         ("run doubled --from sums --shell", &[r#"read n; expr "$n" + "$n""#], "6 reused", "22\n42\n24\n44\n26\n46\n"),
@@ -31,6 +36,7 @@ fn released_grids_steps_batches_and_persistent_commands_are_reused() {
 fn released_runs_are_read_and_reused() {
     check_plain_runs("2d3e3171");
     check_plain_runs("7afdc0a7");
+    check_plain_runs("70dba836");
 }
 
 fn check_plain_runs(version: &str) {

@@ -22,6 +22,7 @@ mod manual;
 mod names;
 mod open_files;
 mod openapi;
+mod operator_acts;
 mod page;
 mod plan;
 mod program;

@@ -32,7 +32,7 @@ const CORRECTIONS: [(&str, &str); 4] = [
 
 /// Returns one folder per released version.
 fn versions() -> Vec<PathBuf> {
-    ["d982ea0", "c98bb28", "2d3e3171", "7afdc0a7"].map(locate_version).into()
+    ["d982ea0", "c98bb28", "2d3e3171", "7afdc0a7", "70dba836"].map(locate_version).into()
 }
 
 /// A released data folder, opened by this version.
@@ -112,6 +112,7 @@ async fn check_computation_and_versions(opened: &Opened) {
 async fn the_scores_and_codes_of_a_released_audience_stay_valid() {
     check_audience("2d3e3171").await;
     check_audience("7afdc0a7").await;
+    check_audience("70dba836").await;
 }
 
 async fn check_audience(version: &str) {
@@ -134,6 +135,24 @@ async fn check_audience(version: &str) {
         page = request.header("cookie", cookies.join("; ")).send().await.expect("it runs");
     }
     assert!(page.status().is_success() && page.text().await.expect("text").contains("Quetzal"));
+}
+
+#[test]
+fn a_released_trial_can_be_approved_and_reverted_with_its_secret() {
+    let folder = tempfile::tempdir().expect("a folder");
+    unpack(&locate_version("70dba836").join("trial.tar.gz"), folder.path());
+    let up = Up::start(&folder.path().join("data"), &[]);
+    ok(up.run(&["approve", "web"]));
+    assert!(ok(up.run(&["status", "web", "--wait"])).contains("DONE"));
+    let compare_password = |password: &str| {
+        let file = folder.path().join("secret.yaml");
+        let secret = "{apiVersion: v1, kind: Secret, metadata: {name: login}, stringData: {PASSWORD: VALUE}}";
+        fs::write(&file, secret.replace("VALUE", password)).expect("written");
+        ok(up.run(&["diff", "--name", "web", "-f", file.to_str().expect("UTF-8")])).contains("unchanged Secret/login")
+    };
+    assert_eq!(["made-up-1", "made-up-2"].map(compare_password), [false, true]);
+    ok(up.run(&["revert", "web", "--to", "1", "--wait"]));
+    assert_eq!(["made-up-1", "made-up-2"].map(compare_password), [true, false]);
 }
 
 fn read(path: &Path) -> String {

@@ -103,7 +103,7 @@ pub(super) fn claim_places(
             over_limit.extend(rejected);
             let rows: Vec<Document> =
                 attempts.iter().map(|attempt| attempt.claim.place_document(attempt.place)).collect();
-            let refused = insert_new(&store.claims, rows.iter().collect()).await?;
+            let refused = insert_new(&store.collections().claims, rows.iter().collect()).await?;
             let (mut retries, mut notes): (Vec<_>, Vec<Document>) = (deferred, Vec::new());
             for (index, ClaimAttempt { claim, place }) in attempts.into_iter().enumerate() {
                 if refused.binary_search(&index).is_ok() {
@@ -113,7 +113,7 @@ pub(super) fn claim_places(
                     notes.extend(claim.spelling_document(place));
                 }
             }
-            insert_new(&store.claims, notes.iter().collect()).await?;
+            insert_new(&store.collections().claims, notes.iter().collect()).await?;
             pending = retries;
             // Restores the order of each voter's ballots.
             pending.sort_by_key(|claim| claim.position);
@@ -121,7 +121,7 @@ pub(super) fn claim_places(
         let ids: Vec<Bson> = over_limit.iter().map(|claim| Bson::from(claim.row_id.as_str())).collect();
         for chunk in ids.chunks(MAX_COMMAND_DOCUMENTS) {
             let update = doc! { "$set": { "over_limit": true } };
-            store.ballots.update_many(doc! { "_id": { "$in": chunk } }, update).await?;
+            store.collections().ballots.update_many(doc! { "_id": { "$in": chunk } }, update).await?;
         }
         Ok(over_limit.into_iter().map(|claim| claim.position).collect())
     })
@@ -142,7 +142,7 @@ async fn find_taken_places(store: &Store, pending: &[Claim]) -> Result<HashMap<S
     let mut taken: HashMap<String, Places> = HashMap::new();
     let mut under_other_spellings = Vec::new();
     for chunk in voters.keys().collect::<Vec<_>>().chunks(MAX_COMMAND_DOCUMENTS) {
-        let mut rows = store.claims.find(doc! { "voter": { "$in": chunk } }).await?;
+        let mut rows = store.collections().claims.find(doc! { "voter": { "$in": chunk } }).await?;
         while let Some(row) = rows.try_next().await? {
             let text = |field| row.get_str(field).map_err(|_| invalid_field(field));
             let place = text("_id")?.rsplit('/').next().and_then(|place| place.parse().ok());

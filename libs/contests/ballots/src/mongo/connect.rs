@@ -2,21 +2,15 @@
 
 use std::{sync::Arc, sync::atomic::AtomicBool, time::Duration};
 
-use mongodb::{
-    Client, Database,
-    bson::Document,
-    options::{ClientOptions, ReadConcern, SelectionCriteria, WriteConcern},
-};
+use mongodb::options::{ClientOptions, ReadConcern, SelectionCriteria, WriteConcern};
 
-use super::{ConnectError, MongoBallots, Store, indexes, sharding};
+use super::{ConnectError, MongoBallots, Store, collections::Collections, indexes, sharding};
 use crate::read_permits::{self, ReadPermits};
 
 /// Timeout for finding a server. Replica sets elect a primary within seconds, and callers retry.
 const SELECTION_TIMEOUT: Duration = Duration::from_secs(5);
 /// Timeout for a TCP connection with its handshake, within one region.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-/// Database if the URL names none.
-const DEFAULT_DATABASE: &str = "marea";
 /// Connections for counting if the URL sets no limit; the driver's default.
 const DEFAULT_CONNECTIONS: u32 = 10;
 /// Additional connections for searches, receipts and audits, each with its own limit.
@@ -41,33 +35,25 @@ impl MongoBallots {
             Some(0) => Some(0),
             size => Some(size.unwrap_or(DEFAULT_CONNECTIONS) + READ_CONNECTIONS),
         };
-        let name = options.default_database.clone().unwrap_or_else(|| DEFAULT_DATABASE.to_owned());
-        let client = Client::with_options(options).map_err(|_| ConnectError::Url)?;
-        let store = Store::new(client.database(&name));
+        let store = Store::open(options).map_err(|_| ConnectError::Url)?;
         // First, because some indexes cannot be created in a wrongly sharded collection.
-        sharding::check_sharding(&store.database).await?;
+        sharding::check_sharding(&store.collections().database).await?;
         indexes::create_indexes(&store).await.map_err(ConnectError::from_driver)?;
         Ok(Self(Arc::new(store)))
     }
 }
 
 impl Store {
-    fn new(database: Database) -> Self {
-        let collection = |name| database.collection::<Document>(name);
-        Self {
-            ballots: collection("ballots"),
-            claims: collection("claims"),
-            keys: collection("keys"),
-            ledger: collection("ledger"),
-            contests: collection("contests"),
-            producers: collection("producers"),
+    fn open(options: ClientOptions) -> mongodb::error::Result<Self> {
+        Ok(Self {
+            first_collections: Collections::open(&options)?,
+            options,
             memory: parking_lot::Mutex::default(),
             lacks_indexes: AtomicBool::new(false),
             down: AtomicBool::new(false),
             searches: ReadPermits::default(),
             receipts: super::receipts::Questions::default(),
             audits: ReadPermits::default(),
-            database: database.clone(),
-        }
+        })
     }
 }

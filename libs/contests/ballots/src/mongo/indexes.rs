@@ -30,20 +30,24 @@ fn list_ledger_indexes() -> [IndexModel; 3] {
 
 /// Creates missing indexes; those of the ledger last, so that they show that all exist.
 pub(super) async fn create_indexes(store: &Store) -> Result<()> {
-    create_unique_index(&store.claims, "ballot").await?;
-    create_unique_index(&store.keys, "key").await?;
+    create_unique_index(&store.collections().claims, "ballot").await?;
+    create_unique_index(&store.collections().keys, "key").await?;
     // MongoDB deletes rows when `ends` passes. Rows without it are not in this index.
     let expiry = IndexOptions::builder().expire_after(Duration::ZERO).sparse(true).build();
     let ends = IndexModel::builder().keys(doc! { "ends": 1 }).options(expiry).build();
-    store.ballots.create_indexes([plain_index(doc! { "contest": 1, "time": -1, "_id": -1 }), ends.clone()]).await?;
-    store.claims.create_indexes([plain_index(doc! { "voter": 1 }), ends]).await?;
-    store.producers.create_index(plain_index(doc! { "contest": 1 })).await?;
-    store.ledger.create_indexes(list_ledger_indexes()).await.map(drop)
+    store
+        .collections()
+        .ballots
+        .create_indexes([plain_index(doc! { "contest": 1, "time": -1, "_id": -1 }), ends.clone()])
+        .await?;
+    store.collections().claims.create_indexes([plain_index(doc! { "voter": 1 }), ends]).await?;
+    store.collections().producers.create_index(plain_index(doc! { "contest": 1 })).await?;
+    store.collections().ledger.create_indexes(list_ledger_indexes()).await.map(drop)
 }
 
 /// Returns true if the ledger has at least as many indexes as it needs, besides that of `_id`.
 pub(super) async fn has_ledger_indexes(store: &Store) -> Result<bool> {
-    match store.ledger.list_index_names().await {
+    match store.collections().ledger.list_index_names().await {
         Err(error) if ConnectError::server_code(&error) == Some(NAMESPACE_NOT_FOUND) => Ok(false),
         names => Ok(names?.len() > list_ledger_indexes().len()),
     }

@@ -101,7 +101,7 @@ pub(super) fn insert_ballots(
     Box::pin(async move {
         let PreparedBatches { ballots, mut verdicts } = prepared;
         let rows = ballots.iter().map(|ballot| &ballot.row).collect();
-        let refused = insert_new(&store.ballots.clone_with_type(), rows).await?;
+        let refused = insert_new(&store.collections().ballots.clone_with_type(), rows).await?;
         let stored = find_stored_ballots(store, refused.iter().map(|index| &ballots[*index]).collect()).await?;
         // True for each ballot that is the first with its id, even if an earlier attempt stored it: that attempt may
         // have failed before the ballot got one of its voter's places.
@@ -139,7 +139,7 @@ async fn find_stored_ballots(store: &Store, ballots: Vec<&PreparedBallot>) -> Re
     for chunk in ids.chunks(MAX_COMMAND_DOCUMENTS) {
         let wanted = doc! { "_id": { "$in": chunk } };
         let shown = doc! { "batch": 1, "position": 1, "digest": 1 };
-        let mut rows = store.ballots.find(wanted).projection(shown).await?;
+        let mut rows = store.collections().ballots.find(wanted).projection(shown).await?;
         while let Some(row) = rows.try_next().await? {
             found.insert(row.get_str("_id").map_err(|_| invalid_field("_id"))?.to_owned(), row);
         }

@@ -127,7 +127,7 @@ pub(super) fn write_entries<'a>(
         let witness = *memory.last_written.lock();
         register_sources(store, &memory, entries).await?;
         let rows: Vec<Document> = entries.iter().map(entry_document).collect();
-        let refused = insert_new(&store.ledger, rows.iter().collect()).await?;
+        let refused = insert_new(&store.collections().ledger, rows.iter().collect()).await?;
         if !store.check_batch(&memory, witness).await? {
             // Their ballots may be gone, too, and their slots and producers are not registered.
             return Err(Error("the database was replaced during a write".into()));
@@ -138,7 +138,7 @@ pub(super) fn write_entries<'a>(
         let ids: Vec<Bson> = refused.iter().map(|at| to_binary(entries[*at].batch).into()).collect();
         let mut stored = HashMap::new();
         for chunk in ids.chunks(MAX_COMMAND_DOCUMENTS) {
-            let mut found = store.ledger.find(doc! { "_id": { "$in": chunk } }).await?;
+            let mut found = store.collections().ledger.find(doc! { "_id": { "$in": chunk } }).await?;
             while let Some(row) = found.try_next().await? {
                 let earlier = read_stored_entry(&row, false)?;
                 stored.insert(earlier.entry.batch, earlier);
@@ -168,7 +168,7 @@ async fn register_sources(store: &Store, memory: &DatabaseMemory, entries: &[Led
         let each: Vec<i64> = slots.iter().copied().map(i64::from).collect();
         let new = doc! { "generation": 1_i64, "swept": to_date(Timestamp::UNIX_EPOCH) };
         let change = doc! { "$setOnInsert": new, "$addToSet": { "slots": { "$each": each } } };
-        store.contests.update_one(doc! { "_id": contest }, change).upsert(true).await?;
+        store.collections().contests.update_one(doc! { "_id": contest }, change).upsert(true).await?;
     }
     Ok(())
 }
@@ -192,7 +192,7 @@ async fn register_producers(store: &Store, memory: &DatabaseMemory, entries: &[L
     for (contest, producer) in unknown {
         let new = doc! { "$setOnInsert": { "contest": contest, "producer": to_binary(producer) } };
         let id = doc! { "_id": format!("{contest}/{producer}") };
-        store.producers.update_one(id, new).upsert(true).await?;
+        store.collections().producers.update_one(id, new).upsert(true).await?;
     }
     Ok(())
 }
@@ -211,11 +211,11 @@ async fn read_all<T>(
 pub(super) fn find_entries<'a>(store: &'a Store, contest: &str, after: Option<Uuid>) -> Find<'a, Document> {
     let mut wanted = doc! { "contest": contest };
     wanted.extend(after.map(|id| ("_id".to_owned(), doc! { "$gt": to_binary(id) }.into())));
-    store.ledger.find(wanted).sort(doc! { "contest": 1, "_id": 1 })
+    store.collections().ledger.find(wanted).sort(doc! { "contest": 1, "_id": 1 })
 }
 
 pub(super) async fn find_entry(store: &Store, contest: &str, batch: Uuid) -> Result<Option<StoredEntry>, Error> {
-    let row = store.ledger.find_one(doc! { "_id": to_binary(batch), "contest": contest }).await?;
+    let row = store.collections().ledger.find_one(doc! { "_id": to_binary(batch), "contest": contest }).await?;
     row.map(|row| read_stored_entry(&row, false)).transpose()
 }
 
@@ -226,7 +226,10 @@ pub(super) fn find_entries_by_durable_generation<'a>(
     generation: u32,
     before: Timestamp,
 ) -> Find<'a, Document> {
-    store.ledger.find(doc! { "contest": contest, "mark": i64::from(generation), "added": { "$lt": to_date(before) } })
+    store
+        .collections()
+        .ledger
+        .find(doc! { "contest": contest, "mark": i64::from(generation), "added": { "$lt": to_date(before) } })
 }
 
 fn to_ids(batches: &[Uuid]) -> Vec<Bson> {
@@ -238,7 +241,7 @@ pub(super) async fn mark_durable(store: &Store, contest: &str, generation: u32, 
     for chunk in to_ids(batches).chunks(MAX_MARKED_ENTRIES) {
         let wanted = doc! { "_id": { "$in": chunk }, "contest": contest, "mark": { "$lt": generation } };
         let change = doc! { "$set": { "mark": generation } };
-        store.ledger.update_many(wanted, change).await?;
+        store.collections().ledger.update_many(wanted, change).await?;
     }
     Ok(())
 }
@@ -249,7 +252,7 @@ pub(super) async fn claim_sweep(store: &Store, contest: &str, every: Duration) -
     // was made slightly late would prevent that sweep.
     let until = now + every.mul_f64(0.8);
     let wanted = doc! { "_id": contest, "swept": { "$not": { "$gte": to_date(now) } } };
-    let taken = store.contests.update_one(wanted, doc! { "$set": { "swept": to_date(until) } }).await?;
+    let taken = store.collections().contests.update_one(wanted, doc! { "$set": { "swept": to_date(until) } }).await?;
     Ok(taken.matched_count == 1)
 }
 
@@ -266,7 +269,7 @@ pub(super) async fn count_durable_entries(
         doc! { "$match": { "contest": contest, "mark": { "$gte": i64::from(generation) } } },
         doc! { "$group": { "_id": "$slot", "entries": { "$sum": 1 } } },
     ];
-    let rows = store.ledger.aggregate(steps).await?;
+    let rows = store.collections().ledger.aggregate(steps).await?;
     let read_count = |row: &Document| {
         let slot = u16::try_from(read_number(row, "_id")?).map_err(|_| invalid_field("slot"))?;
         Ok((slot, read_number(row, "entries")?))
@@ -276,7 +279,7 @@ pub(super) async fn count_durable_entries(
 }
 
 pub(super) async fn list_contests(store: &Store) -> Result<Vec<LedgerContest>, Error> {
-    let rows = store.contests.find(doc! {}).sort(doc! { "_id": 1 }).await?;
+    let rows = store.collections().contests.find(doc! {}).sort(doc! { "_id": 1 }).await?;
     read_all(rows, |row| {
         let read_slot = |slot: &Bson| match slot {
             Bson::Int64(slot) => u16::try_from(*slot).ok(),
@@ -295,5 +298,5 @@ pub(super) async fn list_contests(store: &Store) -> Result<Vec<LedgerContest>, E
 pub(super) async fn start_generation(store: &Store, contest: &str, from: u32) -> Result<bool, Error> {
     let wanted = doc! { "_id": contest, "generation": i64::from(from) };
     let change = doc! { "$set": { "generation": i64::from(from) + 1 } };
-    Ok(store.contests.update_one(wanted, change).await?.matched_count == 1)
+    Ok(store.collections().contests.update_one(wanted, change).await?.matched_count == 1)
 }

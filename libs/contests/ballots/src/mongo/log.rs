@@ -34,6 +34,7 @@ pub(super) fn query_log<'a>(
         };
         // Stops on the server as well: a filter without matches scans the contest's whole log.
         let mut found = store
+            .collections()
             .ballots
             .find(build_filter(contest, query, keys, after))
             .sort(order)
@@ -60,7 +61,11 @@ async fn list_row_ids(store: &Store, contest: &str, id: &str) -> Result<Vec<Stri
     // `0` sorts directly after the slash, which no name of a contest or tenant contains.
     let (mut from, end, mut keys) = (format!("{contest}/"), format!("{contest}0"), Vec::new());
     loop {
-        let next = store.ballots.find_one(doc! { "_id": { "$gte": &from, "$lt": &end } }).sort(doc! { "_id": 1 });
+        let next = store
+            .collections()
+            .ballots
+            .find_one(doc! { "_id": { "$gte": &from, "$lt": &end } })
+            .sort(doc! { "_id": 1 });
         let Some(row) = next.projection(doc! { "caller": 1 }).max_time(OPERATION_TIMEOUT).await? else {
             return Ok(keys);
         };
@@ -144,7 +149,7 @@ impl LogPosition {
 async fn filter_after(store: &Store, contest: &str, position: &LogPosition) -> Result<Document, Error> {
     let time = to_date(position.time);
     let same = doc! { "contest": contest, "time": time, "id": { "$eq": &position.id } };
-    let mut found = store.ballots.find(same).await?;
+    let mut found = store.collections().ballots.find(same).await?;
     while let Some(row) = found.try_next().await? {
         let id = row.get_str("_id").map_err(|_| invalid_field("_id"))?;
         if hash_row_id(id) == position.digest {
@@ -180,8 +185,9 @@ pub(super) fn read_row(document: &Document) -> Result<LoggedBallot, Error> {
 }
 
 pub(super) async fn count_ballots(store: &Store, contest: &str) -> Result<BallotCounts, Error> {
-    let over_limit = store.ballots.count_documents(doc! { "contest": contest, "over_limit": true }).await?;
-    let all = store.ballots.count_documents(doc! { "contest": contest }).await?;
+    let over_limit =
+        store.collections().ballots.count_documents(doc! { "contest": contest, "over_limit": true }).await?;
+    let all = store.collections().ballots.count_documents(doc! { "contest": contest }).await?;
     Ok(BallotCounts { counted: all.saturating_sub(over_limit), over_limit })
 }
 
@@ -190,7 +196,7 @@ pub(super) async fn delete_expired(store: &Store, contest: &str, before: Timesta
     let before = DateTime::from_millis(before.as_millisecond().saturating_sub(SERVER_DELETION_MS));
     let expired = doc! { "contest": contest, "time": { "$lt": before } };
     let limit = i64::try_from(MAX_COMMAND_DOCUMENTS).unwrap_or(i64::MAX);
-    let mut rows = store.ballots.find(expired).projection(doc! { "_id": 1 }).limit(limit).await?;
+    let mut rows = store.collections().ballots.find(expired).projection(doc! { "_id": 1 }).limit(limit).await?;
     let mut ids: Vec<Bson> = Vec::new();
     while let Some(row) = rows.try_next().await? {
         ids.extend(row.get("_id").cloned());
@@ -199,6 +205,7 @@ pub(super) async fn delete_expired(store: &Store, contest: &str, before: Timesta
         return Ok(0);
     }
     // With the time, because a new ballot may use the id of one that was deleted meanwhile.
-    let deleted = store.ballots.delete_many(doc! { "_id": { "$in": ids }, "time": { "$lt": before } }).await?;
+    let deleted =
+        store.collections().ballots.delete_many(doc! { "_id": { "$in": ids }, "time": { "$lt": before } }).await?;
     Ok(deleted.deleted_count)
 }

@@ -91,7 +91,7 @@ async fn find_decided(store: &Store, ids: Vec<String>) -> Result<HashMap<String,
 async fn find_rows(store: &Store, ids: Vec<String>) -> Result<HashMap<String, LoggedBallot>, Error> {
     let mut found = HashMap::new();
     if !ids.is_empty() {
-        let mut rows = store.ballots.find(doc! { "_id": { "$in": ids } }).await?;
+        let mut rows = store.collections().ballots.find(doc! { "_id": { "$in": ids } }).await?;
         while let Some(row) = rows.try_next().await? {
             found.insert(row.get_str("_id").map_err(|_| invalid_field("_id"))?.to_owned(), read_row(&row)?);
         }
@@ -104,8 +104,12 @@ async fn count_over_limit(store: &Store, batches: BTreeSet<Uuid>) -> Result<Hash
     let mut found = HashMap::new();
     if !batches.is_empty() {
         let ids: Vec<Bson> = batches.into_iter().map(|id| to_binary(id).into()).collect();
-        let mut entries =
-            store.ledger.find(doc! { "_id": { "$in": ids } }).projection(doc! { "over_limit": 1 }).await?;
+        let mut entries = store
+            .collections()
+            .ledger
+            .find(doc! { "_id": { "$in": ids } })
+            .projection(doc! { "over_limit": 1 })
+            .await?;
         while let Some(entry) = entries.try_next().await? {
             found.insert(ledger::read_uuid(&entry, "_id")?, ledger::read_number(&entry, "over_limit")?);
         }

@@ -20,7 +20,7 @@ use crate::Error;
 #[derive(Debug, Default)]
 pub(super) struct DatabaseMemory {
     /// Number of replacements before this memory began.
-    replacements: u64,
+    pub(super) replacements: u64,
     /// Contests and slots that are already registered.
     pub(super) slots: Mutex<HashSet<(String, u16)>>,
     /// Contests and producers that are already registered.
@@ -50,7 +50,7 @@ impl Store {
         witness: Document,
         order: Option<Document>,
     ) -> Result<bool, Error> {
-        let mut find = self.ledger.find_one(witness).projection(doc! { "_id": 1 });
+        let mut find = self.collections().ledger.find_one(witness).projection(doc! { "_id": 1 });
         if let Some(order) = order {
             find = find.sort(order);
         }
@@ -83,7 +83,7 @@ impl Store {
     }
 }
 
-pub(super) async fn count_replacements(store: &Store) -> Result<u64, Error> {
+pub(super) async fn check_for_replacement(store: &Store) -> Result<(), Error> {
     store.restore_indexes().await?;
     let memory = store.memory();
     let last_written = *memory.last_written.lock();
@@ -92,5 +92,5 @@ pub(super) async fn count_replacements(store: &Store) -> Result<u64, Error> {
         store.forget_memory(&memory, "indexes of the ledger are gone");
         store.restore_indexes().await?;
     }
-    Ok(store.memory().replacements)
+    Ok(())
 }

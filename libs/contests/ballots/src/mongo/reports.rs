@@ -21,7 +21,7 @@ use crate::{Error, InFlightReport};
 fn report_collection(store: &Store) -> Collection<Document> {
     let one_node = WriteConcern::builder().w(Acknowledgment::Nodes(1)).build();
     let options = CollectionOptions::builder().write_concern(one_node).read_concern(ReadConcern::local()).build();
-    store.database.collection_with_options("hands", options)
+    store.collections().database.collection_with_options("hands", options)
 }
 
 fn process_id(process: Uuid) -> Document {

@@ -145,7 +145,7 @@ fn order_newest_first() -> Document {
 }
 
 async fn sum_producers(store: &Store, cache: &CachedSums, contest: &str) -> Result<LedgerSums, Error> {
-    let rows = store.producers.find(doc! { "contest": contest }).await?;
+    let rows = store.collections().producers.find(doc! { "contest": contest }).await?;
     let producers: Vec<Uuid> = rows.map(|row| ledger::read_uuid(&row?, "producer")).try_collect().await?;
     let summaries = producers.into_iter().map(|producer| sum_producer(store, cache, contest, producer));
     let found: Vec<Option<SummedProducer>> =
@@ -227,7 +227,7 @@ async fn count_confirmed_entries(
     }
     let from = cache.get(contest, producer).highest.min(all.confirmed);
     let counted = number_range(contest, producer, from, Some(all.confirmed));
-    Ok(from + store.ledger.count_documents(counted).await?)
+    Ok(from + store.collections().ledger.count_documents(counted).await?)
 }
 
 fn number_range(contest: &str, producer: Uuid, above: u64, up_to: Option<u64>) -> Document {
@@ -268,7 +268,7 @@ async fn sum_range(
             "dead": sum("dead"),
         } },
     ];
-    let mut rows = store.ledger.aggregate(steps).await?;
+    let mut rows = store.collections().ledger.aggregate(steps).await?;
     match rows.try_next().await? {
         Some(row) => ProducerSums::from_document(&row),
         None => Ok(ProducerSums::default()),

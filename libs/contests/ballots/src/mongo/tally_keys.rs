@@ -34,7 +34,7 @@ pub(super) fn register_keys<'a>(
         let rows: Vec<Document> = (from..).zip(keys).map(row).collect();
         for chunk in rows.chunks(MAX_COMMAND_DOCUMENTS) {
             // Ordered: inserting stops at the first refused number and leaves no gap.
-            if let Err(error) = store.keys.insert_many(chunk).ordered(true).await {
+            if let Err(error) = store.collections().keys.insert_many(chunk).ordered(true).await {
                 find_duplicates(error)?;
                 return list_keys_from(store, contest, tally, from).await;
             }
@@ -48,7 +48,7 @@ pub(super) fn register_keys<'a>(
 async fn list_keys_from(store: &Store, contest: &str, tally: &str, from: usize) -> Result<Vec<KeyDigest>, Error> {
     // `:` sorts directly after the digits.
     let all = doc! { "$gte": key_id(contest, tally, from), "$lt": format!("{contest}/{tally}/:") };
-    let mut rows = store.keys.find(doc! { "_id": all }).sort(doc! { "_id": 1 }).await?;
+    let mut rows = store.collections().keys.find(doc! { "_id": all }).sort(doc! { "_id": 1 }).await?;
     let mut keys = Vec::new();
     while let Some(row) = rows.try_next().await? {
         let digest = row.get_document("key").ok().and_then(|key| key.get("digest"));

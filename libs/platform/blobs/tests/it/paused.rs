@@ -1,9 +1,12 @@
 //! Outages of a store, denied access, a missing bucket, and invalid options.
 
-use std::time::{Duration, Instant};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use blobs::{
-    Blobs, Error,
+    Blobs, Error, MeasuredBlobs,
     object::{ObjectBlobs, Options},
 };
 use bytes::Bytes;
@@ -61,6 +64,20 @@ async fn a_wrong_key_fails_the_check_and_counts_as_an_outage_later() {
     for failed in [put, create.map(drop), blobs.get("a/b").await.map(drop)] {
         assert!(matches!(failed, Err(Error::Unavailable(_))), "{failed:?}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
+async fn a_refusal_of_writes_is_reported_until_writes_work_again() {
+    let Some(server) = S3::shared().await else { return };
+    let bucket = format!("late-{}", std::process::id());
+    let store = ObjectBlobs::open(&format!("s3://{bucket}"), &testkit_blobs::options(server)).expect("valid options");
+    let blobs = MeasuredBlobs::new(Arc::new(store));
+    assert_eq!(blobs.find_write_refusal().await, None);
+    blobs.put("a/b", Bytes::new()).await.expect_err("there is no bucket");
+    assert!(blobs.find_write_refusal().await.is_some_and(|reason| reason.contains("does not exist")));
+    server.create_bucket(&bucket);
+    assert_eq!(blobs.find_write_refusal().await, None);
 }
 
 #[tokio::test(flavor = "multi_thread")]

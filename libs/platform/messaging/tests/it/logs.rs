@@ -1,4 +1,4 @@
-//! This crate never logs ballots, at any level.
+//! What this crate logs: the cause of a failure, and never a ballot.
 
 use std::fmt::{Debug, Write};
 use std::sync::Once;
@@ -89,6 +89,16 @@ async fn logs_never_quote_a_ballot() {
     assert!(lines.iter().any(|line| line.contains("gave up a message")), "{lines:#?}");
     let quoted: Vec<_> = lines.iter().filter(|line| line.contains(SECRET)).collect();
     assert!(quoted.is_empty(), "{quoted:#?}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
+async fn a_login_that_is_refused_after_the_start_is_logged_as_such() {
+    let Some(broker) = testkit::RabbitMq::shared().await else { return };
+    keep_logs();
+    let _bus = connect_bus(Config::new(broker.create_vhost("messaging-login").await)).await;
+    broker.delete_vhost("messaging-login").await;
+    wait_until("a line in the log", async || LINES.lock().iter().any(|line| line.contains("refused the login"))).await;
 }
 
 async fn remove(url: &str, queue: &str) {

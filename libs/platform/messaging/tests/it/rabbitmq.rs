@@ -4,11 +4,11 @@ use std::sync::Arc;
 
 use embedded::Database;
 use lapin::options::{BasicPublishOptions, ConfirmSelectOptions, QueueDeclareOptions, QueueDeleteOptions};
-use lapin::types::FieldTable;
+use lapin::types::{AMQPValue, FieldTable};
 use lapin::{BasicProperties, Channel, Connection, ConnectionProperties};
 use messaging::embedded::{EmbeddedBus, move_messages};
 use messaging::rabbitmq::{Config, ConnectError, RabbitMqBus};
-use messaging::topology::{CLUSTER_APPLIER, Delay, VOTES, YAML_MANAGER};
+use messaging::topology::{CLUSTER_APPLIER, DEAD_LETTER_QUEUE, Delay, VOTES, YAML_MANAGER};
 use messaging::{Bus, Route};
 
 use crate::ballots::{ballot_route, batch};
@@ -65,6 +65,47 @@ async fn a_wrong_password_or_url_is_reported_at_start() {
     assert!(matches!(error, ConnectError::Access(_)), "{error}");
     let error = RabbitMqBus::connect(Config::new("http://nowhere")).await.err().unwrap();
     assert!(matches!(error, ConnectError::Url(_)), "{error}");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
+async fn a_full_queue_refuses_ballots_and_tasks_and_keeps_those_that_it_confirmed() {
+    let Some(broker) = testkit::RabbitMq::shared().await else { return };
+    let url = broker.create_vhost("messaging-full").await;
+    broker.operate("messaging-full").set_limit("max-length", 3).await.unwrap();
+    let bus = connect_bus(Config::new(url)).await;
+    assert!(!bus.may_drop_when_full());
+    for (route, queue) in [(ballot_route(&VOTES, 0), &VOTES), (Route::Queue(&YAML_MANAGER), &YAML_MANAGER)] {
+        let mut confirmed = 0;
+        while bus.publish(&route, batch(confirmed.to_string())).await.is_ok() {
+            confirmed += 1;
+            assert!(confirmed < 100, "{} takes every message", queue.name);
+        }
+        assert!(confirmed >= 3 && bus.find_write_refusal().is_some(), "{confirmed}");
+        let handler = ScriptedHandler::accepting();
+        let consumer = Consumer::start(&bus, queue, handler.clone());
+        for id in 0..confirmed {
+            handler.wait_for_deliveries(&id.to_string(), 1).await;
+        }
+        consumer.stop().await;
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
+async fn queues_of_older_versions_are_used_and_new_ones_stay_usable_for_them() {
+    let Some(url) = vhost("older").await else { return };
+    let (_connection, channel) = channel(&url).await;
+    let declare_as_before = async |queue: &str| {
+        let mut arguments = FieldTable::default();
+        arguments.insert("x-queue-type".into(), AMQPValue::LongString("quorum".into()));
+        channel.queue_declare(queue.into(), QueueDeclareOptions::durable(), arguments).await.unwrap()
+    };
+    declare_as_before(DEAD_LETTER_QUEUE).await;
+    let bus = connect_bus(Config::new(url)).await;
+    assert!(bus.may_drop_when_full());
+    bus.publish(&ballot_route(&VOTES, 0), batch("one")).await.unwrap();
+    assert_eq!(declare_as_before(&VOTES.member_name(0)).await.message_count(), 1);
 }
 
 async fn prefixed(url: &str, prefix: &str) -> Arc<dyn Bus> {

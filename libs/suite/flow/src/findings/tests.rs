@@ -65,6 +65,19 @@ fn an_outage_comes_before_the_queue_that_it_stops() {
 }
 
 #[test]
+fn a_full_store_and_lost_ballots_are_critical() {
+    let now = measure(
+        0,
+        &[(Measure::Refusing, MONGODB, 1.0), (Measure::Lost, "bands~2", 20.0), (Measure::Lost, "gala", 0.0)],
+    );
+    let expected = [
+        alert(MONGODB, "MongoDB refuses writes, so ballots wait in their queues".to_owned(), "store-refuses-writes"),
+        alert(BALLOTS, "The contest bands, round 2 has lost 20 accepted ballots".to_owned(), "ballots-lost"),
+    ];
+    assert_eq!(build_report(&[now], Installation::default()).findings, expected);
+}
+
+#[test]
 fn missing_replicas_and_errors_are_reported() {
     let changes = [
         (Measure::Replicas, "yaml-manager", 0.0),

@@ -184,7 +184,8 @@ impl Clients {
         for attempt in 1.. {
             let without_id = casts.iter().filter(|cast| cast.id.is_none()).count();
             records.record_sent(casts.len(), without_id);
-            match self.send_request(contest, &casts, &mut random).await {
+            let ingest = choose_one(&self.platform.ingests().iter().collect::<Vec<_>>(), &mut random).url().to_owned();
+            match self.send_request(&ingest, contest, &casts).await {
                 Answer::Accepted(ids) => {
                     assign_ids(&mut casts, ids);
                     records.record_contents(&casts);
@@ -192,7 +193,7 @@ impl Clients {
                     casts
                         .iter()
                         .filter_map(|cast| cast.id.as_deref())
-                        .for_each(|id| records.record_acknowledgement(id));
+                        .for_each(|id| records.record_acknowledgement(id, &ingest));
                     return;
                 }
                 Answer::Unknown(ids) => {
@@ -212,12 +213,8 @@ impl Clients {
         }
     }
 
-    async fn send_request(&self, contest: usize, casts: &[BallotToCast], random: &mut StdRng) -> Answer {
-        let url = {
-            let ingests = self.platform.ingests.read();
-            ingests[random.random_range(0..ingests.len())].url().to_owned()
-        };
-        let url = format!("{url}/contests/{}/ballots", self.platform.contests[contest].name);
+    async fn send_request(&self, ingest: &str, contest: usize, casts: &[BallotToCast]) -> Answer {
+        let url = format!("{ingest}/contests/{}/ballots", self.platform.contests[contest].name);
         let body: Value = match casts {
             [one] => one.to_json(),
             many => many.iter().map(BallotToCast::to_json).collect(),

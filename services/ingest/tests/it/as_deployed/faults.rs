@@ -1,18 +1,22 @@
-//! Random faults: at most one process and one kind of server at a time, each repaired before the next.
+//! Random faults from several sources at the same time. Each source repairs its fault before it causes the next.
 
 use std::{
     sync::atomic::{AtomicBool, AtomicUsize, Ordering},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
+use futures::future::join_all;
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng, seq::SliceRandom as _};
 use tokio::time::sleep;
 
-use super::platform::{Log, Platform, Replica};
+use super::{
+    acts::Act,
+    platform::{Log, Outage, Platform, Replica},
+};
 
 /// Possible faults.
 #[derive(Debug, Clone, Copy)]
-enum Fault {
+pub enum Fault {
     KillIngest,
     PauseIngest,
     KillTally,
@@ -26,9 +30,10 @@ enum Fault {
     MoveRedisSlots,
     KillLog,
     PauseLog,
+    Operator(Act),
 }
 
-const PROCESSES: [Fault; 4] = [Fault::KillIngest, Fault::PauseIngest, Fault::KillTally, Fault::PauseTally];
+pub const PROCESSES: [Fault; 4] = [Fault::KillIngest, Fault::PauseIngest, Fault::KillTally, Fault::PauseTally];
 const SERVERS: [Fault; 9] = [
     Fault::KillBroker,
     Fault::PauseBroker,
@@ -41,37 +46,51 @@ const SERVERS: [Fault; 9] = [
     Fault::PauseLog,
 ];
 /// Maximum duration of a pause, in milliseconds.
-const MAX_PAUSE_MILLIS: u64 = 6_000;
+pub const MAX_PAUSE_MILLIS: u64 = 6_000;
 
-/// Causes faults until `over` and returns their number.
+/// Kills and pauses processes and servers until `over`, and returns the number of faults.
 pub async fn cause_faults(platform: &Platform, random: &mut StdRng, over: &AtomicBool) -> usize {
-    let count = AtomicUsize::new(0);
-    let mut source =
-        |kinds: &[Fault]| FaultSource { platform, random: StdRng::from_rng(random), kinds: kinds.to_vec() };
     // The embedded log fails together with its process.
     let servers = if let Log::Mongo(_) = platform.log { &SERVERS[..] } else { &SERVERS[..7] };
-    let (mut processes, mut servers) = (source(&PROCESSES), source(servers));
-    tokio::join!(processes.cause_regularly(over, &count), servers.cause_regularly(over, &count));
+    draw_faults(platform, random, &[&PROCESSES, servers], &|_| over.load(Ordering::Relaxed)).await
+}
+
+/// Causes the faults of each list until `is_over` holds for their number, and returns that number.
+pub async fn draw_faults(
+    platform: &Platform,
+    random: &mut StdRng,
+    lists: &[&[Fault]],
+    is_over: &dyn Fn(usize) -> bool,
+) -> usize {
+    let count = AtomicUsize::new(0);
+    let create_source = |kinds: &&[Fault]| {
+        let (random, kinds) = (StdRng::from_rng(random), kinds.to_vec());
+        FaultSource { platform, random, kinds, snapshot: None }
+    };
+    let mut sources: Vec<_> = lists.iter().map(create_source).collect();
+    join_all(sources.iter_mut().map(|source| source.cause_regularly(is_over, &count))).await;
     count.into_inner()
 }
 
-struct FaultSource<'a> {
-    platform: &'a Platform,
-    random: StdRng,
+pub struct FaultSource<'a> {
+    pub platform: &'a Platform,
+    pub random: StdRng,
+    /// Files of MongoDB that the next restore uses.
+    pub snapshot: Option<testkit::Folder>,
     kinds: Vec<Fault>,
 }
 
 impl FaultSource<'_> {
-    async fn cause_regularly(&mut self, over: &AtomicBool, count: &AtomicUsize) {
+    async fn cause_regularly(&mut self, is_over: &dyn Fn(usize) -> bool, count: &AtomicUsize) {
         loop {
             // Each fault occurs once per round, in random order.
             self.kinds.shuffle(&mut self.random);
             for fault in self.kinds.clone() {
                 self.sleep_between(300, 2_500).await;
-                if over.load(Ordering::Relaxed) {
+                if is_over(count.load(Ordering::Relaxed)) {
                     return;
                 }
-                let began = std::time::Instant::now();
+                let began = Instant::now();
                 self.cause_fault(fault).await;
                 println!("fault: {fault:?}, repaired after {:?}", began.elapsed());
                 count.fetch_add(1, Ordering::Relaxed);
@@ -93,6 +112,7 @@ impl FaultSource<'_> {
             Fault::KillRedisMaster => self.kill_redis().await,
             Fault::PauseRedisMaster => self.pause_redis().await,
             Fault::MoveRedisSlots => self.move_slots().await,
+            Fault::Operator(act) => Box::pin(self.operate(act)).await,
             Fault::KillLog => {
                 let Log::Mongo(mongo) = &platform.log else { return };
                 mongo.kill();
@@ -111,15 +131,23 @@ impl FaultSource<'_> {
     async fn kill_replica(&mut self, replicas: &[Replica]) {
         let replica = &replicas[self.random.random_range(0..replicas.len())];
         replica.process().kill();
+        self.platform.outages.lock().push(Outage {
+            replica: replica.url().to_owned(),
+            began: Instant::now(),
+            resumed: None,
+        });
         self.sleep_between(0, 1_500).await;
         replica.process().restart();
     }
 
     async fn pause_replica(&mut self, replicas: &[Replica]) {
         let replica = &replicas[self.random.random_range(0..replicas.len())];
+        let began = Instant::now();
         replica.process().pause();
         self.sleep_between(500, MAX_PAUSE_MILLIS).await;
         replica.process().resume();
+        let resumed = Some(Instant::now());
+        self.platform.outages.lock().push(Outage { replica: replica.url().to_owned(), began, resumed });
     }
 
     fn choose_brokers(&mut self, count: usize) -> Vec<usize> {
@@ -183,7 +211,7 @@ impl FaultSource<'_> {
     }
 
     /// Sleeps for a random time, in milliseconds.
-    async fn sleep_between(&mut self, from: u64, to: u64) {
+    pub async fn sleep_between(&mut self, from: u64, to: u64) {
         sleep(Duration::from_millis(self.random.random_range(from..to))).await;
     }
 }

@@ -2,12 +2,12 @@
 
 use std::{
     sync::Arc,
-    time::{Duration, SystemTime, UNIX_EPOCH},
+    time::{Duration, Instant, SystemTime, UNIX_EPOCH},
 };
 
 use contests::{Definition, samples};
 use messaging::topology::DEAD_LETTER_QUEUE;
-use parking_lot::RwLock;
+use parking_lot::{Mutex, RwLock};
 use rand::{SeedableRng, rngs::StdRng};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -54,8 +54,19 @@ pub struct Platform {
     pub tally_processes: Vec<Replica>,
     pub contests: Vec<Definition>,
     pub http: reqwest::Client,
+    /// Kills and pauses of processes, in the order of their ends.
+    pub outages: Mutex<Vec<Outage>>,
     folder: TempDir,
     timing: Timing,
+}
+
+/// A kill or pause of a process.
+pub struct Outage {
+    /// URL of the process.
+    pub replica: String,
+    pub began: Instant,
+    /// End of a pause; `None` for a kill.
+    pub resumed: Option<Instant>,
 }
 
 /// Timeouts of tally.
@@ -110,7 +121,18 @@ impl Platform {
         let http =
             reqwest::Client::builder().no_proxy().tls_certs_only([]).timeout(Duration::from_secs(10)).build().unwrap();
         let (ingests, tally_processes) = (RwLock::default(), vec![]);
-        let mut platform = Self { rabbit, redis, log, ingests, tally_processes, contests, http, folder, timing };
+        let mut platform = Self {
+            rabbit,
+            redis,
+            log,
+            ingests,
+            tally_processes,
+            contests,
+            http,
+            outages: Mutex::default(),
+            folder,
+            timing,
+        };
         let start_ingest = || platform.start_ingest(QueueNumbers::default());
         let (ingests, tally_processes) = match &platform.log {
             Log::Mongo(mongo) => {
@@ -197,6 +219,11 @@ impl Platform {
     pub async fn post_json(&self, tally: &Service, path: &str) -> Result<Value, String> {
         let request = self.http.post(format!("{}/contests/{path}", tally.url()));
         read_answer(request.timeout(Duration::from_secs(240))).await
+    }
+
+    /// Sends a PUT request to a service.
+    pub async fn put_json(&self, service: &Service, path: &str, body: &Value) -> Result<Value, String> {
+        read_answer(self.http.put(format!("{}/contests/{path}", service.url())).json(body)).await
     }
 
     /// Reads a contest's log from tally, page by page.

@@ -80,7 +80,7 @@ impl Clients {
         let route =
             Route::Ballots { key: "votes.bands".into(), group: &VOTES, index: usize::from(number.is_multiple_of(2)) };
         until("the batch is confirmed", CONFIRM_TIMEOUT, || bus.publish(&route, message.clone())).await.unwrap();
-        valid.iter().for_each(|id| records.record_acknowledgement(id));
+        valid.iter().for_each(|id| records.record_acknowledgement(id, "broker"));
     }
 
     fn create_header(&self, batch: Uuid, producer: Uuid, number: u64, last: bool) -> BatchHeader {

@@ -3,6 +3,7 @@
 use std::{
     collections::HashMap,
     sync::atomic::{AtomicU64, Ordering},
+    time::Instant,
 };
 
 use parking_lot::Mutex;
@@ -29,8 +30,8 @@ pub struct SentBallot {
     pub contents: Vec<Value>,
     /// Name of the voter.
     pub voter: Option<String>,
-    /// True if an ingest acknowledged the ballot.
-    pub acknowledged: bool,
+    /// URL of the ingest and time of each acknowledgement.
+    pub acknowledgements: Vec<(String, Instant)>,
 }
 
 impl Records {
@@ -45,9 +46,10 @@ impl Records {
     }
 
     /// Records an acknowledgement.
-    pub fn record_acknowledgement(&self, id: &str) {
+    pub fn record_acknowledgement(&self, id: &str, ingest: &str) {
         self.acknowledged.fetch_add(1, Ordering::Relaxed);
-        self.ballots.lock().get_mut(id).expect("its content was recorded").acknowledged = true;
+        let acknowledgement = (ingest.to_owned(), Instant::now());
+        self.ballots.lock().get_mut(id).expect("its content was recorded").acknowledgements.push(acknowledgement);
     }
 
     /// Records sent ballots, and how many of them have no id yet.

@@ -17,7 +17,7 @@ use super::{
 };
 
 /// Maximum time for the audit to settle after the last fault.
-const SETTLE_TIMEOUT: Duration = Duration::from_secs(300);
+pub const SETTLE_TIMEOUT: Duration = Duration::from_secs(300);
 /// Maximum response time for a whole ledger, on a busy machine with servers that have just recovered.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(300);
 
@@ -27,7 +27,11 @@ type Counters = BTreeMap<(String, Vec<String>), i64>;
 impl Clients {
     /// Checks everything and panics with all problems.
     pub async fn check_results(&self) {
-        let checked = self.try_check().await;
+        self.expect_success(self.try_check().await);
+    }
+
+    /// Panics if a response was wrong, or the final check has failed.
+    pub fn expect_success(&self, checked: Result<(), String>) {
         let violations = self.violations.lock().clone();
         let shown: Vec<_> = violations.iter().take(10).collect();
         let count = violations.len();
@@ -65,7 +69,7 @@ impl Clients {
     }
 
     /// Reads all rows by id; fails if an id occurs twice.
-    async fn read_log(&self, contest: usize) -> Result<HashMap<String, Value>, String> {
+    pub async fn read_log(&self, contest: usize) -> Result<HashMap<String, Value>, String> {
         let rows = self.platform.list_rows(&self.platform.contests[contest].name).await?;
         let mut log = HashMap::new();
         for row in rows {
@@ -88,7 +92,9 @@ impl Clients {
                 Some(row) if !ballot.contents.iter().any(|sent| shows_content(definition, row, sent)) => {
                     return Err(format!("{id} is logged as {row}, cast was {ballot:?}"));
                 }
-                None if ballot.acknowledged => return Err(format!("{id} is not in the log: {ballot:?}")),
+                None if !ballot.acknowledgements.is_empty() => {
+                    return Err(format!("{id} is not in the log: {ballot:?}"));
+                }
                 _ => {}
             }
         }

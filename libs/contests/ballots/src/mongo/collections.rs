@@ -1,0 +1,68 @@
+//! The driver's handles, which are replaced if the driver refuses a restored server.
+
+use std::sync::OnceLock;
+
+use mongodb::{Client, Collection, Database, bson::Document, options::ClientOptions};
+
+use super::Store;
+use crate::Error;
+
+/// Database if the URL names none.
+const DEFAULT_DATABASE: &str = "marea";
+/// The driver's words for a primary whose election is older than one that it has seen. It never uses such a server, but
+/// every server is one after its files were restored or emptied.
+const STALE_PRIMARY: &str = "primary marked stale due to electionId";
+
+/// The collections, through one client.
+#[derive(Debug)]
+pub(super) struct Collections {
+    pub(super) database: Database,
+    pub(super) ballots: Collection<Document>,
+    pub(super) claims: Collection<Document>,
+    /// Keys for which tallies have counters.
+    pub(super) keys: Collection<Document>,
+    pub(super) ledger: Collection<Document>,
+    pub(super) contests: Collection<Document>,
+    /// Ingest processes by contest.
+    pub(super) producers: Collection<Document>,
+    /// The same through a newer client. Running operations still borrow this one.
+    successor: OnceLock<Box<Self>>,
+}
+
+impl Collections {
+    pub(super) fn open(options: &ClientOptions) -> mongodb::error::Result<Self> {
+        let name = options.default_database.as_deref().unwrap_or(DEFAULT_DATABASE);
+        let database = Client::with_options(options.clone())?.database(name);
+        let collection = |name| database.collection::<Document>(name);
+        Ok(Self {
+            ballots: collection("ballots"),
+            claims: collection("claims"),
+            keys: collection("keys"),
+            ledger: collection("ledger"),
+            contests: collection("contests"),
+            producers: collection("producers"),
+            successor: OnceLock::new(),
+            database,
+        })
+    }
+}
+
+impl Store {
+    /// Returns the collections of the newest client.
+    pub(super) fn collections(&self) -> &Collections {
+        let mut newest = &self.first_collections;
+        while let Some(successor) = newest.successor.get() {
+            newest = successor;
+        }
+        newest
+    }
+
+    /// Opens a new client if this error of `used` says that it refuses the primary.
+    pub(super) async fn reconnect_if_stale(&self, used: &Collections, error: &Error) -> Result<(), Error> {
+        if error.0.contains(STALE_PRIMARY) && used.successor.set(Box::new(Collections::open(&self.options)?)).is_ok() {
+            tracing::warn!("MongoDB's primary is older than the last one, as after a restore; connecting anew");
+            used.database.client().clone().shutdown().immediate(true).await;
+        }
+        Ok(())
+    }
+}

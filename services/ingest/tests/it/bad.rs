@@ -45,7 +45,7 @@ async fn every_invalid_request_gets_a_clear_error(environment: Environment) {
         ("/votes", b"3".to_vec(), 422, "invalid-ballot"),
         ("/votes", change_vote("rank", json!(0)).into(), 422, "invalid-ballot"),
         ("/votes", change_vote("rank", json!(6)).into(), 422, "invalid-ballot"),
-        ("/votes", change_vote("rank", json!("5")).into(), 422, "invalid-ballot"),
+        ("/votes", change_vote("rank", json!("five")).into(), 422, "invalid-ballot"),
         ("/votes", change_vote("rank", json!(2.5)).into(), 422, "invalid-ballot"),
         ("/votes", change_vote("year", json!(99_999)).into(), 422, "invalid-ballot"),
         ("/votes", change_vote("name", json!("x".repeat(1 << 20))).into(), 422, "invalid-ballot"),

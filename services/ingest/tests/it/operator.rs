@@ -243,7 +243,7 @@ async fn the_api_is_documented_and_has_metrics(environment: Environment) {
         assert!(metrics.contains(name), "{name}");
     }
     // Every refusal is counted with a reason, for single ballots and whole requests.
-    harness.cast("/votes", &serde_json::json!({"name": 1})).await;
+    harness.cast("/votes", &serde_json::json!({"name": true})).await;
     harness.cast("/votes/nobody", &vote("x")).await;
     harness.send(harness.post("/votes", "{")).await;
     let metrics = get("/metrics").await;

@@ -95,7 +95,7 @@ async fn deleted_queues_and_bindings_return_and_no_vote_or_task_is_lost() {
     assert!(began.elapsed() < RESTORE_TIMEOUT, "{TIMED_OUT}back after {:?}", began.elapsed());
     assert_eq!(marea.vote(8).await, 8);
     marea.wait_for_standings(16, 0).await;
-    ok(marea.run(&["status", "shop", "--wait"]));
+    marea.wait_for_text("/status/shop", "\"state\":\"DONE\"").await;
     marea.assert_logged(&["queue was missing", &deleted]);
     marea.assert_logged(&["binding was missing", &unbound]);
 }

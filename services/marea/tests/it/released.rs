@@ -142,8 +142,8 @@ fn a_released_trial_can_be_approved_and_reverted_with_its_secret() {
     let folder = tempfile::tempdir().expect("a folder");
     unpack(&locate_version("70dba836").join("trial.tar.gz"), folder.path());
     let up = Up::start(&folder.path().join("data"), &[]);
-    ok(up.run(&["approve", "web"]));
-    assert!(ok(up.run(&["status", "web", "--wait"])).contains("DONE"));
+    ok(up.run(&["approve", "web", "--wait"]));
+    assert!(ok(up.run(&["status", "web"])).contains("DONE"));
     let compare_password = |password: &str| {
         let file = folder.path().join("secret.yaml");
         let secret = "{apiVersion: v1, kind: Secret, metadata: {name: login}, stringData: {PASSWORD: VALUE}}";

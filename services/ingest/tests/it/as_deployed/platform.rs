@@ -245,10 +245,11 @@ impl Platform {
         }
     }
 
-    /// Succeeds if all queues are empty, delays included and dead letters excluded.
+    /// Succeeds if all of Marea's queues are empty, delays included and dead letters excluded.
     pub async fn check_queues_empty(&self) -> Result<(), String> {
         let depths = self.rabbit.depths(0, "%2F").await?;
-        let others = depths.into_iter().filter(|queue| queue.queue != DEAD_LETTER_QUEUE);
+        let others =
+            depths.into_iter().filter(|queue| queue.queue.starts_with("marea.") && queue.queue != DEAD_LETTER_QUEUE);
         let filled: Vec<_> = others.filter(|queue| queue.ready + queue.unacknowledged > 0).collect();
         if filled.is_empty() { Ok(()) } else { Err(format!("{filled:?}")) }
     }

@@ -11,7 +11,9 @@ fn slots_are_compared_at_first_and_after_one_lost_batches() {
     let mut sweeps = ContestSweeps::default();
     assert!(sweeps.must_compare(batches(&[(0, 5), (1, 7)])), "nothing is known yet");
     sweeps.last_compared = Some(Instant::now());
-    assert!(!sweeps.must_compare(batches(&[(0, 6), (1, 7), (2, 1)])));
+    assert!(!sweeps.must_compare(batches(&[(0, 6), (1, 7)])));
+    assert!(sweeps.must_compare(batches(&[(0, 6), (1, 7), (2, 1)])), "one is new");
+    sweeps.last_compared = Some(Instant::now());
     for again in [batches(&[(0, 6), (1, 2), (2, 1)]), batches(&[(0, 6), (1, 3), (2, 1)])] {
         assert!(sweeps.must_compare(again), "one decreased, and there was no comparison since");
     }

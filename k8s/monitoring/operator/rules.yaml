@@ -45,15 +45,27 @@ spec:
           annotations:
             summary: "{{ $value | humanizePercentage }} of the events in {{ $labels.queue }} are older than a minute when they are handled"
             runbook: docs/runbooks/queue-age.md
+        # Retries are no progress, and wait in queues for delays. Nor are the markers of audits, which tally handles.
         - alert: QueueStands
           expr: |
-            marea:service_queue_depth:sum > 0
-              unless on (service) sum by (service) (rate(messaging_deliveries_total{job="marea"}[5m])) > 0
-          for: 5m
+            (marea:service_queue_depth:sum > 0
+              or marea:service_queue_depth:sum
+                and on (service) rate(messaging_deliveries_total{job="marea", outcome="retried"}[3m]) > 0)
+              unless on (service) (
+                rate(messaging_deliveries_total{job="marea", service!="tally", outcome!="retried"}[3m]) > 0
+                  or rate(tally_finished_ballots_total{job="marea"}[3m]) > 0)
+          for: 3m
           labels: {severity: critical}
           annotations:
             summary: "{{ $labels.service }} has not handled any message for 5 minutes (waiting: {{ $value }})"
             runbook: docs/runbooks/queue-age.md
+        - alert: StoreRefusesWrites
+          expr: max by (dependency) (marea_dependency_refuses_writes{job="marea"}) > 0
+          for: 1m
+          labels: {severity: critical}
+          annotations:
+            summary: "The store for {{ $labels.dependency }} answers, but has refused writes for a minute"
+            runbook: docs/runbooks/store-refuses-writes.md
         - alert: NoConsumer
           expr: |
             max by (queue) ({__name__=~"rabbitmq_(detailed_)?queue_consumers"}) == 0 and on (queue) marea:queue_depth:max
@@ -87,6 +99,14 @@ spec:
 
     - name: marea-contests
       rules:
+        # Each tally audits every minute, so all of them know after that time that a loss was accepted.
+        - alert: BallotsAreLost
+          expr: max by (contest) (tally_lost_ballots{job="marea"}) > 0
+          for: 1m
+          labels: {severity: critical}
+          annotations:
+            summary: "{{ $labels.contest }} has lost accepted ballots, so its standings cannot become final (lost: {{ $value }})"
+            runbook: docs/runbooks/ballots-lost.md
         # Each tally reports its last audit. One that settled is enough.
         - alert: AuditDoesNotSettle
           expr: |

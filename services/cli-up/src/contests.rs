@@ -83,7 +83,7 @@ impl Contests {
         let ingest = self.ingest.clone();
         async move {
             ingest.maintain(&stop).await;
-            requests_ended.cancelled().await;
+            ingest.store_counts_until(&requests_ended).await;
             ingest.finish().await;
             ballots_confirmed.cancel();
         }

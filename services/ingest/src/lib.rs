@@ -35,7 +35,9 @@ pub use service::Ingest;
 /// Serves until `shutdown`, then waits until the last ballots are confirmed.
 pub async fn run(context: CoreContext, config: Config, shutdown: CancellationToken) -> anyhow::Result<()> {
     let ingest = Ingest::new(&context, &config);
+    let requests_ended = CancellationToken::new();
     let serving = async {
+        let _ended = requests_ended.drop_guard_ref();
         let Some(address) = config.listen else {
             shutdown.cancelled().await;
             return anyhow::Ok(());
@@ -48,6 +50,7 @@ pub async fn run(context: CoreContext, config: Config, shutdown: CancellationTok
     };
     let maintaining = async {
         ingest.maintain(&shutdown).await;
+        ingest.store_counts_until(&requests_ended).await;
         Ok(())
     };
     tokio::try_join!(serving, maintaining)?;

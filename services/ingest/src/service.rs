@@ -162,6 +162,11 @@ impl Ingest {
         );
     }
 
+    /// Keeps storing the numbers of accepted ballots between [`Self::maintain`] and the end of the last request.
+    pub async fn store_counts_until(&self, requests_ended: &CancellationToken) {
+        requests_ended.run_until_cancelled(self.0.contests.store_counts_regularly()).await;
+    }
+
     /// Waits until all batches are confirmed, stores their counts, and announces that no more will follow. Call after
     /// the last request.
     pub async fn finish(&self) {

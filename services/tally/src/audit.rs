@@ -206,6 +206,10 @@ impl Auditor {
         if audited.audit.count_unaccepted_loss() > 0 {
             *self.contest_audits(contest).final_ledger.lock() = None;
         }
+        if audited.is_proven && audited.audit.in_flight.at_least == 0 && audited.audit.lost < accepted.accepted_loss {
+            // Ballots have come back. The consent must not cover a later loss of the same size.
+            self.records.accept_loss(contest, 0).await?;
+        }
         Ok(TimedAudit { asked: asked.unwrap_or(began), began, ..audited })
     }
 

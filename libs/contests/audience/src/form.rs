@@ -67,7 +67,12 @@ impl Answers {
         let mut texts = vec![Vec::new(); definition.fields.len()];
         // The form's own inputs begin with an underscore.
         for (name, value) in self.0.iter().filter(|(name, _)| !name.starts_with('_')) {
-            if let Some(position) = definition.guess_position(name) {
+            // The exact name wins over other spellings.
+            let is_meant = |position: &usize| {
+                let exact = &definition.fields[*position].name;
+                name == exact || self.list(exact).next().is_none()
+            };
+            if let Some(position) = definition.guess_position(name).filter(is_meant) {
                 texts[position].push(value.as_str());
             }
         }

@@ -52,11 +52,13 @@ struct KnownCount {
 }
 
 impl AcceptedBallots {
-    /// Returns the highest count of each producer.
+    /// Returns one count for each producer.
     pub fn list_counts(&self) -> Vec<AcceptedCount> {
-        let mut counts: Vec<AcceptedCount> = self.by_key.values().map(|known| known.count).collect();
-        counts.sort_unstable_by_key(|count| (count.ballots, count.confirmed));
-        counts.into_iter().map(|count| (count.producer, count)).collect::<BTreeMap<_, _>>().into_values().collect()
+        let mut counts = BTreeMap::<_, AcceptedCount>::new();
+        for KnownCount { count, .. } in self.by_key.values() {
+            counts.entry(count.producer).and_modify(|other| *other = other.merge(*count)).or_insert(*count);
+        }
+        counts.into_values().collect()
     }
 }
 

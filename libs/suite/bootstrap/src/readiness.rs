@@ -9,11 +9,14 @@ use std::{
 
 use futures::future::{BoxFuture, join_all};
 use parking_lot::RwLock;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 
 /// Time limit for a check. Readiness probes must wait longer: those in `k8s/base` wait 3 s, because Kubernetes' default
 /// of 1 s is too short.
 const CHECK_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Age at which the metrics of the checks are outdated. Longer than the interval of readiness probes.
+const MAX_METRICS_AGE: Duration = Duration::from_secs(12);
 
 type Check = Arc<dyn Fn() -> BoxFuture<'static, Result<(), String>> + Send + Sync>;
 
@@ -53,6 +56,7 @@ pub struct Readiness {
     /// Parts that may be unavailable while the process is ready.
     tolerated: Arc<RwLock<BTreeSet<&'static str>>>,
     details: Arc<RwLock<Vec<(&'static str, DetailsSource)>>>,
+    last_checked: Arc<RwLock<Option<Instant>>>,
 }
 
 impl Readiness {
@@ -95,8 +99,16 @@ impl Readiness {
         self.run_checks(|name| !self.is_tolerated(name)).await
     }
 
+    /// Checks every part for the metrics, unless a probe has done so recently.
+    pub(crate) async fn refresh_metrics(&self) {
+        if self.last_checked.read().is_none_or(|at| at.elapsed() >= MAX_METRICS_AGE) {
+            self.check_all().await;
+        }
+    }
+
     /// Checks every part.
     pub async fn check_all(&self) -> ReadinessReport {
+        *self.last_checked.write() = Some(Instant::now());
         let checks = self.write_checks.read().clone();
         let refusals = checks.iter().map(async |(name, check)| (*name, timeout(CHECK_TIMEOUT, check()).await));
         let (outages, refusals) = tokio::join!(self.run_checks(|_| true), join_all(refusals.collect::<Vec<_>>()));

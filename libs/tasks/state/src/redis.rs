@@ -84,7 +84,7 @@ impl RedisStateStore {
         match error {
             None if self.down.swap(false, Ordering::Relaxed) => tracing::info!("redis answers again"),
             Some(error) if !self.down.swap(true, Ordering::Relaxed) => {
-                tracing::warn!(%error, operation, "redis does not answer; trying again");
+                tracing::warn!(%error, operation, "redis does not answer, or refuses; trying again");
             }
             _ => {}
         }

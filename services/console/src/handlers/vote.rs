@@ -11,13 +11,7 @@ use axum::{
     response::{IntoResponse as _, Redirect, Response},
 };
 use client::{Client, Contest, Error};
-use contests::{
-    Definition,
-    ballot::is_ballot_id,
-    decimal,
-    definition::{BallotField, FieldType},
-    gate,
-};
+use contests::{Definition, ballot::is_ballot_id, definition::BallotField, gate};
 use jiff::Timestamp;
 use own_ballot::{Acceptance, OwnBallot};
 use serde::Deserialize;
@@ -207,21 +201,14 @@ async fn reject_missing_id(
     ([(header::SET_COOKIE, cookie)], shown).into_response()
 }
 
-/// Returns the ballot as JSON. Leaves out empty fields. Text in a number field is sent unchanged, and the API explains
-/// the error.
+/// Returns the ballot as JSON, without empty fields. All values are texts, which the API reads by its own rule.
 fn ballot_json(form: &VoteForm) -> Vec<u8> {
-    let typed = |name: &str| form.typed.get(name).map(|text| text.trim()).filter(|text| !text.is_empty());
-    let value = |field: &BallotField| {
-        let text = typed(&field.name)?;
-        let number = match (&field.field_type, field.decimals) {
-            (FieldType::Text { .. }, _) => None,
-            (FieldType::Integer { .. }, 0) => text.parse::<i64>().ok().map(Value::from),
-            (_, decimals) => {
-                decimal::parse(text, decimals).map(|units| Value::Number(decimal::to_json(units, decimals)))
-            }
-        };
-        Some((field.name.clone(), number.unwrap_or_else(|| Value::from(text))))
+    let typed = |name: &str| {
+        let other_spelling = || form.typed.iter().find(|(sent, _)| form.definition.guess_name(sent) == Some(name));
+        let text = form.typed.get(name).or_else(|| other_spelling().map(|(_, text)| text))?;
+        Some(text.trim()).filter(|text| !text.is_empty())
     };
+    let value = |field: &BallotField| Some((field.name.clone(), Value::from(typed(&field.name)?)));
     let mut ballot: Map<String, Value> = form.definition.fields.iter().filter_map(value).collect();
     ballot.insert("id".to_owned(), form.id.clone().into());
     ballot.extend(typed("voter").map(|voter| ("voter".to_owned(), voter.into())));

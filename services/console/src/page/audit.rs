@@ -117,7 +117,7 @@ fn render_producers(audit: &Audit, number: usize, now: Timestamp) -> Markup {
                             th scope="col" role="columnheader" { "Producer" }
                             th.number scope="col" role="columnheader" { "Accepted" }
                             th.number scope="col" role="columnheader" { "Batches" }
-                            th.number scope="col" role="columnheader" { "Missing" }
+                            th.number scope="col" role="columnheader" { "Missing batches" }
                             th scope="col" role="columnheader" { "Settled" }
                             th scope="col" role="columnheader" { "Newest batch" }
                         }
@@ -136,7 +136,7 @@ fn render_row(producer: &ProducerAudit, now: Timestamp) -> Markup {
             th scope="row" role="rowheader" { code { (producer.id) } }
             td.number role="cell" data-label="accepted" { (format_number(producer.accepted)) }
             td.number role="cell" data-label="batches" { (format_number(producer.batches)) }
-            td.number role="cell" data-label="missing" { (format_number(producer.missing)) }
+            td.number role="cell" data-label="missing batches" { (format_number(producer.missing)) }
             td role="cell" data-label="settled" { @if producer.settled { "yes" } @else { "not yet" } }
             td role="cell" data-label="newest batch" { (render_age(producer.newest, now)) }
         }

@@ -124,6 +124,8 @@ async fn ballots_that_a_restore_removes_are_lost_until_an_organizer_accepts_it()
     let verified = marea.run(&["contest", "verify", "bands"]);
     assert!(verified.code == 1 && verified.err.contains("20 accepted ballots are lost"), "{}", verified.err);
 
+    let other = http().put(format!("{}/contests/bands/loss", marea.0.url())).json(&json!({"lost": 19})).send().await;
+    assert_eq!(other.expect("answered").status(), 409);
     assert_eq!(marea.run(&["contest", "accept-loss", "bands"]).code, 2, "it needs consent");
     ok(marea.run(&["contest", "accept-loss", "bands", "--yes"]));
     marea.wait_for_text("/contests/bands/standings", "\"final\":true").await;
@@ -148,6 +150,8 @@ async fn tally_counts_on_exactly_once_after_its_database_was_dropped() {
     assert_eq!(marea.wait_for_standings(1, 7).await["settled"], false);
     marea.assert_logged(&["emptied or replaced"]);
 
+    marea.0.process().terminate();
+    marea.0.process().await_end(TIMEOUT).await.expect("it stops");
     marea.0.process().restart();
     assert_eq!(marea.wait_for_standings(1, 7).await["settled"], false);
 }

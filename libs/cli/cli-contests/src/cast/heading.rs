@@ -129,7 +129,7 @@ fn guess_separator(rows: &[Row]) -> &'static [u8] {
     SEPARATORS.chunks(1).rev().max_by_key(rate).expect("there are separators")
 }
 
-/// Returns the position of the heading: the first row that is a complete one, else the one with the most known columns.
+/// Returns the position of the heading: the first row that names all required fields, else the one with the most known columns.
 /// Without a contest, it is the first row that has a word in most columns and is no comment.
 fn find_heading(rows: &[HeadingCandidate], names: &ColumnNames, expected: &ExpectedColumns<'_>) -> Option<usize> {
     if !names.are_known {
@@ -139,7 +139,8 @@ fn find_heading(rows: &[HeadingCandidate], names: &ColumnNames, expected: &Expec
         return rows[position].names.iter().find(is_number).is_none().then_some(position);
     }
     let is_complete = |row: &HeadingCandidate| {
-        row.known > 0 && row.list_unknown(names).is_empty() && expected.list_missing_fields(&row.columns).is_empty()
+        let is_comment = row.is_comment() && !row.list_unknown(names).is_empty();
+        row.known > 0 && !is_comment && expected.list_missing_fields(&row.columns).is_empty()
     };
     let most = rows.iter().map(|row| row.known).max().filter(|most| *most > 0)?;
     rows.iter().position(is_complete).or_else(|| rows.iter().position(|row| row.known == most))

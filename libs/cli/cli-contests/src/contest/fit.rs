@@ -49,6 +49,11 @@ pub fn fit_contest(path: &Path, options: &InitOptions) -> Result<String, Failure
         let ballots = format_count(checked.valid + checked.invalid, "ballot");
         report!("warning: the contest will refuse {} of the {ballots} in {}", checked.invalid, path.display());
     }
+    for column in &survey.columns {
+        if let Some(reason) = column.explain_text() {
+            report!("warning: {}", escape_controls(&format!("`{}` is read as text, because {reason}", column.heading)));
+        }
+    }
     Ok(text)
 }
 

@@ -124,6 +124,9 @@ fn print_standings(
         Failure::failed(format!("there is no tally `{tally}`; expected one of {known}"))
     })?;
     if options.output.is_csv() {
+        if standings.lost > 0 {
+            report!("warning: {}", super::loss::describe_loss(standings.lost));
+        }
         return print_csv(ranking, options.escape_formulas, ui);
     }
     if ui.format == OutputFormat::Name {
@@ -164,7 +167,7 @@ fn format_heading(standings: &Standings, tally: &str, asks_for_round: bool, ui: 
         (totals.replaced, "replaced"),
         (totals.struck, "struck"),
         (totals.dead, "dead"),
-        (standings.lost, if standings.loss_accepted { "lost (accepted)" } else { "LOST" }),
+        (standings.lost, if standings.loss_accepted { "lost and given up" } else { "LOST" }),
     ]
     .into_iter()
     .filter(|(count, _)| *count > 0)

@@ -10,7 +10,8 @@ use crate::Error;
 /// Database if the URL names none.
 const DEFAULT_DATABASE: &str = "marea";
 /// The driver's words for a primary whose election is older than one that it has seen. It never uses such a server, but
-/// every server is one after its files were restored or emptied.
+/// every server is one after its files were restored or emptied. The driver has no type for this error; a test of a
+/// restore fails if the words change.
 const STALE_PRIMARY: &str = "primary marked stale due to electionId";
 
 /// The collections, through one client.
@@ -60,7 +61,7 @@ impl Store {
     /// Opens a new client if this error of `used` says that it refuses the primary.
     pub(super) async fn reconnect_if_stale(&self, used: &Collections, error: &Error) -> Result<(), Error> {
         if error.0.contains(STALE_PRIMARY) && used.successor.set(Box::new(Collections::open(&self.options)?)).is_ok() {
-            tracing::warn!("MongoDB's primary is older than the last one, as after a restore; connecting anew");
+            tracing::warn!("MongoDB's primary is older than the last one, as after a restore; connecting again");
             used.database.client().clone().shutdown().immediate(true).await;
         }
         Ok(())

@@ -128,12 +128,16 @@ pub(super) fn write_entries<'a>(
         register_sources(store, &memory, entries).await?;
         let rows: Vec<Document> = entries.iter().map(entry_document).collect();
         let refused = insert_new(&store.collections().ledger, rows.iter().collect()).await?;
-        if !store.check_batch(&memory, witness).await? {
+        let is_new = |at: usize| refused.binary_search(&at).is_err();
+        let has_written_witness = (0..entries.len()).any(|at| Some(entries[at].batch) == witness && is_new(at));
+        if has_written_witness {
+            store.note_missing_witness(&memory).await?;
+        }
+        if has_written_witness || !store.check_batch(&memory, witness).await? {
             // Their ballots may be gone, too, and their slots and producers are not registered.
             return Err(Error("the database was replaced during a write".into()));
         }
-        let newest =
-            entries.iter().enumerate().rfind(|(at, _)| witness.is_none() || refused.binary_search(at).is_err());
+        let newest = entries.iter().enumerate().rfind(|(at, _)| witness.is_none() || is_new(*at));
         remember_sources(&memory, entries, newest.map(|(_, entry)| entry.batch));
         let ids: Vec<Bson> = refused.iter().map(|at| to_binary(entries[*at].batch).into()).collect();
         let mut stored = HashMap::new();

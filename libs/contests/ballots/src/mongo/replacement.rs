@@ -56,10 +56,14 @@ impl Store {
         }
         let exists = find.await?.is_some();
         if !exists {
-            self.forget_memory(memory, "entries of the ledger are gone");
-            self.restore_indexes().await?;
+            self.note_missing_witness(memory).await?;
         }
         Ok(exists)
+    }
+
+    pub(super) async fn note_missing_witness(&self, memory: &DatabaseMemory) -> Result<(), Error> {
+        self.forget_memory(memory, "entries of the ledger are gone");
+        self.restore_indexes().await
     }
 
     fn forget_memory(&self, void: &DatabaseMemory, sign: &str) {

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use blobs::Blobs;
-use contest_records::ContestRecords;
-use contests::{Definition, Gate, NumberedGate, gate::GateStep};
+use contest_records::{AcceptedBallots, ContestRecords, CountSource};
+use contests::{Definition, Gate, NumberedGate, audit::AcceptedCount, gate::GateStep};
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 
@@ -29,6 +29,36 @@ pub async fn concurrent_changes_of_a_gate_are_all_kept(store: Store) {
         assert_eq!(records.read_gate_after(&contest, 2).await.expect("a read"), Some(NumberedGate { number: 6, gate }));
         assert_eq!(records.read_gate_after(&contest, 6).await.expect("a read"), None);
     }
+}
+
+pub async fn counts_of_a_producer_and_of_the_ledger_are_merged_and_followed(store: Store) {
+    let records = ContestRecords::new(store);
+    let producer = "00000000-0000-0000-0000-000000000001".parse().expect("a UUID");
+    let count = |ballots, confirmed, ballots_up_to_confirmed| AcceptedCount {
+        producer,
+        ballots,
+        confirmed,
+        ballots_up_to_confirmed,
+        time: Timestamp::UNIX_EPOCH,
+    };
+    let mut known = AcceptedBallots::default();
+    // The first two writes may show the same time.
+    let steps = [
+        (count(90, 9, 90), CountSource::Producer, count(90, 9, 90)),
+        (count(100, 10, 100), CountSource::Producer, count(100, 10, 100)),
+        (count(110, 0, 0), CountSource::Ledger, count(110, 10, 100)),
+    ];
+    for (written, source, expected) in steps {
+        records.put_accepted("songs~2", &written, source).await.expect("a write");
+        records.follow_accepted("songs~2", &mut known).await.expect("a read");
+        assert_eq!(known.list_counts(), [expected]);
+    }
+    records.accept_loss("songs~2", 10).await.expect("a write");
+    records.follow_accepted("songs~2", &mut known).await.expect("a read");
+    assert_eq!(known.accepted_loss, 10);
+    assert_eq!(records.list_accepted_rounds().await.expect("a list"), ["songs~2".to_owned()].into());
+    records.follow_accepted("songs", &mut known).await.expect("a read");
+    assert_eq!((known.list_counts(), known.accepted_loss), (vec![], 0), "another round");
 }
 
 pub async fn a_contest_is_withdrawn_once_and_restored(store: Store) {

@@ -6,6 +6,7 @@ testkit_blobs::contract! {
     contract:
         concurrent_changes_of_a_gate_are_all_kept,
         a_contest_is_withdrawn_once_and_restored,
+        counts_of_a_producer_and_of_the_ledger_are_merged_and_followed,
         a_reveal_ends_when_the_schedule_is_extended,
         a_tally_cannot_change_what_it_counts,
         a_definition_is_readable_even_if_it_is_larger_than_its_file;

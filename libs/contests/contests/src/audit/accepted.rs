@@ -28,6 +28,13 @@ impl AcceptedCount {
         let (confirmed, ballots_up_to_confirmed) = if summary.has_gaps() { (0, 0) } else { (summary.highest, ballots) };
         Self { producer, ballots, confirmed, ballots_up_to_confirmed, time }
     }
+
+    /// Returns what two counts of the same producer prove together.
+    #[must_use]
+    pub fn merge(self, other: Self) -> Self {
+        let further = if other.confirmed > self.confirmed { other } else { self };
+        Self { ballots: self.ballots.max(other.ballots), time: self.time.max(other.time), ..further }
+    }
 }
 
 /// An [`AcceptedCount`], and what the ledger had of it later.

@@ -74,9 +74,12 @@ pub(super) fn join_choices(field: &BallotField, text: &str) -> Result<String, Ba
     check_characters(&field.name, text, 2 * MAX_TEXT_LENGTH)?;
     let mut chosen = Vec::new();
     for part in text.split(CHOICE_SEPARATOR).map(str::trim).filter(|part| !part.is_empty()) {
-        match field.guess_choice(part) {
+        let items = || part.split(',').map(str::trim);
+        // An exact list wins over a single choice in another spelling.
+        let is_exact_list = field.find_choice(part).is_none() && items().all(|item| field.find_choice(item).is_some());
+        match field.guess_choice(part).filter(|_| !is_exact_list) {
             Some(choice) => chosen.push(Some(choice)),
-            None => chosen.extend(part.split(',').map(|part| field.guess_choice(part.trim()))),
+            None => chosen.extend(items().map(|item| field.guess_choice(item))),
         }
     }
     let listed: Vec<&str> = values.iter().map(String::as_str).filter(|value| chosen.contains(&Some(value))).collect();

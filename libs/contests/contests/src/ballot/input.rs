@@ -29,6 +29,9 @@ pub(super) fn read_text<'a>(field: &BallotField, text: Cow<'a, str>) -> ValueRes
             None if field.decimals == 0 && decimal::has_thousands_separators(&text) => {
                 Err(wrong_type(field, "a number that may have thousands separators"))
             }
+            None if field.decimals == 0 && decimal::parse(&text, decimal::MAX_DECIMALS).is_some() => {
+                Err(wrong_type(field, "a number with a fraction"))
+            }
             None if field.decimals == 0 => Err(wrong_type(field, "another text")),
             units => read_units(field, units),
         },

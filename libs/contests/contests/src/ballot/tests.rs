@@ -212,6 +212,14 @@ tallies: {t: {by: [word]}}
 ";
 
 #[test]
+fn an_exact_list_wins_over_a_choice_in_another_spelling() {
+    let contest = Definition::parse(&CHOICES.replace("[Mié, '7']", "[Rock, Pop, 'Rock, pop']")).expect("a contest");
+    for (sent, expected) in [("Rock, Pop", "Rock;Pop"), ("Rock, pop", "Rock, pop"), ("ROCK, POP", "Rock, pop")] {
+        assert_eq!(super::check::join_choices(&contest.fields[3], sent).ok().as_deref(), Some(expected));
+    }
+}
+
+#[test]
 fn json_and_typed_values_are_read_by_one_rule() {
     let contest = Definition::parse(CHOICES).expect("a contest");
     let text = |text: &'static str| Some(FieldValue::Text(text.into()));

@@ -91,8 +91,7 @@ async fn method_not_allowed() -> HttpError {
 }
 
 fn probe_routes(process: ProcessContext, has_private_metrics: bool) -> Router {
-    let metrics =
-        if has_private_metrics { get(render_private_metrics) } else { get(|| async { telemetry::render_metrics() }) };
+    let metrics = if has_private_metrics { get(render_private_metrics) } else { get(render_metrics) };
     Router::new()
         .route("/livez", get(|| async { "ok\n" }))
         .route("/metrics", metrics)
@@ -100,11 +99,16 @@ fn probe_routes(process: ProcessContext, has_private_metrics: bool) -> Router {
         .with_state(Arc::new(process))
 }
 
-async fn render_private_metrics(mut head: Parts) -> Result<String, HttpError> {
+async fn render_metrics(State(process): State<Arc<ProcessContext>>) -> String {
+    process.readiness.refresh_metrics().await;
+    telemetry::render_metrics()
+}
+
+async fn render_private_metrics(process: State<Arc<ProcessContext>>, mut head: Parts) -> Result<String, HttpError> {
     if !is_from_this_computer(&head) {
         Caller::from_request_parts(&mut head, &()).await?.require_scope(Scope::Admin)?;
     }
-    Ok(telemetry::render_metrics())
+    Ok(render_metrics(process).await)
 }
 
 async fn report_readiness(State(process): State<Arc<ProcessContext>>) -> Response {

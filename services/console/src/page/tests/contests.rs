@@ -164,7 +164,7 @@ fn a_rank_is_given_in_stars_and_texts_offer_what_others_chose() {
     assert!(html.contains("list=\"c-name\"") && html.contains("<option value=\"Alux Nahual\">"), "{html}");
     assert!(html.contains("<label for=\"f-name\">Band</label>"), "{html}");
     let html = ranked_form("9");
-    assert!(html.contains("type=\"number\" name=\"rank\" value=\"9\""), "wrong input stays visible: {html}");
+    assert!(html.contains("inputmode=\"numeric\" name=\"rank\" value=\"9\""), "wrong input stays visible: {html}");
 }
 
 #[test]

@@ -197,15 +197,12 @@ fn render_input(form: &VoteForm, field: &BallotField, hinted: bool) -> Markup {
                 }
             }
         }
-        // Not a number field, in which some browsers drop a decimal comma. Some numeric keyboards have no minus.
-        FieldType::Integer { min, .. } if field.decimals > 0 => html! {
-            input.medium id=(id) type="text" inputmode=[(*min >= 0).then_some("decimal")] name=(name) value=(typed)
-                autocomplete="off" required[required] aria-invalid=[invalid] aria-describedby=[described];
-        },
-        FieldType::Integer { min, max } => {
-            let (min, max) = explicit_bounds(*min, *max);
+        // Not a number field, in which some browsers drop a comma, so that 4,5 becomes 45. Some numeric keyboards have no
+        // minus.
+        FieldType::Integer { min, .. } => {
+            let keyboard = (*min >= 0).then_some(if field.decimals > 0 { "decimal" } else { "numeric" });
             html! {
-                input.medium id=(id) type="number" name=(name) value=(typed) min=[min] max=[max] step="1"
+                input.medium id=(id) type="text" inputmode=[keyboard] name=(name) value=(typed)
                     autocomplete="off" required[required] aria-invalid=[invalid] aria-describedby=[described];
             }
         }

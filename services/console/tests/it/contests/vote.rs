@@ -154,7 +154,7 @@ async fn the_form_has_an_input_for_each_field_of_the_contest() {
     let (_, form) = world.read("/standings/olympics/vote").await;
     for part in [
         "<input id=\"f-student\" type=\"text\" name=\"student\" value=\"\" maxlength=\"80\"",
-        "type=\"number\" name=\"age\" value=\"\" min=\"16\" max=\"99\" step=\"1\" autocomplete=\"off\" required",
+        "type=\"text\" inputmode=\"numeric\" name=\"age\" value=\"\" autocomplete=\"off\" required",
         "<input id=\"f-faculty\" type=\"radio\" name=\"faculty\" value=\"engineering\" required>",
         "<span>agronomy</span>",
         "value=\"\" required><span>by lot</span>",

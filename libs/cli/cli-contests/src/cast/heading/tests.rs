@@ -92,6 +92,8 @@ fn a_title_or_comments_above_the_heading_are_skipped_but_never_a_ballot() {
     }
     let said = read_for(&lunch(), "Lunch\nTime,dish,hunger,voter\n", &[]).expect_err("an unknown column");
     assert!(said.contains("--ignore-column 'Time'"), "{said}");
+    let joined = "Time,dish,hunger,voter\n9:05,Soup,5,ana\ndish,hunger,voter\nPie,4,luis\n";
+    assert!(read_for(&lunch(), joined, &[]).expect_err("two exports").contains("--ignore-column 'Time'"));
     let said = read_for(&lunch(), "Soup,5,ana\ndish,hunger,voter\nPie,4,luis\n", &[]).expect_err("a sorted table");
     assert!(said.contains("songs.csv:1: expected the names of the fields, found `Soup,5,ana`"), "{said}");
     assert!(said.contains("the heading is in line 2, and a line above it could be a ballot"), "{said}");

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use contests::{
     decimal::{self, MAX_DECIMALS},
     definition::{DEFAULT_TEXT_LENGTH, MAX_INTEGER, MAX_SUMMED, MAX_TEXT_LENGTH, MAX_VALUES},
-    spelling::join_lines,
+    spelling::{fold_accents, join_lines},
 };
 use serde_json::Value;
 
@@ -15,6 +15,12 @@ const MAX_REMEMBERED: usize = 10_000;
 const MIN_DECIMALS: u8 = 2;
 /// Factor by which the limits of a number exceed the values in the file, at least.
 const ROOM: i64 = 100;
+/// Characters of a value that a message shows.
+const MAX_SHOWN_LENGTH: usize = 40;
+/// Words in the names of columns with telephone numbers, in the languages of the voting pages.
+const PHONE_WORDS: [&str; 7] = ["phone", "telephone", "mobile", "tel", "telefono", "celular", "movil"];
+/// Fewest digits of a telephone number.
+const MIN_PHONE_DIGITS: usize = 7;
 /// Marks before decimals, or between thousands.
 const MARKS: [char; 2] = ['.', ','];
 
@@ -52,6 +58,8 @@ pub struct ColumnSurvey {
     marks_decimals: [bool; 2],
     /// Number of values that are no numbers.
     texts: u64,
+    /// The first of them.
+    first_text: Option<String>,
     flags: u64,
     has_lists: bool,
     longest: usize,
@@ -77,6 +85,7 @@ impl ColumnSurvey {
         self.flags += u64::from(value.is_boolean());
         if self.add_number(&text, value.is_number()).is_none() {
             self.texts += 1;
+            self.first_text.get_or_insert_with(|| text.chars().take(MAX_SHOWN_LENGTH).collect());
         }
         self.remember(text);
     }
@@ -138,6 +147,37 @@ impl ColumnSurvey {
         let limit = limits.into_iter().find(|limit| largest <= *limit)?;
         let max = (10_i64.pow(largest.max(1).ilog10() + 1) * ROOM).min(limit);
         Some(FittingType::Number { decimals, min: if low < 0 { -max } else { 0 }, max })
+    }
+
+    /// Says why a column in which most values are numbers is a text all the same.
+    pub fn explain_text(&self) -> Option<String> {
+        let is_numeric = 2 * self.texts < self.filled && !self.has_lists && !self.is_personal();
+        match (&self.first_text, self.find_type()) {
+            _ if !is_numeric => None,
+            (Some(text), FittingType::Text { .. }) => {
+                Some(format!("`{text}` is no number; correct that cell, or remove a title above the heading"))
+            }
+            (None, FittingType::Text { .. }) => {
+                Some("its numbers are too long, or may have separators of thousands".to_owned())
+            }
+            _ => None,
+        }
+    }
+
+    /// Returns true if the column seems to hold e-mail addresses or telephone numbers.
+    pub fn is_personal(&self) -> bool {
+        let heading: String = fold_accents(&self.heading).collect();
+        let is_address = |text: &String| {
+            !text.contains(' ')
+                && text.split_once('@').is_some_and(|(user, host)| !user.is_empty() && host.contains('.'))
+        };
+        let has_word = heading.split(|c: char| !c.is_alphabetic()).any(|word| PHONE_WORDS.contains(&word));
+        self.different.iter().any(is_address)
+            || (has_word
+                && self
+                    .different
+                    .iter()
+                    .any(|text| text.chars().filter(char::is_ascii_digit).count() >= MIN_PHONE_DIGITS))
     }
 
     /// Returns the lowest and the highest number.

@@ -41,7 +41,9 @@ pub fn write_contest(name: &str, kind: KindName, ballots: &Path, survey: &FileSu
     let quoted =
         if name.starts_with(|c: char| c.is_ascii_digit()) { json!(name).to_string() } else { quote_word(name) };
     let field_lines: String = fields.iter().map(|field| write_field(field, survey.ballots)).collect();
-    let tally_lines = write_tallies(&fields);
+    let (personal, public): (Vec<_>, Vec<_>) = fields.into_iter().partition(|field| field.column.is_personal());
+    let tally_lines = write_tallies(if public.is_empty() { &personal } else { &public });
+    let hidden: String = personal.iter().flat_map(|field| [", ".to_owned(), quote_word(&field.name)]).collect();
     format!(
         "\
 # Contest for the {count} in {source}. Create it with: marea contest apply {name}.yaml
@@ -58,7 +60,7 @@ fields:
 tallies:
 {tally_lines}\
 # The log of ballots is public, except for these fields. Add those with personal data.
-hidden: [voter]
+hidden: [voter{hidden}]
 # To count one ballot per voter, every ballot needs a `voter`:
 # voters: {{ignore_case: true, max_ballots: 1}}
 "

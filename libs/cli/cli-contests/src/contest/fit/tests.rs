@@ -54,6 +54,27 @@ fn the_export_of_a_form_keeps_its_headings_as_titles() {
 }
 
 #[test]
+fn addresses_and_telephone_numbers_are_hidden_and_not_ranked() {
+    let table = "Correo,Teléfono,Best phone,Nota\na@b.gt,55512347,Luna,4\na@b.gt,55512347,Luna,5\n";
+    let contest = fit("form.csv", table).expect("a contest");
+    assert_eq!(["correo", "telefono", "best_phone"].map(|name| contest.is_hidden(name)), [true, true, false]);
+    let tallies: Vec<&str> = contest.tallies.iter().map(|tally| tally.name.as_str()).collect();
+    assert_eq!(tallies, ["best_phone", "average_nota"]);
+}
+
+#[test]
+fn the_cell_that_turns_numbers_into_texts_is_named() {
+    let explain = |cells: [&str; 3]| {
+        let mut column = ColumnSurvey::new("Nota");
+        cells.into_iter().for_each(|cell| column.add_value(&cell.into()));
+        column.explain_text()
+    };
+    assert!(explain(["4", "N/A", "5"]).is_some_and(|reason| reason.starts_with("`N/A` is no number")));
+    assert!(explain(["12.000", "1.500", "950"]).is_some_and(|reason| reason.contains("thousands")));
+    assert_eq!([["4", "3", "5"], ["Sol", "311", "Mar"]].map(explain), [None, None]);
+}
+
+#[test]
 fn a_file_that_no_contest_fits_is_refused_with_the_cause() {
     let wide = format!("{}\n{}\n", ('a'..='q').map(String::from).collect::<Vec<_>>().join(","), ["x"; 17].join(","));
     for (name, ballots, cause) in [

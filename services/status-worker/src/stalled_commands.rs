@@ -20,7 +20,7 @@ const CHECK_PAUSE: Duration = Duration::from_secs(2);
 /// Maximum number of watched commands. Further ones are left to the search for lost states.
 const MAX_WATCHED: usize = 100_000;
 
-/// Commands that this process has seen arrive, and not go on.
+/// Commands that have arrived, but have made no progress since, as far as this process has seen.
 #[derive(Default)]
 pub struct NewCommands(Mutex<HashMap<TaskKey, NewCommand>>);
 

@@ -127,7 +127,7 @@ pub async fn run(client: &Client, options: &CastOptions, ui: &mut Ui) -> Command
     }
 }
 
-/// Reads a file as text. A sheet of a workbook becomes a table. `participle` says in messages what was not done.
+/// Reads a file as text. A sheet of a workbook becomes a table. `participle` is the verb for messages, such as "cast".
 pub(crate) fn read_file(
     path: &Path,
     options: &ReadingOptions,

@@ -20,7 +20,7 @@ mod failures;
 #[cfg(test)]
 mod tests;
 
-/// Number of rows in which the heading is searched. A title or comments may stand above it.
+/// Number of rows in which the heading is searched. A title or comments may come before it.
 const MAX_ROWS_SEARCHED: usize = 50;
 
 /// Heading of a table.
@@ -30,7 +30,7 @@ pub struct Heading {
     pub dialect: Dialect,
     /// Columns from left to right.
     pub columns: Vec<Column>,
-    /// Line of the heading, if a title or comments stand above it.
+    /// Line of the heading, if a title or comments come before it.
     pub line_below_title: Option<u64>,
     /// Original text.
     pub text: Vec<u8>,

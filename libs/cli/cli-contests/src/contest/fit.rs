@@ -27,6 +27,9 @@ use crate::{
     options::{FileFormat, InitOptions},
 };
 
+/// Labels of the row that adds up a spreadsheet.
+const TOTAL_WORDS: [&str; 5] = ["total", "totals", "totales", "sum", "suma"];
+
 /// Returns the text of the contest file. Prints the problems of ballots that the contest would refuse all the same.
 pub fn fit_contest(path: &Path, options: &InitOptions) -> Result<String, Failure> {
     if path == Path::new("-") {
@@ -48,6 +51,9 @@ pub fn fit_contest(path: &Path, options: &InitOptions) -> Result<String, Failure
     if checked.invalid > 0 {
         let ballots = format_count(checked.valid + checked.invalid, "ballot");
         report!("warning: the contest will refuse {} of the {ballots} in {}", checked.invalid, path.display());
+    }
+    if survey.ends_with_total {
+        report!("warning: the last row of {} looks like a total; remove it, or it counts as a ballot", path.display());
     }
     for column in &survey.columns {
         if let Some(reason) = column.explain_text() {
@@ -74,6 +80,8 @@ fn describe_contest(text: &str, path: &Path) -> Result<Contest, Failure> {
 #[derive(Default)]
 struct FileSurvey {
     ballots: u64,
+    /// True if the last ballot has one of [`TOTAL_WORDS`] as a value.
+    ends_with_total: bool,
     /// Columns in the order of the file, without `id` and `voter`.
     columns: Vec<ColumnSurvey>,
 }
@@ -108,6 +116,8 @@ impl FileSurvey {
 
     fn add_ballot(&mut self, ballot: &Fields, text: &[u8]) {
         self.ballots += 1;
+        let mut texts = ballot.values().filter_map(Value::as_str).map(|text| text.trim().trim_end_matches(':'));
+        self.ends_with_total = texts.any(|text| TOTAL_WORDS.iter().any(|word| word.eq_ignore_ascii_case(text)));
         let mut values: Vec<(&String, &Value)> = ballot.iter().collect();
         if self.columns.is_empty() {
             // A JSON object is sorted by its keys once it is parsed.

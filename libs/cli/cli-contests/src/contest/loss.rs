@@ -34,6 +34,6 @@ pub fn describe_loss(lost: u64) -> String {
 /// Reports a loss that no organizer has accepted.
 pub fn explain_loss(contest: &str, lost: u64) -> Failure {
     Failure::failed(describe_loss(lost)).hint(format_args!(
-        "follow docs/runbooks/ballots-lost.md; to go on without them, run `{{marea}} contest accept-loss {contest}`"
+        "follow docs/runbooks/ballots-lost.md; to continue without them, run `{{marea}} contest accept-loss {contest}`"
     ))
 }

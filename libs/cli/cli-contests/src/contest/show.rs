@@ -89,7 +89,7 @@ pub async fn audit(client: &Client, name: &str, round: Option<Round>, ui: &mut U
         )?;
         let program = ui.program.clone();
         ui.print_line(format_args!(
-            "see docs/runbooks/ballots-lost.md; to go on without them: {program} contest accept-loss {name}{round}"
+            "see docs/runbooks/ballots-lost.md; to continue without them: {program} contest accept-loss {name}{round}"
         ))?;
     }
     Ok(())

@@ -52,9 +52,9 @@ pub struct ColumnSurvey {
     /// Lowest and highest number, in units of [`MAX_DECIMALS`].
     range: Option<(i128, i128)>,
     decimals: u8,
-    /// For each of [`MARKS`]: true if it may stand between thousands in some value.
+    /// For each of [`MARKS`]: true if it may separate thousands in some value.
     may_group: [bool; 2],
-    /// For each of [`MARKS`]: true if it certainly stands before decimals in some value.
+    /// For each of [`MARKS`]: true if it is certainly the decimal mark in some value.
     marks_decimals: [bool; 2],
     /// Number of values that are no numbers.
     texts: u64,

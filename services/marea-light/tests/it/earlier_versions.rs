@@ -10,6 +10,16 @@ use testkit_base::{
 
 use crate::PROGRAM;
 
+/// Runs a command in `/`, as the released runs were. Observed runs know the programs and libraries of the computer that
+/// stored them, which may differ from these.
+fn run_in_root(user: &User, line: &str, more: &[&str]) -> Ran {
+    let line = match line.strip_prefix("run ").and_then(|rest| rest.split_once(' ')) {
+        Some((name, rest)) => format!("run {name} --ignore /bin/** --ignore /lib/** --ignore /usr/** {rest}"),
+        None => line.to_owned(),
+    };
+    user.prepare(&line, more).current_dir("/").output().expect("started").into()
+}
+
 #[test]
 fn released_grids_steps_batches_and_persistent_commands_are_reused() {
     check_composed_runs("7afdc0a7");
@@ -26,7 +36,7 @@ fn check_composed_runs(version: &str) {
         ("run warm --range 1..5 --persistent -- cat", &[], "5 reused", "1\n2\n3\n4\n5\n"),
     ];
     for (line, more, reused, output) in runs {
-        let ran = Ran::from(user.prepare(line, more).current_dir("/").output().expect("started"));
+        let ran = run_in_root(&user, line, more);
         assert_reports(&ran, 0, &[reused]);
         assert_eq!(ran.out, output);
     }
@@ -42,8 +52,7 @@ fn released_runs_are_read_and_reused() {
 fn check_plain_runs(version: &str) {
     let user = User::new(PROGRAM);
     unpack(&locate_version(version).join("runs-and-audience.tar.gz"), user.root.path());
-    let run =
-        |line: &str, more: &[&str]| Ran::from(user.prepare(line, more).current_dir("/").output().expect("started"));
+    let run = |line: &str, more: &[&str]| run_in_root(&user, line, more);
     let squares: String = (1..=20).map(|number| format!("{}\n", number * number)).collect();
     let read_all = |saved: &str| {
         assert_eq!(ok(run("result squares --local", &[])), squares);

@@ -148,7 +148,8 @@ fn a_released_trial_can_be_approved_and_reverted_with_its_secret() {
         let file = folder.path().join("secret.yaml");
         let secret = "{apiVersion: v1, kind: Secret, metadata: {name: login}, stringData: {PASSWORD: VALUE}}";
         fs::write(&file, secret.replace("VALUE", password)).expect("written");
-        ok(up.run(&["diff", "--name", "web", "-f", file.to_str().expect("UTF-8")])).contains("unchanged Secret/login")
+        ok(up.run(&["diff", "--confirm-prune", "--name", "web", "-f", file.to_str().expect("UTF-8")]))
+            .contains("unchanged Secret/login")
     };
     assert_eq!(["made-up-1", "made-up-2"].map(compare_password), [false, true]);
     ok(up.run(&["revert", "web", "--to", "1", "--wait"]));

@@ -60,7 +60,8 @@ impl Heading {
         let position = find_heading(&candidates, &names, expected).ok_or_else(|| refuse(None))?;
         let above = &candidates[..position];
         let best = &candidates[position];
-        if expected.definition().is_some_and(|definition| above.iter().any(|row| best.reads_ballot(row, &definition))) {
+        let definition = expected.definition();
+        if names.are_known && above.iter().any(|row| best.reads_ballot(row, definition.as_ref())) {
             return Err(refuse(Some(best.row.line)));
         }
         let best = candidates.swap_remove(position);
@@ -190,11 +191,13 @@ impl HeadingCandidate {
 
     /// Returns true if another row would be a ballot below this heading, so that skipping it could lose one. A single
     /// cell above several columns is a title.
-    fn reads_ballot(&self, other: &Self, definition: &Definition) -> bool {
+    fn reads_ballot(&self, other: &Self, definition: Option<&Definition>) -> bool {
         let cells = split_cells(&other.text(), self.dialect);
         if other.is_comment() || cells.iter().filter(|cell| !cell.is_empty()).count() < self.known.min(2) {
             return false;
         }
+        // This version may be unable to read the contest.
+        let Some(definition) = definition else { return true };
         let find_cell = |name: &str| {
             let position = self.columns.iter().position(|column| matches!(column, Column::Field(own) if own == name));
             position.and_then(|position| cells.get(position)).map_or("", String::as_str)

@@ -57,6 +57,7 @@ impl ObservedFiles {
         let mut update = None;
         for finding in findings {
             let cause = match finding {
+                Finding::Change(cause) if self.is_unnamed_loader_cache(piece, &cause.path) => continue,
                 Finding::Change(cause) => cause,
                 Finding::NewModule(path) if self.would_import(&path, piece, observation, memory) => {
                     Cause { kind: CauseKind::Appeared, path }
@@ -85,6 +86,13 @@ impl ObservedFiles {
             blind_spot: observation.blind_spot.clone(),
         };
         Ok(ObservationCheck { renewed: is_renewed.then(renew), kept })
+    }
+
+    fn is_unnamed_loader_cache(&self, piece: &Piece, path: &RawText) -> bool {
+        let is_named = |text: &str| text.contains("ld.so");
+        self.places.is_loader_cache(path)
+            && !is_named(&self.command)
+            && !piece.0.iter().any(|value| is_named(&value.to_string()))
     }
 
     /// Returns each path of a piece, and what has happened to it.

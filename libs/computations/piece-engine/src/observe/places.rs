@@ -199,10 +199,12 @@ impl Places {
         let own = self.strip_working_folder(path);
         let rest = own.or_else(|| self.here.ancestors().find_map(|folder| strip_folder(path, folder))).unwrap_or(bytes);
         let names = || rest.split(|byte| *byte == b'/');
-        let is_machine = own.is_none() && MACHINE_FILES.iter().any(|start| bytes.starts_with(start.as_bytes()));
+        // A run in `/`, where many containers start, does not own the system.
+        let is_foreign = own.is_none() || self.here == Path::new("/");
+        let is_machine = is_foreign && MACHINE_FILES.iter().any(|start| bytes.starts_with(start.as_bytes()));
         if is_machine || self.is_in_state(path) || names().any(|name| INCIDENTAL_NAMES.contains(&name)) {
             PathClass::Incidental
-        } else if own.is_none() && is_system(bytes) {
+        } else if is_foreign && is_system(bytes) {
             PathClass::System
         } else if names().rev().skip(1).any(is_cache_name)
             || (rest.ends_with(b".cache") && path.is_dir())
@@ -212,6 +214,12 @@ impl Places {
         } else {
             PathClass::Plain
         }
+    }
+
+    /// Returns true for the loader's list of libraries, which changes whenever a package is installed. Runs of 0.5.0
+    /// in `/` have recorded it, even if they did not name it.
+    pub fn is_loader_cache(&self, path: &RawText) -> bool {
+        path.0 == b"etc/ld.so.cache" && self.here == Path::new("/")
     }
 
     /// Returns true if a written file is a program's own business: temporary, or one of its settings in the home folder.

@@ -99,7 +99,7 @@ fn joined_files_are_read_like_one() {
 
 #[test]
 fn ambiguous_files_are_refused_before_anything_is_sent() {
-    let title = format!("Votación 2026,,,\n{TABLE}");
+    let sorted = format!("Alux,a,1989,5\n{TABLE}");
     let files: [(&str, Vec<u8>, &[&str]); 8] = [
         (
             "export.csv",
@@ -111,7 +111,7 @@ fn ambiguous_files_are_refused_before_anything_is_sent() {
             b"{\"name\":\"Luna\"}\n{\"name\":\"M\xe1s\"}\n".into(),
             &["votes.ndjson:2: this line is not UTF-8"],
         ),
-        ("export.csv", title.into(), &["export.csv:1:", "found `Votación 2026,,,`", "the heading is in line 2"]),
+        ("export.csv", sorted.into(), &["export.csv:1:", "found `Alux,a,1989,5`", "the heading is in line 2"]),
         ("export.csv", b"Luna,a,1989,5\n".into(), &["found `Luna,a,1989,5`", "names its columns"]),
         ("export.csv", TABLE.replace("rank", "stars").into(), &["column `stars`", "--ignore-column 'stars'"]),
         ("export.csv", TABLE.replace("album", "Name").into(), &["two columns for one field: `name` and `Name`"]),

@@ -106,6 +106,9 @@ pub async fn run_contest(installation: &Installation) {
     let record = installation.records().join("_contests/the-contest/withdrawn");
     let is_withdrawn = || async { fs::metadata(&record).map(drop) };
     until("a withdrawn contest", WITHDRAWN_WITHIN, is_withdrawn).await.unwrap_or_else(|e| panic!("{e}"));
+    let counts = installation.records().join("_accepted/the-contest/1");
+    let is_counted = || async { fs::metadata(&counts).map(drop) };
+    until("a stored count", WITHDRAWN_WITHIN, is_counted).await.unwrap_or_else(|e| panic!("{e}"));
 }
 
 /// Publishes a fact about a blocked deletion, which would take minutes, again as if consumers had failed to handle it,

@@ -14,6 +14,9 @@ use messaging::{Bus, Handler};
 use crate::ballots::{ballot_route, batch};
 use crate::support::{Consumer, ScriptedHandler, connect_bus, expect_confirms, wait_until};
 
+/// The pauses between searches double from 30 s, and a busy machine may have reached the third one.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(180);
+
 fn read_errors(broker: &testkit::RabbitMq) -> Vec<String> {
     broker.log(0).lines().filter(|line| line.contains("[error]")).map(str::to_owned).collect()
 }
@@ -88,7 +91,11 @@ async fn consumers_find_queues_of_an_older_version_and_notice_deleted_ones() {
     channel.queue_declare(name.as_str().into(), QueueDeclareOptions::durable(), quorum).await.unwrap();
     let (options, key) = (QueueBindOptions::default(), "#.votes.4".into());
     channel.queue_bind(name.into(), BALLOTS_EXCHANGE.into(), key, options, FieldTable::default()).await.unwrap();
-    wait_for_consumers(&bus, VOTES.name, 5).await;
+    let is_found = async || match bus.queue_depth(VOTES.name).await {
+        Ok(depth) if depth.consumers == 5 => Ok(()),
+        other => Err(format!("{other:?}")),
+    };
+    testkit::until("the next search for queues", SEARCH_TIMEOUT, is_found).await.unwrap();
     consumer.stop().await;
 }
 

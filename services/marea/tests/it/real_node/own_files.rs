@@ -56,6 +56,8 @@ pub async fn files_that_pieces_name_travel_with_them_and_repeat_only_them(user: 
 
     // The result of an earlier run on this computer is sent, because the command names it.
     let edited = user.run(&line, &["echo {genome} > reads/{id}.txt; : {path}"]).await;
-    assert_says(&edited.err, "not part of the result: reads/a.txt");
+    // A worker names only the files of its first such piece, and either may run first.
+    let is_named = |file| edited.err.contains(&format!("not part of the result: reads/{file}.txt"));
+    assert!(is_named("a") || is_named("b"), "{}", edited.err);
     user.delete("named").await;
 }

@@ -93,9 +93,10 @@ async fn run_checks(client: &Client) -> Vec<Finding> {
     findings.extend(describe_contests(&contests, &report));
     // The fault of the data folder says the same, with the remedy.
     if describe_data_folder(&report).is_none() {
-        findings.extend(describe_refusals(&report));
+        let refusing = STORES.iter().filter_map(|store| Some((store, find_refusal(&report, store)?)));
+        findings.extend(refusing.map(|(store, answer)| describe_refusal(store, Some(answer))));
     }
-    findings.extend(check_flow(client, &report).await);
+    findings.extend(check_flow(client, &report, is_complete).await);
     // Only a process with a broker knows the age of its queues, and none can read its policies.
     if !is_complete || report.pointer("/details/bus/queues").is_some() {
         let text = "not checked: queues from before 0.6.0 drop messages when they are full, unless a policy forbids it";
@@ -155,26 +156,25 @@ fn describe_outages(report: &Value) -> String {
     escape_controls(&shown.join("; "))
 }
 
-/// Returns the stores that refuse the writes of the process that made the report, each with its answer.
-fn describe_refusals(report: &Value) -> Vec<Finding> {
-    let refusals = STORES.iter().filter_map(|store| {
-        let reason = store.checks.iter().find_map(|check| report["refuses_writes"][check].as_str())?;
-        let text = format!("{} refuses writes, so {}: {reason}", store.server, store.outage);
-        Some(Finding::failed("writes", escape_controls(&text), MAKE_ROOM))
-    });
-    refusals.collect()
+/// Returns a store's answer if it refuses the writes of the process that made the report.
+fn find_refusal<'a>(report: &'a Value, store: &Store) -> Option<&'a str> {
+    store.checks.iter().find_map(|check| report["refuses_writes"][check].as_str())
 }
 
-/// Returns lost ballots, and stores that refuse the writes of other processes than the one that made the report.
-async fn check_flow(client: &Client, report: &Value) -> Vec<Finding> {
+fn describe_refusal(store: &Store, answer: Option<&str>) -> Finding {
+    let answer = answer.map(|answer| format!(": {answer}")).unwrap_or_default();
+    let text = format!("{} refuses writes, so {}{answer}", store.server, store.outage);
+    Finding::failed("writes", escape_controls(&text), MAKE_ROOM)
+}
+
+/// Returns lost ballots. Unless the report is complete, also returns stores that refuse only the writes of other
+/// processes.
+async fn check_flow(client: &Client, report: &Value, is_complete: bool) -> Vec<Finding> {
     let Ok(flow) = limit_time(client, client.get_flow(false)).await else { return vec![] };
-    let is_reported = |store: &Store| store.checks.iter().any(|check| report["refuses_writes"][check].is_string());
     let refusing = flow.stores.iter().zip(&STORES).filter(|(figures, store)| {
-        figures.refuses_writes == Some(true) && !is_reported(store) && report["service"] != "marea"
+        !is_complete && figures.refuses_writes == Some(true) && find_refusal(report, store).is_none()
     });
-    let refusals = refusing.map(|(_, store)| {
-        Finding::failed("writes", format!("{} refuses writes, so {}", store.server, store.outage), MAKE_ROOM)
-    });
+    let refusals = refusing.map(|(_, store)| describe_refusal(store, None));
     let losses =
         flow.findings.iter().filter(|finding| finding.part == BALLOTS).map(|finding| {
             Finding::failed("ballots", escape_controls(&finding.text), "see docs/runbooks/ballots-lost.md")

@@ -130,8 +130,8 @@ fn guess_separator(rows: &[Row]) -> &'static [u8] {
     SEPARATORS.chunks(1).rev().max_by_key(rate).expect("there are separators")
 }
 
-/// Returns the position of the heading: the first row that names all required fields, else the one with the most known columns.
-/// Without a contest, it is the first row that has a word in most columns and is no comment.
+/// Returns the position of the heading: the first row that names all required fields, else the one with the most known
+/// columns. Without a contest, it is the first row that has a word in most columns and is no comment.
 fn find_heading(rows: &[HeadingCandidate], names: &ColumnNames, expected: &ExpectedColumns<'_>) -> Option<usize> {
     if !names.are_known {
         let width = rows.iter().filter(|row| !row.is_comment()).map(|row| row.known).max()?;

@@ -68,7 +68,7 @@ fn print_comparison(contest: &str, result: &VerifyResult, ui: &mut Ui) -> Comman
     let VerifyResult { logged, logged_over_limit, .. } = result;
     ui.print_line(format_args!("log: {logged} counted, {logged_over_limit} over limit"))?;
     if result.loss_accepted {
-        ui.print_line(format_args!("{}; an organizer has accepted the loss", loss::describe_loss(result.lost)))?;
+        ui.print_line(loss::describe_accepted_loss(result.lost))?;
     }
     Ok(())
 }

@@ -31,6 +31,11 @@ pub fn describe_loss(lost: u64) -> String {
     format_phrase(lost, "accepted ballot is lost", "accepted ballots are lost")
 }
 
+/// Says how many ballots are lost, and that an organizer has accepted it.
+pub fn describe_accepted_loss(lost: u64) -> String {
+    format!("{}; an organizer has accepted the loss", describe_loss(lost))
+}
+
 /// Reports a loss that no organizer has accepted.
 pub fn explain_loss(contest: &str, lost: u64) -> Failure {
     Failure::failed(describe_loss(lost)).hint(format_args!(

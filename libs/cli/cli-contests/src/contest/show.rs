@@ -10,7 +10,10 @@ use client::{Client, Contest};
 use contests::{Audit, Round, gate::ContestState};
 use serde_json::{Value, json};
 
-use super::{check_answer, loss::describe_loss};
+use super::{
+    check_answer,
+    loss::{describe_accepted_loss, describe_loss},
+};
 
 /// Returns the color of a contest's state.
 pub fn state_tone(state: ContestState) -> Tone {
@@ -81,7 +84,7 @@ pub async fn audit(client: &Client, name: &str, round: Option<Round>, ui: &mut U
         .filter(|(what, number)| !matches!(*what, "replaced" | "struck" | "rulings" | "lost") || number != "0")
         .try_for_each(|(what, number)| ui.print_line(format_args!("  {what:<12} {number:>12}")))?;
     if audit.loss_accepted {
-        ui.print_line(format_args!("{}; an organizer has accepted the loss", describe_loss(audit.lost)))?;
+        ui.print_line(describe_accepted_loss(audit.lost))?;
     } else if audit.lost > 0 {
         let round = round.map(|round| format!(" --round {round}")).unwrap_or_default();
         ui.print_line(

@@ -62,7 +62,7 @@ async fn channel(url: &str) -> (Connection, Channel) {
 #[ignore = "servers"]
 async fn consumers_find_queues_of_an_older_version_and_notice_deleted_ones() {
     let Some(broker) = testkit::RabbitMq::shared().await else { return };
-    let url = broker.create_vhost("messaging-older").await;
+    let url = broker.create_vhost("messaging-discovery").await;
     let older = connect_bus(Config::new(&url)).await;
     older.declare_queues(&VOTES, 4).await.unwrap();
     older.publish(&ballot_route(&VOTES, 3), batch("waits")).await.unwrap();

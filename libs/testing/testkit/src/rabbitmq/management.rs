@@ -1,6 +1,6 @@
 //! The broker's management API. It responds in milliseconds; the command line tools start a virtual machine first.
 
-use rustix::process::{Pid, test_kill_process};
+use rustix::process::{Pid, getpid, test_kill_process};
 use serde_json::{Value, json};
 
 use crate::http;
@@ -20,11 +20,20 @@ pub struct QueueDepth {
 }
 
 pub(super) async fn create_vhost(management: &str, name: &str) -> Result<(), String> {
+    let existing = get_json(&format!("{management}/api/vhosts/{name}")).await.unwrap_or_default();
+    if let Some(owner) = read_owner(&existing).filter(|owner| *owner != getpid() && test_kill_process(*owner).is_ok()) {
+        return Err(format!("the process {owner:?} uses the vhost {name}; give each test a name of its own"));
+    }
     delete_vhost(management, name).await?;
     let owner = json!({"description": format!("{OWNER_PREFIX}{}", std::process::id())});
     let created = http().put(format!("{management}/api/vhosts/{name}")).json(&owner).send().await;
     let created = created.and_then(reqwest::Response::error_for_status);
     created.map(drop).map_err(|e| format!("cannot create the vhost {name}: {e}"))
+}
+
+/// Returns the process that created a vhost.
+fn read_owner(vhost: &Value) -> Option<Pid> {
+    Pid::from_raw(vhost["description"].as_str()?.strip_prefix(OWNER_PREFIX)?.parse().ok()?)
 }
 
 pub(super) async fn delete_vhost(management: &str, name: &str) -> Result<(), String> {
@@ -38,8 +47,7 @@ pub(super) async fn delete_vhost(management: &str, name: &str) -> Result<(), Str
 
 pub(super) async fn delete_abandoned_vhosts(management: &str) -> Result<(), String> {
     for vhost in get_json(&format!("{management}/api/vhosts")).await?.as_array().into_iter().flatten() {
-        let owner = vhost["description"].as_str().and_then(|text| text.strip_prefix(OWNER_PREFIX)?.parse().ok());
-        if owner.and_then(Pid::from_raw).is_some_and(|owner| test_kill_process(owner).is_err()) {
+        if read_owner(vhost).is_some_and(|owner| test_kill_process(owner).is_err()) {
             delete_vhost(management, vhost["name"].as_str().unwrap_or_default()).await?;
         }
     }

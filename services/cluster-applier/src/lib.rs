@@ -2,8 +2,8 @@
 //! reports their health afterwards.
 //!
 //! Each message requests one step of a task. The step ends with a fact, or with a delayed `task.check` message that
-//! requests the next step. Any replica can run any step, because none depends on data in memory. The apply engine is in
-//! `libs/tasks/cluster`.
+//! requests the next step. Any replica can run any step, because none depends on data in memory. `lifecycle.rs` has the
+//! phases of a command and all transitions. The apply engine is in `libs/tasks/cluster`.
 //!
 //! An apply publishes `task.apply_started`, creates the task's own part of each server that it asks for, reads the
 //! existing objects, creates the *parent* (a `ConfigMap` that owns all objects except kept ones), and applies the
@@ -37,6 +37,7 @@ mod config;
 mod internal;
 mod inventory;
 mod lease;
+mod lifecycle;
 mod limiter;
 mod log_excerpts;
 mod notes;
@@ -68,7 +69,7 @@ use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    running_step::Deadlines,
+    lifecycle::DeletionLimits,
     step_handler::StepHandler,
     task_servers::{repair_redis_users, sweep_uploads},
     watcher::Watcher,
@@ -95,11 +96,11 @@ pub async fn run_on(
     config: Config,
     shutdown: CancellationToken,
 ) {
-    let deletion = SignedDuration::from_secs(config.rollback_seconds.into());
-    let deadlines = Deadlines { deletion, give_up: DELETION_TIMEOUT };
+    let blocked = SignedDuration::from_secs(config.rollback_seconds.into());
+    let deletion = DeletionLimits { blocked, give_up: DELETION_TIMEOUT };
     let bus = context.bus.clone();
     let measuring = Box::pin(usage_writer::record_usage(context.clone(), &clusters, shutdown.clone()));
-    let handler = Arc::new(StepHandler::new(context, clusters.clone(), servers.clone(), deadlines));
+    let handler = Arc::new(StepHandler::new(context, clusters.clone(), servers.clone(), deletion));
     let watcher = Watcher::new(handler.clone(), &clusters, config.watch_namespaces);
     let consuming = bus.consume(&CLUSTER_APPLIER, handler, shutdown.clone());
     let sweeping = sweep_uploads(servers.clone(), shutdown.clone());

@@ -6,7 +6,7 @@ use records::Records;
 use serde::de::DeserializeOwned;
 use uuid::Uuid;
 
-use crate::task_step::{StepAction, TaskStep};
+use crate::task_step::{Revert, StepAction, TaskStep};
 
 /// Name of the note with the id of the command's current series of steps. In stored data, a series is called `row`.
 const SERIES: &str = "row";
@@ -49,6 +49,6 @@ pub(crate) async fn note_series(records: &Records, step: &TaskStep) -> Result<()
 }
 
 /// Records the revert of a step, so that every later step of the command continues it.
-pub(crate) async fn note_revert(records: &Records, step: &TaskStep) -> Result<(), Error> {
-    records.put_note(&step.key, step.revision, REVERT, &step.action).await
+pub(crate) async fn note_revert(records: &Records, step: &TaskStep, revert: Revert) -> Result<(), Error> {
+    records.put_note(&step.key, step.revision, REVERT, &StepAction::Revert(revert)).await
 }

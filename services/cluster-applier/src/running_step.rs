@@ -1,58 +1,51 @@
-//! Runs one step of a command under the lease of its task: chooses the action, reports progress, and decides what
-//! follows.
+//! Runs one step of a command under the lease of its task: does the work of each phase and carries out the effects,
+//! until [`lifecycle::advance`] says to wait or the command has ended. Makes no decisions.
 
-mod apply;
 mod delete;
-mod end;
-mod revert;
+mod reports;
 mod supervise;
-mod trial;
+mod work;
+
+use std::sync::Arc;
 
 use bootstrap::Context;
-use cluster::{ApplyResult, Observation, Session, StepError, Trial, Verdict, WriteRules};
-use domain::{Action, Command, FactBody, Health, ObjectStatus, Problem, Rendered, trial::TrialStep};
-use jiff::{SignedDuration, Timestamp};
-use messaging::{HandlerError, PublishError};
-use task_services::TaskServers;
-use tasks::{History, create_fact, create_progress_body};
-
-use crate::{
-    log_excerpts::save_log_excerpts,
-    publish::publish_traced,
-    revision_applier::RevisionApplier,
-    task_servers::{describe_outage, find_outage},
-    task_step::{LastReport, StepAction, TaskStep, hash_health},
+use cluster::{Observation, Session, StepError, Trial, WriteRules};
+use domain::{
+    Action, Command, Outcome, Rendered,
+    record::Ending,
+    trial::{TRIAL_NOTE, TrialStep},
 };
+use jiff::Timestamp;
+use messaging::HandlerError;
+use task_services::TaskServers;
+use tasks::{History, create_outcome, create_start_body};
 
-/// Time that ready objects get beyond their stable time, because Kubernetes rounds its times.
-const SETTLING_MARGIN: SignedDuration = SignedDuration::from_secs(2);
-
-/// Deadlines of work that may be blocked.
-#[derive(Debug, Clone, Copy)]
-pub(crate) struct Deadlines {
-    /// Time after which a deletion is reported as blocked.
-    pub deletion: SignedDuration,
-    /// Time after which a blocked deletion or a last check is no longer repeated. Another DELETE resumes a deletion.
-    pub give_up: SignedDuration,
-}
+use self::reports::Reporter;
+use crate::{
+    lifecycle::{self, DeletionLimits, Effect, Event, Failure, Observed, Phase, Reaction, Situation},
+    notes::note_revert,
+    publish::end_command,
+    revision_applier::RevisionApplier,
+    task_step::{StepAction, TaskStep},
+};
 
 /// Step in progress.
 pub(crate) struct RunningStep<'a> {
     pub context: &'a Context,
-    pub deadlines: Deadlines,
+    pub deletion: DeletionLimits,
     pub step: TaskStep,
-    pub command: Command,
-    /// Rendered objects of the revision. None if the command deletes the task.
-    pub rendered: Option<Rendered>,
+    pub command: &'a Command,
+    /// Rendered objects of the revision. Empty if the command deletes the task.
+    pub rendered: &'a Rendered,
     pub history: &'a History<'a>,
-    /// Earlier revisions whose objects may still exist. None if the step has not read these revisions.
-    pub unpruned: Option<Vec<Rendered>>,
-    /// Trial of the revision, once the step has read it.
+    /// Earlier revisions whose objects may still exist, once the step has read them.
+    pub unpruned: Option<Arc<[Rendered]>>,
+    /// Trial of the revision, once the step has read or saved it.
     pub trial: Option<Trial>,
     pub session: Session,
     pub servers: &'a TaskServers,
     /// Trace that the facts of the step continue.
-    pub traceparent: Option<String>,
+    pub traceparent: Option<&'a str>,
 }
 
 /// Continuation after a step.
@@ -67,35 +60,194 @@ pub(crate) enum Next {
     Dropped,
 }
 
+/// Reason why work has no result.
+enum WorkError {
+    /// The state machine judges these.
+    Cluster(StepError),
+    /// These repeat the message.
+    Other(HandlerError),
+}
+
+impl From<StepError> for WorkError {
+    fn from(error: StepError) -> Self {
+        Self::Cluster(error)
+    }
+}
+
+impl From<blobs::Error> for WorkError {
+    fn from(error: blobs::Error) -> Self {
+        Self::Other(error.into())
+    }
+}
+
+impl From<HandlerError> for WorkError {
+    fn from(error: HandlerError) -> Self {
+        Self::Other(error)
+    }
+}
+
 impl RunningStep<'_> {
-    /// Runs the step, unless the command has ended or is superseded.
+    /// Runs the step.
     pub(crate) async fn run(mut self) -> Result<Next, HandlerError> {
+        let mut phase = self.resume().await?;
+        let mut refusal = None;
+        loop {
+            if let Phase::Ended(outcome) = &phase {
+                end_command(self.context, self.command, self.step.started, outcome, self.traceparent).await?;
+                return Ok(Next::Ended);
+            }
+            let observed = match refusal.take() {
+                Some(failure) => Observed::Event(Event::Failed(failure)),
+                None => Box::pin(self.observe(&phase)).await?,
+            };
+            let situation = Situation {
+                now: Timestamp::now(),
+                command: self.command,
+                started: self.step.started,
+                stable_time: self.session.stable_time().duration(),
+                deletion: self.deletion,
+            };
+            let effects;
+            (phase, effects) = lifecycle::advance(phase, observed, &mut self.step.deadline, &situation);
+            self.step.action = phase.to_action().unwrap_or(self.step.action);
+            for effect in effects {
+                match effect {
+                    Effect::Wait => return Ok(Next::Step(self.step.repeat())),
+                    Effect::GiveUp => {
+                        tracing::warn!(task.id = %self.command.task, "gave up deleting the task; another DELETE resumes it");
+                        return Ok(Next::Dropped);
+                    }
+                    effect => refusal = Box::pin(self.carry_out(effect, &phase)).await?,
+                }
+                if refusal.is_some() {
+                    break;
+                }
+            }
+        }
+    }
+
+    /// Returns the phase in which the step begins.
+    async fn resume(&mut self) -> Result<Phase, HandlerError> {
+        let Command { revision, options, created, action, .. } = self.command;
         self.step.check_at = None;
-        if !matches!(self.step.action, StepAction::Revert { .. }) {
-            self.session = self.session.with_stable_time(self.command.options.stable_for());
-        }
-        let revision = self.step.revision;
-        if let Some(outcome) = self.history.outcome(revision).await? {
+        if let Some(outcome) = self.history.outcome(*revision).await? {
             // Its facts may not have been published.
-            return self.publish_end(outcome).await;
+            return Ok(Phase::Ended(outcome));
         }
-        if self.history.find_superseding(revision).await?.is_some() {
-            return self.end_superseded().await;
+        if self.history.find_superseding(*revision).await?.is_some() {
+            let live = self.history.live_below(*revision).await?;
+            return Ok(Phase::Ended(Outcome { live, ..create_outcome(Ending::Superseded) }));
         }
-        if self.command.action == Action::Delete {
-            return self.delete().await;
+        let is_reverting = matches!(self.step.action, StepAction::Revert(_));
+        let rules = WriteRules::new(options, *created, is_reverting || matches!(action, Action::Revert { .. }));
+        self.session =
+            self.session.clone().with_rules(rules).with_stable_time(options.stable_for().filter(|_| !is_reverting));
+        if !is_reverting && self.asks_for_trial() {
+            self.trial = self.context.records.read_note(&self.step.key, *revision, TRIAL_NOTE).await?;
         }
-        if let StepAction::Revert { to, problems, .. } = self.step.action.clone() {
-            return Box::pin(self.revert(to, problems)).await;
+        if let Some(trial) = &self.trial {
+            self.step.deadline.postpone_to(trial.since);
         }
-        let is_revert = matches!(self.command.action, Action::Revert { .. });
-        self.session = self.session.with_rules(WriteRules::new(&self.command.options, self.command.created, is_revert));
-        self.read_trial().await?;
-        match self.trial.take_if(|trial| trial.step < TrialStep::RemovingCopy) {
-            Some(trial) => Box::pin(self.continue_trial(trial)).await,
-            None if self.step.action == StepAction::CheckHealth => Box::pin(self.check_health()).await,
-            None => Box::pin(self.apply()).await,
+        Ok(Phase::resume(&self.step.action, self.command, self.trial.as_ref()))
+    }
+
+    async fn observe(&mut self, phase: &Phase) -> Result<Observed, HandlerError> {
+        let error = match self.do_work(phase).await {
+            Ok(observed) => return Ok(observed),
+            Err(WorkError::Other(error)) => return Err(error),
+            Err(WorkError::Cluster(error)) => error,
+        };
+        if let StepError::Later(problems) = &error {
+            let reason = problems.first().map(ToString::to_string).unwrap_or_default();
+            tracing::info!(task.id = %self.command.task, reason, "this step is not possible yet");
         }
+        self.reporter().report_outage(&error).await?;
+        Ok(Observed::Error(error))
+    }
+
+    /// Returns a failure if the cluster refuses the effect.
+    async fn carry_out(&mut self, effect: Effect, phase: &Phase) -> Result<Option<Failure>, HandlerError> {
+        let Command { revision, options, created, .. } = self.command;
+        match effect {
+            Effect::PublishStart => self.publish_start().await?,
+            Effect::SaveTrial(trial) => {
+                self.context.records.put_note(&self.step.key, *revision, TRIAL_NOTE, &trial).await?;
+                self.trial = Some(trial);
+            }
+            Effect::SaveRevert(revert) => {
+                note_revert(&self.context.records, &self.step, revert).await?;
+                // The crashes of the failed revision say nothing about the live one.
+                self.step.crashes.clear();
+                let session =
+                    self.session.clone().with_crashes(vec![]).with_stable_time_of_at_most(options.stable_for());
+                self.session = session.with_rules(WriteRules::new(options, *created, true));
+            }
+            Effect::ReportHealth(mut observation) => {
+                if let Phase::Trying(trial) = phase {
+                    self.add_trial(trial, &mut observation).await?;
+                }
+                let is_urgent = !observation.crashes.is_empty() || self.asks_for_trial();
+                self.reporter().report_observation(&observation, is_urgent).await?;
+            }
+            Effect::ReportCopies(copies, others) => self.reporter().report_copies(copies, others).await?,
+            Effect::ReportDeletion(objects) => self.reporter().report_deletion(&objects).await?,
+            Effect::ReportBlockers { problems, objects, was_blocked } => {
+                // Counted from the command, because another DELETE begins steps that do not know the earlier reports.
+                let since = created.checked_add(self.deletion.blocked).ok();
+                self.reporter().report_blockers(problems, objects, since, was_blocked).await?;
+            }
+            Effect::DeleteStuckPods(observation) => return self.delete_stuck_pods(observation, phase).await,
+            Effect::Wait | Effect::GiveUp => {}
+        }
+        Ok(None)
+    }
+
+    /// Shows the step in the status of the copies, and the workloads of the live revision next to them.
+    async fn add_trial(&self, trial: &Trial, observation: &mut Observation) -> Result<(), HandlerError> {
+        trial.show_step(&mut observation.objects);
+        if trial.step < TrialStep::Updating {
+            let mut old = self.read_live_revision().await?.unwrap_or_default();
+            old.objects.retain(|object| matches!(object.manifest["kind"].as_str(), Some("Deployment" | "StatefulSet")));
+            observation.objects.extend(self.find_existing(&old).await);
+        }
+        Ok(())
+    }
+
+    /// Deletes stuck pods of StatefulSets whose template was corrected.
+    async fn delete_stuck_pods(
+        &self,
+        observation: Observation,
+        phase: &Phase,
+    ) -> Result<Option<Failure>, HandlerError> {
+        if !observation.waits_for("StatefulSet") {
+            return Ok(None);
+        }
+        let live = self.read_live_revision().await?;
+        let applied = live.as_ref().filter(|_| matches!(phase, Phase::Reverting(_))).unwrap_or(self.rendered);
+        let deleted = match self.session.delete_stuck_pods(applied, &observation, live.as_ref()).await {
+            Err(StepError::Failed(problems)) => {
+                return Ok(Some(Failure::new(problems, Some(observation.objects), Reaction::AsRequested)));
+            }
+            // The next check tries again.
+            deleted => deleted.unwrap_or_default(),
+        };
+        let id = self.command.task;
+        for object in &deleted {
+            tracing::info!(task.id = %id, %object, "deleted a pod of a failed revision that blocked its StatefulSet");
+        }
+        Ok(None)
+    }
+
+    async fn read_live_revision(&self) -> Result<Option<Rendered>, blobs::Error> {
+        match self.history.live_below(self.step.revision).await? {
+            Some(live) => self.history.rendered(live).await,
+            None => Ok(None),
+        }
+    }
+
+    async fn publish_start(&self) -> Result<(), HandlerError> {
+        let body = create_start_body(self.rendered);
+        reports::publish(self.context, self.command, Timestamp::now(), body, self.traceparent).await
     }
 
     fn applier(&self) -> RevisionApplier<'_> {
@@ -103,118 +255,8 @@ impl RunningStep<'_> {
         RevisionApplier { context, servers, history, session, key: &step.key, revision: step.revision }
     }
 
-    /// Applies a revision again: repairs it, or writes objects that waited for others.
-    async fn apply_again(&mut self, rendered: &Rendered) -> Result<ApplyResult, StepError> {
-        let applied = self.applier().apply_again(rendered).await?;
-        self.restart_deadline(&applied);
-        Ok(applied)
-    }
-
-    /// Clears the start of the deadline if objects were written that had waited for others, so that `is_late` starts it
-    /// again.
-    fn restart_deadline(&mut self, applied: &ApplyResult) {
-        if applied.wrote_waiting_objects {
-            self.step.unready_since = None;
-        }
-    }
-
-    /// Publishes a fact about the command.
-    async fn publish(&self, body: FactBody) -> Result<(), PublishError> {
-        let fact = create_fact(&self.command, Timestamp::now(), body);
-        publish_traced(self.context, &fact, self.traceparent.as_deref()).await
-    }
-
-    /// Publishes an observation of objects that are not healthy yet.
-    async fn report_observation(&mut self, observation: &Observation) -> Result<(), HandlerError> {
-        self.report_progress(observation.resource_version, observation.health(), &observation.objects).await?;
-        let digest = hash_health(observation.health(), &observation.objects);
-        let postponed = self
-            .step
-            .reported
-            .as_ref()
-            .filter(|last| last.digest != digest && (!observation.crashes.is_empty() || self.asks_for_trial()));
-        self.step.check_at = postponed.map(LastReport::expiry).into_iter().chain(observation.check_at).min();
-        Ok(())
-    }
-
-    /// Saves the last lines of containers that have crashed since the last check, and remembers the crashes.
-    async fn note_crashes(&mut self, observation: &Observation) {
-        let has_failed = matches!(observation.verdict, Verdict::Failed(_));
-        if has_failed || observation.crashes != self.step.crashes {
-            Box::pin(save_log_excerpts(&self.context.records, &self.session, &self.command, observation)).await;
-            self.step.crashes.clone_from(&observation.crashes);
-        }
-    }
-
-    /// Shows in the status which server the task waits for.
-    async fn report_outage(&mut self, error: &StepError) -> Result<(), HandlerError> {
-        let Some(outage) = find_outage(error) else { return Ok(()) };
-        let status = describe_outage(self.step.key.id, outage);
-        // Version 0, so that every observation of the cluster replaces the report.
-        self.report_progress(0, status.health, &[status]).await
-    }
-
-    /// Publishes progress if it changed and the last report is old enough.
-    async fn report_progress(
-        &mut self,
-        observed_version: u64,
-        health: Health,
-        objects: &[ObjectStatus],
-    ) -> Result<(), HandlerError> {
-        let digest = hash_health(health, objects);
-        if self.step.reported.as_ref().is_some_and(|last| last.digest == digest || last.is_fresh()) {
-            return Ok(());
-        }
-        let now = Timestamp::now();
-        self.publish(create_progress_body(observed_version, health, objects)).await?;
-        self.step.reported = Some(LastReport { at: now, digest });
-        Ok(())
-    }
-
-    /// Returns true if objects with a deadline have been unhealthy for too long. Also records since when they are
-    /// unhealthy. The time starts again after all of them were healthy: while a Job runs for hours, a Deployment may be
-    /// scaled, and needs time to become healthy again.
-    ///
-    /// Objects that have become ready just in time get the time for which they have to stay up.
-    fn is_late(&mut self, unready: &[Problem], observation: &Observation) -> bool {
-        let extra = if observation.is_settling {
-            self.session.stable_time().duration() + SETTLING_MARGIN
-        } else {
-            SignedDuration::ZERO
-        };
-        let now = Timestamp::now();
-        self.step.unready_since = match unready {
-            [] => None,
-            _ => Some(self.step.unready_since.unwrap_or(now)),
-        };
-        self.step.unready_since.is_some_and(|since| now - extra >= self.compute_ready_deadline(since))
-    }
-
-    /// Returns the time by which objects must be healthy.
-    fn compute_ready_deadline(&self, since: Timestamp) -> Timestamp {
-        since.checked_add(self.command.options.ready_deadline()).unwrap_or(Timestamp::MAX)
-    }
-
-    /// After an error of the engine, returns the next step, which repeats this one. Returns the problems instead if the
-    /// error is final or the deadline has passed. If no deadline was running, for example because only Jobs were
-    /// unfinished, it starts with the first failed step.
-    fn plan_retry(&mut self, error: &StepError) -> Result<Next, Vec<Problem>> {
-        let since = *self.step.unready_since.get_or_insert_with(Timestamp::now);
-        self.plan_retry_until(self.compute_ready_deadline(since), error)
-    }
-
-    /// Does the same as [`plan_retry`](Self::plan_retry), with the given deadline.
-    fn plan_retry_until(&self, deadline: Timestamp, error: &StepError) -> Result<Next, Vec<Problem>> {
-        match error {
-            StepError::LeaseEnds => Ok(Next::Step(self.step.repeat())),
-            StepError::Later(problems) if Timestamp::now() >= deadline => Err(problems.clone()),
-            StepError::Later(problems) => {
-                let first = problems.first().map(ToString::to_string).unwrap_or_default();
-                let id = self.step.key.id;
-                tracing::info!(task.id = %id, reason = first, "this step is not possible yet; trying again later");
-                Ok(Next::Step(self.step.repeat()))
-            }
-            StepError::Failed(problems) => Err(problems.clone()),
-        }
+    fn reporter(&mut self) -> Reporter<'_> {
+        let Self { context, command, traceparent, .. } = *self;
+        Reporter { context, command, traceparent, step: &mut self.step, now: Timestamp::now() }
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bootstrap::{Context, trace};
 use cluster::{SendDeadline, Session, Task};
-use domain::{Command, Outcome, Problem, Rendered, TaskKey, record::Ending};
+use domain::{Action, Command, Outcome, Problem, Rendered, TaskKey, record::Ending};
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 use messaging::{Delivery, Handler, HandlerError, Route, topology::CLUSTER_APPLIER};
@@ -23,10 +23,11 @@ use self::memory::Memory;
 use crate::{
     clusters::Clusters,
     lease::{Exclusivity, HeldLease},
+    lifecycle::DeletionLimits,
     notes::{Notes, note_series, read_revert},
     owner_lookup::create_owner_lookup,
     publish::end_command,
-    running_step::{Deadlines, Next, RunningStep},
+    running_step::{Next, RunningStep},
     task_step::{StepAction, TaskStep},
 };
 
@@ -38,7 +39,7 @@ pub(crate) struct StepHandler {
     pub context: Context,
     clusters: Clusters,
     servers: TaskServers,
-    deadlines: Deadlines,
+    deletion: DeletionLimits,
     /// Identifies this process in leases.
     holder: String,
     memory: Memory,
@@ -67,8 +68,8 @@ impl Handler for StepHandler {
 }
 
 impl StepHandler {
-    pub(crate) fn new(context: Context, clusters: Clusters, servers: TaskServers, deadlines: Deadlines) -> Self {
-        Self { context, clusters, servers, deadlines, holder: Uuid::now_v7().to_string(), memory: Memory::default() }
+    pub(crate) fn new(context: Context, clusters: Clusters, servers: TaskServers, deletion: DeletionLimits) -> Self {
+        Self { context, clusters, servers, deletion, holder: Uuid::now_v7().to_string(), memory: Memory::default() }
     }
 
     /// Runs the step that a message requests, and publishes the next one.
@@ -168,21 +169,21 @@ impl StepHandler {
             let Some(session) = self.open_session(&command, rendered.as_ref(), &history, send_until).await? else {
                 return self.end_without_target(&step, &command, traceparent.as_deref()).await;
             };
-            let Self { context, servers, deadlines, .. } = self;
-            let session = session.with_jobs_version(step.jobs_version).with_crashes(step.crashes.clone());
-            let (deadlines, history) = (*deadlines, &history);
+            if rendered.is_none() && command.action != Action::Delete {
+                return Err(HandlerError::fail(format!("revision {revision} of the task {key} was not rendered")));
+            }
             let running = RunningStep {
-                context,
-                deadlines,
+                context: &self.context,
+                deletion: self.deletion,
+                session: session.with_jobs_version(step.jobs_version).with_crashes(step.crashes.clone()),
                 step,
-                command,
-                rendered,
-                history,
+                command: &command,
+                rendered: &rendered.unwrap_or_default(),
+                history: &history,
                 unpruned: None,
                 trial: None,
-                session,
-                servers,
-                traceparent,
+                servers: &self.servers,
+                traceparent: traceparent.as_deref(),
             };
             match Box::pin(running.run()).await? {
                 Next::Ended => {

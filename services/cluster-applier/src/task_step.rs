@@ -7,6 +7,8 @@ use messaging::{HandlerError, Message, topology::Delay};
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
+use crate::lifecycle::ReadyDeadline;
+
 /// Name of the message without prefix and version.
 const MESSAGE_NAME: &str = "task.check";
 /// Type of the message.
@@ -41,10 +43,8 @@ pub(crate) struct TaskStep {
     /// Last published report.
     #[serde(default)]
     pub reported: Option<LastReport>,
-    /// Time from which `ready_deadline` is counted. None after a check that waits only for objects without a deadline,
-    /// for example running Jobs.
     #[serde(default, rename = "overdue_since")]
-    pub unready_since: Option<Timestamp>,
+    pub deadline: ReadyDeadline,
     /// The resourceVersion at which the last check listed the task's Jobs. 0 if no check has listed them.
     #[serde(default, rename = "jobs_seen")]
     pub jobs_version: u64,
@@ -66,9 +66,9 @@ pub(crate) enum StepAction {
     /// Check whether the revision is healthy.
     #[serde(rename = "ready")]
     CheckHealth,
-    /// Revert to the live revision because of these problems.
+    /// Revert to the live revision.
     #[serde(rename = "revert")]
-    Revert { to: Revision, since: Timestamp, problems: Vec<Problem> },
+    Revert(Revert),
     /// Delete the task. Called `roll_back` in messages, logs and traces.
     #[serde(rename = "roll_back")]
     Delete { blocked: bool },
@@ -76,6 +76,15 @@ pub(crate) enum StepAction {
     /// traces.
     #[serde(rename = "settle")]
     LastCheck,
+}
+
+/// Return to the live revision after a failure.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Revert {
+    pub to: Revision,
+    pub since: Timestamp,
+    /// Problems of the failed revision.
+    pub problems: Vec<Problem>,
 }
 
 /// Last report, which limits repeated and frequent reports.
@@ -103,7 +112,7 @@ impl TaskStep {
 
     fn first_step(fact: &Fact, action: StepAction) -> Self {
         let step = Self::new(fact.key(), fact.name.clone(), fact.revision, action);
-        Self { unready_since: Some(step.started), ..step }
+        Self { deadline: ReadyDeadline::starting(step.started), ..step }
     }
 
     fn new(key: TaskKey, name: TaskName, revision: Revision, action: StepAction) -> Self {
@@ -117,7 +126,7 @@ impl TaskStep {
             series: None,
             warnings: vec![],
             reported: None,
-            unready_since: None,
+            deadline: ReadyDeadline::default(),
             jobs_version: 0,
             crashes: vec![],
             check_at: None,
@@ -130,20 +139,17 @@ impl TaskStep {
     }
 
     /// Creates the next step.
-    pub(crate) fn next_step(&self, action: StepAction) -> Self {
-        Self { earlier_steps: self.earlier_steps + 1, action, ..self.clone() }
-    }
-
-    /// Creates the next step, with the same action.
     pub(crate) fn repeat(&self) -> Self {
-        self.next_step(self.action.clone())
+        Self { earlier_steps: self.earlier_steps + 1, ..self.clone() }
     }
 
     /// Continues a revert that another step of the command started. Changes nothing if the step already reverts.
     pub(crate) fn continue_revert(&mut self, revert: StepAction) {
-        if let (StepAction::Revert { since, .. }, false) = (&revert, matches!(self.action, StepAction::Revert { .. })) {
+        if let (StepAction::Revert(Revert { since, .. }), false) =
+            (&revert, matches!(self.action, StepAction::Revert(_)))
+        {
             // The deadline of the live revision begins with the revert.
-            self.unready_since = Some(*since);
+            self.deadline = ReadyDeadline::starting(*since);
             self.crashes.clear();
             self.action = revert;
         }
@@ -179,7 +185,7 @@ impl StepAction {
         match self {
             Self::Apply => "apply",
             Self::CheckHealth => "ready",
-            Self::Revert { .. } => "revert",
+            Self::Revert(_) => "revert",
             Self::Delete { .. } => "roll_back",
             Self::LastCheck => "settle",
         }
@@ -187,11 +193,6 @@ impl StepAction {
 }
 
 impl LastReport {
-    /// Returns true if the report is too recent for another one.
-    pub(crate) fn is_fresh(&self) -> bool {
-        Timestamp::now() < self.expiry()
-    }
-
     /// Returns the time from which another report may follow.
     pub(crate) fn expiry(&self) -> Timestamp {
         self.at + REPORT_INTERVAL

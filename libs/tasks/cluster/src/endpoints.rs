@@ -37,7 +37,7 @@ pub(crate) async fn mark_empty_services(
         observation.resource_version = observation.resource_version.max(pods.version);
         for DoubtfulService { index, selector, is_idle } in services {
             if !is_idle {
-                observation.check_at = observation.check_at.into_iter().chain([Timestamp::now() + RECHECK_TIME]).min();
+                observation.check_by(Some(Timestamp::now() + RECHECK_TIME));
             }
             if !pods.items.iter().any(|pod| has_ready_pod(pod) && selects_labels(selector, &pod["metadata"]["labels"]))
             {

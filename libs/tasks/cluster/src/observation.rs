@@ -30,7 +30,7 @@ const ROUTING_TIME: SignedDuration = SignedDuration::from_secs(3);
 const REFUSED: &str = "FailedCreate";
 
 /// Health of a task's objects.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Observation {
     /// Highest resourceVersion in the responses.
     pub resource_version: u64,
@@ -85,9 +85,10 @@ impl Crash {
 }
 
 /// Result of a check for the revision.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub enum Verdict {
     /// Every `kind: Job` is complete and every other object is current.
+    #[default]
     Healthy,
     /// Not healthy yet. Fails with these problems at the deadline. Without problems, there is no deadline, for example
     /// because only Jobs are still running.
@@ -106,6 +107,11 @@ impl Observation {
     pub fn find_reachable_time(&self) -> Timestamp {
         let workloads = self.objects.iter().filter(|status| Kind::named(&status.object.kind).has_rollouts());
         workloads.filter_map(|status| status.since).max().unwrap_or_default() + ROUTING_TIME
+    }
+
+    /// Asks for another check by this time at the latest.
+    pub fn check_by(&mut self, time: Option<Timestamp>) {
+        self.check_at = self.check_at.into_iter().chain(time).min();
     }
 
     /// Returns true if an object of this kind is not healthy yet.

@@ -11,9 +11,14 @@ use crate::history::History;
 
 /// Creates an outcome with the current time. Contains no problems, objects or live revision.
 pub fn create_outcome(ending: Ending) -> Outcome {
+    create_outcome_at(ending, Timestamp::now())
+}
+
+/// Does the same with a given time.
+pub fn create_outcome_at(ending: Ending, time: Timestamp) -> Outcome {
     Outcome {
         ending,
-        time: Timestamp::now(),
+        time,
         problems: vec![],
         objects: vec![],
         observed_version: 0,

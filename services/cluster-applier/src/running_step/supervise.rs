@@ -5,29 +5,17 @@ use std::{io, time::Duration};
 use cluster::{Observation, Verdict};
 use computation::{RUN_FAILED, RUN_STOPPED, RunSpec, find_run_spec};
 use domain::{Problem, Rendered};
-use jiff::{SignedDuration, Timestamp};
 use piece_store::{RunStore, STORAGE_FULL, is_storage_full};
 use pieces::{Phase, STOPPED};
 
-use super::RunningStep;
-use crate::run_pods::{PodFindings, inspect_pods};
+use crate::{
+    lifecycle::RunVerdict,
+    revision_applier::RevisionApplier,
+    run_pods::{PodFindings, inspect_pods},
+};
 
 /// Time limit for the requests to the storage for tasks, whose outage must not hold up the step.
 const STORAGE_TIMEOUT: Duration = Duration::from_secs(5);
-/// Time between two searches for a request to stop, as long as no coordinator looks for one.
-const STOP_INTERVAL: SignedDuration = SignedDuration::from_secs(3);
-
-/// What a computation means for its revision.
-pub(super) enum RunVerdict {
-    /// The objects decide.
-    Fine,
-    /// The same, but no coordinator hands out pieces yet.
-    Starting,
-    /// The storage or the cluster does not answer.
-    Unknown,
-    Failed(Problem),
-    Stopped(Problem),
-}
 
 impl RunVerdict {
     fn fail(message: impl Into<String>) -> Self {
@@ -37,67 +25,68 @@ impl RunVerdict {
     fn stop() -> Self {
         Self::Stopped(Problem::error(RUN_STOPPED, STOPPED))
     }
+}
 
-    /// Returns the time at which the verdict may change although no object does.
-    pub(super) fn find_next_check(&self) -> Option<Timestamp> {
-        matches!(self, Self::Starting).then(|| Timestamp::now() + STOP_INTERVAL)
+pub(super) async fn supervise_run(
+    task: &RevisionApplier<'_>,
+    rendered: &Rendered,
+    observation: &Observation,
+) -> RunVerdict {
+    let found = rendered.objects.iter().find_map(|object| Some((find_run_spec(&object.manifest)?, &object.manifest)));
+    let Some(((spec, job), store)) = found.zip(task.servers.open_run(task.key.id)) else {
+        return RunVerdict::Fine;
+    };
+    let pods = match observation.verdict {
+        Verdict::Healthy => Ok(vec![]),
+        _ => task.session.list_remaining_pods(job["metadata"]["namespace"].as_str().unwrap_or_default()).await,
+    };
+    let Ok(pods) = pods else { return RunVerdict::Unknown };
+    let findings = inspect_pods(&spec, &pods);
+    let judged = tokio::time::timeout(STORAGE_TIMEOUT, judge_run(task, &spec, &store, findings)).await;
+    let is_late = |problem: &Problem| problem.message.starts_with("DeadlineExceeded");
+    match (judged.unwrap_or_else(|late| Err(late.into())), &observation.verdict) {
+        (Ok(ended @ (RunVerdict::Failed(_) | RunVerdict::Stopped(_))), _) => ended,
+        (_, Verdict::Failed(problems)) if problems.iter().any(is_late) => {
+            RunVerdict::fail("the run has reached its time limit")
+        }
+        (Ok(verdict), _) => verdict,
+        (Err(error), _) if is_storage_full(&error) => RunVerdict::fail(STORAGE_FULL),
+        (Err(error), _) => {
+            tracing::warn!(task.id = %task.key.id, %error, "could not read the state of a computation");
+            RunVerdict::Unknown
+        }
     }
 }
 
-impl RunningStep<'_> {
-    pub(super) async fn supervise_run(&self, rendered: &Rendered, observation: &Observation) -> RunVerdict {
-        let found =
-            rendered.objects.iter().find_map(|object| Some((find_run_spec(&object.manifest)?, &object.manifest)));
-        let Some(((spec, job), store)) = found.zip(self.servers.open_run(self.step.key.id)) else {
-            return RunVerdict::Fine;
-        };
-        let pods = match observation.verdict {
-            Verdict::Healthy => Ok(vec![]),
-            _ => self.session.list_remaining_pods(job["metadata"]["namespace"].as_str().unwrap_or_default()).await,
-        };
-        let Ok(pods) = pods else { return RunVerdict::Unknown };
-        let findings = inspect_pods(&spec, &pods);
-        let judged = tokio::time::timeout(STORAGE_TIMEOUT, self.judge_run(&spec, &store, findings)).await;
-        let is_late = |problem: &Problem| problem.message.starts_with("DeadlineExceeded");
-        match (judged.unwrap_or_else(|late| Err(late.into())), &observation.verdict) {
-            (Ok(ended @ (RunVerdict::Failed(_) | RunVerdict::Stopped(_))), _) => ended,
-            (_, Verdict::Failed(problems)) if problems.iter().any(is_late) => {
-                RunVerdict::fail("the run has reached its time limit")
-            }
-            (Ok(verdict), _) => verdict,
-            (Err(error), _) if is_storage_full(&error) => RunVerdict::fail(STORAGE_FULL),
-            (Err(error), _) => {
-                tracing::warn!(task.id = %self.step.key.id, %error, "could not read the state of a computation");
-                RunVerdict::Unknown
-            }
+async fn judge_run(
+    task: &RevisionApplier<'_>,
+    spec: &RunSpec,
+    store: &RunStore,
+    findings: PodFindings<'_>,
+) -> io::Result<RunVerdict> {
+    let stored = store.read_status().await?;
+    if stored.as_ref().is_some_and(|status| status.start > spec.start) {
+        return Ok(RunVerdict::fail("a revert cannot bring back the result of a run; run its command again"));
+    }
+    let status = stored.filter(|status| status.start == spec.start).unwrap_or_default();
+    match (status.phase, findings.obstacle) {
+        (Phase::Done, _) => return Ok(RunVerdict::Fine),
+        (Phase::Failed, _) => return Ok(RunVerdict::fail(status.summarize_failure())),
+        (Phase::Interrupted, _) => return Ok(RunVerdict::stop()),
+        (_, Some(obstacle)) => return Ok(RunVerdict::fail(obstacle)),
+        (_, None) => {}
+    }
+    for death in findings.deaths {
+        store.write_death(death).await?;
+    }
+    for pod in findings.spent {
+        if let Err(error) = task.session.replace_pod(pod).await {
+            tracing::warn!(task.id = %task.key.id, ?error, "could not replace a worker that has died");
         }
     }
-
-    async fn judge_run(&self, spec: &RunSpec, store: &RunStore, findings: PodFindings<'_>) -> io::Result<RunVerdict> {
-        let stored = store.read_status().await?;
-        if stored.as_ref().is_some_and(|status| status.start > spec.start) {
-            return Ok(RunVerdict::fail("a revert cannot bring back the result of a run; run its command again"));
-        }
-        let status = stored.filter(|status| status.start == spec.start).unwrap_or_default();
-        match (status.phase, findings.obstacle) {
-            (Phase::Done, _) => return Ok(RunVerdict::Fine),
-            (Phase::Failed, _) => return Ok(RunVerdict::fail(status.summarize_failure())),
-            (Phase::Interrupted, _) => return Ok(RunVerdict::stop()),
-            (_, Some(obstacle)) => return Ok(RunVerdict::fail(obstacle)),
-            (_, None) => {}
-        }
-        for death in findings.deaths {
-            store.write_death(death).await?;
-        }
-        for pod in findings.spent {
-            if let Err(error) = self.session.replace_pod(pod).await {
-                tracing::warn!(task.id = %self.step.key.id, ?error, "could not replace a worker that has died");
-            }
-        }
-        // A coordinator that hands out pieces stops by itself, after it has filed their results.
-        if findings.has_coordinator && status.phase != Phase::Starting {
-            return Ok(RunVerdict::Fine);
-        }
-        Ok(if store.is_stop_requested(spec.start).await? { RunVerdict::stop() } else { RunVerdict::Starting })
+    // A coordinator that hands out pieces stops by itself, after it has filed their results.
+    if findings.has_coordinator && status.phase != Phase::Starting {
+        return Ok(RunVerdict::Fine);
     }
+    Ok(if store.is_stop_requested(spec.start).await? { RunVerdict::stop() } else { RunVerdict::Starting })
 }

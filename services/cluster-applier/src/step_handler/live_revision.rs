@@ -113,7 +113,7 @@ impl StepHandler {
         };
         match observed {
             Some((command, observation)) => self.publish_health(&step.key, &command, &observation).await.map(drop),
-            None if Timestamp::now().duration_since(step.started) >= self.deadlines.give_up => Ok(()),
+            None if Timestamp::now().duration_since(step.started) >= self.deletion.give_up => Ok(()),
             None => self.publish_last_check(&step.repeat(), traceparent).await,
         }
     }

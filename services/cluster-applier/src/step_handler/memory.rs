@@ -74,7 +74,8 @@ impl Memory {
         };
         // The steps that a watch triggered may have gone further than this one.
         if known.earlier_steps > step.earlier_steps {
-            (step.unready_since, step.crashes) = (known.unready_since, known.crashes);
+            step.deadline = known.deadline;
+            step.crashes = known.crashes;
         }
         let later = known.reported.filter(|known| step.reported.as_ref().is_none_or(|own| own.at < known.at));
         step.reported = later.or(step.reported.take());

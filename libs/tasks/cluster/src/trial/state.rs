@@ -76,11 +76,16 @@ impl PlannedCopy {
 
 impl Trial {
     /// Moves to the next step.
-    pub fn advance(&mut self) {
+    pub fn advance(&mut self, now: Timestamp) {
         let is_next = |step: &TrialStep| *step > self.step && self.copies.iter().any(|copy| copy.takes_part_in(*step));
         self.step = TrialStep::ALL.into_iter().find(is_next).unwrap_or(self.step);
         self.is_applied = false;
-        self.since = Timestamp::now();
+        self.since = now;
+    }
+
+    /// Returns true if only the copies are left to remove.
+    pub fn is_over(&self) -> bool {
+        self.step == TrialStep::RemovingCopy
     }
 
     /// Returns the earliest end of a step whose objects are healthy; `None` if only an approval ends it.

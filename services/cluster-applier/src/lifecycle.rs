@@ -1,0 +1,302 @@
+//! The life of a command as a state machine. [`advance`] has all transitions, and uses neither I/O nor a clock.
+//!
+//! [`crate::running_step`] does the work of each phase, passes on what it has observed, and carries out the effects.
+
+mod deadlines;
+mod outcomes;
+#[cfg(test)]
+mod tests;
+mod verdict;
+
+use cluster::{Observation, Pruned, RemainingCopies, Trial};
+pub(crate) use deadlines::{DeletionLimits, ReadyDeadline};
+use domain::{Action, Command, ObjectRef, ObjectStatus, OnFailure, Outcome, Problem, Revision, trial::TrialStep};
+use jiff::{SignedDuration, Timestamp};
+pub(crate) use verdict::{Check, Observed, RunVerdict};
+
+use crate::task_step::{Revert, StepAction};
+
+/// Time between two searches for an approval.
+const APPROVAL_INTERVAL: SignedDuration = SignedDuration::from_secs(5);
+
+/// Phase of a command. Each one names the work that comes next.
+#[derive(Debug)]
+pub(crate) enum Phase {
+    /// Check that the revision may prune, remove the copies of earlier trials, and plan a trial.
+    Preparing,
+    /// Apply and check the current step of a trial.
+    Trying(Trial),
+    /// Write the objects of the revision.
+    Applying,
+    /// Check the objects, and write those that have waited for others.
+    Waiting,
+    /// Delete the objects that only earlier revisions have.
+    Pruning(Observation),
+    /// Find the live revision, and the objects that the failed one has left.
+    Failing(Failure),
+    /// Apply and check the live revision.
+    Reverting(Revert),
+    /// Delete the objects that the live revision does not have.
+    PruningAfterRevert(Revert, Observation),
+    /// Stop the pods of a failed computation.
+    Stopping(Outcome),
+    /// Remove the copies of trials.
+    Ending(Outcome),
+    /// Delete all objects of the task.
+    Deleting { is_blocked: bool },
+    /// Store and publish the outcome.
+    Ended(Outcome),
+}
+
+/// Result of a phase's work, after verdicts and errors have been judged.
+#[derive(Debug)]
+pub(crate) enum Event {
+    Healthy {
+        observation: Observation,
+        is_approved: bool,
+    },
+    /// Not healthy yet, and within the deadline.
+    Pending(Observation),
+    /// The objects have to be checked again.
+    Unsettled,
+    /// The work has to be repeated.
+    Later,
+    Failed(Failure),
+    Copies(RemainingCopies),
+    Planned(Option<Trial>),
+    Pruned(Pruned, Observation),
+    Examined {
+        live: Option<Revision>,
+        existing: Vec<ObjectStatus>,
+    },
+    /// Has a warning if pods may still run.
+    Stopped(Option<Problem>),
+    Remaining(Vec<Problem>, Vec<ObjectStatus>),
+    Deleted {
+        kept: Vec<ObjectRef>,
+        warnings: Vec<Problem>,
+    },
+}
+
+/// Reason why a revision fails.
+#[derive(Debug)]
+pub(crate) struct Failure {
+    pub problems: Vec<Problem>,
+    /// `None` if no check has seen them.
+    pub objects: Option<Vec<ObjectStatus>>,
+    pub reaction: Reaction,
+}
+
+/// What follows a failure.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Reaction {
+    /// What `on_failure` says.
+    AsRequested,
+    /// A revert. After a trial, it restores the Services and prunes the objects that came with the copies.
+    Revert,
+    /// No revert, but the pods of a computation stop.
+    Stop,
+    /// Nothing.
+    End,
+}
+
+/// Action that accompanies a transition.
+#[derive(Debug)]
+pub(crate) enum Effect {
+    PublishStart,
+    /// The note names a step before any of its objects is written, so a crash repeats the step.
+    SaveTrial(Trial),
+    SaveRevert(Revert),
+    ReportHealth(Observation),
+    ReportCopies(RemainingCopies, Vec<ObjectStatus>),
+    ReportDeletion(Vec<ObjectStatus>),
+    ReportBlockers {
+        problems: Vec<Problem>,
+        objects: Vec<ObjectStatus>,
+        was_blocked: bool,
+    },
+    /// If the cluster refuses, that is the next observation, and the remaining effects are dropped.
+    DeleteStuckPods(Observation),
+    /// Ends the step. A delayed message requests the next one.
+    Wait,
+    /// Ends the step without a next one. Another DELETE resumes the deletion.
+    GiveUp,
+}
+
+/// Everything else that a transition depends on.
+pub(crate) struct Situation<'a> {
+    pub now: Timestamp,
+    pub command: &'a Command,
+    /// Time of the command's first step.
+    pub started: Timestamp,
+    /// Time for which new containers have to stay up.
+    pub stable_time: SignedDuration,
+    pub deletion: DeletionLimits,
+}
+
+/// Next phase, and the effects that come before its work.
+pub(crate) type Transition = (Phase, Vec<Effect>);
+
+/// Returns the next phase and the effects.
+pub(crate) fn advance(
+    mut phase: Phase,
+    observed: Observed,
+    deadline: &mut ReadyDeadline,
+    at: &Situation,
+) -> Transition {
+    let mut effects = Vec::from_iter(mark_step_applied(&mut phase, &observed, at.now));
+    let event = verdict::judge(&phase, observed, deadline, at);
+    let (next, more) = follow(phase, event, at);
+    effects.extend(more);
+    (next, effects)
+}
+
+#[rustfmt::skip]
+fn follow(phase: Phase, event: Event, at: &Situation) -> Transition {
+    use {Effect::*, Event::*, Phase::*};
+    let go = |phase| (phase, vec![]);
+    let wait = |phase| (phase, vec![Wait]);
+    match (phase, event) {
+        (Preparing, Copies(copies)) => (Preparing, vec![ReportCopies(copies, vec![]), Wait]),
+        (Preparing, Planned(Some(trial))) => (Trying(trial.clone()), vec![PublishStart, SaveTrial(trial)]),
+        (Preparing, Planned(None)) => go(Applying),
+
+        (Trying(trial), Healthy { observation, is_approved }) => end_step(trial, observation, is_approved, at.now),
+        (Trying(trial), Pending(seen)) => (Trying(trial), wait_for_health(seen)),
+        (Trying(_), Failed(failure)) => go(Failing(Failure { reaction: Reaction::Revert, ..failure })),
+
+        (Applying | Waiting, Healthy { observation, .. }) => go(Pruning(observation)),
+        (Applying | Waiting, Pending(seen)) => (Waiting, wait_for_health(seen)),
+        (Applying | Waiting, Unsettled) | (Pruning(_), Unsettled | Later) => wait(Waiting),
+        (Pruning(_), Pruned(pruned, seen)) => go(Ending(outcomes::build_applied(pruned, seen, at))),
+        (Pruning(seen), Failed(failure)) => go(Failing(Failure { objects: Some(seen.objects), ..failure })),
+        (Preparing | Applying | Waiting, Failed(failure)) => go(Failing(failure)),
+
+        (Failing(failure), Examined { live: Some(to), .. }) if failure.reverts(at.command) => begin_revert(failure, to, at),
+        (Failing(failure), Examined { live, existing }) => match failure.reaction {
+            Reaction::End => go(Ending(outcomes::build_failed(failure, live, existing, at))),
+            _ => go(Stopping(outcomes::build_failed(failure, live, existing, at))),
+        },
+        (Stopping(outcome), Stopped(warning)) => go(Ending(outcomes::add_problems(outcome, warning))),
+
+        (Reverting(revert), Healthy { observation, .. }) => go(PruningAfterRevert(revert, observation)),
+        (Reverting(revert), Pending(seen)) => (Reverting(revert), wait_for_health(seen)),
+        (Reverting(revert), Failed(failure)) => go(Failing(failure.of_revert(revert, None))),
+        (PruningAfterRevert(revert, _), Pruned(pruned, seen)) => go(Ending(outcomes::build_reverted(revert, pruned, seen, at))),
+        (PruningAfterRevert(revert, seen), Failed(failure)) => go(Failing(failure.of_revert(revert, Some(seen.objects)))),
+
+        (Ending(outcome), Copies(copies)) => end_without_copies(outcome, copies),
+        (Ending(outcome), Failed(failure)) => go(Ended(outcomes::warn_of_copies(outcome, failure.problems))),
+
+        (Deleting { .. }, Deleted { kept, warnings }) => go(Ended(outcomes::build_deleted(kept, warnings, at))),
+        (Deleting { is_blocked }, Remaining(problems, objects)) => continue_deletion(is_blocked, problems, objects, at),
+
+        (phase, Later | Unsettled) => wait(phase),
+        (phase, event) => unreachable!("the work of {phase:?} cannot result in {event:?}"),
+    }
+}
+
+impl Phase {
+    /// Returns the phase in which a step begins, from its message and the note of its trial.
+    pub(crate) fn resume(action: &StepAction, command: &Command, trial: Option<&Trial>) -> Self {
+        match (action, trial.filter(|trial| !trial.is_over())) {
+            _ if command.action == Action::Delete => {
+                Self::Deleting { is_blocked: *action == StepAction::Delete { blocked: true } }
+            }
+            (StepAction::Revert(revert), _) => Self::Reverting(revert.clone()),
+            (_, Some(trial)) => Self::Trying(trial.clone()),
+            (StepAction::CheckHealth, None) => Self::Waiting,
+            (_, None) => Self::Preparing,
+        }
+    }
+
+    /// Returns the action with which the next step resumes this phase. `None` if that step gets here again by itself.
+    pub(crate) fn to_action(&self) -> Option<StepAction> {
+        match self {
+            Self::Trying(_) | Self::Waiting => Some(StepAction::CheckHealth),
+            Self::Reverting(revert) => Some(StepAction::Revert(revert.clone())),
+            Self::Deleting { is_blocked } => Some(StepAction::Delete { blocked: *is_blocked }),
+            _ => None,
+        }
+    }
+}
+
+impl Failure {
+    pub(crate) fn new(problems: Vec<Problem>, objects: Option<Vec<ObjectStatus>>, reaction: Reaction) -> Self {
+        Self { problems, objects, reaction }
+    }
+
+    /// If it is unknown whether a Job ran, a user decides whether to run it again, and nothing is reverted.
+    fn reverts(&self, command: &Command) -> bool {
+        let is_undecided = self.problems.iter().any(|problem| problem.code == cluster::JOB_OUTCOME_UNKNOWN);
+        match self.reaction {
+            Reaction::AsRequested => command.options.on_failure == OnFailure::Revert && !is_undecided,
+            Reaction::Revert => true,
+            Reaction::Stop | Reaction::End => false,
+        }
+    }
+
+    /// Joins the failure of a revert with that of the revision.
+    fn of_revert(self, revert: Revert, objects: Option<Vec<ObjectStatus>>) -> Self {
+        let failed = Problem::error("revert_failed", format!("could not revert to revision {}", revert.to));
+        Self::new([revert.problems, vec![failed], self.problems].concat(), self.objects.or(objects), Reaction::End)
+    }
+}
+
+/// The time of a trial's step begins when its objects are written.
+fn mark_step_applied(phase: &mut Phase, observed: &Observed, now: Timestamp) -> Option<Effect> {
+    let (Phase::Trying(trial), Observed::Check(_)) = (phase, observed) else { return None };
+    (!trial.is_applied).then(|| {
+        trial.is_applied = true;
+        trial.since = now;
+        Effect::SaveTrial(trial.clone())
+    })
+}
+
+fn wait_for_health(observation: Observation) -> Vec<Effect> {
+    vec![Effect::ReportHealth(observation.clone()), Effect::DeleteStuckPods(observation), Effect::Wait]
+}
+
+/// Moves on from a healthy step of a trial when its time is over.
+fn end_step(mut trial: Trial, mut observation: Observation, is_approved: bool, now: Timestamp) -> Transition {
+    let approval = if is_approved { trial.since } else { now + APPROVAL_INTERVAL };
+    let approval = Some(approval).filter(|_| trial.step == TrialStep::Canary);
+    let end = trial.find_step_end(&observation).into_iter().chain(approval).min();
+    if end.is_none_or(|end| end > now) {
+        observation.check_by(end);
+        return (Phase::Trying(trial), vec![Effect::ReportHealth(observation), Effect::Wait]);
+    }
+    trial.advance(now);
+    let effects = vec![Effect::SaveTrial(trial.clone())];
+    (if trial.is_over() { Phase::Waiting } else { Phase::Trying(trial) }, effects)
+}
+
+fn begin_revert(failure: Failure, to: Revision, at: &Situation) -> Transition {
+    let revert = Revert { to, since: at.now, problems: domain::problem::limit_problems(failure.problems) };
+    (Phase::Reverting(revert.clone()), vec![Effect::SaveRevert(revert)])
+}
+
+fn end_without_copies(mut outcome: Outcome, copies: RemainingCopies) -> Transition {
+    if copies.objects.is_empty() {
+        outcome.observed_version = outcome.observed_version.max(copies.resource_version);
+        return (Phase::Ended(outcome), vec![]);
+    }
+    let report = Effect::ReportCopies(copies, outcome.objects.clone());
+    (Phase::Ending(outcome), vec![report, Effect::Wait])
+}
+
+/// Reports the remaining objects, and after the deadline also why they remain.
+fn continue_deletion(
+    was_blocked: bool,
+    problems: Vec<Problem>,
+    objects: Vec<ObjectStatus>,
+    at: &Situation,
+) -> Transition {
+    let is_blocked = at.is_deletion_overdue();
+    let effects = match is_blocked {
+        false => vec![Effect::ReportDeletion(objects), Effect::Wait],
+        true if at.is_deletion_hopeless() => vec![Effect::GiveUp],
+        true => vec![Effect::ReportBlockers { problems, objects, was_blocked }, Effect::Wait],
+    };
+    (Phase::Deleting { is_blocked }, effects)
+}

@@ -1,0 +1,295 @@
+//! The work of each phase: the requests to the cluster and to the records, and what they have shown.
+
+use std::{collections::BTreeMap, sync::Arc};
+
+use cluster::{ApplyResult, CheckRun, Observation, RemainingCopies, StepError, Trial, Verdict, find_trial_namespaces};
+use domain::{
+    Action, ObjectRef, ObjectStatus, Options, Problem, Rendered, Revision, problem,
+    trial::{APPROVAL_NOTE, TrialStep},
+};
+use jiff::Timestamp;
+use manifests::rollouts::read_strategy;
+use messaging::HandlerError;
+use tasks::missing_tenant_problem;
+
+use super::{RunningStep, WorkError, delete::continue_deletion, supervise::supervise_run};
+use crate::{
+    lifecycle::{Check, Event, Failure, Observed, Phase, Reaction},
+    log_excerpts::save_log_excerpts,
+    unpruned::read_unpruned,
+};
+
+impl RunningStep<'_> {
+    pub(super) async fn do_work(&mut self, phase: &Phase) -> Result<Observed, WorkError> {
+        // On the heap, so that a step reserves memory only for the work that it does.
+        let event = match phase {
+            Phase::Trying(trial) => return Box::pin(self.try_step(trial)).await.map(Observed::Check),
+            Phase::Applying => return Box::pin(self.apply()).await.map(Observed::Check),
+            Phase::Waiting => return Box::pin(self.check_health()).await.map(Observed::Check),
+            Phase::Reverting(revert) => return Box::pin(self.revert(revert.to)).await.map(Observed::Check),
+            Phase::Preparing => Box::pin(self.prepare()).await?,
+            Phase::Pruning(observation) => Box::pin(self.prune(observation)).await?,
+            Phase::PruningAfterRevert(revert, observation) => {
+                Box::pin(self.prune_failed(revert.to, observation)).await?
+            }
+            Phase::Failing(failure) => {
+                let existing = if failure.objects.is_none() { self.find_existing(self.rendered).await } else { vec![] };
+                Event::Examined { live: self.history.live_below(self.step.revision).await?, existing }
+            }
+            Phase::Stopping(_) => Event::Stopped(Box::pin(self.stop_computation()).await),
+            Phase::Ending(_) | Phase::Ended(_) => Event::Copies(self.remove_copies().await?),
+            Phase::Deleting { .. } => {
+                Box::pin(continue_deletion(&self.applier(), self.step.earlier_steps == 0)).await?
+            }
+        };
+        Ok(Observed::Event(event))
+    }
+
+    /// Returns true for new files with a rollout. Reverts have no trial.
+    pub(super) fn asks_for_trial(&self) -> bool {
+        matches!(self.command.action, Action::Apply { .. })
+            && self.rendered.objects.iter().any(|object| read_strategy(&object.manifest).is_some())
+    }
+
+    async fn prepare(&mut self) -> Result<Event, WorkError> {
+        let earlier = self.read_unpruned().await?;
+        let options = &self.command.options;
+        if let Some(problem) = self.session.find_prune_problem(self.rendered, &earlier, options).await? {
+            // Nothing was written. A revert would also delete, without confirmation, what the live revision lacks.
+            return Ok(Event::Failed(Failure::new(vec![problem], Some(vec![]), Reaction::End)));
+        }
+        let copies = self.remove_copies().await?;
+        if self.trial.is_some()
+            || !self.asks_for_trial()
+            || self.history.live_below(self.step.revision).await?.is_none()
+        {
+            return Ok(Event::Planned(None));
+        }
+        if !copies.objects.is_empty() {
+            return Ok(Event::Copies(copies));
+        }
+        // The trial fails now if the cluster would refuse the revision afterwards.
+        self.session.check_before_apply(self.rendered).await?;
+        let generation =
+            if self.rendered.needs.is_empty() { 1 } else { self.applier().read_credentials_generation().await? };
+        let session = self.session.clone().with_credentials(BTreeMap::new(), generation);
+        let plan = session.plan(self.rendered, &earlier, options).await?;
+        // Without the dry run of an object, it is unknown whether its pods change.
+        let errors: Vec<_> = plan.problems.iter().filter(|problem| problem.is_error()).cloned().collect();
+        if !errors.is_empty() {
+            return Err(StepError::Failed(errors).into());
+        }
+        Ok(Event::Planned(session.plan_trial(self.rendered, &plan).await?))
+    }
+
+    async fn try_step(&mut self, trial: &Trial) -> Result<Check, WorkError> {
+        let objects = trial.render_step(self.rendered, CheckRun::new(self.command));
+        self.session.label_old_pods(trial).await?;
+        let checked = if trial.is_applied { Some(self.session.check(&objects).await?) } else { None };
+        let mut check = match checked.filter(|checked| checked.overwritten.is_empty() && checked.due.is_empty()) {
+            Some(observation) => Check::new(observation),
+            None => {
+                let earlier = self.read_unpruned().await?;
+                if trial.step == TrialStep::Updating {
+                    self.session = self.session.clone().replacing(self.rendered, &earlier);
+                }
+                // The pods of the other revisions keep their credentials.
+                let others = [&*earlier, std::slice::from_ref(self.rendered)].concat();
+                let applied = self.applier().apply_with_servers(&objects, &others).await?;
+                self.keep_warnings(applied)
+            }
+        };
+        if trial.step == TrialStep::Canary && check.observation.verdict == Verdict::Healthy {
+            let records = &self.context.records;
+            let approver: Option<String> = records.read_note(&self.step.key, self.step.revision, APPROVAL_NOTE).await?;
+            check.is_approved = approver.is_some();
+        }
+        self.note_crashes(&check.observation).await;
+        Ok(check)
+    }
+
+    async fn apply(&mut self) -> Result<Check, WorkError> {
+        let earlier = self.read_unpruned().await?;
+        self.session = self.session.clone().replacing(self.rendered, &earlier);
+        let applier = self.applier();
+        let (started, applied) =
+            tokio::join!(self.publish_start(), applier.apply_with_servers(self.rendered, &earlier));
+        started?;
+        let check = self.keep_warnings(applied?);
+        Box::pin(self.complete_check(check)).await
+    }
+
+    /// Also applies objects again that somebody overwrote under Marea's field manager, and those that waited for others.
+    async fn check_health(&mut self) -> Result<Check, WorkError> {
+        let observation = self.session.check(self.rendered).await?;
+        let Observation { overwritten, due, verdict, .. } = &observation;
+        let id = self.command.task;
+        let list = |objects: &[ObjectRef]| objects.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+        // Pods may be waiting for a Secret that somebody deleted, or that an older version did not write.
+        let may_lack_credentials = !self.rendered.needs.is_empty() && *verdict != Verdict::Healthy;
+        if !overwritten.is_empty() {
+            tracing::warn!(task.id = %id, objects = list(overwritten), "objects were overwritten or deleted; applying them again");
+        } else if !due.is_empty() {
+            tracing::info!(task.id = %id, objects = list(due), "applying objects that waited for others");
+        } else if !may_lack_credentials || !self.session.lacks_credentials(self.rendered).await? {
+            return Box::pin(self.complete_check(Check::new(observation))).await;
+        }
+        let applied = self.applier().apply_again(self.rendered).await?;
+        Box::pin(self.complete_check(to_check(applied))).await
+    }
+
+    /// Runs the checks that had no trial, once the revision is healthy, and supervises a computation.
+    async fn complete_check(&mut self, mut check: Check) -> Result<Check, WorkError> {
+        let is_due =
+            check.observation.verdict == Verdict::Healthy && matches!(self.command.action, Action::Apply { .. });
+        let with_checks =
+            is_due.then(|| CheckRun::new(self.command).add_remaining_checks(self.rendered, self.trial.as_ref()));
+        if let Some(with_checks) = with_checks.flatten() {
+            let reachable = check.observation.find_reachable_time();
+            if reachable > Timestamp::now() {
+                check.observation.verdict = Verdict::Pending(vec![]);
+                check.observation.check_at = Some(reachable);
+            } else {
+                let tested = Box::pin(self.apply_and_check(&with_checks)).await?;
+                check = Check {
+                    wrote_waiting_objects: check.wrote_waiting_objects || tested.wrote_waiting_objects,
+                    ..tested
+                };
+            }
+        }
+        check.run = Box::pin(supervise_run(&self.applier(), self.rendered, &check.observation)).await;
+        if matches!(check.observation.verdict, Verdict::Pending(_)) {
+            self.step.jobs_version = check.observation.jobs_version.max(self.step.jobs_version);
+        }
+        self.note_crashes(&check.observation).await;
+        Ok(check)
+    }
+
+    async fn prune(&mut self, observation: &Observation) -> Result<Event, WorkError> {
+        let earlier = self.read_unpruned().await?;
+        let mut event = self.prune_to(self.rendered, &earlier, &self.command.options, observation).await?;
+        if let Event::Pruned(_, observation) = &mut event {
+            observation.warnings.extend(self.step.warnings.clone());
+            if let Err(error) = Box::pin(self.session.dismiss_runners(self.rendered)).await {
+                tracing::warn!(task.id = %self.command.task, ?error, "could not delete the workers of a complete computation");
+            }
+        }
+        Ok(event)
+    }
+
+    async fn revert(&mut self, to: Revision) -> Result<Check, WorkError> {
+        let (live, unpruned) = self.read_revert(to).await?;
+        // A reverted take-over keeps its objects, with their values.
+        if !self.command.options.take_over {
+            self.session = self.session.clone().replacing(&live, &unpruned);
+        }
+        // The revert runs with the account of the failed revision.
+        let refused = match self.context.access.find_tenant(&self.step.key.tenant).await.map_err(HandlerError::from)? {
+            Some(tenant) => {
+                manifests::check_rendered(&Rendered { run_as: self.rendered.run_as.clone(), ..live.clone() }, &tenant)
+            }
+            None => vec![missing_tenant_problem()],
+        };
+        if !refused.is_empty() {
+            return Err(StepError::Failed(refused).into());
+        }
+        Ok(self.apply_and_check(&live).await?)
+    }
+
+    /// Deletes, without confirmation, the objects that only the failed revision and unpruned ones before it have.
+    async fn prune_failed(&mut self, to: Revision, observation: &Observation) -> Result<Event, WorkError> {
+        if self.command.options.take_over {
+            let text = "objects that only the failed revision has are kept, because it may have taken them over; the next \
+                        revision without them deletes them";
+            let warnings = vec![Problem::warning(cluster::PRUNE_HELD, text)];
+            return Ok(Event::Pruned(cluster::Pruned { warnings, ..cluster::Pruned::default() }, observation.clone()));
+        }
+        let (live, unpruned) = self.read_revert(to).await?;
+        let options = Options { confirm_prune: true, ..Options::default() };
+        Ok(self.prune_to(&live, &unpruned, &options, observation).await?)
+    }
+
+    /// Prunes, and sets the replicas of workloads whose autoscaler has just been pruned.
+    async fn prune_to(
+        &mut self,
+        rendered: &Rendered,
+        earlier: &[Rendered],
+        options: &Options,
+        observation: &Observation,
+    ) -> Result<Event, StepError> {
+        let pruned = self.session.prune(rendered, earlier, options, observation).await?;
+        if !cluster::drops_autoscaler(rendered, earlier) {
+            return Ok(Event::Pruned(pruned, observation.clone()));
+        }
+        let applied = self.applier().apply_with_servers(rendered, earlier).await?;
+        // Replaces the warning that an autoscaler controls the replicas.
+        let observation = self.keep_warnings(applied).observation;
+        Ok(if observation.verdict == Verdict::Healthy { Event::Pruned(pruned, observation) } else { Event::Unsettled })
+    }
+
+    /// Applies a revision. If it is not ready, also reads its pods, which may say why.
+    async fn apply_and_check(&self, rendered: &Rendered) -> Result<Check, StepError> {
+        let mut check = to_check(self.applier().apply_again(rendered).await?);
+        if matches!(check.observation.verdict, Verdict::Pending(_)) {
+            check.observation = Box::pin(self.session.check(rendered)).await?;
+        }
+        Ok(check)
+    }
+
+    /// Returns a warning if the pods of a failed computation may still run.
+    async fn stop_computation(&self) -> Option<Problem> {
+        let error = self.session.stop_computation(self.rendered).await.err()?;
+        tracing::warn!(task.id = %self.command.task, ?error, "could not stop the pods of a failed computation");
+        Some(Problem::warning(
+            "pods_not_stopped",
+            "the pods of the computation may still run; delete the task to end them",
+        ))
+    }
+
+    /// Continues to remove the copies of this and earlier revisions. Sends no request if they have no trials.
+    async fn remove_copies(&mut self) -> Result<RemainingCopies, WorkError> {
+        let namespaces = find_trial_namespaces(self.read_unpruned().await?.iter().chain([self.rendered]));
+        Ok(Box::pin(self.session.remove_copies(namespaces, self.step.revision)).await?)
+    }
+
+    /// Returns the objects of a revision that exist in the cluster. Empty if the check fails.
+    pub(super) async fn find_existing(&self, rendered: &Rendered) -> Vec<ObjectStatus> {
+        let checked = Box::pin(self.session.check(rendered)).await;
+        let exists = |status: &ObjectStatus| ![cluster::MISSING, cluster::WAITING].contains(&status.reason.as_str());
+        checked.map_or_else(|_| vec![], |seen| seen.objects.into_iter().filter(exists).collect())
+    }
+
+    /// Saves the last lines of containers that have crashed since the last check, and remembers the crashes.
+    async fn note_crashes(&mut self, observation: &Observation) {
+        if matches!(observation.verdict, Verdict::Failed(_)) || observation.crashes != self.step.crashes {
+            Box::pin(save_log_excerpts(&self.context.records, &self.session, self.command, observation)).await;
+            self.step.crashes.clone_from(&observation.crashes);
+        }
+    }
+
+    fn keep_warnings(&mut self, mut applied: ApplyResult) -> Check {
+        self.step.warnings = problem::limit_problems(std::mem::take(&mut applied.warnings));
+        to_check(applied)
+    }
+
+    /// Returns the revision to revert to, and the failed one with the unpruned ones before it.
+    async fn read_revert(&mut self, to: Revision) -> Result<(Rendered, Vec<Rendered>), WorkError> {
+        let key = &self.step.key;
+        let missing =
+            || HandlerError::fail(format!("the live revision {to} of the task {key} has no rendered objects"));
+        let live = self.history.rendered(to).await?.ok_or_else(missing)?;
+        Ok((live, [std::slice::from_ref(self.rendered), &self.read_unpruned().await?].concat()))
+    }
+
+    async fn read_unpruned(&mut self) -> Result<Arc<[Rendered]>, blobs::Error> {
+        let unpruned = match self.unpruned.take() {
+            Some(known) => known,
+            None => read_unpruned(self.history, self.step.revision).await?.into(),
+        };
+        Ok(self.unpruned.insert(unpruned).clone())
+    }
+}
+
+fn to_check(applied: ApplyResult) -> Check {
+    Check { wrote_waiting_objects: applied.wrote_waiting_objects, ..Check::new(applied.observation) }
+}

@@ -15,7 +15,6 @@ use domain::{
     record::Ending,
     trial::{TRIAL_NOTE, TrialStep},
 };
-use jiff::Timestamp;
 use messaging::HandlerError;
 use task_services::TaskServers;
 use tasks::{History, create_outcome, create_start_body};
@@ -101,7 +100,7 @@ impl RunningStep<'_> {
                 None => Box::pin(self.observe(&phase)).await?,
             };
             let situation = Situation {
-                now: Timestamp::now(),
+                now: self.session.now(),
                 command: self.command,
                 started: self.step.started,
                 stable_time: self.session.stable_time().duration(),
@@ -247,7 +246,7 @@ impl RunningStep<'_> {
 
     async fn publish_start(&self) -> Result<(), HandlerError> {
         let body = create_start_body(self.rendered);
-        reports::publish(self.context, self.command, Timestamp::now(), body, self.traceparent).await
+        reports::publish(self.context, self.command, self.session.now(), body, self.traceparent).await
     }
 
     fn applier(&self) -> RevisionApplier<'_> {
@@ -257,6 +256,6 @@ impl RunningStep<'_> {
 
     fn reporter(&mut self) -> Reporter<'_> {
         let Self { context, command, traceparent, .. } = *self;
-        Reporter { context, command, traceparent, step: &mut self.step, now: Timestamp::now() }
+        Reporter { context, command, traceparent, step: &mut self.step, now: self.session.now() }
     }
 }

@@ -50,7 +50,7 @@ impl Handler for StepHandler {
     async fn handle(&self, delivery: Delivery) -> Result<(), HandlerError> {
         let message = &delivery.message;
         let traceparent = message.headers.get(trace::HEADER).map(String::as_str);
-        let step = TaskStep::from_message(message)?;
+        let step = TaskStep::from_message(message, self.now())?;
         let (id, revision, stage) = (step.key.id, step.revision, step.action.name());
         let span = tracing::info_span!("task.step", task.id = %id, task.revision = revision, task.stage = stage);
         trace::continue_trace(&span, traceparent);
@@ -70,6 +70,10 @@ impl Handler for StepHandler {
 impl StepHandler {
     pub(crate) fn new(context: Context, clusters: Clusters, servers: TaskServers, deletion: DeletionLimits) -> Self {
         Self { context, clusters, servers, deletion, holder: Uuid::now_v7().to_string(), memory: Memory::default() }
+    }
+
+    fn now(&self) -> Timestamp {
+        self.clusters.default_engine().now()
     }
 
     /// Runs the step that a message requests, and publishes the next one.
@@ -249,7 +253,7 @@ impl StepHandler {
     }
 
     async fn publish_step(&self, next: TaskStep, traceparent: Option<&str>) -> Result<(), HandlerError> {
-        let route = Route::Delayed(next.delay(), &CLUSTER_APPLIER);
+        let route = Route::Delayed(next.delay(self.now()), &CLUSTER_APPLIER);
         let message = next.to_message().with_traceparent(traceparent);
         self.memory.remember_pending(next);
         Ok(self.context.bus.publish(&route, message).await?)

@@ -96,32 +96,32 @@ pub(crate) struct LastReport {
 
 impl TaskStep {
     /// Returns the step that a message requests: the first one of a command, or a later one.
-    pub(crate) fn from_message(message: &Message) -> Result<Self, HandlerError> {
+    pub(crate) fn from_message(message: &Message, now: Timestamp) -> Result<Self, HandlerError> {
         if message.kind == MESSAGE_TYPE {
             return message.decode_data().map_err(HandlerError::fail);
         }
         let fact: Fact = message.decode_data().map_err(HandlerError::fail)?;
         match message.kind.as_str() {
-            "dev.marea.task.validated.v1" => Ok(Self::first_step(&fact, StepAction::Apply)),
+            "dev.marea.task.validated.v1" => Ok(Self::first_step(&fact, StepAction::Apply, now)),
             "dev.marea.task.rollback_requested.v1" => {
-                Ok(Self::first_step(&fact, StepAction::Delete { blocked: false }))
+                Ok(Self::first_step(&fact, StepAction::Delete { blocked: false }, now))
             }
             other => Err(HandlerError::fail(format!("cluster-applier does not accept messages of type {other}"))),
         }
     }
 
-    fn first_step(fact: &Fact, action: StepAction) -> Self {
-        let step = Self::new(fact.key(), fact.name.clone(), fact.revision, action);
+    fn first_step(fact: &Fact, action: StepAction, now: Timestamp) -> Self {
+        let step = Self::new(fact.key(), fact.name.clone(), fact.revision, action, now);
         Self { deadline: ReadyDeadline::starting(step.started), ..step }
     }
 
-    fn new(key: TaskKey, name: TaskName, revision: Revision, action: StepAction) -> Self {
+    fn new(key: TaskKey, name: TaskName, revision: Revision, action: StepAction, started: Timestamp) -> Self {
         Self {
             key,
             name,
             revision,
             earlier_steps: 0,
-            started: Timestamp::now(),
+            started,
             action,
             series: None,
             warnings: vec![],
@@ -134,8 +134,8 @@ impl TaskStep {
     }
 
     /// Creates the last check of the task.
-    pub(crate) fn last_check(&self) -> Self {
-        Self::new(self.key.clone(), self.name.clone(), self.revision, StepAction::LastCheck)
+    pub(crate) fn last_check(&self, now: Timestamp) -> Self {
+        Self::new(self.key.clone(), self.name.clone(), self.revision, StepAction::LastCheck, now)
     }
 
     /// Creates the next step.
@@ -156,8 +156,8 @@ impl TaskStep {
     }
 
     /// Returns the delay before this step.
-    pub(crate) fn delay(&self) -> Delay {
-        let left = self.check_at.map_or(SignedDuration::MAX, |at| at.duration_since(Timestamp::now())).as_secs();
+    pub(crate) fn delay(&self, now: Timestamp) -> Delay {
+        let left = self.check_at.map_or(SignedDuration::MAX, |at| at.duration_since(now)).as_secs();
         match (&self.action, self.earlier_steps) {
             (StepAction::Delete { blocked: true } | StepAction::LastCheck, _) => Delay::S15,
             (_, ..=2) => Delay::Ms250,

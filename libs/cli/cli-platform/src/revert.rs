@@ -6,9 +6,9 @@ use cli_base::{
     report,
     ui::{Tone, Ui},
 };
-use cli_runs::{find, undo, wait};
+use cli_runs::{find, wait};
 use client::{Client, RevisionOptions};
-use domain::{State, TaskStatus};
+use domain::{State, TaskStatus, undo};
 
 use crate::{options::RevertOptions, prune_guard};
 

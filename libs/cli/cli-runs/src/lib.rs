@@ -21,6 +21,5 @@ pub mod run;
 pub mod runs;
 pub mod status;
 pub mod stop;
-pub mod undo;
 pub mod usage;
 pub mod wait;

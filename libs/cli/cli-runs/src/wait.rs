@@ -15,13 +15,13 @@ use domain::{
     Problem, Revision, State, TaskStatus,
     status::{CLAIM_DELETED, REVERTED, RevisionStatus},
     trial::TrialStep,
+    undo,
 };
 use tokio::time::Instant;
 
 use crate::{
     kept_claims, problems,
     progress::{KnownObjects, Progress, has_ended},
-    undo,
 };
 
 #[cfg(test)]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use domain::Health;
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 use manifests::rollouts::{selects_labels, selects_workload};
 use schema::kinds::Kind;
 use serde_json::Value;
@@ -37,7 +37,7 @@ pub(crate) async fn mark_empty_services(
         observation.resource_version = observation.resource_version.max(pods.version);
         for DoubtfulService { index, selector, is_idle } in services {
             if !is_idle {
-                observation.check_by(Some(Timestamp::now() + RECHECK_TIME));
+                observation.check_by(Some(cluster.now() + RECHECK_TIME));
             }
             if !pods.items.iter().any(|pod| has_ready_pod(pod) && selects_labels(selector, &pod["metadata"]["labels"]))
             {

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use kube::Client;
 
 use crate::{
@@ -12,13 +12,14 @@ use crate::{
     pod_times::PodTimes,
     session::Session,
     task::Task,
-    task_api::TaskApi,
+    task_api::{Clock, TaskApi},
 };
 
 /// Apply engine for a cluster. Cheap to clone.
 #[derive(Clone)]
 pub struct Engine {
     pub(crate) api: Api,
+    clock: Clock,
     pub(crate) finished_jobs: FinishedJobs,
     pub(crate) makes_namespaces: bool,
     stable_time: StableTime,
@@ -32,12 +33,24 @@ impl Engine {
     pub fn new(client: Client, limits: Limits) -> Self {
         Self {
             api: Api::new(client, limits),
+            clock: Arc::new(Timestamp::now),
             finished_jobs: FinishedJobs::default(),
             makes_namespaces: false,
             stable_time: StableTime::default(),
             queue: None,
             pod_times: None,
         }
+    }
+
+    /// Replaces the system's clock, for a simulated cluster whose time passes faster.
+    #[must_use]
+    pub fn with_clock(self, clock: impl Fn() -> Timestamp + Send + Sync + 'static) -> Self {
+        Self { clock: Arc::new(clock), ..self }
+    }
+
+    /// Returns the time by the engine's clock.
+    pub fn now(&self) -> Timestamp {
+        (self.clock)()
     }
 
     /// Sends the pods of tasks through the LocalQueue of Kueue with this name. An empty name changes nothing.
@@ -78,7 +91,7 @@ impl Engine {
     pub fn session(&self, task: Task, run_as: Option<&str>, send_until: SendDeadline, retry_time: Duration) -> Session {
         let api = self.api.for_session(run_as, send_until, retry_time);
         Session {
-            cluster: TaskApi { api, task: Arc::new(task) },
+            cluster: TaskApi { api, task: Arc::new(task), clock: self.clock.clone() },
             finished_jobs: self.finished_jobs.clone(),
             makes_namespaces: self.makes_namespaces,
             jobs_version: 0,

@@ -132,6 +132,8 @@ pub(crate) struct Pods {
     pub stable_time: StableTime,
     /// Crashes that an earlier check has seen.
     pub crashes: Vec<Crash>,
+    /// Time at which the pods were read.
+    pub now: Timestamp,
 }
 
 /// Assesses an object.
@@ -158,7 +160,7 @@ fn assess_with_pods(
 ) -> Assessment {
     // The Jobs of a computation show whether its workers do their work.
     let stable_time = if is_worker(desired) { StableTime::default() } else { pods.stable_time };
-    let data = PodData { pods: &pods.live, events: &pods.events, stable_time, now: Timestamp::now() };
+    let data = PodData { pods: &pods.live, events: &pods.events, stable_time, now: pods.now };
     let assessment = match live {
         Some(live) => health::assess_with(live, &data),
         None => assess_object(desired, None, find_job_record(desired, task_namespaces), &[]),

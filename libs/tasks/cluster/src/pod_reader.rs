@@ -42,7 +42,15 @@ impl PodReader {
         let ObjectList { items: live, version } = self.cluster.list_pods_with_version(namespaces).await?;
         let (refused, events) =
             tokio::try_join!(find_refused_pods(&self.cluster, pairs, &live), self.list_pod_warnings(&live))?;
-        Ok(Pods { live, version, refused, events, stable_time: self.stable_time, crashes: self.crashes.clone() })
+        Ok(Pods {
+            live,
+            version,
+            refused,
+            events,
+            stable_time: self.stable_time,
+            crashes: self.crashes.clone(),
+            now: self.cluster.now(),
+        })
     }
 
     /// Returns true if a revision could end on the status of this object, but its pods may say more.
@@ -56,7 +64,7 @@ impl PodReader {
     pub(crate) async fn has_stayed_up(&self, desired: &DesiredObject, live: Option<&Value>) -> Result<bool, StepError> {
         let Some(live) = live.filter(|_| self.has_to_stay_up(desired, live)) else { return Ok(true) };
         let pods = self.cluster.list_pods([desired.object.namespace.clone()].into()).await?;
-        let data = PodData { pods: &pods, events: &[], stable_time: self.stable_time, now: jiff::Timestamp::now() };
+        let data = PodData { pods: &pods, events: &[], stable_time: self.stable_time, now: self.cluster.now() };
         Ok(health::assess_with(live, &data).phase == Phase::Current)
     }
 

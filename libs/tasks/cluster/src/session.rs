@@ -14,7 +14,7 @@ use domain::{
     api::{DryRunResult, Explanation},
 };
 use futures::stream::BoxStream;
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
 use crate::{
@@ -51,6 +51,11 @@ pub struct Session {
 }
 
 impl Session {
+    /// Returns the time by the engine's clock.
+    pub fn now(&self) -> Timestamp {
+        self.cluster.now()
+    }
+
     /// Lets the session look for deletions of Jobs from `jobs_version` on, if the API server's history does not reach
     /// back to the creation of these Jobs. This is the
     /// [`Observation::jobs_version`](crate::Observation::jobs_version) of an earlier check.

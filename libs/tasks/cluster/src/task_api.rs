@@ -3,6 +3,7 @@
 use std::{collections::BTreeSet, sync::Arc};
 
 use futures::future::try_join_all;
+use jiff::Timestamp;
 use schema::kinds::{AllowedKind, Kind};
 use serde_json::Value;
 
@@ -14,11 +15,15 @@ use crate::{
     view,
 };
 
+/// Source of the current time.
+pub(crate) type Clock = Arc<dyn Fn() -> Timestamp + Send + Sync>;
+
 /// The cluster as one task sees it, with one identity and one deadline. Cheap to clone.
 #[derive(Clone)]
 pub(crate) struct TaskApi {
     pub api: Api,
     pub task: Arc<Task>,
+    pub clock: Clock,
 }
 
 /// Items of a list, with the `apiVersion` and `kind` that lists leave out.
@@ -28,6 +33,10 @@ pub(crate) struct ObjectList {
 }
 
 impl TaskApi {
+    pub(crate) fn now(&self) -> Timestamp {
+        (self.clock)()
+    }
+
     pub(crate) async fn get_object(&self, path: &str, accept: Accept) -> Result<Option<Value>, Error> {
         match self.api.send(&Call::get(path, &[], accept)).await {
             Ok(response) => Ok(Some(response.body)),

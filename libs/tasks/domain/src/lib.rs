@@ -16,6 +16,7 @@ pub mod record;
 pub mod run_name;
 pub mod status;
 pub mod trial;
+pub mod undo;
 
 pub use access::Tenant;
 pub use document::{Problem, Severity, encoding, problem, text};

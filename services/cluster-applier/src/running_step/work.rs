@@ -7,7 +7,6 @@ use domain::{
     Action, ObjectRef, ObjectStatus, Options, Problem, Rendered, Revision, problem,
     trial::{APPROVAL_NOTE, TrialStep},
 };
-use jiff::Timestamp;
 use manifests::rollouts::read_strategy;
 use messaging::HandlerError;
 use tasks::missing_tenant_problem;
@@ -146,7 +145,7 @@ impl RunningStep<'_> {
             is_due.then(|| CheckRun::new(self.command).add_remaining_checks(self.rendered, self.trial.as_ref()));
         if let Some(with_checks) = with_checks.flatten() {
             let reachable = check.observation.find_reachable_time();
-            if reachable > Timestamp::now() {
+            if reachable > self.session.now() {
                 check.observation.verdict = Verdict::Pending(vec![]);
                 check.observation.check_at = Some(reachable);
             } else {

@@ -91,12 +91,12 @@ impl StepHandler {
         if matches!(step.action, StepAction::Delete { .. }) {
             return Ok(());
         }
-        self.publish_last_check(&step.last_check(), traceparent).await
+        self.publish_last_check(&step.last_check(self.now()), traceparent).await
     }
 
     /// Publishes the step, but does not remember it as pending, because a watch would then run it too early.
     async fn publish_last_check(&self, step: &TaskStep, traceparent: Option<&str>) -> Result<(), HandlerError> {
-        let route = Route::Delayed(step.delay(), &CLUSTER_APPLIER);
+        let route = Route::Delayed(step.delay(self.now()), &CLUSTER_APPLIER);
         Ok(self.context.bus.publish(&route, step.to_message().with_traceparent(traceparent)).await?)
     }
 
@@ -105,7 +105,7 @@ impl StepHandler {
         let history = History::read(&self.context.records, &step.key).await?;
         let observed = match find_live_revision(&history).await? {
             LiveSearch::Nothing => return self.remove_stale_server_parts(&history, &step.key).await,
-            LiveSearch::Live(live) if Timestamp::now().duration_since(live.ended) >= MIN_TIME_BEFORE_LAST_CHECK => {
+            LiveSearch::Live(live) if self.now().duration_since(live.ended) >= MIN_TIME_BEFORE_LAST_CHECK => {
                 let observation = self.observe_live_revision(&step.key, &live, PruneMode::Prune).await?;
                 observation.map(|observation| (live.command, observation))
             }
@@ -113,7 +113,7 @@ impl StepHandler {
         };
         match observed {
             Some((command, observation)) => self.publish_health(&step.key, &command, &observation).await.map(drop),
-            None if Timestamp::now().duration_since(step.started) >= self.deletion.give_up => Ok(()),
+            None if self.now().duration_since(step.started) >= self.deletion.give_up => Ok(()),
             None => self.publish_last_check(&step.repeat(), traceparent).await,
         }
     }
@@ -151,7 +151,7 @@ impl StepHandler {
         // Remembered before it is published: if only the confirm is lost, the report still reaches the status.
         self.memory.remember_reported(key, digest);
         let body = create_progress_body(observation.resource_version, health, &objects);
-        publish_traced(&self.context, &create_fact(command, Timestamp::now(), body), None).await?;
+        publish_traced(&self.context, &create_fact(command, self.now(), body), None).await?;
         Ok(true)
     }
 

@@ -7,6 +7,7 @@ mod claims;
 mod crashes;
 mod dependencies;
 mod handover;
+mod histories;
 mod internal;
 mod lifecycle;
 mod outage;

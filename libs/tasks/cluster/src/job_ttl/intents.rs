@@ -88,7 +88,7 @@ impl JobIntents {
             let key = job_record_key(&desired.object.name, &desired.spec_hash());
             let pending = pending_jobs.entry(namespace.clone()).or_default();
             match self.find_earlier_run(desired, live.as_ref(), ttl, parent).await? {
-                EarlierRun::None => drop(pending.intents.insert(key, Timestamp::now())),
+                EarlierRun::None => drop(pending.intents.insert(key, self.cluster.now())),
                 EarlierRun::Unrecorded { began, job } => {
                     // The intent stays until the Job is recorded, because this process may crash, too.
                     pending.intents.insert(key.clone(), began);
@@ -138,7 +138,7 @@ impl JobIntents {
         if let Some(live) = live.filter(|live| desired.has_spec_of(live)) {
             return Ok(EarlierRun::Unrecorded { began, job: JobRecord::from_live(live) });
         }
-        if desired.may_be_replaced() || !may_have_run(began, ttl, Timestamp::now()) {
+        if desired.may_be_replaced() || !may_have_run(began, ttl, self.cluster.now()) {
             return Ok(EarlierRun::None);
         }
         Ok(match self.find_run_in_events(desired, began, &parent.records).await? {

@@ -137,7 +137,7 @@ async fn restore_routing(cluster: &TaskApi, service: &Value) -> Result<(), StepE
 
 /// Returns the status of the copy as long as the caller has to wait for it.
 async fn drain_and_delete(cluster: &TaskApi, copy: &Value) -> Result<Option<ObjectStatus>, StepError> {
-    let now = Timestamp::now();
+    let now = cluster.now();
     let step = TrialStep::RemovingCopy;
     match (
         view::time(copy, "/metadata/deletionTimestamp"),

@@ -7,7 +7,7 @@ use domain::{
     api::{Change, ChangeKind, DryRunResult},
     trial::{COPY_LABEL, TrialStep},
 };
-use jiff::{SignedDuration, Timestamp};
+use jiff::SignedDuration;
 use manifests::{
     ROLLOUT_NOT_POSSIBLE,
     annotations::SCALING_RULES,
@@ -64,7 +64,7 @@ pub(crate) async fn plan_trial(
     Ok(Some(Trial {
         step: TrialStep::StartingCopy,
         is_applied: false,
-        since: Timestamp::now(),
+        since: cluster.now(),
         copies,
         canary_time,
         early,

@@ -1,7 +1,7 @@
-use domain::{Fact, FactBody, fact::RevertDetails, status::compute_status};
 use jiff::Timestamp;
 
 use super::*;
+use crate::{Fact, FactBody, fact::RevertDetails, status::compute_status};
 
 /// Returns the facts of a revision that was applied, or has failed.
 fn end_revision(revision: Revision, command: CommandKind, is_healthy: bool) -> [Fact; 2] {

@@ -1,6 +1,6 @@
 //! Finds out how to undo the latest revision of a task.
 
-use domain::{Revision, State, TaskStatus, fact::CommandKind};
+use crate::{Revision, State, TaskStatus, fact::CommandKind};
 
 #[cfg(test)]
 mod tests;

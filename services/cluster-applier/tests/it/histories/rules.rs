@@ -1,0 +1,244 @@
+//! The rules of a history, and the model that checks them on each change of the cluster and after each `DONE`.
+
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+};
+
+use domain::{Problem, Rendered};
+use serde_json::Value;
+
+use super::objects::{
+    Objects, PodView, count_ready_pods, extract_content, has_condition, is_terminating, name_object, needs, of_kind,
+    text, view_pod,
+};
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Rule {
+    /// After `DONE`, objects equal those of a first installation, or a warning names them.
+    ObjectsAsInstalled,
+    /// The same for the images and variables of pods.
+    PodsAsInstalled,
+    /// The same for those that each Job has last succeeded with.
+    JobsAsInstalled,
+    /// No pod sees a revision's image or settings before the Jobs that it waits for have succeeded.
+    JobsComeFirst,
+    /// A trial never leaves a Service with fewer ready pods than a rolling update would.
+    ServicesKeepPods,
+    /// Nothing that a live object needs is deleted unasked.
+    NeededObjectsStay,
+    /// No data is deleted unasked.
+    DataStays,
+    CrashChangesNothing,
+    WritesStop,
+    CommandsEnd,
+    /// Good files become `DONE`, unless they meet a running Job, or an edit that no revision has adopted.
+    GoodFilesSucceed,
+    /// A revision replaces no pods that would see the same things again.
+    PodsStay,
+    /// A revert goes to the last healthy revision with other files.
+    RevertGoesBack,
+    /// Only new files and `rerun` run a Job, and a hook for installing never runs against a live application.
+    JobsRunWhenAsked,
+}
+
+#[derive(Debug, Clone)]
+pub struct Violation {
+    pub rule: Rule,
+    pub detail: String,
+}
+
+impl Rule {
+    pub fn broken(self, detail: impl Into<String>) -> Violation {
+        Violation { rule: self, detail: detail.into() }
+    }
+}
+
+/// What the command in progress may do.
+#[derive(Default)]
+pub struct Expectation {
+    /// Spec of the Job that the new pods wait for.
+    pub awaited_job: Option<Value>,
+    /// Number of ready pods that a rolling update would leave to each Service.
+    pub ready_pods: BTreeMap<String, usize>,
+    pub may_delete_all: bool,
+    pub may_delete_data: bool,
+    pub forbidden_jobs: Vec<&'static str>,
+}
+
+#[derive(Default)]
+pub struct Model {
+    pub objects: Objects,
+    pub violation: Option<Violation>,
+    expected: Expectation,
+    /// What each pod has seen at its start, by uid.
+    views: BTreeMap<String, PodView>,
+    /// Templates of pods that existed before the command. Kubernetes may start such pods at any time.
+    earlier_templates: BTreeSet<String>,
+    /// What each Job has last succeeded with, by [`identify_job`].
+    results: BTreeMap<String, PodView>,
+    /// Number of Jobs that were created, by name.
+    pub runs: BTreeMap<String, u32>,
+    has_seen_copy: bool,
+}
+
+fn identify_job(spec: &Value) -> String {
+    let template = &spec["template"];
+    let outcome = &template["metadata"]["annotations"][sandbox::names::OUTCOME];
+    format!("{} {} {outcome}", template["metadata"]["labels"]["app"], template["spec"]["containers"][0]["image"])
+}
+
+fn identify_template(pod: &Value) -> String {
+    format!(
+        "{} {}",
+        pod["metadata"]["labels"]["pod-template-hash"], pod["metadata"]["labels"]["controller-revision-hash"]
+    )
+}
+
+fn is_of_job(pod: &Value) -> bool {
+    pod["spec"]["restartPolicy"] == "Never"
+}
+
+impl Model {
+    pub fn expect(&mut self, expected: Expectation) {
+        self.earlier_templates = of_kind(&self.objects, "Pod").map(identify_template).collect();
+        self.has_seen_copy = false;
+        self.expected = expected;
+    }
+
+    fn report(&mut self, rule: Rule, detail: String) {
+        self.violation.get_or_insert(rule.broken(detail));
+    }
+
+    /// Takes the objects of a real cluster. They show no order, so only the rules about results apply.
+    pub fn see_list(&mut self, objects: Objects) {
+        let earlier = std::mem::replace(&mut self.objects, objects.clone());
+        for (name, object) in objects.iter().rev() {
+            self.note_run(object, earlier.get(name).map(|earlier| &**earlier));
+        }
+    }
+
+    pub fn see_change(&mut self, name: &str, object: Option<Arc<Value>>) {
+        let earlier = match &object {
+            Some(object) => self.objects.insert(name.to_owned(), object.clone()),
+            None => self.objects.remove(name),
+        };
+        match object.filter(|object| !is_terminating(object)) {
+            Some(object) if self.note_run(&object, earlier.as_deref()) => self.check_start(name, &object),
+            Some(_) => {}
+            None => self.check_removal(name),
+        }
+        self.has_seen_copy |= name == "Deployment/web-trial";
+        if self.has_seen_copy && (name.starts_with("Pod/") || name.starts_with("Service/")) {
+            self.check_services();
+        }
+    }
+
+    /// Returns true if the object is a pod that has just started, or a new Job.
+    fn note_run(&mut self, object: &Value, earlier: Option<&Value>) -> bool {
+        let uid = text(&object["metadata"]["uid"]);
+        if object["kind"] == "Job" {
+            let is_new = earlier.is_none_or(|earlier| earlier["metadata"]["uid"] != uid);
+            *self.runs.entry(name_object(object)).or_default() += u32::from(is_new);
+            if has_condition(object, "Complete") {
+                self.results.extend(self.views.get(uid).map(|view| (identify_job(&object["spec"]), view.clone())));
+            }
+            return is_new;
+        }
+        let has_started =
+            object["kind"] == "Pod" && matches!(text(&object["status"]["phase"]), "Running" | "Succeeded");
+        let uid = if is_of_job(object) { text(&object["metadata"]["ownerReferences"][0]["uid"]) } else { uid };
+        let is_new = has_started && !self.views.contains_key(uid);
+        if is_new {
+            self.views.insert(uid.to_owned(), view_pod(&object["spec"], &self.objects));
+        }
+        is_new
+    }
+
+    fn check_start(&mut self, name: &str, object: &Value) {
+        if self.expected.forbidden_jobs.contains(&name) {
+            self.report(Rule::JobsRunWhenAsked, format!("{name} runs"));
+        }
+        let is_new = object["kind"] == "Pod"
+            && !is_of_job(object)
+            && !self.earlier_templates.contains(&identify_template(object));
+        if is_new
+            && self.expected.awaited_job.as_ref().is_some_and(|job| !self.results.contains_key(&identify_job(job)))
+        {
+            self.report(Rule::JobsComeFirst, format!("{name} starts before the migration has succeeded"));
+        }
+    }
+
+    /// Called when the revision has failed. The pods of a revert wait for the Jobs of the live revision.
+    pub fn await_no_job(&mut self) {
+        self.expected.awaited_job = None;
+    }
+
+    fn check_removal(&mut self, name: &str) {
+        if name.starts_with("PersistentVolumeClaim/") && !self.expected.may_delete_data {
+            self.report(Rule::DataStays, format!("{name} is deleted"));
+        }
+        let mut users = ["Deployment", "StatefulSet", "CronJob", "Ingress"]
+            .into_iter()
+            .flat_map(|kind| of_kind(&self.objects, kind));
+        let user = users.find(|user| !self.expected.may_delete_all && needs(&user["spec"], name)).map(name_object);
+        drop(users);
+        if let Some(user) = user {
+            self.report(Rule::NeededObjectsStay, format!("{name} is deleted, but {user} needs it"));
+        }
+    }
+
+    fn check_services(&mut self) {
+        let short = self.expected.ready_pods.iter().find_map(|(name, wanted)| {
+            let ready = count_ready_pods(self.objects.get(name)?, &self.objects);
+            (ready < *wanted).then(|| format!("{name} has {ready} ready pods instead of {wanted}"))
+        });
+        short.into_iter().for_each(|detail| self.report(Rule::ServicesKeepPods, detail));
+    }
+
+    /// Compares the cluster with a first installation: `files` are the rendered objects, and `fresh` their contents.
+    pub fn check_installation(
+        &self,
+        rendered: &Rendered,
+        files: &Objects,
+        fresh: &BTreeMap<String, Value>,
+        warnings: &[Problem],
+    ) -> Result<(), Violation> {
+        let check = |rule: Rule, name: &str, difference: Option<String>| {
+            let is_named = warnings.iter().any(|warning| warning.object == name || warning.message.contains(name));
+            difference
+                .filter(|_| !is_named)
+                .map_or(Ok(()), |difference| Err(rule.broken(format!("{name}: {difference}"))))
+        };
+        for (name, wanted) in fresh {
+            let live = self.objects.get(name).map(|live| extract_content(live)).unwrap_or_default();
+            check(Rule::ObjectsAsInstalled, name, (live != *wanted).then(|| format!("{live} instead of {wanted}")))?;
+        }
+        for (name, live) in &self.objects {
+            let metadata = &live["metadata"];
+            let is_own = metadata["labels"][cluster::TASK_LABEL].is_string()
+                && metadata["labels"]["marea.dev/parent"].is_null()
+                && metadata["ownerReferences"][0]["controller"] != true;
+            let is_known = files.contains_key(name) || rendered.left_out.iter().any(|hook| hook.to_string() == *name);
+            // The claims of a StatefulSet are in no file.
+            let is_left = is_own && !is_known && !is_terminating(live) && !name.contains("/data-db-");
+            check(Rule::ObjectsAsInstalled, name, is_left.then(|| "is left over".to_owned()))?;
+        }
+        for (name, manifest) in files.iter().filter(|(_, manifest)| manifest["spec"]["template"].is_object()) {
+            let template = &manifest["spec"]["template"];
+            let wanted = view_pod(&template["spec"], files);
+            let describe =
+                |seen: Option<&PodView>| (seen != Some(&wanted)).then(|| format!("{seen:?} instead of {wanted:?}"));
+            if manifest["kind"] != "Job" {
+                let pods = of_kind(&self.objects, "Pod")
+                    .filter(|pod| pod["metadata"]["labels"]["app"] == template["metadata"]["labels"]["app"]);
+                let views: Vec<_> = pods.map(|pod| self.views.get(text(&pod["metadata"]["uid"]))).collect();
+                let difference = if views.is_empty() { describe(None) } else { views.into_iter().find_map(describe) };
+                check(Rule::PodsAsInstalled, name, difference)?;
+            } else if name != "Job/smoke" {
+                check(Rule::JobsAsInstalled, name, describe(self.results.get(&identify_job(&manifest["spec"]))))?;
+            }
+        }
+        Ok(())
+    }
+}

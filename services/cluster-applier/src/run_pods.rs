@@ -4,6 +4,10 @@
 mod tests;
 
 use computation::{RunSpec, read_pod_spec};
+use domain::{
+    PodFailure,
+    pod_failure::{OUT_OF_MEMORY, Shortage},
+};
 use piece_store::{Death, DeathCause, Mark, STORAGE_FULL, STORAGE_FULL_MARK};
 use serde_json::Value;
 
@@ -74,12 +78,12 @@ pub(crate) fn inspect_pods<'a>(spec: &RunSpec, pods: &'a [Value]) -> PodFindings
 }
 
 fn find_deaths(pod: &Value, container: &Value) -> Vec<Death> {
-    let (reason, message) = (text(pod, "/status/reason"), text(pod, "/status/message"));
-    let of_last_end = match reason {
-        "" => Some(DeathCause::Killed),
-        "Evicted" if message.contains(" limit ") => Some(DeathCause::Disk),
-        "Evicted" if message.contains("ephemeral-storage") || message.contains("inodes") => Some(DeathCause::NodeDisk),
-        "Evicted" if message.contains("memory") => Some(DeathCause::NodeMemory),
+    let reason = text(pod, "/status/reason");
+    let of_last_end = match PodFailure::classify(reason, text(pod, "/status/message")) {
+        _ if reason.is_empty() => Some(DeathCause::Killed),
+        Some(PodFailure::Evicted(Shortage::StorageLimit)) => Some(DeathCause::Disk),
+        Some(PodFailure::Evicted(Shortage::NodeDisk)) => Some(DeathCause::NodeDisk),
+        Some(PodFailure::Evicted(Shortage::NodeMemory)) => Some(DeathCause::NodeMemory),
         // For example the shutdown of a spot node, which is not the fault of a step.
         _ => None,
     };
@@ -87,7 +91,7 @@ fn find_deaths(pod: &Value, container: &Value) -> Vec<Death> {
     // If the kubelet has lost a container in an eviction, the last end is a placeholder without a mark.
     let marked = list_ends(container).filter_map(|end| Some((end, text(end, "/message").parse::<Mark>().ok()?)));
     let to_death = |((end, mark), cause): ((&Value, Mark), Option<DeathCause>)| {
-        let is_out_of_memory = end["reason"] == "OOMKilled" && cause == Some(DeathCause::Killed);
+        let is_out_of_memory = end["reason"] == OUT_OF_MEMORY && cause == Some(DeathCause::Killed);
         Some(Death { mark, cause: if is_out_of_memory { DeathCause::Memory } else { cause? } })
     };
     marked.zip(causes).filter_map(to_death).collect()
@@ -97,8 +101,7 @@ fn find_image_obstacle(spec: &RunSpec, pod: &Value) -> Option<String> {
     let mut containers =
         list(pod, "/status/initContainerStatuses").iter().chain(list(pod, "/status/containerStatuses"));
     containers.find_map(|container| {
-        let reason = text(container, "/state/waiting/reason");
-        if !matches!(reason, "ErrImagePull" | "ImagePullBackOff" | "ErrImageNeverPull") {
+        if PodFailure::classify(text(container, "/state/waiting/reason"), "") != Some(PodFailure::ImagePull) {
             return None;
         }
         let message = text(container, "/state/waiting/message").to_lowercase();

@@ -256,6 +256,8 @@ impl RunningStep<'_> {
 
     fn reporter(&mut self) -> Reporter<'_> {
         let Self { context, command, traceparent, .. } = *self;
-        Reporter { context, command, traceparent, step: &mut self.step, now: self.session.now() }
+        let is_reverting = matches!(self.step.action, StepAction::Revert(_));
+        let trial_step = self.trial.as_ref().map(|trial| trial.step).filter(|_| !is_reverting);
+        Reporter { context, command, traceparent, step: &mut self.step, now: self.session.now(), trial_step }
     }
 }

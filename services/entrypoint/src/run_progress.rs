@@ -100,8 +100,9 @@ fn explain_failure(task: &TaskStatus) -> Option<(Phase, String)> {
     let Some(problem) = task.revisions.first()?.problems.iter().find(|problem| problem.is_error()) else {
         return Some((Phase::Failed, format!("the task is {}", task.state.as_str())));
     };
+    let is_late = task.objects.iter().any(|status| status.reason == domain::object::JOB_DEADLINE_EXCEEDED);
     let reason = match problem.object.as_str() {
-        _ if problem.message.starts_with("DeadlineExceeded") => "the run has reached its time limit".to_owned(),
+        object if is_late && !object.is_empty() => "the run has reached its time limit".to_owned(),
         "" => problem.message.clone(),
         object => format!("{object}: {}", problem.message),
     };

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use domain::TenantName;
 use jiff::{SignedDuration, Timestamp};
 use releases::{
-    BoardClock, EnvironmentColumn, EnvironmentView, Name, PodProblem, ReportedServices, RowInput, RunningWorkload,
+    BoardClock, EnvironmentColumn, EnvironmentView, Name, PodFailure, ReportedServices, RowInput, RunningWorkload,
     ServiceSummary, VersionBoard, build_row,
 };
 use sha2::{Digest as _, Sha256};
@@ -95,11 +95,11 @@ pub struct OwnWorkload<'a> {
     /// The workload.
     pub workload: &'a RunningWorkload,
     /// Worst problem of its pods.
-    pub problem: Option<PodProblem>,
+    pub problem: Option<PodFailure>,
 }
 
 /// Workloads with their problems, by service and environment.
-type WorkloadsByService<'a> = BTreeMap<Name, HashMap<&'a Name, Vec<(&'a RunningWorkload, Option<PodProblem>)>>>;
+type WorkloadsByService<'a> = BTreeMap<Name, HashMap<&'a Name, Vec<(&'a RunningWorkload, Option<PodFailure>)>>>;
 
 impl BoardInput<'_> {
     /// Computes the board. It includes this number of changes.

@@ -9,7 +9,7 @@ use domain::trial::{COPY_LABEL, STEP_ANNOTATION, TrialStep};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ManagedFieldsEntry, ObjectMeta};
 use kube::core::{NotUsed, Object};
-use releases::{ControllerKind, Name, PodCounts, PodProblem, RunningTrial, RunningWorkload, SERVICE_LABELS, Stall};
+use releases::{ControllerKind, Name, PodCounts, PodFailure, RunningTrial, RunningWorkload, SERVICE_LABELS, Stall};
 use serde::Deserialize;
 use serde_json::Value;
 
@@ -154,7 +154,7 @@ pub struct ObservedPod {
     /// Workload.
     pub owner: WorkloadKey,
     /// Worst problem.
-    pub problem: Option<PodProblem>,
+    pub problem: Option<PodFailure>,
     /// Service that its labels name.
     pub labeled_service: Option<Name>,
     /// Images.
@@ -324,7 +324,7 @@ pub fn describe_pod(pod: &PodObject) -> Option<ObservedPod> {
     Some(ObservedPod { owner, problem, labeled_service, images, created })
 }
 
-fn find_container_problem(container: &ContainerStatus) -> Option<PodProblem> {
+fn find_container_problem(container: &ContainerStatus) -> Option<PodFailure> {
     let state = container.state.as_ref()?;
     let last_end = container.last_state.as_ref().and_then(|state| state.terminated.as_ref());
     let reason = |detail: Option<&StateDetail>| detail.and_then(|detail| detail.reason.clone()).unwrap_or_default();
@@ -332,13 +332,13 @@ fn find_container_problem(container: &ContainerStatus) -> Option<PodProblem> {
     let is_restarted = state.running.is_some() && !container.ready && container.restart_count > 1 && last_end.is_some();
     let waiting = if is_restarted { "CrashLoopBackOff".to_owned() } else { reason(state.waiting.as_ref()) };
     let exit_code = last_end.and_then(|end| end.exit_code).unwrap_or_default();
-    PodProblem::of_container(&waiting, &reason(last_end), exit_code)
+    PodFailure::of_container(&waiting, &reason(last_end), exit_code)
 }
 
-fn find_scheduling_problem(status: &PodStatus) -> Option<PodProblem> {
+fn find_scheduling_problem(status: &PodStatus) -> Option<PodFailure> {
     let mut conditions = status.conditions.iter().flatten();
     let is_unscheduled = conditions.any(|one| one.r#type == "PodScheduled" && one.status == "False");
-    is_unscheduled.then_some(PodProblem::Unschedulable)
+    is_unscheduled.then_some(PodFailure::Unschedulable)
 }
 
 fn find_owner(metadata: &ObjectMeta) -> Option<WorkloadKey> {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use jiff::{SignedDuration, Timestamp};
-use releases::{BoardClock, ControllerKind, PodProblem, RunningTrial, RunningWorkload};
+use releases::{BoardClock, ControllerKind, PodFailure, RunningTrial, RunningWorkload};
 
 use crate::objects::{ObservedCopy, ObservedPod, WorkloadKey};
 
@@ -73,7 +73,7 @@ impl ObservedEnvironment {
     }
 
     /// Returns the worst problem of each workload's pods.
-    pub fn worst_problems(&self) -> HashMap<&WorkloadKey, PodProblem> {
+    pub fn worst_problems(&self) -> HashMap<&WorkloadKey, PodFailure> {
         let mut worst = HashMap::new();
         for (workload, problem) in self.pods.values().filter_map(|pod| Some((&pod.owner, pod.problem?))) {
             let known = worst.entry(workload).or_insert(problem);

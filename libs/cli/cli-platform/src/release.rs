@@ -121,7 +121,7 @@ fn describe_unsettled(status: &TaskStatus, revision: Revision, state: State) -> 
     let failure =
         Failure::failed(format!("nothing was sent: revision {revision} of task {name} is {}", state.as_str()));
     match state {
-        State::ApplyingInCluster if status.find_trial_step() == Some(TrialStep::Canary) => failure.hint(format_args!(
+        State::ApplyingInCluster if status.trial_step == Some(TrialStep::Canary) => failure.hint(format_args!(
             "its canary is serving; end that with `{{marea}} approve {name}` or `{{marea}} revert {name}`"
         )),
         State::Pending | State::ApplyingInCluster => {

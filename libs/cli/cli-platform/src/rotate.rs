@@ -49,7 +49,7 @@ fn find_applied_revision(status: &TaskStatus) -> Result<Revision, Failure> {
                 .hint(format_args!("follow it with `{{marea}} status {name} --watch`, and try again")))
         }
         // Applying the revision again would skip its trial.
-        Some(_) if status.find_trial_step().is_some() => {
+        Some(_) if status.trial_step.is_some() => {
             Err(Failure::failed(format!("the task {name} is trying a new revision; try again when that has ended")))
         }
         Some(newest) if newest.problems.iter().any(|problem| problem.code == REVERTED) => {

@@ -175,7 +175,7 @@ fn print_head(status: &TaskStatus, ui: &mut Ui) -> CommandResult {
     ui.print_line(format_args!("task      {} ({})", status.name, status.id))?;
     let reverted = status.describe_automatic_revert().map(|text| format!("; {text}")).unwrap_or_default();
     ui.print_line(format_args!("state     {state} for {age}{reverted}"))?;
-    if let Some(step) = status.find_trial_step() {
+    if let Some(step) = status.trial_step {
         ui.print_line(format_args!("trial     {}", step.describe()))?;
     }
     ui.print_line(format_args!("health    {health}"))?;
@@ -331,7 +331,10 @@ mod tests {
             fact(5, applied),
         ];
         assert_eq!(state_since(&compute_status(&facts).expect("facts")), at(5));
-        facts.push(fact(900, FactBody::Progress { observed_version: 2, health: Health::Degraded, objects: vec![] }));
+        facts.push(fact(
+            900,
+            FactBody::Progress { observed_version: 2, health: Health::Degraded, objects: vec![], trial_step: None },
+        ));
         let status = compute_status(&facts).expect("facts");
         assert_eq!((status.state, status.updated, state_since(&status)), (State::Done, at(900), at(5)));
     }

@@ -229,7 +229,7 @@ fn timeout_failure(status: &TaskStatus, timeout: Duration) -> Failure {
     let failure = Failure::new(Exit::TimedOut, message)
         .hint(format_args!("follow it with `{{marea}} status {} --watch`", status.name));
     match status.state {
-        State::ApplyingInCluster if status.find_trial_step() == Some(TrialStep::Canary) => failure
+        State::ApplyingInCluster if status.trial_step == Some(TrialStep::Canary) => failure
             .note("its canary is serving; `marea approve` lets the revision continue, and `marea revert` removes it"),
         State::ApplyingInCluster => failure.note(
             "a revision that stays unhealthy fails at its --ready-deadline, by default after 10m; \

@@ -1,6 +1,10 @@
 //! Rules for revisions that are computations: a full cluster means waiting, and a failure stops all pods.
 
-use domain::{Rendered, object::QUEUED};
+use domain::{
+    Rendered,
+    object::QUEUED,
+    pod_failure::{OUT_OF_MEMORY, UNSCHEDULABLE},
+};
 use manifests::annotations::{COMPUTATION, SCALING_RULES};
 use schema::kinds::Kind;
 use serde_json::{Value, json};
@@ -9,7 +13,7 @@ use crate::{
     StepError,
     api::Accept,
     desired::{DesiredObject, ObjectPair, desired_objects},
-    health::{self, Assessment, MISSING, OUT_OF_MEMORY, Phase, TEMPLATE_LABEL, UNSCHEDULABLE},
+    health::{self, Assessment, MISSING, Phase, TEMPLATE_LABEL},
     task_api::TaskApi,
     view,
 };

@@ -11,7 +11,7 @@ use domain::{
     object::QUEUED,
 };
 use manifests::{
-    annotations::{PRIORITY, QUEUE_GATE, QUEUE_LABEL, UPLOAD},
+    annotations::{PRIORITY, QUEUE_LABEL, UPLOAD},
     read_reserved,
 };
 use schema::kinds::Kind;
@@ -20,7 +20,7 @@ use serde_json::Value;
 use crate::{
     computations::is_worker,
     desired::{DesiredObject, ObjectPair},
-    health::{Assessment, Phase, UNSCHEDULABLE},
+    health::{Assessment, Phase},
     view,
 };
 
@@ -163,9 +163,9 @@ pub(crate) fn is_queued_job(live: &Value) -> bool {
 /// Removes the deadline of objects that wait for Kueue, and names that as their reason.
 pub(crate) fn allow_queueing(pairs: &[ObjectPair], assessments: &mut [Assessment]) {
     for ((desired, live), assessment) in pairs.iter().zip(assessments) {
-        let is_gated = assessment.reason == UNSCHEDULABLE && assessment.message.contains(QUEUE_GATE);
-        let state = match assessment.message.split_once(": ") {
-            Some((state, _)) if is_gated => format!("{state}: "),
+        let gated = assessment.cause.as_ref().filter(|cause| cause.is_queued && cause.reason == assessment.reason);
+        let state = match gated {
+            Some(cause) => assessment.message.trim_end_matches(&cause.message).to_owned(),
             _ if desired.is_job() && live.as_ref().is_some_and(is_queued_job) => String::new(),
             _ => continue,
         };

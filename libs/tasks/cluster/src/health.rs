@@ -17,14 +17,13 @@ mod workload;
 
 pub(crate) use assessment::{Assessment, Phase};
 pub use assessment::{MISSING, WAITING};
-pub(crate) use containers::OUT_OF_MEMORY;
 pub use domain::object::STARTING;
 use jiff::Timestamp;
 pub(crate) use pod_data::PodData;
 pub use pod_data::StableTime;
 pub(crate) use pod_events::needs_events;
 pub(crate) use pod_problem::{EndedContainer, PodProblem, Severity};
-pub(crate) use pods::{UNSCHEDULABLE, belongs_to, find_pod_problem};
+pub(crate) use pods::{belongs_to, find_pod_problem};
 pub(crate) use rules::{
     KindRules, PAUSED, REVISION_LABEL, TEMPLATE_LABEL, is_observed, keeps_old_pods, updates_on_delete,
 };

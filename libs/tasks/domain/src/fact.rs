@@ -4,7 +4,9 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
-use crate::{Health, ObjectRef, ObjectStatus, Problem, Revision, TaskId, TaskKey, TaskName, TenantName};
+use crate::{
+    Health, ObjectRef, ObjectStatus, Problem, Revision, TaskId, TaskKey, TaskName, TenantName, trial::TrialStep,
+};
 
 mod flat;
 #[cfg(test)]
@@ -125,6 +127,9 @@ pub enum FactBody {
         health: Health,
         /// Status of each object.
         objects: Vec<ObjectStatus>,
+        /// Step of the trial in progress.
+        #[serde(skip_serializing_if = "Option::is_none")]
+        trial_step: Option<TrialStep>,
     },
     /// Every object is applied and healthy.
     #[serde(rename = "task.applied")]

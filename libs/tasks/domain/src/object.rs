@@ -14,6 +14,8 @@ pub use groups::group_unhealthy;
 pub const STARTING: &str = "Starting";
 /// Reason shown for an object whose pods wait for Kueue.
 pub const QUEUED: &str = "Queued";
+/// Reason of a Job that has reached its `activeDeadlineSeconds`.
+pub const JOB_DEADLINE_EXCEEDED: &str = "DeadlineExceeded";
 
 /// Reference to one Kubernetes object. Sorts by namespace, API version, kind and name.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default, Serialize, Deserialize)]

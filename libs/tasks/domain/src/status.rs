@@ -7,6 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Health, LogExcerpt, ObjectRef, ObjectStatus, Problem, Revision, TaskId, TaskName, TenantName,
     fact::{CommandKind, FactStamps},
+    trial::TrialStep,
 };
 
 mod compute;
@@ -179,6 +180,10 @@ pub struct TaskStatus {
     pub live_revision: Option<Revision>,
     /// Health of the objects; kept up to date after DONE.
     pub health: Health,
+    /// Step of the trial in progress, if there is one.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "TrialStep::read_known")]
+    #[cfg_attr(feature = "openapi", schema(nullable = false))]
+    pub trial_step: Option<TrialStep>,
     /// Version of the status, for `?after=` and `ETag`. Grows with every fact.
     pub version: u64,
     /// Time at which the task was submitted.

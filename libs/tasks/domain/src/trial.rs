@@ -1,8 +1,6 @@
 //! Steps of a trial, in which a temporary copy of a Deployment runs a new revision before the original does.
 
-use serde::{Deserialize, Serialize};
-
-use crate::{State, TaskStatus};
+use serde::{Deserialize, Deserializer, Serialize};
 
 /// Label of the temporary objects of a trial, and of the copy's pods: the name of the original.
 pub const COPY_LABEL: &str = "marea.dev/copy-of";
@@ -15,6 +13,7 @@ pub const APPROVAL_NOTE: &str = "approval";
 
 /// Step of a trial, in order. A trial skips those that it does not need.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
 pub enum TrialStep {
     /// The copy starts, without traffic.
     StartingCopy,
@@ -66,6 +65,11 @@ impl TrialStep {
         Self::ALL.into_iter().find(|step| step.as_str() == name)
     }
 
+    /// Reads an optional step. One that only a newer version has counts as none.
+    pub(crate) fn read_known<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Self>, D::Error> {
+        Ok(Option::<String>::deserialize(deserializer)?.as_deref().and_then(Self::parse))
+    }
+
     /// Describes the step for people.
     pub fn describe(self) -> &'static str {
         match self {
@@ -78,14 +82,5 @@ impl TrialStep {
             Self::Returning => "returning traffic to the original",
             Self::RemovingCopy => "removing the copy",
         }
-    }
-}
-
-impl TaskStatus {
-    /// Returns the step of the trial in progress.
-    pub fn find_trial_step(&self) -> Option<TrialStep> {
-        self.revisions.iter().find(|revision| revision.state == State::ApplyingInCluster)?;
-        let deployments = self.objects.iter().filter(|status| status.object.kind == "Deployment");
-        deployments.filter_map(|status| TrialStep::parse(&status.reason)).min()
     }
 }

@@ -4,7 +4,7 @@
 use blobs::Error;
 use domain::{
     Command, Fact, FactBody, Health, ObjectStatus, Outcome, Problem, Rendered, Revision, TaskKey, problem,
-    record::Ending,
+    record::Ending, trial::TrialStep,
 };
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use jiff::Timestamp;
@@ -42,8 +42,13 @@ pub fn create_start_body(rendered: &Rendered) -> FactBody {
 }
 
 /// Creates the body of a fact about the health of a task's objects.
-pub fn create_progress_body(observed_version: u64, health: Health, objects: &[ObjectStatus]) -> FactBody {
-    FactBody::Progress { observed_version, health, objects: limit_objects(objects.to_vec()) }
+pub fn create_progress_body(
+    observed_version: u64,
+    health: Health,
+    objects: &[ObjectStatus],
+    trial_step: Option<TrialStep>,
+) -> FactBody {
+    FactBody::Progress { observed_version, health, objects: limit_objects(objects.to_vec()), trial_step }
 }
 
 /// Creates the bodies of the facts about an outcome, in the order in which they must be published.

@@ -2,7 +2,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::{Name, PodProblem, clock::BoardClock};
+use crate::{Name, PodFailure, clock::BoardClock};
 
 #[cfg(test)]
 mod tests;
@@ -158,7 +158,7 @@ impl RunningWorkload {
     /// none of its own.
     pub fn assess_rollout(
         &self,
-        problem: Option<PodProblem>,
+        problem: Option<PodFailure>,
         deadline: SignedDuration,
         clock: &mut BoardClock,
     ) -> RolloutStatus {
@@ -192,7 +192,7 @@ impl RunningWorkload {
     /// Returns the reason why the pods will not become ready without help.
     fn find_failure(
         &self,
-        problem: Option<PodProblem>,
+        problem: Option<PodFailure>,
         deadline: SignedDuration,
         clock: &mut BoardClock,
     ) -> Option<String> {

@@ -3,7 +3,7 @@
 use jiff::SignedDuration;
 
 use crate::{
-    Name, PodProblem, Release, RunningWorkload, ServiceSummary,
+    Name, PodFailure, Release, RunningWorkload, ServiceSummary,
     board::{CellState, ServiceRow, VersionCell},
     clock::BoardClock,
     history::{HistoryEntry, ReportSource},
@@ -27,7 +27,7 @@ pub struct EnvironmentView<'a> {
     /// True if the workloads of the environment are known.
     pub is_watched: bool,
     /// Workloads of the service with the worst problem of their pods, sorted by name.
-    pub workloads: Vec<(&'a RunningWorkload, Option<PodProblem>)>,
+    pub workloads: Vec<(&'a RunningWorkload, Option<PodFailure>)>,
 }
 
 /// All that a row is computed from.

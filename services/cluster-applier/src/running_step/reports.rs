@@ -2,7 +2,7 @@
 
 use bootstrap::Context;
 use cluster::{Observation, RemainingCopies, StepError};
-use domain::{Command, FactBody, Health, ObjectStatus, Problem, problem};
+use domain::{Command, FactBody, Health, ObjectStatus, Problem, problem, trial::TrialStep};
 use jiff::{SignedDuration, Timestamp};
 use messaging::HandlerError;
 use tasks::{create_fact, create_progress_body, limit_objects};
@@ -23,6 +23,7 @@ pub(super) struct Reporter<'a> {
     pub traceparent: Option<&'a str>,
     pub step: &'a mut TaskStep,
     pub now: Timestamp,
+    pub trial_step: Option<TrialStep>,
 }
 
 /// Publishes a fact about a command.
@@ -57,6 +58,7 @@ impl Reporter<'_> {
         others: Vec<ObjectStatus>,
     ) -> Result<(), HandlerError> {
         self.step.check_at = Some(self.now + REMOVAL_INTERVAL);
+        self.trial_step = Some(TrialStep::RemovingCopy);
         self.report_progress(copies.resource_version, Health::Progressing, &[copies.objects, others].concat())
             .await
             .map(drop)
@@ -101,9 +103,13 @@ impl Reporter<'_> {
         health: Health,
         objects: &[ObjectStatus],
     ) -> Result<u64, HandlerError> {
-        let digest = hash_health(health, objects);
+        let digest = hash_health(health, objects) ^ self.trial_step.map_or(0, |step| step as u64 + 1);
         if !self.is_needless(digest) {
-            self.send(LastReport { at: self.now, digest }, create_progress_body(version, health, objects)).await?;
+            self.send(
+                LastReport { at: self.now, digest },
+                create_progress_body(version, health, objects, self.trial_step),
+            )
+            .await?;
         }
         Ok(digest)
     }

@@ -4,7 +4,7 @@ use std::{io, time::Duration};
 
 use cluster::{Observation, Verdict};
 use computation::{RUN_FAILED, RUN_STOPPED, RunSpec, find_run_spec};
-use domain::{Problem, Rendered};
+use domain::{Problem, Rendered, object::JOB_DEADLINE_EXCEEDED};
 use piece_store::{RunStore, STORAGE_FULL, is_storage_full};
 use pieces::{Phase, STOPPED};
 
@@ -43,12 +43,10 @@ pub(super) async fn supervise_run(
     let Ok(pods) = pods else { return RunVerdict::Unknown };
     let findings = inspect_pods(&spec, &pods);
     let judged = tokio::time::timeout(STORAGE_TIMEOUT, judge_run(task, &spec, &store, findings)).await;
-    let is_late = |problem: &Problem| problem.message.starts_with("DeadlineExceeded");
+    let is_late = observation.objects.iter().any(|status| status.reason == JOB_DEADLINE_EXCEEDED);
     match (judged.unwrap_or_else(|late| Err(late.into())), &observation.verdict) {
         (Ok(ended @ (RunVerdict::Failed(_) | RunVerdict::Stopped(_))), _) => ended,
-        (_, Verdict::Failed(problems)) if problems.iter().any(is_late) => {
-            RunVerdict::fail("the run has reached its time limit")
-        }
+        (_, Verdict::Failed(_)) if is_late => RunVerdict::fail("the run has reached its time limit"),
         (Ok(verdict), _) => verdict,
         (Err(error), _) if is_storage_full(&error) => RunVerdict::fail(STORAGE_FULL),
         (Err(error), _) => {

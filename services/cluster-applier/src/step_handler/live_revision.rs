@@ -150,7 +150,7 @@ impl StepHandler {
         }
         // Remembered before it is published: if only the confirm is lost, the report still reaches the status.
         self.memory.remember_reported(key, digest);
-        let body = create_progress_body(observation.resource_version, health, &objects);
+        let body = create_progress_body(observation.resource_version, health, &objects, None);
         publish_traced(&self.context, &create_fact(command, self.now(), body), None).await?;
         Ok(true)
     }

@@ -63,7 +63,7 @@ async fn install_shop() -> World {
 async fn start_canary() -> World {
     let world = install_shop().await;
     world.submit_revision(2, Options::default(), &describe_shop("canary", "2")).await;
-    world.wait_for_status(|status| status.find_trial_step() == Some(TrialStep::Canary)).await;
+    world.wait_for_status(|status| status.trial_step == Some(TrialStep::Canary)).await;
     world
 }
 
@@ -100,7 +100,7 @@ async fn a_copy_gets_the_keys_of_others_and_a_new_backend_starts_only_once() {
     cache["spec"]["template"]["spec"]["containers"][0]["envFrom"] = json!([{"configMapRef": {"name": "cache"}}]);
     let objects = [describe_shop("canary", "2"), vec![cache, config_map("cache", "1")]].concat();
     world.submit_revision(2, Options::default(), &objects).await;
-    world.wait_for_status(|status| status.find_trial_step() == Some(TrialStep::Canary)).await;
+    world.wait_for_status(|status| status.trial_step == Some(TrialStep::Canary)).await;
     let copied = read_field(&world, CORE, "configmaps/settings-trial", "/data").await;
     assert_eq!(copied, json!({"key": "2", "added": "by hand"}));
 

@@ -3,9 +3,8 @@
 use client::ObjectPods;
 use computation::{RUN_FAILED, RUN_STOPPED};
 use document::amounts::format_phrase;
-use domain::{Health, ObjectStatus, State, TaskStatus, status::RevisionStatus, trial::TrialStep};
+use domain::{Health, ObjectStatus, PodFailure, State, TaskStatus, status::RevisionStatus};
 use maud::{Markup, html};
-use releases::PodProblem;
 
 use super::message::render_message;
 
@@ -109,9 +108,9 @@ fn explain_task(task: &TaskStatus, pods: &[ObjectPods]) -> Option<Explanation> {
     let unhealthy = || task.objects.iter().filter(|object| object.health != Health::Healthy);
     let severity = |object: &ObjectStatus| find_severity(object, pods);
     let worst = unhealthy().reduce(|worst, next| if severity(next) > severity(worst) { next } else { worst })?;
-    if let Some(step) = TrialStep::parse(&worst.reason).filter(|_| severity(worst) == Severity::Progressing) {
-        let rest = worst.message.strip_prefix(step.describe()).unwrap_or_default();
-        let text = format!("Trial with {}: {}{rest}", worst.object, step.describe());
+    let copy = task.trial_step.and_then(|step| unhealthy().find(|object| object.reason == step.as_str()));
+    if let Some(copy) = copy.filter(|_| severity(worst) == Severity::Progressing) {
+        let text = format!("Trial with {}: {}", copy.object, copy.message);
         return Some(Explanation { text, detail: None, is_problem: false });
     }
     let state = match severity(worst) {
@@ -175,26 +174,13 @@ fn find_cause(status: &ObjectStatus, pods: &[ObjectPods]) -> Option<PodCause> {
         return None;
     }
     let cause = |reason: &str, message: &str| {
-        describe_pod_problem(reason).map(|plain| PodCause { plain, message: message.to_owned() })
+        let failure = PodFailure::classify(reason, message).filter(|failure| failure.is_failure())?;
+        Some(PodCause { plain: failure.to_string(), message: message.to_owned() })
     };
     // In older records, a missed deadline replaces the reason of the object, but not that of its pods.
     let pods = pods.iter().filter(|of| of.status.object == status.object).flat_map(|of| &of.pods);
     cause(&status.reason, &status.message)
         .or_else(|| pods.filter(|pod| !pod.ready).find_map(|pod| cause(&pod.reason, &pod.message)))
-}
-
-/// Describes a reason in plain words. `None` if it is not a problem of a pod.
-fn describe_pod_problem(reason: &str) -> Option<String> {
-    match reason {
-        "OOMKilled" => Some(PodProblem::OutOfMemory.to_string()),
-        // Only the cluster's message has the exit code.
-        "CrashLoopBackOff" => Some("the container ends again and again".to_owned()),
-        "StartError" => Some(PodProblem::Start.to_string()),
-        "ProbeFailed" => Some("a probe of the container fails".to_owned()),
-        "FailedMount" | "FailedAttachVolume" => Some("a volume cannot be mounted".to_owned()),
-        "Evicted" => Some("a pod was evicted".to_owned()),
-        reason => PodProblem::of_container(reason, "", 0).map(|problem| problem.to_string()),
-    }
 }
 
 /// Severity of an unhealthy object.

@@ -85,7 +85,7 @@ fn render_actions(task: &TaskStatus, run: Option<&RunView>) -> Markup {
                     button.primary title="End the canary's waiting time" { "Approve revision " (revision) }
                 }
             }
-            @if let Some(live) = task.live_revision.filter(|_| task.find_trial_step().is_some()) {
+            @if let Some(live) = task.live_revision.filter(|_| task.trial_step.is_some()) {
                 a.button href={ (path("revert")) "?to=" (live) } data-key="abort" title="End the trial" {
                     "Revert to revision " (live)
                 }
@@ -103,7 +103,7 @@ fn render_actions(task: &TaskStatus, run: Option<&RunView>) -> Markup {
 /// Returns the revision whose canary can be approved. It is not the newest one if that was rejected.
 fn find_canary_revision(task: &TaskStatus) -> Option<Revision> {
     let applying = task.revisions.iter().find(|revision| revision.state == State::ApplyingInCluster)?;
-    (task.find_trial_step() == Some(TrialStep::Canary)).then_some(applying.revision)
+    (task.trial_step == Some(TrialStep::Canary)).then_some(applying.revision)
 }
 
 /// Renders the live part of the page.
@@ -151,7 +151,7 @@ fn render_details(task: &TaskStatus, now: Timestamp) -> Markup {
     html! {
         dl.facts {
             div { dt { "State" } dd { (render_task_state(task.state)) } }
-            @if let Some(step) = task.find_trial_step() { div { dt { "Trial" } dd { (step.describe()) } } }
+            @if let Some(step) = task.trial_step { div { dt { "Trial" } dd { (step.describe()) } } }
             div { dt { "Health" } dd { @if task.objects.is_empty() { "–" } @else { (health_badge(task.health)) } } }
             div {
                 dt { "Revision" }

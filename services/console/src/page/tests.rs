@@ -43,7 +43,11 @@ fn status(message: &str) -> TaskStatus {
         fact(2, 1_000, submitted(1)),
         fact(2, 1_100, FactBody::Validated { objects: 2, warnings: vec![problem], added: vec![message.into()] }),
         fact(2, 1_200, FactBody::ApplyStarted { objects: 2 }),
-        fact(2, 1_300, FactBody::Progress { observed_version: 2, health: Health::Progressing, objects }),
+        fact(
+            2,
+            1_300,
+            FactBody::Progress { observed_version: 2, health: Health::Progressing, objects, trial_step: None },
+        ),
     ])
     .expect("facts")
 }

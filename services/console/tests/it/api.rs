@@ -266,6 +266,10 @@ fn facts() -> [Fact; 7] {
         fact(2, 60_000, submitted(3)),
         fact(2, 60_020, FactBody::Validated { objects: 3, warnings: vec![warning], added }),
         fact(2, 60_040, FactBody::ApplyStarted { objects: 3 }),
-        fact(2, 61_000, FactBody::Progress { observed_version: 2, health: Health::Progressing, objects }),
+        fact(
+            2,
+            61_000,
+            FactBody::Progress { observed_version: 2, health: Health::Progressing, objects, trial_step: None },
+        ),
     ]
 }

@@ -273,7 +273,7 @@ async fn after_a_failure_without_a_queue_the_splitter_does_not_wait_for_workers(
     assert!(!waits_for_workers(&harness, "1").await);
     // The second splitter completes while the workers still run.
     let command = records.read_command(&key, 2).await.expect("read").expect("stored");
-    let progress = create_progress_body(1, Health::Progressing, &[completed_splitter()]);
+    let progress = create_progress_body(1, Health::Progressing, &[completed_splitter()], None);
     let facts = [command.to_fact(), create_fact(&command, command.created, progress)];
     harness.context.states.add_facts(&facts).await.expect("stored");
     assert!(waits_for_workers(&harness, "2").await);

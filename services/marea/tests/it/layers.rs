@@ -15,7 +15,7 @@ const GROUPS: [(&str, &[&str]); 9] = [
     ("platform", &[]),
     ("testing", &["platform"]),
     ("tasks", &["platform"]),
-    ("versions", &["platform"]),
+    ("versions", &["platform", "tasks"]),
     ("scaling", &["platform", "tasks"]),
     ("computations", &["platform", "tasks"]),
     ("contests", &["platform", "tasks"]),

@@ -368,17 +368,15 @@ impl Workspace {
     }
 
     fn check_program(&self, template: &Template) -> pieces::Result<()> {
-        self.executor.check_program(template).map_err(|error| match error {
-            pieces::Error::Invalid { message, hint } if hint.contains("spelling") => {
-                let path = self.executor.read_variable("PATH").unwrap_or_default();
-                let hint = format!(
-                    "check its spelling. Marea does not run the image's entry point: if that extends PATH, as for conda, write \
-                     the program's whole path, or add its folder with --set PATH=FOLDER:{}",
-                    RawText::from(path)
-                );
+        let not_in_path = format!(
+            "check its spelling. Marea does not run the image's entry point: if that extends PATH, as for conda, write \
+             the program's whole path, or add its folder with --set PATH=FOLDER:{}",
+            RawText::from(self.executor.read_variable("PATH").unwrap_or_default())
+        );
+        self.executor.check_program_with_hint(template, &not_in_path).map_err(|error| match error {
+            pieces::Error::Invalid { message, hint } => {
                 pieces::Error::invalid(format!("in the image, {message}"), hint)
             }
-            pieces::Error::Invalid { message, hint } => pieces::Error::invalid(format!("in the image, {message}"), hint),
             error => error,
         })
     }

@@ -1,6 +1,6 @@
 use domain::trial::{COPY_LABEL, STEP_ANNOTATION, TrialStep};
 use jiff::{SignedDuration, Timestamp};
-use releases::{BoardClock, ControllerKind, PodCounts, PodProblem, RolloutState, RunningWorkload, Stall};
+use releases::{BoardClock, ControllerKind, PodCounts, PodFailure, RolloutState, RunningWorkload, Stall};
 use serde_json::{Value, json};
 
 use super::{PodObject, WorkloadKey, WorkloadObject, describe_copy, describe_pod, describe_workload, is_service};
@@ -113,7 +113,7 @@ fn pod(owner: &Value, container: &Value) -> PodObject {
     serde_json::from_value(json!({"metadata": metadata, "spec": {"containers": []}, "status": status})).unwrap()
 }
 
-fn find_pod_problem(pod: &PodObject) -> Option<(WorkloadKey, PodProblem)> {
+fn find_pod_problem(pod: &PodObject) -> Option<(WorkloadKey, PodFailure)> {
     let pod = describe_pod(pod)?;
     Some((pod.owner, pod.problem?))
 }
@@ -127,7 +127,7 @@ fn a_pod_problem_belongs_to_the_workload() {
     let waiting = json!({"state": {"waiting": {"reason": "ImagePullBackOff", "message": "secret"}}});
     let (key, problem) = find_pod_problem(&pod(&owner("ReplicaSet", "check-out-7d4b9"), &waiting)).unwrap();
     assert_eq!((&*key.namespace, &*key.name, key.kind), ("shop", "check-out", ControllerKind::Deployment));
-    assert_eq!(problem, PodProblem::ImagePull);
+    assert_eq!(problem, PodFailure::ImagePull);
     let (key, _) = find_pod_problem(&pod(&owner("StatefulSet", "db"), &waiting)).unwrap();
     assert_eq!((&*key.name, key.kind), ("db", ControllerKind::StatefulSet));
     assert!(find_pod_problem(&pod(&owner("Job", "import"), &waiting)).is_none());
@@ -138,7 +138,7 @@ fn a_crashing_container_has_a_problem_between_its_restarts() {
     let last = json!({"terminated": {"reason": "Error", "exitCode": 3}});
     let running = json!({"ready": false, "restartCount": 2, "state": {"running": {}}, "lastState": last});
     let found = find_pod_problem(&pod(&owner("DaemonSet", "agent"), &running));
-    assert_eq!(found.unwrap().1, PodProblem::Crash(3));
+    assert_eq!(found.unwrap().1, PodFailure::Crash(Some(3)));
     let once = json!({"ready": false, "restartCount": 1, "state": {"running": {}}, "lastState": last});
     assert!(find_pod_problem(&pod(&owner("DaemonSet", "agent"), &once)).is_none());
     let ready = json!({"ready": true, "restartCount": 2, "state": {"running": {}}, "lastState": last});

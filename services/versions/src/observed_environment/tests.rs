@@ -1,5 +1,5 @@
 use jiff::{SignedDuration, Timestamp};
-use releases::{BoardClock, ControllerKind, PodCounts, PodProblem, RolloutState, RunningTrial, RunningWorkload};
+use releases::{BoardClock, ControllerKind, PodCounts, PodFailure, RolloutState, RunningTrial, RunningWorkload};
 
 use super::{ObservedEnvironment, PodKey, WatchScope};
 use crate::{
@@ -102,11 +102,11 @@ fn the_worst_problem_counts_until_its_pod_recovers() {
     let pod = |name: &str| PodKey { namespace: "shop".into(), name: name.into() };
     let own = key("shop", "a");
     let with_problem = |problem| Some(ObservedPod { problem: Some(problem), ..healthy_pod("a:1", 0) });
-    assert!(environment.set_pod(pod("1"), with_problem(PodProblem::Unschedulable)));
-    assert!(environment.set_pod(pod("2"), with_problem(PodProblem::ImagePull)));
-    assert_eq!(environment.worst_problems()[&own], PodProblem::ImagePull);
+    assert!(environment.set_pod(pod("1"), with_problem(PodFailure::Unschedulable)));
+    assert!(environment.set_pod(pod("2"), with_problem(PodFailure::ImagePull)));
+    assert_eq!(environment.worst_problems()[&own], PodFailure::ImagePull);
     assert!(environment.set_pod(pod("2"), None));
-    assert_eq!(environment.worst_problems()[&own], PodProblem::Unschedulable);
+    assert_eq!(environment.worst_problems()[&own], PodFailure::Unschedulable);
     environment.replace_pods(&WatchScope { kind: None, namespace: None }, vec![]);
     assert!(environment.worst_problems().is_empty());
 }

@@ -46,7 +46,10 @@ fn every_step_of_a_task_is_reported_once() {
     facts.push(fact(20, FactBody::ApplyStarted { objects: 6 }));
     assert_eq!(said(&mut progress, &facts), ["0.02 s APPLYING_IN_CLUSTER: added 1 HPA"]);
     let objects = vec![object("Service", Health::Healthy, ""), object("Deployment", Health::Progressing, "ready 0/3")];
-    facts.push(fact(500, FactBody::Progress { observed_version: 1, health: Health::Progressing, objects }));
+    facts.push(fact(
+        500,
+        FactBody::Progress { observed_version: 1, health: Health::Progressing, objects, trial_step: None },
+    ));
     assert!(said(&mut progress, &facts).is_empty());
     let objects = vec![object("Service", Health::Healthy, ""), object("Deployment", Health::Healthy, "ready 3/3")];
     facts.push(fact(2_100, FactBody::Applied { observed_version: 2, objects, kept: vec![], warnings: vec![] }));
@@ -161,7 +164,7 @@ fn objects_with_the_same_name_in_two_namespaces_are_reported_once_each() {
     let facts = [
         fact(0, FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None }),
         fact(20, FactBody::ApplyStarted { objects: 2 }),
-        fact(900, FactBody::Progress { observed_version: 1, health: Health::Degraded, objects }),
+        fact(900, FactBody::Progress { observed_version: 1, health: Health::Degraded, objects, trial_step: None }),
     ];
     let first = said(&mut progress, &facts);
     let expected = ["0.9 s Deployment/worker: in a: ready 0/1", "0.9 s Deployment/worker: in b: ready 1/1"];

@@ -1,6 +1,6 @@
 //! Says in the words of a run what its pods wait for.
 
-use domain::{Health, ObjectStatus, object::QUEUED};
+use domain::{Health, ObjectStatus, PodFailure, object::QUEUED};
 
 use super::RunSpec;
 use crate::scaling_rule::name_workers;
@@ -49,13 +49,20 @@ impl RunSpec {
         ];
         let needs: Vec<String> = needs.into_iter().filter(|(text, _)| says(text)).map(|(_, need)| need).collect();
         let detail = status.message.split_once(": ").map_or(&*status.message, |(_, detail)| detail);
-        Some(match status.reason.as_str() {
-            _ if says("exceeded quota") => "room in the tenant's quota, which other pods use".to_owned(),
-            QUEUED => "admission by the cluster's queue".to_owned(),
-            "Unschedulable" if !needs.is_empty() => format!("a node with {}", needs.join(" and ")),
-            "Unschedulable" if says("scheduling gate") => "admission by the cluster's queue".to_owned(),
-            "Unschedulable" if says("PersistentVolumeClaim") || says("volume") => "a volume of --mount".to_owned(),
-            "Unschedulable" if says("affinity/selector") => {
+        let Some(failure) = PodFailure::classify(&status.reason, "") else {
+            return match status.reason.as_str() {
+                _ if says("exceeded quota") => Some("room in the tenant's quota, which other pods use".to_owned()),
+                QUEUED => Some("admission by the cluster's queue".to_owned()),
+                "FailedCreate" => Some(format!("the cluster, which refuses the pods: {detail}")),
+                _ => None,
+            };
+        };
+        Some(match failure {
+            PodFailure::Unschedulable if !needs.is_empty() => format!("a node with {}", needs.join(" and ")),
+            PodFailure::Unschedulable if says("PersistentVolumeClaim") || says("volume") => {
+                "a volume of --mount".to_owned()
+            }
+            PodFailure::Unschedulable if says("affinity/selector") => {
                 let labels: Vec<String> =
                     self.run.options.node.iter().map(|(key, value)| format!("{key}={value}")).collect();
                 if labels.is_empty() {
@@ -64,16 +71,15 @@ impl RunSpec {
                     format!("a node with {}", labels.join(" and "))
                 }
             }
-            "Unschedulable" => "a node that accepts pods".to_owned(),
-            "ErrImagePull" | "ImagePullBackOff" | "RegistryUnavailable" => {
-                format!("an image that cannot be fetched yet: {detail}")
-            }
-            "FailedMount" | "FailedAttachVolume" => format!("a volume that cannot be mounted yet: {detail}"),
-            "FailedCreate" => format!("the cluster, which refuses the pods: {detail}"),
-            "CrashLoopBackOff" | "CreateContainerConfigError" | "StartError" => {
+            PodFailure::Unschedulable => "a node that accepts pods".to_owned(),
+            PodFailure::ImagePull => format!("an image that cannot be fetched yet: {detail}"),
+            PodFailure::Volume => format!("a volume that cannot be mounted yet: {detail}"),
+            PodFailure::Crash(_) | PodFailure::Configuration | PodFailure::Start => {
                 format!("a container that cannot start: {detail}")
             }
-            _ => return None,
+            PodFailure::Evicted(_) | PodFailure::Probe | PodFailure::OutOfMemory | PodFailure::ImageName => {
+                return None;
+            }
         })
     }
 }

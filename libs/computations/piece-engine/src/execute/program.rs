@@ -16,13 +16,18 @@ use crate::follow::{is_executable, search_program};
 impl Executor {
     /// Checks that the program of a command exists, so that its absence is reported once and not for each piece.
     pub fn check_program(&self, template: &Template) -> Result<()> {
+        self.check_program_with_hint(template, "check its spelling, and that it is installed")
+    }
+
+    /// Does the same, with another hint for a program that is not in `PATH`.
+    pub fn check_program_with_hint(&self, template: &Template, not_in_path: &str) -> Result<()> {
         self.check_shell(template)?;
         let Some(name) = template.program() else { return Ok(()) };
         let found = if name.0.contains(&b'/') { Some(name.as_path().to_owned()) } else { self.search_path(&name) };
         match found.filter(|path| is_executable(path)) {
             Some(path) => self.programs.lock().push((name.as_path().into(), path)),
             None if template.is_shell() && self.is_known_to_shell(template, &name) => {}
-            None => return Err(refuse_program(&name)),
+            None => return Err(refuse_program(&name, not_in_path)),
         }
         Ok(())
     }
@@ -97,7 +102,7 @@ impl Executor {
     }
 }
 
-fn refuse_program(name: &RawText) -> Error {
+fn refuse_program(name: &RawText, not_in_path: &str) -> Error {
     let quoted = name.quote();
     let (fault, hint) = match (name.as_path().is_file(), name.0.contains(&b'/')) {
         (true, true) => {
@@ -110,7 +115,7 @@ fn refuse_program(name: &RawText) -> Error {
             ("does not exist", "leave out the quotes around the command, or use --shell".to_owned())
         }
         (false, true) => ("does not exist", String::new()),
-        (false, false) => ("does not exist", "check its spelling, and that it is installed".to_owned()),
+        (false, false) => ("does not exist", not_in_path.to_owned()),
     };
     Error::invalid(format!("the program `{name}` {fault}"), hint)
 }

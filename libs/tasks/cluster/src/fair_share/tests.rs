@@ -89,13 +89,15 @@ fn labels_of_users_are_refused_only_where_marea_chooses_the_queue() {
 fn only_the_gate_of_kueue_removes_the_deadline() {
     let pairs = [(desire(Kind::Deployment, &json!({})), None)];
     let assess = |gate: &str| {
-        let message = format!("ready 1/3: held by the scheduling gate {gate}");
-        let mut found = [Assessment::new(Phase::InProgress, UNSCHEDULABLE, message)];
+        let unscheduled = json!({"type": "PodScheduled", "status": "False"});
+        let pod = json!({"spec": {"schedulingGates": [{"name": gate}]}, "status": {"conditions": [unscheduled]}});
+        let problem = crate::health::find_pod_problem(&pod).unwrap();
+        let mut found = [problem.add_to(Assessment::new(Phase::InProgress, "", "ready 1/3"))];
         allow_queueing(&pairs, &mut found);
         (found[0].phase, found[0].reason.clone())
     };
-    assert_eq!(assess(QUEUE_GATE), (Phase::Unbounded, QUEUED.to_owned()));
-    assert_eq!(assess("example.org/other"), (Phase::InProgress, UNSCHEDULABLE.to_owned()));
+    assert_eq!(assess(manifests::annotations::QUEUE_GATE), (Phase::Unbounded, QUEUED.to_owned()));
+    assert_eq!(assess("example.org/other"), (Phase::InProgress, "Unschedulable".to_owned()));
 }
 
 #[test]

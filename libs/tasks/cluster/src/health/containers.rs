@@ -1,5 +1,9 @@
 //! Finds out from the status of a container why it does not run. Pure.
 
+use domain::{
+    PodFailure,
+    pod_failure::{CRASH_LOOP, OUT_OF_MEMORY, START_ERROR},
+};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
@@ -11,27 +15,6 @@ use crate::{
     problems::shorten,
     view::{int, list, text, time},
 };
-
-/// Reason shown for a container that was killed at its memory limit.
-pub(crate) const OUT_OF_MEMORY: &str = "OOMKilled";
-const CRASH_LOOP: &str = "CrashLoopBackOff";
-/// Reason shown for a container whose program could not be started.
-const START_ERROR: &str = "StartError";
-
-/// Reasons why a container waits, worst last.
-const WAITING_REASONS: [&str; 11] = [
-    "ErrImageNeverPull",
-    "RegistryUnavailable",
-    "ErrImagePull",
-    "ImageInspectError",
-    "ImagePullBackOff",
-    "RunContainerError",
-    "CreateContainerError",
-    CRASH_LOOP,
-    "CreateContainerConfigError",
-    "PostStartHookError",
-    "InvalidImageName",
-];
 
 /// Container of a pod.
 #[derive(Debug, Clone, Copy)]
@@ -99,25 +82,28 @@ impl<'a> Container<'a> {
     /// Returns why the container waits or, unless it is ready, why it has ended.
     pub(super) fn find_problem(self) -> Option<PodProblem> {
         let waiting = text(self.status, "/state/waiting/reason");
-        let Some(rank) = WAITING_REASONS.iter().position(|reason| *reason == waiting) else {
+        let message = text(self.status, "/state/waiting/message");
+        let Some(failure) = PodFailure::classify(waiting, message) else {
             return self.describe_failure().filter(|_| !self.is_ready());
         };
-        let (severity, message) = (Severity::Waiting(rank), text(self.status, "/state/waiting/message"));
-        Some(match waiting {
-            CRASH_LOOP => match self.describe_failure() {
+        let severity = Severity::Waiting(failure);
+        Some(match failure {
+            PodFailure::Crash(_) => match self.describe_failure() {
                 Some(failure) => PodProblem { severity, ..failure },
                 None => self.create_problem(severity, waiting, &shorten(message)),
             },
-            "CreateContainerConfigError" if message.contains("runAsNonRoot") => {
+            PodFailure::Configuration if message.contains("runAsNonRoot") => {
                 let message = "the image runs as root, but `runAsNonRoot` is set: set `runAsUser`, or use an image that \
                                does not run as root";
                 PodProblem { permanent: true, ..self.create_problem(severity, waiting, message) }
             }
             // The message contains the output of the hook.
-            "PostStartHookError" => self.create_problem(severity, waiting, "its `postStart` hook has failed"),
-            _ if is_start_error(waiting) => self.describe_start_error(severity, waiting, message),
+            PodFailure::Start if waiting == "PostStartHookError" => {
+                self.create_problem(severity, waiting, "its `postStart` hook has failed")
+            }
+            PodFailure::Start => self.describe_start_error(severity, waiting, message),
             _ => PodProblem {
-                permanent: waiting == "InvalidImageName",
+                permanent: failure == PodFailure::ImageName,
                 ..self.create_problem(severity, waiting, &shorten(message))
             },
         })
@@ -128,11 +114,11 @@ impl<'a> Container<'a> {
         let end = self.last_failure()?;
         let (restarts, reason) = (int(self.status, "/restartCount"), text(end, "/reason"));
         let times = format_restarts(restarts);
-        let (reason, message) = match reason {
-            START_ERROR | "ContainerCannotRun" => {
+        let (reason, message) = match PodFailure::classify(reason, "") {
+            Some(PodFailure::Start) => {
                 return Some(self.describe_start_error(Severity::Ended, START_ERROR, text(end, "/message")));
             }
-            OUT_OF_MEMORY => {
+            Some(PodFailure::OutOfMemory) => {
                 let limit = self.spec.pointer("/resources/limits/memory").and_then(Value::as_str);
                 let why = match limit {
                     Some(limit) => format!("it exceeded its memory limit of {limit}"),
@@ -192,9 +178,4 @@ fn format_restarts(restarts: i64) -> String {
         1 => " once".to_owned(),
         more => format!(" {more} times"),
     }
-}
-
-/// Returns true if this reason of a container means that its program could not be started.
-pub(super) fn is_start_error(reason: &str) -> bool {
-    matches!(reason, START_ERROR | "RunContainerError" | "CreateContainerError")
 }

@@ -1,11 +1,14 @@
 //! Finds the problems that Kubernetes reports only in the events of a pod: failing probes and missing volumes. Pure.
 
-use domain::object::STARTING;
+use domain::{
+    object::STARTING,
+    pod_failure::{OUT_OF_MEMORY, PROBE_FAILED},
+};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
 use super::{
-    containers::{Container, OUT_OF_MEMORY, list_containers},
+    containers::{Container, list_containers},
     pod_data::PodData,
     pod_problem::{PodProblem, Severity},
     pods::find_pod_problem,
@@ -16,8 +19,6 @@ use crate::{
     view::{condition, int, is_terminating, is_true, text, time},
 };
 
-/// Reason shown for a container whose probe fails.
-const PROBE_FAILED: &str = "ProbeFailed";
 /// Time for which a failing readiness or startup probe counts as a part of the start.
 const START_TIME: SignedDuration = SignedDuration::from_mins(1);
 /// Time between two reads of the events of a pod that has just changed. No watch reports events.

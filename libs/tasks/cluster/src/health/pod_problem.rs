@@ -1,5 +1,6 @@
 //! Problems of pods.
 
+use domain::PodFailure;
 use serde::{Deserialize, Serialize};
 
 /// Problem of a pod.
@@ -14,6 +15,8 @@ pub(crate) struct PodProblem {
     pub ended: Option<EndedContainer>,
     /// True if the pod has an earlier template than its workload.
     pub is_outdated: bool,
+    /// True if Kueue holds the pod back.
+    pub is_queued: bool,
 }
 
 /// Severity of a problem, worst last. Only the worst problem is reported.
@@ -27,8 +30,8 @@ pub(crate) enum Severity {
     Unschedulable,
     /// The node cannot prepare the pod, for example its volumes.
     Unprepared,
-    /// A container waits, for the reason of this rank.
-    Waiting(usize),
+    /// A container waits, because of this failure.
+    Waiting(PodFailure),
 }
 
 /// Container whose run has failed.
@@ -42,7 +45,12 @@ pub(crate) struct EndedContainer {
 
 impl PodProblem {
     pub(crate) fn new(severity: Severity, reason: &str, message: String) -> Self {
-        Self { severity, reason: reason.to_owned(), message, permanent: false, ended: None, is_outdated: false }
+        let reason = reason.to_owned();
+        Self { severity, reason, message, permanent: false, ended: None, is_outdated: false, is_queued: false }
+    }
+
+    pub(crate) fn classify(&self) -> Option<PodFailure> {
+        PodFailure::classify(&self.reason, &self.message)
     }
 
     /// Returns true if something of the current template has ended. The cluster may forget that at any time.

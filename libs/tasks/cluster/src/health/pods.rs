@@ -1,6 +1,11 @@
 //! Finds the problems that pods report. Pure.
 
+use domain::{
+    PodFailure,
+    pod_failure::{Shortage, UNSCHEDULABLE},
+};
 use jiff::Timestamp;
+use manifests::annotations::QUEUE_GATE;
 use serde_json::Value;
 
 use super::{
@@ -14,10 +19,6 @@ use crate::{
     problems::shorten,
     view::{condition, controller, is_terminating, kind, list, text},
 };
-
-/// Reason shown for a pod that waits for a node, or for a scheduling gate.
-pub(crate) const UNSCHEDULABLE: &str = "Unschedulable";
-const EVICTED: &str = "Evicted";
 
 /// Returns true if a pod belongs to a workload, directly or through a ReplicaSet or a Job.
 pub(crate) fn belongs_to(pod: &Value, workload: &Value) -> bool {
@@ -39,13 +40,13 @@ pub(crate) fn find_pod_problem(pod: &Value) -> Option<PodProblem> {
     let of_containers = || list_containers(pod).filter_map(|c| c.find_problem()).max_by_key(|problem| problem.severity);
     let problem = describe_removal(pod).or_else(of_containers).or_else(|| scheduling_problem(pod))?;
     // The containers of a deleted pod are meant to end.
-    (problem.severity != Severity::Ended || !is_terminating(pod) || problem.reason == EVICTED).then_some(problem)
+    (problem.severity != Severity::Ended || !is_terminating(pod) || find_shortage(pod).is_some()).then_some(problem)
 }
 
 /// Returns why the kubelet has ended or refused a whole pod, for example by an eviction.
 pub(super) fn describe_removal(pod: &Value) -> Option<PodProblem> {
     let reason = Some(text(pod, "/status/reason")).filter(|reason| !reason.is_empty() && has_ended(pod))?;
-    let verb = if reason == EVICTED { "was evicted" } else { "was stopped by its node" };
+    let verb = if find_shortage(pod).is_some() { "was evicted" } else { "was stopped by its node" };
     let message = format!("a pod {verb}: {}", shorten(text(pod, "/status/message").trim_end_matches([' ', '.'])));
     Some(PodProblem::new(Severity::Ended, reason, message))
 }
@@ -53,8 +54,15 @@ pub(super) fn describe_removal(pod: &Value) -> Option<PodProblem> {
 /// Returns the time at which a pod was evicted because it exceeded its own limit for local storage. Its successors will
 /// probably do the same, unlike after an eviction because a node is short of something.
 pub(super) fn find_eviction_for_limit(pod: &Value) -> Option<Timestamp> {
-    let is_evicted = text(pod, "/status/reason") == EVICTED && text(pod, "/status/message").contains(" limit ");
-    last_change(pod).filter(|_| is_evicted)
+    last_change(pod).filter(|_| find_shortage(pod) == Some(Shortage::StorageLimit))
+}
+
+/// Returns why a pod was evicted, if it was.
+fn find_shortage(pod: &Value) -> Option<Shortage> {
+    match PodFailure::classify(text(pod, "/status/reason"), text(pod, "/status/message"))? {
+        PodFailure::Evicted(shortage) => Some(shortage),
+        _ => None,
+    }
 }
 
 fn scheduling_problem(pod: &Value) -> Option<PodProblem> {
@@ -64,7 +72,10 @@ fn scheduling_problem(pod: &Value) -> Option<PodProblem> {
         true => shorten(text(scheduled, "/message")),
         false => shorten(&format!("held by the scheduling gate {}", gates.join(", "))),
     };
-    Some(PodProblem::new(Severity::Unschedulable, UNSCHEDULABLE, message))
+    Some(PodProblem {
+        is_queued: gates.contains(&QUEUE_GATE),
+        ..PodProblem::new(Severity::Unschedulable, UNSCHEDULABLE, message)
+    })
 }
 
 impl PodProblem {

@@ -1,10 +1,10 @@
 //! Chooses the problem that explains why a workload is not ready.
 
+use domain::PodFailure;
 use jiff::SignedDuration;
 use serde_json::Value;
 
 use super::{
-    containers::is_start_error,
     pod_data::PodData,
     pod_events,
     pod_problem::PodProblem,
@@ -30,7 +30,8 @@ pub(super) fn find_workload_problem(pods: &[&Value], workload: &Value, data: &Po
         let problem = pod_events::find_problem(pod, data)?;
         let (is_current, created) = (runs_template(pod, workload), time(pod, "/metadata/creationTimestamp"));
         // A missing program may also be corrected through a variable or a volume.
-        let may_be_corrected = is_replaced && is_start_error(&problem.reason) && created < last_spec_change(workload);
+        let may_be_corrected =
+            is_replaced && problem.classify() == Some(PodFailure::Start) && created < last_spec_change(workload);
         let permanent = problem.permanent && is_current && !may_be_corrected;
         let is_outdated = !is_current || (is_replaced && !has_newest_template(pod, pods, workload));
         Some(((permanent, !is_outdated, problem.severity, created), PodProblem { permanent, is_outdated, ..problem }))

@@ -11,7 +11,7 @@ use serde::{
 };
 
 use super::{CommandKind, Fact, FactBody, FactStamps, RevertDetails};
-use crate::{Health, ObjectRef, ObjectStatus, Problem, Revision, TaskId, TaskName, TenantName};
+use crate::{Health, ObjectRef, ObjectStatus, Problem, Revision, TaskId, TaskName, TenantName, trial::TrialStep};
 
 /// Union of the fields of all types. The type decides which are present.
 #[derive(Deserialize)]
@@ -39,6 +39,8 @@ pub(super) struct FlatFact {
     added: Option<Vec<String>>,
     kept: Option<Vec<ObjectRef>>,
     since: Option<Timestamp>,
+    #[serde(default, deserialize_with = "TrialStep::read_known")]
+    trial_step: Option<TrialStep>,
 }
 
 #[derive(Clone, Copy, Deserialize)]
@@ -145,7 +147,11 @@ impl FlatFact {
 
     fn read_progress(&mut self) -> Result<FactBody, MissingField> {
         let (observed, health) = (require_field("observed", self.observed)?, require_field("health", self.health)?);
-        Ok(FactBody::Progress { observed_version: observed, health, objects: self.take_objects()? })
+        let objects = self.take_objects()?;
+        // Facts of 0.5.0 have the step only as the reason of the copy.
+        let copies = objects.iter().filter(|status| status.object.kind == "Deployment");
+        let trial_step = self.trial_step.or_else(|| copies.filter_map(|copy| TrialStep::parse(&copy.reason)).min());
+        Ok(FactBody::Progress { observed_version: observed, health, objects, trial_step })
     }
 
     fn read_applied(&mut self) -> Result<FactBody, MissingField> {

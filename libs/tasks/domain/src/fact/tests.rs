@@ -40,7 +40,12 @@ fn every_body() -> Vec<FactBody> {
         FactBody::Validated { objects: 6, warnings: problems(), added: vec!["1 HPA".into()] },
         FactBody::Rejected { problems: problems() },
         FactBody::ApplyStarted { objects: 6 },
-        FactBody::Progress { observed_version: u64::MAX, health: Health::Degraded, objects: object_statuses() },
+        FactBody::Progress {
+            observed_version: u64::MAX,
+            health: Health::Degraded,
+            objects: object_statuses(),
+            trial_step: None,
+        },
         FactBody::Applied { observed_version: 9, objects: object_statuses(), kept: kept(), warnings: problems() },
         FactBody::Failed { problems: problems(), objects: object_statuses() },
         FactBody::Reverted { to: 1, observed_version: 7 },

@@ -25,6 +25,7 @@ pub fn compute_status<'a>(facts: impl IntoIterator<Item = &'a Fact>) -> Option<T
         desired_revision: desired.revision,
         live_revision: None,
         health: Health::Progressing,
+        trial_step: None,
         // Only the number of facts. Callers replace it with the store's version, which also grows when a fact is
         // replaced.
         version: u64::try_from(set.len()).unwrap_or(u64::MAX),
@@ -37,6 +38,11 @@ pub fn compute_status<'a>(facts: impl IntoIterator<Item = &'a Fact>) -> Option<T
     };
     set.values().for_each(|fact| status.update_live_revision(fact));
     status.update_objects(set.values().copied());
+    let applying = status.revisions.iter().find(|revision| revision.state == State::ApplyingInCluster);
+    status.trial_step = set.values().find_map(|fact| match fact.body {
+        FactBody::Progress { trial_step, .. } if fact.revision == applying?.revision => trial_step,
+        _ => None,
+    });
     Some(status)
 }
 
@@ -192,7 +198,7 @@ impl TaskStatus {
         let mut latest = None;
         for fact in facts {
             let (version, health, objects) = match &fact.body {
-                FactBody::Progress { observed_version, health, objects } => {
+                FactBody::Progress { observed_version, health, objects, .. } => {
                     (*observed_version, *health, objects.as_slice())
                 }
                 FactBody::Applied { observed_version, objects, .. } => {

@@ -25,7 +25,7 @@ fn applied() -> FactBody {
 }
 
 fn progress(observed_version: u64, health: Health) -> FactBody {
-    FactBody::Progress { observed_version, health, objects: vec![] }
+    FactBody::Progress { observed_version, health, objects: vec![], trial_step: None }
 }
 
 fn blocked(since: Option<Timestamp>) -> FactBody {

@@ -53,6 +53,6 @@ impl Task {
     }
 
     pub fn progress(&self, observed_version: u64, health: Health) -> Fact {
-        self.fact(1, FactBody::Progress { observed_version, health, objects: vec![] })
+        self.fact(1, FactBody::Progress { observed_version, health, objects: vec![], trial_step: None })
     }
 }

@@ -1,7 +1,7 @@
 use jiff::{SignedDuration, Timestamp};
 
 use super::{PodCounts, RolloutState, RunningWorkload, Stall};
-use crate::{PodProblem, clock::BoardClock};
+use crate::{PodFailure, clock::BoardClock};
 
 const DEADLINE: SignedDuration = SignedDuration::from_mins(10);
 
@@ -29,7 +29,7 @@ fn workload(total: u32, updated: u32, ready: u32) -> RunningWorkload {
     }
 }
 
-fn assess_rollout(workload: &RunningWorkload, problem: Option<PodProblem>, minute: i64) -> (RolloutState, String) {
+fn assess_rollout(workload: &RunningWorkload, problem: Option<PodFailure>, minute: i64) -> (RolloutState, String) {
     let status = workload.assess_rollout(problem, DEADLINE, &mut BoardClock::new(time(minute)));
     (status.state, status.text)
 }
@@ -46,7 +46,7 @@ fn a_rollout_shows_its_progress() {
 #[test]
 fn a_failed_rollout_names_its_reason() {
     let stuck = workload(4, 1, 3);
-    let pull = Some(PodProblem::ImagePull);
+    let pull = Some(PodFailure::ImagePull);
     let expected = "0 of 3 updated: the image cannot be pulled";
     assert_eq!(assess_rollout(&stuck, pull, 1), (RolloutState::Failed, expected.to_owned()));
     let expected = "2 of 3 ready: the image cannot be pulled";
@@ -59,7 +59,7 @@ fn a_failed_rollout_names_its_reason() {
 #[test]
 fn a_pod_without_a_node_fails_at_the_deadline() {
     let waiting = workload(3, 3, 2);
-    let problem = Some(PodProblem::Unschedulable);
+    let problem = Some(PodFailure::Unschedulable);
     assert_eq!(assess_rollout(&waiting, problem, 9).0, RolloutState::Rolling);
     assert_eq!(assess_rollout(&waiting, problem, 10).0, RolloutState::Failed);
     let mut clock = BoardClock::new(time(9));

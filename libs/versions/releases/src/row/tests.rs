@@ -4,7 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::{EnvironmentView, RowInput, build_row, list_unreported};
 use crate::{
-    CellState, HistoryEntry, Name, PodCounts, PodProblem, Release, ReportSource, RunningTrial, RunningWorkload,
+    CellState, HistoryEntry, Name, PodCounts, PodFailure, Release, ReportSource, RunningTrial, RunningWorkload,
     ServiceHistory, ServiceRow, ServiceSummary, clock::BoardClock,
 };
 
@@ -52,7 +52,7 @@ type Running<'a> = (&'a str, Option<&'a RunningWorkload>);
 fn with_input<T>(
     summary: &ServiceSummary,
     running: &[Running<'_>],
-    problem: Option<PodProblem>,
+    problem: Option<PodFailure>,
     visit: impl FnOnce(&RowInput<'_>) -> T,
 ) -> T {
     let names: Vec<Name> = running.iter().map(|(name, _)| name.parse().unwrap()).collect();
@@ -67,7 +67,7 @@ fn with_input<T>(
 fn row_with(
     summary: &ServiceSummary,
     running: &[Running<'_>],
-    problem: Option<PodProblem>,
+    problem: Option<PodFailure>,
     minute: i64,
 ) -> Option<ServiceRow> {
     with_input(summary, running, problem, |input| build_row(input, &mut BoardClock::new(time(minute))))
@@ -143,7 +143,7 @@ fn a_failure_explains_itself() {
     let reports = summary(&[("pro", 0, Some("2"))]);
     let mut broken = workload("2", 0);
     broken.pods = PodCounts { total: 3, ready: 2, ..broken.pods };
-    let row = row_with(&reports, &[("pro", Some(&broken))], Some(PodProblem::ImagePull), 1).unwrap();
+    let row = row_with(&reports, &[("pro", Some(&broken))], Some(PodFailure::ImagePull), 1).unwrap();
     let expected = "2 of 3 ready: the image cannot be pulled";
     assert_eq!(describe(&row, "pro"), (CellState::Failed, expected.to_owned(), 'A'));
     assert_eq!((row.cells["pro"].ready, row.cells["pro"].desired), (Some(2), Some(3)));
@@ -154,7 +154,7 @@ fn a_failed_change_by_hand_names_both_versions() {
     let reports = summary(&[("pro", 0, Some("1"))]);
     let mut broken = workload("2", 5);
     broken.pods = PodCounts { total: 4, updated: 1, ..broken.pods };
-    let row = row_with(&reports, &[("pro", Some(&broken))], Some(PodProblem::ImagePull), 6).unwrap();
+    let row = row_with(&reports, &[("pro", Some(&broken))], Some(PodFailure::ImagePull), 6).unwrap();
     let expected = "0 of 3 updated: the image cannot be pulled; 2 instead of 1";
     assert_eq!(describe(&row, "pro"), (CellState::Failed, expected.to_owned(), 'A'));
 }

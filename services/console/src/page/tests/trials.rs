@@ -22,8 +22,14 @@ fn every_form_for_manifests_offers_a_take_over() {
 #[test]
 fn a_trial_shows_its_step_and_only_a_canary_can_be_approved() {
     for step in [TrialStep::CheckingCopy, TrialStep::Canary, TrialStep::Updating] {
-        let copy = ObjectStatus { reason: step.as_str().into(), ..object("web-trial", Health::Progressing, "") };
-        let page = render_task(&TaskStatus { objects: vec![copy], live_revision: Some(1), ..status("") });
+        let copy =
+            ObjectStatus { reason: step.as_str().into(), ..object("web-trial", Health::Progressing, step.describe()) };
+        let page = render_task(&TaskStatus {
+            objects: vec![copy],
+            trial_step: Some(step),
+            live_revision: Some(1),
+            ..status("")
+        });
         assert!(page.contains(r#"/revert?to=1" data-key="abort""#), "{page}");
         assert!(page.contains(&format!("Trial with Deployment/web-trial: {}", step.describe())), "{page}");
         assert_eq!(page.contains(r#"name="revision" value="2""#), step == TrialStep::Canary, "{page}");

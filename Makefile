@@ -28,8 +28,12 @@ test-long: ## Run the slow tests that CI leaves out (PACKAGE, TESTS)
 ifeq ($(PACKAGE)$(TESTS),)
 	@$(MAKE) --no-print-directory alone
 	$(CARGO) test --workspace --doc --quiet
+	@$(MAKE) --no-print-directory histories
 endif
 	@.ci/test long $(TESTS)
+
+histories: ## Play 20,000 generated histories of releases (others: HISTORIES=FIRST..END)
+	$(CARGO) test --profile histories -p cluster-applier --test it twenty_thousand_histories -- --ignored --nocapture
 
 test-all: ## Run test, test-servers, test-long, bench-limits and e2e, and check the alerts and installations
 	@$(MAKE) --no-print-directory test

@@ -144,7 +144,7 @@ pub(crate) fn advance(
     deadline: &mut ReadyDeadline,
     at: &Situation,
 ) -> Transition {
-    let mut effects = Vec::from_iter(mark_step_applied(&mut phase, &observed, at.now));
+    let mut effects = Vec::from_iter(update_trial(&mut phase, &observed, at.now));
     let event = verdict::judge(&phase, observed, deadline, at);
     let (next, more) = follow(phase, event, at);
     effects.extend(more);
@@ -157,7 +157,7 @@ fn follow(phase: Phase, event: Event, at: &Situation) -> Transition {
     let go = |phase| (phase, vec![]);
     let wait = |phase| (phase, vec![Wait]);
     match (phase, event) {
-        (Preparing, Copies(copies)) => (Preparing, vec![ReportCopies(copies, vec![]), Wait]),
+        (phase @ (Preparing | Trying(_) | Reverting(_)), Copies(copies)) => (phase, vec![ReportCopies(copies, vec![]), Wait]),
         (Preparing, Planned(Some(trial))) => (Trying(trial.clone()), vec![PublishStart, SaveTrial(trial)]),
         (Preparing, Planned(None)) => go(Applying),
 
@@ -243,14 +243,16 @@ impl Failure {
     }
 }
 
-/// The time of a trial's step begins when its objects are written.
-fn mark_step_applied(phase: &mut Phase, observed: &Observed, now: Timestamp) -> Option<Effect> {
-    let (Phase::Trying(trial), Observed::Check(_)) = (phase, observed) else { return None };
-    (!trial.is_applied).then(|| {
-        trial.is_applied = true;
+/// Adds what a check has done and seen to the trial. The time of a step begins when its objects are written.
+fn update_trial(phase: &mut Phase, observed: &Observed, now: Timestamp) -> Option<Effect> {
+    let (Phase::Trying(trial), Observed::Check(check)) = (phase, observed) else { return None };
+    let has_begun = !std::mem::replace(&mut trial.is_applied, true);
+    if has_begun {
         trial.since = now;
-        Effect::SaveTrial(trial.clone())
-    })
+    }
+    trial.scale_ups += u8::from(check.has_scaled_up);
+    let has_ready_pods = trial.note_readiness(&check.readiness);
+    (has_begun || has_ready_pods || check.has_scaled_up).then(|| Effect::SaveTrial(trial.clone()))
 }
 
 fn wait_for_health(observation: Observation) -> Vec<Effect> {

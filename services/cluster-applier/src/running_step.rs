@@ -138,7 +138,10 @@ impl RunningStep<'_> {
             return Ok(Phase::Ended(Outcome { live, ..create_outcome(Ending::Superseded) }));
         }
         let is_reverting = matches!(self.step.action, StepAction::Revert(_));
-        let rules = WriteRules::new(options, *created, is_reverting || matches!(action, Action::Revert { .. }));
+        let rules = match is_reverting {
+            true => WriteRules::after_failure(options, *created),
+            false => WriteRules::new(options, *created, matches!(action, Action::Revert { .. })),
+        };
         self.session =
             self.session.clone().with_rules(rules).with_stable_time(options.stable_for().filter(|_| !is_reverting));
         if !is_reverting && self.asks_for_trial() {
@@ -179,7 +182,7 @@ impl RunningStep<'_> {
                 self.step.crashes.clear();
                 let session =
                     self.session.clone().with_crashes(vec![]).with_stable_time_of_at_most(options.stable_for());
-                self.session = session.with_rules(WriteRules::new(options, *created, true));
+                self.session = session.with_rules(WriteRules::after_failure(options, *created));
             }
             Effect::ReportHealth(mut observation) => {
                 if let Phase::Trying(trial) = phase {
@@ -188,7 +191,12 @@ impl RunningStep<'_> {
                 let is_urgent = !observation.crashes.is_empty() || self.asks_for_trial();
                 self.reporter().report_observation(&observation, is_urgent).await?;
             }
-            Effect::ReportCopies(copies, others) => self.reporter().report_copies(copies, others).await?,
+            Effect::ReportCopies(copies, mut others) => {
+                if let Phase::Trying(_) = phase {
+                    others = self.find_existing(self.rendered).await;
+                }
+                self.reporter().report_copies(copies, others).await?;
+            }
             Effect::ReportDeletion(objects) => self.reporter().report_deletion(&objects).await?,
             Effect::ReportBlockers { problems, objects, was_blocked } => {
                 // Counted from the command, because another DELETE begins steps that do not know the earlier reports.

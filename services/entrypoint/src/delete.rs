@@ -3,7 +3,7 @@
 use axum::{extract::State, http::HeaderMap, response::Response};
 use bootstrap::{
     Caller, HttpError,
-    http::{NoParameters, Path, Query},
+    http::{Path, Query},
 };
 use domain::{Action, Options, access::Scope, api::Accepted};
 
@@ -13,6 +13,8 @@ use crate::{
     command::Origin,
     error_responses::{ChangeErrors, CommandErrors},
     next_command::NextCommand,
+    parameters::DeleteQuery,
+    plan::DryRunResult,
 };
 
 /// Delete a task
@@ -23,13 +25,15 @@ use crate::{
     delete, path = "/yaml/{id}", tag = "tasks", operation_id = "delete",
     params(
         ("id" = String, Path, description = "Id or name of the task, or the end of its id."),
+        DeleteQuery,
         ("If-Match" = Option<String>, Header, description = "Revision that must be the latest one.", pattern = "^([0-9]{1,6}|\"[0-9]{1,6}\"|\\*)$", nullable = false),
         ("Idempotency-Key" = Option<String>, Header, description = "Within 24 h, a request with the same key counts as the same request.", min_length = 1, max_length = 255, pattern = "^[!-~]+$", nullable = false),
     ),
     responses(
+        (status = 200, description = "Result of a dry run.", body = DryRunResult),
         (status = 202, description = "Stored and confirmed by a quorum. The task will be deleted.", body = Accepted, headers(("Location" = String, description = "Status of the task."))),
         (status = 400, description = "A parameter is not valid."),
-        (status = 409, description = "Other requests are changing the task."),
+        (status = 409, description = "Other requests are changing the task, or its objects cannot be kept."),
         (status = 422, description = "The idempotency key was used for another request."),
         CommandErrors,
         ChangeErrors,
@@ -39,11 +43,15 @@ pub async fn delete_task(
     State(service): State<EntrypointService>,
     caller: Caller,
     Path(id): Path<String>,
-    Query(NoParameters {}): Query<NoParameters>,
+    Query(query): Query<DeleteQuery>,
     headers: HeaderMap,
 ) -> Result<Response, HttpError> {
     caller.require_scope(Scope::Write)?;
     let key = service.task_finder(&caller.tenant.name).find_to_change(&id).await?;
-    let next = NextCommand::new(Action::Delete, Options::default(), &headers)?;
+    let options = Options { keep_objects: query.keep_objects, ..Options::default() };
+    let next = NextCommand::new(Action::Delete, options, &headers)?;
+    if query.dry_run {
+        return service.plan_command(&caller, &key, next).await;
+    }
     service.add_command(&Origin::new(caller, &headers), &key, next).await.map(respond_accepted)
 }

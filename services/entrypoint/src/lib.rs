@@ -18,6 +18,7 @@ mod names;
 mod next_command;
 mod parameters;
 mod plan;
+mod previous;
 mod queue;
 mod quota;
 mod read;
@@ -159,6 +160,7 @@ pub fn routes(context: &Context, config: &Config) -> OpenApiRouter {
     OpenApiRouter::new()
         .routes(routes!(submit::submit_task))
         .routes(routes!(read::read_revision, replace::replace_task, delete::delete_task))
+        .routes(routes!(previous::find_previous))
         .routes(routes!(approval::approve_canary))
         .routes(routes!(images::replace_images))
         .routes(routes!(computations::run_computation))

@@ -8,7 +8,8 @@ use axum::{
 };
 use bootstrap::{Caller, HttpError};
 use computation::SecretValues;
-use domain::{Action, Command, Options, Problem, Revision, State, TaskKey, api::Accepted};
+use domain::{Action, Command, Options, Problem, Rendered, Revision, State, TaskKey, api::Accepted};
+use manifests::annotations::COMPUTATION;
 use tasks::{FindError, History};
 
 use crate::{
@@ -24,8 +25,8 @@ use crate::{
 /// Each lost attempt means that another command got the number, so this many commands may arrive at once.
 const MAX_ATTEMPTS: usize = 64;
 
-/// Maximum number of revisions in an error message.
-const MAX_LISTED_REVISIONS: usize = 20;
+/// Maximum number of revisions or Jobs in an error message.
+const MAX_LISTED: usize = 20;
 
 /// A command for an existing task.
 pub struct NextCommand {
@@ -91,13 +92,16 @@ impl EntrypointService {
             if let Some(stored) = self.find_stored_command(key, &next, lowest_revision..=last.revision).await? {
                 return self.publish_and_wait(&stored).await;
             }
-            check_conditions(&history, &next, &last)?;
+            check_conditions(&history, &next, &last).await?;
             self.check_cost(&origin.caller, key, &history, &next).await?;
             if next.action == Action::Delete && last.action == Action::Delete {
                 return self.repeat_deletion(&history, &last).await;
             }
             let (action, options) = (next.action.clone(), resolve_target(&history, &last, next.options.clone()).await?);
-            let command = origin.new_command(key.id, last.name, last.revision + 1, action, options);
+            let mut command = origin.new_command(key.id, last.name, last.revision + 1, action, options);
+            let is_new = command.options.take_over && history.live_below(command.revision).await?.is_none();
+            command.options.upgrade =
+                last.options.upgrade || (is_new && Box::pin(self.is_moving_in(&origin.caller, &command)).await?);
             let command = Command { idempotency: next.idempotency_key.as_deref().map(hash_key), ..command };
             if let Some(values) = &next.secrets {
                 self.replace_secrets(key, values).await?;
@@ -114,15 +118,16 @@ impl EntrypointService {
     /// refuse it.
     pub async fn plan_command(&self, caller: &Caller, key: &TaskKey, next: NextCommand) -> Result<Response, HttpError> {
         let (history, last) = self.read_history(key).await?;
-        check_conditions(&history, &next, &last)?;
+        check_conditions(&history, &next, &last).await?;
         self.check_cost(caller, key, &history, &next).await?;
-        let options = resolve_target(&history, &last, next.options).await?;
+        let options = Options { upgrade: last.options.upgrade, ..resolve_target(&history, &last, next.options).await? };
+        let deletes = next.action == Action::Delete;
         let (files, revision) = match next.action {
             Action::Apply { sources } => (sources, None),
             Action::Revert { to } => (vec![], Some(to)),
             Action::Delete => (vec![], None),
         };
-        let subject = PlanSubject { task: Some(key.id), name: Some(last.name), files, options, revision };
+        let subject = PlanSubject { task: Some(key.id), name: Some(last.name), files, options, revision, deletes };
         self.request_plan(caller, subject).await
     }
 
@@ -176,26 +181,74 @@ impl EntrypointService {
 }
 
 /// Checks that the task may get this command now.
-fn check_conditions(history: &History<'_>, next: &NextCommand, last: &Command) -> Result<(), HttpError> {
+async fn check_conditions(history: &History<'_>, next: &NextCommand, last: &Command) -> Result<(), HttpError> {
     if next.if_match.is_some_and(|n| n != last.revision) {
         let detail = format!("the latest revision is {}; check it before you replace it", last.revision);
         return Err(HttpError::new(StatusCode::PRECONDITION_FAILED, "precondition-failed", detail));
     }
     match (&next.action, &last.action) {
-        (Action::Delete, _) => Ok(()),
+        (Action::Delete, _) => check_deletion(history, &next.options, last).await,
         (_, Action::Delete) => {
             let detail = "the task is deleted or being deleted; submit the files as a new task";
             Err(HttpError::conflict("rolled-back", detail))
         }
-        (Action::Revert { to }, _) => check_revert(history, *to),
+        (Action::Revert { to }, _) => {
+            check_revert(history, *to)?;
+            let Some(job) = &next.options.rerun else { return Ok(()) };
+            check_rerun(&history.rendered(*to).await?.unwrap_or_default(), job)
+        }
+        (Action::Apply { .. }, _) if next.options.rerun.is_some() => {
+            Err(HttpError::invalid_parameter("rerun", "new files and images cannot be combined with it"))
+        }
         (Action::Apply { .. }, _) => Ok(()),
     }
+}
+
+/// Checks that a deletion can keep the objects if it asks to, and that it agrees with one in progress.
+async fn check_deletion(history: &History<'_>, options: &Options, last: &Command) -> Result<(), HttpError> {
+    let refuse = |detail| Err(HttpError::conflict("objects-not-kept", detail));
+    match (last.action == Action::Delete, options.keep_objects) {
+        (true, keeps) if keeps == last.options.keep_objects || history.is_deleted().await? => Ok(()),
+        (true, true) => refuse("the task is already being deleted with its objects"),
+        (true, false) => {
+            refuse("the task is already being deleted without its objects; repeat that with `keep_objects`")
+        }
+        (false, true)
+            if history.newest_rendered(last.revision).await?.is_some_and(|newest| !newest.needs.is_empty()) =>
+        {
+            refuse(
+                "the objects need the task's queues, Redis or storage, which go with it; remove marea.dev/needs first",
+            )
+        }
+        (false, _) => Ok(()),
+    }
+}
+
+/// Checks that a revision has the Job that is to run again.
+fn check_rerun(rendered: &Rendered, wanted: &str) -> Result<(), HttpError> {
+    let manifests = || rendered.objects.iter().map(|object| &object.manifest);
+    let jobs = manifests().filter(|manifest| manifest["kind"] == "Job");
+    let names: Vec<_> =
+        jobs.map(|job| format!("Job/{}", job["metadata"]["name"].as_str().unwrap_or_default())).collect();
+    let detail = if manifests().any(|manifest| manifest["metadata"]["annotations"][COMPUTATION].is_string()) {
+        "the task is a computation; run its command again".to_owned()
+    } else if names.iter().any(|name| name == wanted) {
+        return Ok(());
+    } else if rendered.left_out.iter().any(|hook| hook.to_string() == wanted) {
+        "this revision leaves the hook out; give it the event pre-upgrade or post-upgrade, and apply the files"
+            .to_owned()
+    } else if names.is_empty() {
+        "the revision has no Job".to_owned()
+    } else {
+        format!("the revision has no such Job; expected one of: {}", names[..names.len().min(MAX_LISTED)].join(", "))
+    };
+    Err(HttpError::unprocessable("no-such-job", detail))
 }
 
 /// Lists the last accepted revisions for an error message. Empty if there is none.
 fn list_accepted(history: &History<'_>) -> String {
     let accepted = history.accepted_below(Revision::MAX);
-    let mut listed: Vec<_> = accepted.iter().take(MAX_LISTED_REVISIONS).map(ToString::to_string).collect();
+    let mut listed: Vec<_> = accepted.iter().take(MAX_LISTED).map(ToString::to_string).collect();
     if accepted.len() > listed.len() {
         listed.push("…".to_owned());
     }

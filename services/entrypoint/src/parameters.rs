@@ -80,9 +80,25 @@ pub struct ReplaceQuery {
     /// Replace the pods of the task's Deployments and StatefulSets.
     #[param(value_type = Option<bool>, nullable = false)]
     pub restart: bool,
+    /// Run this Job of `?revision=` again.
+    #[param(value_type = Option<String>, nullable = false, pattern = "^Job/[a-z0-9.-]{1,63}$", example = "Job/migrate")]
+    pub rerun: Option<String>,
     /// Take fields that others have edited, and objects that no live task has.
     #[param(value_type = Option<bool>, nullable = false)]
     pub take_over: bool,
+}
+
+/// Query parameters of `DELETE /yaml/{id}`.
+#[derive(Debug, Clone, Copy, Default, Deserialize, IntoParams)]
+#[serde(default, deny_unknown_fields)]
+#[into_params(parameter_in = Query)]
+pub struct DeleteQuery {
+    /// Only report what would happen, without writing anything.
+    #[param(value_type = Option<bool>, nullable = false)]
+    pub dry_run: bool,
+    /// Leave all objects in the cluster.
+    #[param(value_type = Option<bool>, nullable = false)]
+    pub keep_objects: bool,
 }
 
 /// Query parameters of `GET /yaml/{id}`.
@@ -116,7 +132,23 @@ impl ReplaceQuery {
         let base = parse_options(self.on_failure, self.ready_deadline.as_deref(), self.target.as_deref(), targets)?;
         let Self { prune_volumes, confirm_prune, rotate_credentials, restart, take_over, .. } = *self;
         let stable_for_seconds = self.stable_for.as_deref().map(parse_stable_for).transpose()?;
-        Ok(Options { stable_for_seconds, prune_volumes, confirm_prune, rotate_credentials, restart, take_over, ..base })
+        if self.rerun.is_some() && self.revision.is_none() {
+            return Err(HttpError::invalid_parameter(
+                "rerun",
+                "expected `?revision=` with the revision that has the Job",
+            ));
+        }
+        let rerun = self.rerun.clone();
+        Ok(Options {
+            stable_for_seconds,
+            prune_volumes,
+            confirm_prune,
+            rotate_credentials,
+            restart,
+            take_over,
+            rerun,
+            ..base
+        })
     }
 }
 

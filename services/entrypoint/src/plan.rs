@@ -1,9 +1,9 @@
 //! Dry runs, which cluster-applier performs without writing anything.
 
 use axum::response::Response;
-use bootstrap::{Caller, HttpError};
-use domain::{Options, Problem, Revision, SourceFile, TaskId, TaskName, Tenant};
-use serde::Serialize;
+use bootstrap::{Caller, HttpError, read_answer};
+use domain::{Action, Command, Options, Problem, Revision, SourceFile, TaskId, TaskName, Tenant};
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::EntrypointService;
@@ -29,6 +29,16 @@ pub struct PlanSubject {
     pub options: Options,
     /// For a revert, the revision to return to.
     pub revision: Option<Revision>,
+    /// True for the deletion of the task.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub deletes: bool,
+}
+
+/// Part of cluster-applier's response.
+#[derive(Deserialize)]
+struct PlannedOccasion {
+    #[serde(default)]
+    upgrade: bool,
 }
 
 /// Result of a dry run.
@@ -47,5 +57,23 @@ impl EntrypointService {
     /// Asks cluster-applier for a dry run.
     pub async fn request_plan(&self, caller: &Caller, subject: PlanSubject) -> Result<Response, HttpError> {
         self.applier.post("/internal/plan", &PlanRequest { tenant: &caller.tenant, subject }).await
+    }
+
+    /// Returns true if a command of a task without a live revision takes over a workload, and so is an upgrade. Only the
+    /// cluster shows that, and `yaml-manager` has to know it before it chooses the hooks.
+    pub async fn is_moving_in(&self, caller: &Caller, command: &Command) -> Result<bool, HttpError> {
+        let Action::Apply { sources } = &command.action else { return Ok(false) };
+        if !command.options.take_over {
+            return Ok(false);
+        }
+        let subject = PlanSubject {
+            task: Some(command.task),
+            name: Some(command.name.clone()),
+            files: sources.clone(),
+            options: command.options.clone(),
+            revision: None,
+            deletes: false,
+        };
+        Ok(read_answer::<PlannedOccasion>(self.request_plan(caller, subject).await?).await?.upgrade)
     }
 }

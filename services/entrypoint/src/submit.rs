@@ -111,9 +111,10 @@ impl EntrypointService {
             }
         }
         self.check_quota(tenant).await?;
-        let name = self.claim_task_name(&tenant.name, task.name, id).await?;
         let action = Action::Apply { sources: task.files };
-        let command = origin.new_command(id, name, FIRST_REVISION, action, task.options);
+        let mut command = origin.new_command(id, TaskName::generated(id), FIRST_REVISION, action, task.options);
+        command.options.upgrade = Box::pin(self.is_moving_in(&origin.caller, &command)).await?;
+        command.name = self.claim_task_name(&tenant.name, task.name, id).await?;
         if let Some(values) = &task.secrets {
             self.replace_secrets(&command.key(), values).await?;
         }
@@ -137,7 +138,8 @@ impl EntrypointService {
             self.check_task_name(&caller.tenant.name, name).await?;
         }
         let NewTask { name, files, options, .. } = task;
-        self.request_plan(caller, PlanSubject { task: None, name, files, options, revision: None }).await
+        self.request_plan(caller, PlanSubject { task: None, name, files, options, revision: None, deletes: false })
+            .await
     }
 
     async fn read_first_command(&self, origin: &Origin, task: TaskId) -> Result<Option<Command>, HttpError> {

@@ -11,12 +11,12 @@ use cli_contests::options::{BallotOptions, CastOptions, ContestCommand};
 #[cfg(feature = "full")]
 use cli_platform::options::{
     ApplyOptions, ApproveOptions, AuditLogOptions, CheckOptions, DeadLetterCommand, DiffOptions, GetOptions,
-    PromoteOptions, RestartOptions, RevertOptions, RotateOptions, ScalingCommand, TenantCommand, TokenCommand,
-    VersionsOptions,
+    PromoteOptions, RerunOptions, RestartOptions, RevertOptions, RotateOptions, ScalingCommand, TenantCommand,
+    TokenCommand, VersionsOptions,
 };
 use cli_runs::options::{
     CleanOptions, ComputationOptions, DeleteOptions, ExplainOptions, ListOptions, LoginOptions, LogsOptions,
-    QueueOptions, ResultOptions, StatusOptions, StopOptions, UsageOptions,
+    QueueOptions, ResultOptions, StatusOptions, StopOptions, UsageOptions, WaitForOptions,
 };
 #[cfg(feature = "full")]
 use cli_up::options::{FractalOptions, UpOptions};
@@ -63,6 +63,8 @@ pub enum Command {
     Rotate(RotateOptions),
     /// Show a task with its objects and problems, or list the newest tasks.
     Status(StatusOptions),
+    /// Wait until the latest revision of a task has ended, and exit as `apply --wait` does.
+    Wait(WaitForOptions),
     /// List tasks, newest first.
     List(ListOptions),
     /// Print the manifests of a task.
@@ -82,6 +84,11 @@ pub enum Command {
     /// Replace the pods of a task's Deployments and StatefulSets.
     #[cfg(feature = "full")]
     Restart(RestartOptions),
+    /// Run a Job of a task again.
+    ///
+    /// If the Job has failed the latest revision, that revision continues after it.
+    #[cfg(feature = "full")]
+    Rerun(RerunOptions),
     /// Let the canary of a task replace the old pods.
     #[cfg(feature = "full")]
     Approve(ApproveOptions),

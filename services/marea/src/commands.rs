@@ -5,9 +5,10 @@ use cli_base::{CommandResult, connect::create_client, options::GlobalOptions, ui
 use cli_contests::{cast, contest, vote};
 #[cfg(feature = "full")]
 use cli_platform::{
-    apply, audit_log, check, dead_letter, diff, doctor, get, release, revert, rotate, scaling, tenant, token, versions,
+    apply, audit_log, check, dead_letter, diff, doctor, get, promote, release, revert, rotate, scaling, tenant, token,
+    versions,
 };
-use cli_runs::{clean, delete, explain, list, login, logs, queue, result, run, runs, status, stop, usage};
+use cli_runs::{clean, delete, explain, list, login, logs, queue, result, run, runs, status, stop, usage, wait};
 #[cfg(feature = "full")]
 use contests::ContestKind;
 
@@ -25,6 +26,7 @@ pub async fn run(command: Command, global: &GlobalOptions, ui: &mut Ui) -> Comma
         #[cfg(feature = "full")]
         Command::Rotate(options) => rotate::run(&create_client(global)?, &options, ui).await,
         Command::Status(options) => status::run(&options, global, ui).await,
+        Command::Wait(options) => wait::run_command(&create_client(global)?, &options, ui).await,
         Command::List(options) if options.local => runs::list_local_runs(&options, ui),
         Command::List(options) => list::run(&create_client(global)?, &options, ui).await,
         #[cfg(feature = "full")]
@@ -38,9 +40,11 @@ pub async fn run(command: Command, global: &GlobalOptions, ui: &mut Ui) -> Comma
         #[cfg(feature = "full")]
         Command::Restart(options) => release::restart_task(&create_client(global)?, options, ui).await,
         #[cfg(feature = "full")]
+        Command::Rerun(options) => release::rerun_job(&create_client(global)?, options, ui).await,
+        #[cfg(feature = "full")]
         Command::Approve(options) => release::approve_canary(&create_client(global)?, &options, ui).await,
         #[cfg(feature = "full")]
-        Command::Promote(options) => release::promote_images(&create_client(global)?, options, ui).await,
+        Command::Promote(options) => promote::promote_images(&create_client(global)?, options, ui).await,
         Command::Logs(options) => logs::run(&options, global, ui).await,
         Command::Explain(options) => explain::run(&options, ui),
         Command::Clean(options) => clean::run(&options, ui),

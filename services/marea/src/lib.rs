@@ -9,7 +9,7 @@ mod completion;
 mod manual;
 mod version;
 
-use std::{path::Path, process::ExitCode};
+use std::{env, path::Path, process::ExitCode};
 
 use clap::{
     FromArgMatches as _,
@@ -17,7 +17,7 @@ use clap::{
 };
 use cli_base::{
     CommandResult, failure,
-    options::is_default_server,
+    options::{ColorWhen, OutputFormat, is_default_server},
     report,
     shell::quote_path,
     ui::{self, Ui},
@@ -36,7 +36,9 @@ pub fn main() -> ExitCode {
     if let Some(name) = parsed.iter().find_map(|parsed| parsed.subcommand_name().filter(|n| cli::light::is_missing(n)))
     {
         let message = format!("`{name}` is not part of the light program, which only runs computations");
-        return failure::Failure::usage(message).hint(cli::light::INSTALL_HINT).report("marea");
+        let failure = failure::Failure::usage(message).hint(cli::light::INSTALL_HINT);
+        print_usage_document(&failure);
+        return failure.report("marea");
     }
     let cli = match parsed.and_then(|parsed| Cli::from_arg_matches(&parsed)) {
         Ok(cli) => cli,
@@ -52,7 +54,12 @@ pub fn main() -> ExitCode {
     };
     match result {
         Ok(()) => ExitCode::SUCCESS,
-        Err(failure) => failure.report(&program),
+        Err(failure) => {
+            if !ui.has_printed() {
+                failure.print_document(&mut ui);
+            }
+            failure.report(&program)
+        }
     }
 }
 
@@ -74,7 +81,27 @@ fn format_program(cli: &Cli) -> String {
     }
 }
 
+/// Prints a failure as JSON or YAML if the arguments ask for that, although they could not be parsed.
+fn print_usage_document(failure: &failure::Failure) {
+    let words: Vec<_> =
+        env::args_os().map(|word| word.to_string_lossy().into_owned()).take_while(|word| word != "--").collect();
+    let asks_for = |name: &str| {
+        let joined = [format!("-o{name}"), format!("-o={name}"), format!("--output={name}")];
+        words.iter().any(|word| joined.contains(word))
+            || words.windows(2).any(|pair| ["-o", "--output"].contains(&pair[0].as_str()) && pair[1] == name)
+    };
+    let formats = [("json", OutputFormat::Json), ("yaml", OutputFormat::Yaml)];
+    if let Some((_, format)) = formats.into_iter().find(|(name, _)| asks_for(name)) {
+        failure.print_document(&mut Ui::new(ui::called_program(), format, ColorWhen::Never));
+    }
+}
+
 fn report_usage_error(error: &clap::Error) -> ExitCode {
+    if error.use_stderr() {
+        let text = error.render().to_string();
+        let message = text.split("\n\n").next().unwrap_or_default().trim_start_matches("error: ");
+        print_usage_document(&failure::Failure::usage(message).hint("see `{marea} --help`"));
+    }
     let is_run = error.get(ContextKind::Usage).is_some_and(|usage| usage.to_string().contains(" run "));
     if is_run && error.kind() == ErrorKind::UnknownArgument {
         report!("\n  tip: the command and its options come after `--`, as in `--each photos -- wc -c {{}}`");

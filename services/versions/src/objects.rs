@@ -24,6 +24,8 @@ const COMPUTATION_ANNOTATION: &str = "marea.dev/computation";
 const ROLLOUT_POD_LABEL: &str = "rollouts-pod-template-hash";
 /// Label that names the application to which several workloads belong.
 const PART_OF_LABEL: &str = "app.kubernetes.io/part-of";
+/// Label that tells the workloads of a chart apart.
+const COMPONENT_LABEL: &str = "app.kubernetes.io/component";
 
 /// Deployment, StatefulSet, DaemonSet or Rollout.
 pub type WorkloadObject = Object<WorkloadSpec, WorkloadStatus>;
@@ -212,6 +214,9 @@ pub fn describe_workload(kind: ControllerKind, object: &WorkloadObject) -> Runni
         labeled_service,
         own_name: metadata.name.as_deref().and_then(|name| name.parse().ok()),
         part_of: metadata.labels.as_ref().and_then(|labels| labels.get(PART_OF_LABEL)?.parse().ok()),
+        component: [metadata.labels.as_ref(), labels.as_ref()]
+            .into_iter()
+            .find_map(|labels| labels?.get(COMPONENT_LABEL)?.parse().ok()),
         images,
         is_main_image_known: is_main_known,
         has_images_of_pods,

@@ -93,8 +93,8 @@ impl SubmissionHandler {
         revision: Revision,
         command: Command,
     ) -> Result<ValidationResult, HandlerError> {
-        let occasion =
-            if history.live_below(revision).await?.is_some() { Occasion::Upgrade } else { Occasion::Install };
+        let is_installed = command.options.upgrade || history.live_below(revision).await?.is_some();
+        let occasion = if is_installed { Occasion::Upgrade } else { Occasion::Install };
         let Rendering { mut problems, mut rendered } = self.render_command(key, command, occasion).await?;
         if rendered.is_none() && history.existing_records(revision).rendered {
             // An earlier version of Marea accepted the revision and crashed before it stored the report. The tenant's

@@ -2,7 +2,13 @@
 
 use std::{fmt, io, process::ExitCode};
 
-use crate::{report, ui::insert_program};
+use domain::Problem;
+use serde_json::json;
+
+use crate::{
+    report,
+    ui::{Ui, insert_program},
+};
 
 /// Exit codes, which scripts rely on; 0 is success.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,12 +41,28 @@ pub struct Failure {
     note: &'static str,
     /// Signal by which the program ends, as its sender expects.
     signal: Option<i32>,
+    details: Option<Box<Details>>,
+}
+
+/// Parts of a failure that only JSON and YAML show.
+#[derive(Debug, Default)]
+struct Details {
+    /// Code of the server's error, or empty.
+    code: String,
+    problems: Vec<Problem>,
 }
 
 impl Failure {
     /// Creates a failure with an exit code and a message.
     pub fn new(exit: Exit, message: impl fmt::Display) -> Self {
-        Self { exit: Some(exit), message: message.to_string(), hint: String::new(), note: "", signal: None }
+        Self {
+            exit: Some(exit),
+            message: message.to_string(),
+            hint: String::new(),
+            note: "",
+            signal: None,
+            details: None,
+        }
     }
 
     /// Creates a failure with exit code 1.
@@ -95,6 +117,24 @@ impl Failure {
     #[must_use]
     pub fn by_signal(self, signal: Option<i32>) -> Self {
         Self { signal, ..self }
+    }
+
+    /// Adds the problems that have caused the failure, which people have already been shown.
+    #[must_use]
+    pub fn with_problems(self, problems: Vec<Problem>) -> Self {
+        Self { details: Some(Box::new(Details { problems, ..Details::default() })), ..self }
+    }
+
+    /// Prints the failure to the output if that is for programs, which would otherwise have nothing to parse.
+    pub fn print_document(&self, ui: &mut Ui) {
+        let Some(exit) = self.exit else { return };
+        let none = Details::default();
+        let Details { code, problems } = self.details.as_deref().unwrap_or(&none);
+        let hint = insert_program(&self.hint, &ui.program);
+        let document =
+            json!({"error": self.message, "hint": hint, "exit_code": exit as u8, "code": code, "problems": problems});
+        // The exit code still says that the command has failed.
+        let _ = ui.print_json_or_yaml(&document);
     }
 
     /// Adds a line below the hint.
@@ -175,7 +215,10 @@ impl From<client::Error> for Failure {
             (_, Some(502 | 503)) => "the server is not ready; see why with `{marea} doctor`",
             _ => "",
         };
-        Self::new(exit, describe_error(&error)).hint(hint)
+        let failure = Self::new(exit, describe_error(&error)).hint(hint);
+        let Error::Refused(refusal) = error else { return failure };
+        let code = refusal.body.kind.rsplit(':').next().unwrap_or_default().to_owned();
+        Self { details: Some(Box::new(Details { code, problems: refusal.body.errors })), ..failure }
     }
 }
 

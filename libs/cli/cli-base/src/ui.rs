@@ -97,6 +97,7 @@ pub struct Ui {
     /// Width of the terminal; `None` if the output goes elsewhere.
     pub columns: Option<usize>,
     color: bool,
+    has_printed: bool,
     out: Box<dyn Write + Send>,
 }
 
@@ -111,24 +112,30 @@ impl Ui {
             ColorWhen::Auto => !plain && io::stdout().is_terminal(),
         };
         let columns = terminal_size_of(io::stdout()).map(|(Width(columns), _)| usize::from(columns));
-        Self { program, format, columns, color, out: Box::new(io::stdout()) }
+        Self { program, format, columns, color, has_printed: false, out: Box::new(io::stdout()) }
     }
 
     /// Prints a line.
     pub fn print_line(&mut self, text: impl fmt::Display) -> io::Result<()> {
-        writeln!(self.out, "{text}")?;
+        writeln!(self.writer(), "{text}")?;
         self.out.flush()
     }
 
     /// Prints text unchanged.
     pub fn print_text(&mut self, text: &str) -> io::Result<()> {
-        self.out.write_all(text.as_bytes())?;
+        self.writer().write_all(text.as_bytes())?;
         self.out.flush()
     }
 
     /// Returns the stream for output in bytes.
     pub fn writer(&mut self) -> &mut dyn Write {
+        self.has_printed = true;
         &mut self.out
+    }
+
+    /// Returns true if the command has written to its output.
+    pub fn has_printed(&self) -> bool {
+        self.has_printed
     }
 
     /// Prints a value if the format is JSON or YAML; otherwise returns `false`.

@@ -16,7 +16,8 @@ use schema::kinds::ALLOWED_KINDS;
 use serde_json::Value;
 
 use crate::{
-    check, diff,
+    check,
+    diff::show_plan,
     options::ApplyOptions,
     prune_guard,
     sources::{DefaultName, Sources},
@@ -48,7 +49,7 @@ pub async fn run(client: &Client, options: ApplyOptions, ui: &mut Ui) -> Command
         Upload { files: sources.files, name, options: options.revision_options.into(), if_match: options.if_revision };
     if options.dry_run {
         let plan = client.plan_changes(id.as_deref(), &upload).await?;
-        return diff::show_plan(&plan, ui);
+        return show_plan(&plan, ui);
     }
     if let Some(task) = &live {
         prune_guard::check_upload(&client, task, rendered.as_ref(), &upload).await?;
@@ -110,7 +111,8 @@ fn check_manifests(sources: &Sources, ui: &Ui) -> Result<Option<Rendered>, Failu
     for problem in &errors {
         report!("{}", problems::format_problem(problem, ui));
     }
-    let failure = Failure::failed(format!("nothing was sent: {}", cli_base::ui::format_count(errors.len(), "problem")));
+    let failure = Failure::failed(format!("nothing was sent: {}", cli_base::ui::format_count(errors.len(), "problem")))
+        .with_problems(errors.iter().copied().cloned().collect());
     match errors.iter().all(|problem| SERVER_DEPENDENT_PROBLEMS.contains(&problem.code.as_str())) {
         true => {
             Err(failure.hint("the server may accept more than this program knows; to let it decide, add --no-check"))

@@ -5,13 +5,11 @@ use cli_base::{
     failure::Failure,
     options::OutputFormat,
     report,
-    ui::{Tone, Ui, escape_controls},
+    ui::{Ui, escape_controls},
 };
-use cli_runs::find;
-use cli_runs::problems;
-use client::{Change, Client, DryRunResult, FieldChange, Upload};
-use domain::{ObjectRef, Problem, State};
-use serde::Serialize;
+use cli_runs::{find, plan::is_change};
+use client::{Client, DryRunResult, FieldChange, Upload};
+use domain::State;
 use serde_json::{Value, json};
 
 use crate::{check, options::DiffOptions, revision_diff, sources::Sources, text_diff};
@@ -71,61 +69,9 @@ async fn diff_cluster(client: &Client, options: DiffOptions, ui: &mut Ui) -> Res
     Ok(plan.changes.iter().any(is_change))
 }
 
-fn is_change(object: &Change) -> bool {
-    !matches!(object.change.as_str(), "unchanged" | "keep")
-}
-
-/// A plan as JSON and YAML show it.
-#[derive(Serialize)]
-struct PlanReport<'a> {
-    objects: Vec<ChangeReport<'a>>,
-    problems: &'a [Problem],
-}
-
-/// A change that always has `fields`, so that scripts can loop over them. The server leaves out an empty list.
-#[derive(Serialize)]
-struct ChangeReport<'a> {
-    #[serde(flatten)]
-    object: &'a ObjectRef,
-    change: &'a str,
-    fields: &'a [FieldChange],
-}
-
-impl<'a> PlanReport<'a> {
-    fn new(plan: &'a DryRunResult) -> Self {
-        let objects =
-            plan.changes.iter().map(|Change { object, change, fields }| ChangeReport { object, change, fields });
-        Self { objects: objects.collect(), problems: &plan.problems }
-    }
-}
-
 /// Prints the result of a dry run. Fails if applying would fail.
 pub fn show_plan(plan: &DryRunResult, ui: &mut Ui) -> CommandResult {
-    if ui.format == OutputFormat::Name {
-        plan.changes.iter().filter(|change| is_change(change)).try_for_each(|change| ui.print_line(&change.object))?;
-    } else if !ui.print_json_or_yaml(&PlanReport::new(plan))? {
-        plan.changes.iter().try_for_each(|change| print_change(change, ui))?;
-        for problem in &plan.problems {
-            let line = problems::format_problem(problem, ui);
-            ui.print_line(line)?;
-        }
-    }
-    if plan.problems.iter().any(Problem::is_error) { Err(Failure::reported()) } else { Ok(()) }
-}
-
-fn print_change(change: &Change, ui: &mut Ui) -> CommandResult {
-    let (mark, tone) = match change.change.as_str() {
-        "create" => ("+", Tone::Good),
-        "delete" => ("-", Tone::Bad),
-        "unchanged" | "keep" => (" ", Tone::Dim),
-        _ => ("~", Tone::Busy),
-    };
-    let head = format!("{mark} {:<9} {}  {}", change.change, change.object, change.object.namespace);
-    let head = ui.paint(tone, escape_controls(head.trim_end()));
-    ui.print_line(head)?;
-    // A created or deleted object is not listed field by field.
-    let fields = if tone == Tone::Busy { change.fields.as_slice() } else { &[] };
-    fields.iter().try_for_each(|field| print_field(field, ui))
+    cli_runs::plan::show_plan(plan, print_field, ui)
 }
 
 /// Prints short values on one line, and long ones as a unified diff.

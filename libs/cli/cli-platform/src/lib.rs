@@ -9,6 +9,7 @@ pub mod doctor;
 pub mod get;
 pub mod local_sources;
 pub mod options;
+pub mod promote;
 mod prune_guard;
 pub mod release;
 pub mod revert;

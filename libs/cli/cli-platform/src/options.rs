@@ -9,8 +9,8 @@ pub use admin::{
     AuditLogOptions, DeadLetterCommand, ScopeName, TenantCommand, TenantOptions, TokenCommand, WITHDRAW_ALL,
 };
 pub use manifests::{
-    ApplyOptions, ApproveOptions, CheckOptions, DiffOptions, GetOptions, PolicyName, PromoteOptions, RestartOptions,
-    RevertOptions, RotateOptions,
+    ApplyOptions, ApproveOptions, CheckOptions, DiffOptions, GetOptions, PolicyName, PromoteOptions, RerunOptions,
+    RestartOptions, RevertOptions, RotateOptions,
 };
 pub use scaling::{CheckRulesOptions, ExplainOptions, PauseOptions, ReplayOptions, ScalingCommand};
 pub use versions::{RecordOptions, VersionsCommand, VersionsOptions};

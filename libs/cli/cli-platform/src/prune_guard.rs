@@ -65,7 +65,9 @@ fn keeps_most_objects(task: &TaskStatus, revision: &Rendered) -> bool {
 fn require_confirmation(plan: Result<DryRunResult, Error>) -> CommandResult {
     let problems = plan.map(|plan| plan.problems).unwrap_or_default();
     match problems.into_iter().find(|problem| problem.code == UNCONFIRMED) {
-        Some(problem) => Err(Failure::failed(format!("nothing was sent: this {}", problem.message))),
+        Some(problem) => {
+            Err(Failure::failed(format!("nothing was sent: this {}", problem.message)).with_problems(vec![problem]))
+        }
         None => Ok(()),
     }
 }

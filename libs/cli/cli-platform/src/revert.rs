@@ -8,16 +8,16 @@ use cli_base::{
 };
 use cli_runs::{find, wait};
 use client::{Client, RevisionOptions};
-use domain::{State, TaskStatus, undo};
+use domain::{State, TaskStatus};
 
-use crate::{options::RevertOptions, prune_guard};
+use crate::{diff::show_plan, options::RevertOptions, prune_guard};
 
 /// Runs the command `revert`.
 pub async fn run(client: &Client, options: RevertOptions, ui: &mut Ui) -> CommandResult {
     let (client, status) = find::find_task_to_change(client, &options.task).await?;
     let to = match options.to {
         Some(to) => to,
-        None => undo::find_last_healthy_revision(&status).ok_or_else(|| no_healthy_revision(&status))?,
+        None => client.find_previous_revision(&status).await?.ok_or_else(|| no_healthy_revision(&status))?,
     };
     if status
         .revisions
@@ -27,6 +27,15 @@ pub async fn run(client: &Client, options: RevertOptions, ui: &mut Ui) -> Comman
         report!("warning: revision {to} never became DONE, and a revert runs no check or trial");
     }
     let run_options: RevisionOptions = options.revision_options.into();
+    let runs_already = status.live_revision == Some(to)
+        && (status.state == State::Rejected || status.describe_automatic_revert().is_some());
+    if runs_already && options.to.is_none() {
+        report!("note: revision {to} runs already, because the latest one has not; to go further back, add --to N");
+    }
+    if options.dry_run {
+        report!("a revert would return to revision {to}");
+        return show_plan(&client.plan_revert(&status.id.to_string(), to, &run_options).await?, ui);
+    }
     prune_guard::check_revert(&client, &status, to, &run_options).await?;
     let accepted = client.revert_task(&status.id.to_string(), to, &run_options).await?;
     if options.waiting.wait {
@@ -40,6 +49,6 @@ pub async fn run(client: &Client, options: RevertOptions, ui: &mut Ui) -> Comman
 
 fn no_healthy_revision(status: &TaskStatus) -> Failure {
     let name = &status.name;
-    Failure::failed(format!("task {name} has no earlier revision that was healthy"))
+    Failure::failed(format!("task {name} has no earlier revision that was healthy and differs from the latest"))
         .hint(format_args!("list its revisions with `{{marea}} status {name} --events`, and choose one: --to N"))
 }

@@ -46,7 +46,7 @@ fn find_applied_revision(status: &TaskStatus) -> Result<Revision, Failure> {
         }
         Some(newest) if newest.state == State::Pending => {
             Err(Failure::failed(format!("revision {} of the task {name} is not applied yet", newest.revision))
-                .hint(format_args!("follow it with `{{marea}} status {name} --watch`, and try again")))
+                .hint(format_args!("follow it with `{{marea}} wait {name}`, and try again")))
         }
         // Applying the revision again would skip its trial.
         Some(_) if status.trial_step.is_some() => {

@@ -13,7 +13,7 @@ use client::{Accepted, Client};
 use domain::{State, TaskStatus};
 use tokio::time::Instant;
 
-use crate::{find, options::DeleteOptions, progress::KnownObjects, wait};
+use crate::{find, options::DeleteOptions, plan::show_plan, progress::KnownObjects, wait};
 
 /// Deletes every task, even if one fails, and returns the first failure. Sends all requests before waiting for the
 /// first task, so that the tasks are deleted at the same time.
@@ -27,7 +27,10 @@ pub async fn run(client: &Client, options: &DeleteOptions, ui: &mut Ui) -> Comma
     for task in &options.tasks {
         match request_deletion(client, task, options, ui).await {
             Ok(accepted) => sent.extend(accepted),
-            Err(failure) => failures.push(failure),
+            Err(failure) => {
+                failure.print_document(ui);
+                failures.push(failure);
+            }
         }
     }
     let several = sent.len() > 1;
@@ -74,11 +77,23 @@ async fn request_deletion(
         ui.print_result(&accepted_deletion(&status), name, format_args!("task {name} was deleted already"))?;
         return Ok(None);
     }
-    let accepted = client.delete_task(&status.id.to_string()).await?;
+    let id = status.id.to_string();
+    if options.dry_run {
+        if options.tasks.len() > 1 && matches!(ui.format, OutputFormat::Table | OutputFormat::Wide) {
+            ui.print_line(format_args!("task {name}"))?;
+        }
+        return show_plan(&client.plan_deletion(&id, options.keep_objects).await?, |_, _| Ok(()), ui).map(|()| None);
+    }
+    let accepted = if options.keep_objects {
+        client.delete_task_without_objects(&id).await?
+    } else {
+        client.delete_task(&id).await?
+    };
     if options.waiting.wait {
         // Only in the state DONE does the status list all objects of the task. After a failure, for example, those of
         // earlier revisions may be missing.
-        let objects = (status.state == State::Done).then(|| KnownObjects::of_status(&status.objects));
+        let objects =
+            (status.state == State::Done && !options.keep_objects).then(|| KnownObjects::of_status(&status.objects));
         let blocked = wait::find_end(&status, accepted.revision).cloned();
         let resumed = blocked.map(|blocked| wait::ResumedDeletion::new(blocked, Instant::now()));
         return Ok(Some(SentDeletion { client, accepted, objects, resumed }));
@@ -87,7 +102,9 @@ async fn request_deletion(
     let message = format!("task {name} ({}) revision {} {state}", accepted.id, accepted.revision);
     ui.print_result(&accepted, name, message)?;
     let mut objects = status.objects.iter().map(|known| &known.object).chain(&status.kept);
-    if objects.any(|object| ["PersistentVolumeClaim", "StatefulSet"].contains(&object.kind.as_str())) {
+    if !options.keep_objects
+        && objects.any(|object| ["PersistentVolumeClaim", "StatefulSet"].contains(&object.kind.as_str()))
+    {
         report!("note: `{} status {name}` will name the volume claims that were deleted or kept", ui.program);
     }
     Ok(None)

@@ -13,6 +13,7 @@ pub mod list;
 pub mod login;
 pub mod logs;
 pub mod options;
+pub mod plan;
 pub mod problems;
 pub mod progress;
 pub mod queue;

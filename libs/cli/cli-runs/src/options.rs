@@ -10,6 +10,6 @@ pub use computation::{
 };
 pub use tasks::{
     DEFAULT_TIMEOUT, DeleteOptions, FailureReaction, ListOptions, LogsOptions, RevisionOptions, StatusOptions,
-    WaitOptions,
+    WaitForOptions, WaitGoal, WaitOptions,
 };
 pub use teams::{LoginOptions, QueueOptions, UsageOptions};

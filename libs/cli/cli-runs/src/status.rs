@@ -101,7 +101,7 @@ async fn watch_task(client: &Client, mut status: TaskStatus, ui: &mut Ui) -> Com
             OutputFormat::Json | OutputFormat::Yaml if printed == Some(status.version) => {}
             OutputFormat::Json => ui.print_line(serde_json::to_string(&status).map_err(std::io::Error::other)?)?,
             OutputFormat::Yaml => ui.print_text("---\n").and_then(|()| ui.print_json_or_yaml(&status)).map(drop)?,
-            _ => wait::print_progress(&mut progress, &status, true, ui)?,
+            _ => wait::print_progress(&mut progress, &status, wait::has_changed_objects(&client, &status).await, ui)?,
         }
         printed = Some(status.version);
         if wait::find_end(&status, revision).is_some() {
@@ -327,7 +327,10 @@ mod tests {
         };
         let applied = FactBody::Applied { observed_version: 1, objects: vec![], kept: vec![], warnings: vec![] };
         let mut facts = vec![
-            fact(0, FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None }),
+            fact(
+                0,
+                FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false },
+            ),
             fact(5, applied),
         ];
         assert_eq!(state_since(&compute_status(&facts).expect("facts")), at(5));

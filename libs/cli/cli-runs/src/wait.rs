@@ -1,6 +1,6 @@
 //! Waits for the end of a command, and reports each step.
 
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use cli_base::{
     CommandResult,
@@ -20,7 +20,9 @@ use domain::{
 use tokio::time::Instant;
 
 use crate::{
-    kept_claims, problems,
+    kept_claims,
+    options::{WaitForOptions, WaitGoal},
+    problems,
     progress::{KnownObjects, Progress, has_ended},
 };
 
@@ -49,12 +51,22 @@ pub struct Wait<'a> {
     /// True if the line `DONE` also shows the command that undoes the revision. No effect on deletions, which never
     /// become DONE.
     pub can_undo: bool,
+    /// Event that ends the waiting.
+    pub goal: WaitGoal,
 }
 
 impl<'a> Wait<'a> {
     /// Waits for a command with unknown objects and no expected warning. The line `DONE` says how to undo it.
     pub fn new(accepted: &'a Accepted, timeout: Duration) -> Self {
-        Self { accepted, objects: None, resumed: None, timeout, expected_warning: "", can_undo: true }
+        Self {
+            accepted,
+            objects: None,
+            resumed: None,
+            timeout,
+            expected_warning: "",
+            can_undo: true,
+            goal: WaitGoal::Done,
+        }
     }
 }
 
@@ -83,6 +95,21 @@ impl ResumedDeletion {
     }
 }
 
+/// Runs the command `wait`.
+pub async fn run_command(client: &Client, options: &WaitForOptions, ui: &mut Ui) -> CommandResult {
+    let status = client.get_status(&options.task).await?;
+    let revision = options.revision.unwrap_or(status.desired_revision);
+    if status.revisions.iter().all(|known| known.revision != revision) {
+        let TaskStatus { name, desired_revision, .. } = status;
+        return Err(Failure::failed(format!(
+            "task {name} has no revision {revision}; the latest is {desired_revision}"
+        )));
+    }
+    let accepted = Accepted { id: status.id, name: status.name, revision, state: status.state, links: BTreeMap::new() };
+    let what = Wait { goal: options.goal, can_undo: false, ..Wait::new(&accepted, options.timeout) };
+    run_until_interrupt(client, &what, ui).await
+}
+
 /// Like [`run`], but Ctrl-C ends the waiting with a message. Only for commands that do nothing else at that time.
 pub async fn run_until_interrupt(client: &Client, what: &Wait<'_>, ui: &mut Ui) -> CommandResult {
     tokio::select! {
@@ -105,7 +132,15 @@ pub async fn run(client: &Client, what: &Wait<'_>, ui: &mut Ui) -> CommandResult
     let mut progress = Progress::new(accepted.revision, what.objects);
     let mut status = client.get_status(&id).await?;
     loop {
-        print_progress(&mut progress, &status, what.can_undo, ui)?;
+        print_progress(&mut progress, &status, what.can_undo && has_changed_objects(&client, &status).await, ui)?;
+        let is_applying =
+            |own: &RevisionStatus| own.revision == accepted.revision && own.state == State::ApplyingInCluster;
+        let has_canary = status.trial_step == Some(TrialStep::Canary) && status.revisions.iter().any(is_applying);
+        if what.goal == WaitGoal::Canary && has_canary {
+            let sentence = format!("the canary of task {} revision {} runs", status.name, accepted.revision);
+            ui.print_result(&status, &status.name, sentence)?;
+            return note_simulation(&client, &status, Ok(()), ui);
+        }
         if let Some(end) = find_end(&status, accepted.revision).filter(|end| !is_outdated(end)) {
             let ended = print_end(&status, end, what.expected_warning, ui);
             return note_simulation(&client, &status, ended, ui);
@@ -117,6 +152,15 @@ pub async fn run(client: &Client, what: &Wait<'_>, ui: &mut Ui) -> CommandResult
         let left = progress.until_next().map_or(left, |soon| left.min(soon));
         status = next_status(&client, &id, status, left).await?;
     }
+}
+
+/// Returns false if a revision that is `DONE` only repeats the one before, so that a revert would undo more than it.
+pub async fn has_changed_objects(client: &Client, status: &TaskStatus) -> bool {
+    let Some(healthy) = undo::find_last_healthy_revision(status).filter(|_| status.state == State::Done) else {
+        return true;
+    };
+    let client = client.clone().retry_for(Duration::ZERO);
+    client.find_previous_revision(status).await.is_ok_and(|previous| previous == Some(healthy))
 }
 
 /// Ends the output with a line that says that no container ran, if the cluster is simulated.
@@ -200,7 +244,7 @@ fn print_end(status: &TaskStatus, end: &RevisionStatus, expected_warning: &str, 
         (State::Done, _) => Ok(()),
         (State::RolledBack, _) => kept_claims::print_explanation(&status.kept, &end.problems, ui),
         (_, Some(other)) => Err(Failure::failed(format!("revision {other} replaced this one before it had ended"))
-            .hint(format_args!("follow it with `{{marea}} status {name} --watch`"))),
+            .hint(format_args!("follow it with `{{marea}} wait {name}`"))),
         (state, None) => {
             let reverted = status.describe_automatic_revert().filter(|_| is_newest);
             // Without objects there are no pods, and after a revert none of this revision.
@@ -226,11 +270,11 @@ fn timeout_failure(status: &TaskStatus, timeout: Duration) -> Failure {
         status.state.as_str(),
         timeout.as_secs()
     );
-    let failure = Failure::new(Exit::TimedOut, message)
-        .hint(format_args!("follow it with `{{marea}} status {} --watch`", status.name));
+    let failure =
+        Failure::new(Exit::TimedOut, message).hint(format_args!("follow it with `{{marea}} wait {}`", status.name));
     match status.state {
         State::ApplyingInCluster if status.trial_step == Some(TrialStep::Canary) => failure
-            .note("its canary is serving; `marea approve` lets the revision continue, and `marea revert` removes it"),
+            .note("its canary is running; `marea approve` lets the revision continue, and `marea revert` removes it"),
         State::ApplyingInCluster => failure.note(
             "a revision that stays unhealthy fails at its --ready-deadline, by default after 10m; \
              --on-failure acts only then",
@@ -250,6 +294,6 @@ pub fn print_accepted(accepted: &Accepted, ui: &mut Ui) -> CommandResult {
     }
     let state = ui.paint(Tone::from(accepted.state), accepted.state.as_str());
     ui.print_line(format_args!("task {name} ({id}) revision {revision} {state}"))?;
-    let next = format!("{} status {name} --watch", ui.program);
+    let next = format!("{} wait {name}", ui.program);
     Ok(ui.print_line(ui.paint(Tone::Dim, format_args!("follow it: {next}")))?)
 }

@@ -1,9 +1,9 @@
-//! Requests that release a task without new files: restart, approve, promote.
+//! Requests that release a task without new files: restart, rerun, approve, promote.
 
 use domain::{Revision, api::ContainerImage};
 use reqwest::Method;
 
-use crate::{Accepted, Client, Error, RevisionOptions, tasks::new_idempotency_key};
+use crate::{Accepted, Client, DryRunResult, Error, RevisionOptions, tasks::new_idempotency_key};
 
 impl Client {
     /// Applies a revision again, and replaces its pods. Fails unless the task's latest revision is `latest`.
@@ -17,6 +17,32 @@ impl Client {
         let url = self.revert_url(task, revision, options, &[("restart", "true")])?;
         let key = new_idempotency_key();
         self.request_json(Method::PUT, url, |r| r.header("idempotency-key", &key).header("if-match", latest)).await
+    }
+
+    /// Applies a revision again, and runs one of its Jobs again. Fails unless the task's latest revision is `latest`.
+    pub async fn rerun_job(
+        &self,
+        task: &str,
+        job: &str,
+        revision: Revision,
+        latest: Revision,
+        options: &RevisionOptions,
+    ) -> Result<Accepted, Error> {
+        let url = self.revert_url(task, revision, options, &[("rerun", job)])?;
+        let key = new_idempotency_key();
+        self.request_json(Method::PUT, url, |r| r.header("idempotency-key", &key).header("if-match", latest)).await
+    }
+
+    /// Returns the changes that [`Client::replace_images`] would make, without making them.
+    pub async fn plan_images(
+        &self,
+        task: &str,
+        images: &[ContainerImage],
+        options: &RevisionOptions,
+    ) -> Result<DryRunResult, Error> {
+        let url =
+            self.build_url(&["yaml", task, "images"], &[options.revision_query(), vec![("dry_run", "true")]].concat())?;
+        self.request_json(Method::PUT, url, |r| r.json(images)).await
     }
 
     /// Approves the canary of a revision.

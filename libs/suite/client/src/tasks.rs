@@ -2,7 +2,10 @@
 
 use std::time::Duration;
 
-use domain::{OnFailure, Rendered, Revision, SourceFile, TaskName, TaskStatus, api::Explanation};
+use domain::{
+    OnFailure, Rendered, Revision, SourceFile, TaskName, TaskStatus,
+    api::{Explanation, PreviousRevision},
+};
 use reqwest::{
     Method, RequestBuilder,
     multipart::{Form as Multipart, Part},
@@ -187,6 +190,32 @@ impl Client {
     pub async fn delete_task(&self, task: &str) -> Result<Accepted, Error> {
         let (url, key) = (self.build_url(&["yaml", task], &[])?, new_idempotency_key());
         self.request_json(Method::DELETE, url, |r| r.header("idempotency-key", &key)).await
+    }
+
+    /// Deletes a task, and leaves its objects in the cluster.
+    pub async fn delete_task_without_objects(&self, task: &str) -> Result<Accepted, Error> {
+        let url = self.build_url(&["yaml", task], &[("keep_objects", "true")])?;
+        let key = new_idempotency_key();
+        self.request_json(Method::DELETE, url, |r| r.header("idempotency-key", &key)).await
+    }
+
+    /// Returns the objects that a deletion would remove or keep, without changing anything.
+    pub async fn plan_deletion(&self, task: &str, keep_objects: bool) -> Result<DryRunResult, Error> {
+        let query = [("dry_run", Some("true")), ("keep_objects", keep_objects.then_some("true"))];
+        self.request_json(
+            Method::DELETE,
+            self.build_url(&["yaml", task], &present_parameters(query.into_iter()))?,
+            |r| r,
+        )
+        .await
+    }
+
+    /// Returns the last healthy revision that differs from the latest one. A server before 0.6.0 cannot compare them.
+    pub async fn find_previous_revision(&self, status: &TaskStatus) -> Result<Option<Revision>, Error> {
+        match self.get_json(self.build_url(&["yaml", &status.id.to_string(), "previous"], &[])?).await {
+            Err(error) if error.status() == Some(404) => Ok(domain::undo::find_last_healthy_revision(status)),
+            answer => answer.map(|PreviousRevision { revision }| revision),
+        }
     }
 
     /// Returns a revision as JSON; `None`: the latest one.

@@ -13,12 +13,13 @@ use domain::{Problem, Rendered};
 pub(crate) use extra_objects::ExtraObjectCheck;
 use futures::future::join_all;
 pub(crate) use send::{Outgoing, send_object};
+pub(crate) use take_over::reduce_other_managers;
 pub(crate) use write_object::ObjectWriter;
 pub(crate) use write_order::TierWriter;
 use write_order::Writes;
 
 use crate::{
-    StepError,
+    StepError, WriteRules,
     autoscalers::find_autoscalers,
     desired::{DesiredObject, ObjectPair, desired_objects},
     dropped_settings::read_emptied_settings,
@@ -28,11 +29,14 @@ use crate::{
     job_ttl::{JobEndFinder, JobIntents, PendingJobs, record_unused_intents},
     jobs,
     observation::{Observation, Pods, observe},
+    outdated::mark_outdated,
     parent::Parents,
     pod_reader::PodReader,
     records::{AppliedVersion, ApplyRecords, TaskNamespace, job_record_key},
-    settings::number_changes,
+    schedules::mark_failed_schedules,
+    settings::{SettingNumbers, number_changes},
     step_error::object_error,
+    succession::Succession,
     task_api::TaskApi,
     trial::add_foreign_keys,
 };
@@ -63,7 +67,8 @@ pub(crate) struct Applier {
     pub extra_objects: ExtraObjectCheck,
     pub tiers: TierWriter,
     pub owners: OwnerCheck,
-    pub emptied_settings: Vec<DesiredObject>,
+    pub succession: Arc<Succession>,
+    pub rules: WriteRules,
     pub makes_namespaces: bool,
     pub queue: Option<Arc<str>>,
 }
@@ -74,12 +79,13 @@ impl Applier {
         let mut pairs = self.read_allowed_objects(rendered).await?;
         find_autoscalers(&self.cluster, &mut pairs, &[]).await?;
         add_foreign_keys(&self.cluster, &mut pairs).await?;
-        pairs.extend(read_emptied_settings(&self.cluster, self.emptied_settings.clone()).await?);
+        pairs.extend(read_emptied_settings(&self.cluster, rendered, self.succession.emptied_settings.clone()).await?);
         number_changes(&mut pairs, &self.cluster.task.manager());
         let pending_jobs = self.intents.find_pending_jobs(&pairs).await?;
         let mut task_namespaces =
             self.prepare_namespaces(&pairs, self.makes_namespaces || rendered.make_namespaces, pending_jobs).await?;
         forget_missing_objects(&mut task_namespaces, &pairs);
+        mark_outdated(&mut pairs, &SettingNumbers::new(), &task_namespaces, &self.cluster.task.manager());
         let mut writes = Writes::default();
         let result = self.tiers.write_objects(pairs, &task_namespaces, &mut writes).await;
         // After a failed write, too, because others may have succeeded.
@@ -89,13 +95,14 @@ impl Applier {
         let warnings = completed.iter_mut().flat_map(|(_, written)| std::mem::take(&mut written.warnings)).collect();
         let written = completed.into_iter().map(|(desired, written)| (desired, written.live));
         let mut pairs: Vec<ObjectPair> = written.chain(held).collect();
-        pairs.retain(|(desired, _)| self.emptied_settings.iter().all(|emptied| emptied.object != desired.object));
+        let emptied = self.succession.take_emptied(&mut pairs);
         let pods = match pairs.iter().any(|pair| self.pods.needs_pods_to_end(pair)) {
             true => Box::pin(self.pods.read_pods(&pairs, &task_namespaces)).await?,
             false => Pods::default(),
         };
-        let mut observation = observe(&pairs, &task_namespaces, &pods, &self.cluster.task.manager());
+        let mut observation = observe(&mut pairs, &emptied, &task_namespaces, &pods, &self.cluster.task);
         mark_empty_services(&self.cluster, &pairs, &mut observation).await?;
+        mark_failed_schedules(&self.cluster, &pairs, &mut observation).await?;
         Ok(ApplyResult { observation, warnings, wrote_waiting_objects })
     }
 
@@ -108,6 +115,7 @@ impl Applier {
     /// Reads the live objects. Fails if the task may not write one of them.
     async fn read_allowed_objects(&self, rendered: &Rendered) -> Result<Vec<ObjectPair>, StepError> {
         let mut pairs = self.cluster.read_live_objects(desired_objects(rendered)).await?;
+        self.succession.complete_objects(&mut pairs, &self.rules);
         let mut problems = fair_share::find_queue_problems(self.queue.as_deref(), &pairs);
         problems.extend(find_hidden_values(&pairs));
         if !problems.is_empty() {
@@ -127,7 +135,8 @@ impl Applier {
                 continue;
             }
             // If the desired Job ran before, this apply is a revert, which deletes the running Job instead of failing.
-            if self.parents.read_job_record(desired).await?.is_none() {
+            let record = self.parents.read_job_record(desired).await?;
+            if jobs::decide(desired, live.as_ref(), record.as_ref()) == jobs::JobAction::Refuse {
                 problems.push(desired.locate_problem(Problem::error("job_running", JOB_RUNNING)));
             }
         }

@@ -1,6 +1,6 @@
 //! Checks a revision: lists the task's objects by label and assesses their health.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, sync::Arc};
 
 use domain::{ObjectStatus, Rendered};
 use futures::future::try_join_all;
@@ -8,16 +8,19 @@ use schema::kinds::Kind;
 use serde_json::Value;
 
 use crate::{
-    StepError,
+    StepError, WriteRules,
     api::Accept,
     desired::{DesiredObject, ObjectPair, desired_objects, kinds_by_namespace},
     edits::mark_edits,
     endpoints::mark_empty_services,
+    fields,
     job_ttl::{JobEndFinder, JobEnds},
     observation::{Observation, Pods, observe},
     parent,
     pod_reader::PodReader,
     records::{ApplyRecords, TaskNamespace},
+    schedules::mark_failed_schedules,
+    succession::Succession,
     task_api::TaskApi,
     view,
 };
@@ -35,6 +38,8 @@ pub(crate) struct Checker {
     pub cluster: TaskApi,
     pub pods: PodReader,
     pub job_end_finder: JobEndFinder,
+    pub succession: Arc<Succession>,
+    pub rules: WriteRules,
     pub finds_edits: bool,
 }
 
@@ -50,18 +55,24 @@ impl Checker {
     }
 
     async fn check_objects(&self, rendered: &Rendered, job_ends: JobEnds) -> Result<Observation, StepError> {
-        let all = desired_objects(rendered);
+        let all = [desired_objects(rendered), self.succession.emptied_settings.clone()].concat();
         let TaskObjects { mut live, version, jobs_version } = self.list_all(&all).await?;
         let mut task_namespaces = self.take_parents(&mut live);
         self.job_end_finder.find_job_ends(&all, &live, &mut task_namespaces, job_ends).await?;
-        let pairs = pair_with_live(all, live);
+        let mut pairs = pair_with_live(all, live);
+        let mut emptied = self.succession.take_emptied(&mut pairs);
+        // An apply leaves those alone that a prune will keep.
+        let manager = self.cluster.task.manager();
+        emptied.retain(|(_, live)| live.iter().any(|live| fields::applied_by(live, &manager)["f:data"].is_null()));
+        self.succession.complete_objects(&mut pairs, &self.rules);
         let pods = self.pods.read_pods(&pairs, &task_namespaces).await?;
-        let mut observation = observe(&pairs, &task_namespaces, &pods, &self.cluster.task.manager());
+        let mut observation = observe(&mut pairs, &emptied, &task_namespaces, &pods, &self.cluster.task);
         observation.resource_version = observation.resource_version.max(version);
         observation.jobs_version = jobs_version;
         mark_empty_services(&self.cluster, &pairs, &mut observation).await?;
+        mark_failed_schedules(&self.cluster, &pairs, &mut observation).await?;
         if self.finds_edits {
-            mark_edits(&pairs, &mut observation.objects, &self.cluster.task.manager());
+            mark_edits(&pairs, &mut observation.objects, &manager);
         }
         Ok(observation)
     }
@@ -74,8 +85,9 @@ impl Checker {
         if task_namespaces.is_empty() {
             return Ok(None);
         }
-        let pairs = pair_with_live(all, live);
-        Ok(Some(observe(&pairs, &task_namespaces, &Pods::default(), &self.cluster.task.manager()).objects))
+        let mut pairs = pair_with_live(all, live);
+        self.succession.complete_objects(&mut pairs, &self.rules);
+        Ok(Some(observe(&mut pairs, &[], &task_namespaces, &Pods::default(), &self.cluster.task).objects))
     }
 
     /// Lists every object with the task's label, in the revision's kinds and namespaces. Always includes ConfigMaps,

@@ -1,8 +1,11 @@
 //! Deletes a task: every object in reverse order of tiers, and the parent last.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use domain::{Health, ObjectRef, ObjectStatus, Problem, Rendered};
+use domain::{
+    Health, ObjectRef, ObjectStatus, Problem, Rendered,
+    api::{Change, ChangeKind, DryRunResult},
+};
 use futures::future::{join_all, try_join_all};
 use schema::kinds::{AllowedKind, Kind};
 use serde_json::{Value, json};
@@ -10,9 +13,10 @@ use serde_json::{Value, json};
 use crate::{
     StepError,
     api::{Accept, Call, Error, WriteMode},
-    claims::list_kept_template_claims,
+    claims::{list_claims, list_kept_template_claims},
     desired::{DesiredObject, KindsByNamespace, desired_objects, is_kept, kinds_by_namespace},
     parent,
+    references::find_stranded_users,
     step_error::object_error,
     task_api::TaskApi,
     view,
@@ -44,16 +48,17 @@ struct ListedObjects {
 }
 
 /// See [`Session::delete_task`](crate::Session::delete_task).
-pub(crate) async fn delete_task(cluster: &TaskApi, inventory: &[Rendered]) -> Result<Deletion, StepError> {
+pub(crate) async fn delete_task(
+    cluster: &TaskApi,
+    inventory: &[Rendered],
+    keeps_all: bool,
+) -> Result<Deletion, StepError> {
     let all: Vec<_> = inventory.iter().flat_map(desired_objects).collect();
-    let mut kinds = kinds_by_namespace(&all);
-    for kinds in kinds.values_mut() {
-        kinds.insert(parent::kind());
-    }
-    let mut listed = list_objects(cluster, &kinds).await?;
+    let kinds = list_kinds(&all);
+    let mut listed = list_objects(cluster, &kinds, keeps_all).await?;
     if !listed.remaining.is_empty() {
         delete_all(cluster, &kinds, &listed.remaining).await?;
-        listed = list_objects(cluster, &kinds).await?;
+        listed = list_objects(cluster, &kinds, keeps_all).await?;
     }
     if !listed.remaining.is_empty() {
         return Ok(report_remaining(cluster, &listed.remaining).await);
@@ -67,13 +72,49 @@ pub(crate) async fn delete_task(cluster: &TaskApi, inventory: &[Rendered]) -> Re
     Ok(Deletion::Done { kept })
 }
 
-async fn list_objects(cluster: &TaskApi, kinds: &KindsByNamespace) -> Result<ListedObjects, StepError> {
+/// See [`Session::plan_deletion`](crate::Session::plan_deletion).
+pub(crate) async fn plan_deletion(
+    cluster: &TaskApi,
+    inventory: &Rendered,
+    keeps_all: bool,
+) -> Result<DryRunResult, StepError> {
+    let all = desired_objects(inventory);
+    let listed = list_objects(cluster, &list_kinds(&all), keeps_all).await?;
+    let mut changes = BTreeMap::new();
+    let of_claims = if keeps_all { ChangeKind::Keep } else { ChangeKind::Delete };
+    changes.extend(list_claims(cluster, inventory).await?.into_iter().map(|claim| (claim, of_claims)));
+    changes.extend(list_kept_template_claims(cluster, &all).await?.into_iter().map(|claim| (claim, ChangeKind::Keep)));
+    changes.extend(listed.kept.iter().map(|object| (view::object_ref(object), ChangeKind::Keep)));
+    let deleted: Vec<_> = listed.remaining.iter().map(view::object_ref).collect();
+    let problems = find_stranded_users(cluster, &deleted, false).await?;
+    changes.extend(deleted.into_iter().map(|object| (object, ChangeKind::Delete)));
+    let changes = changes.into_iter().map(|(object, change)| Change { object, change, fields: vec![] }).collect();
+    Ok(DryRunResult { changes, problems })
+}
+
+fn list_kinds(all: &[DesiredObject]) -> KindsByNamespace {
+    let mut kinds = kinds_by_namespace(all);
+    for kinds in kinds.values_mut() {
+        kinds.insert(parent::kind());
+    }
+    kinds
+}
+
+async fn list_objects(
+    cluster: &TaskApi,
+    kinds: &KindsByNamespace,
+    keeps_all: bool,
+) -> Result<ListedObjects, StepError> {
     let mut lists = vec![];
     for (namespace, kinds) in kinds {
         lists.extend(kinds.iter().map(|kind| cluster.list(kind, namespace.clone(), Accept::MetadataList)));
     }
     let items = try_join_all(lists).await?.into_iter().flat_map(|l| l.items);
-    Ok(classify(items, &cluster.task.manager()))
+    let mut listed = classify(items, &cluster.task.manager());
+    if keeps_all {
+        listed.kept.append(&mut listed.remaining);
+    }
+    Ok(listed)
 }
 
 /// Requests the deletion of all objects, in reverse order of tiers.

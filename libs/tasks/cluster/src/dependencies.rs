@@ -45,7 +45,8 @@ pub(crate) fn need_not_wait(
     task_namespaces: &BTreeMap<String, TaskNamespace>,
 ) -> bool {
     let is_written = || live.is_some_and(|live| desired.has_spec_of(live));
-    desired.dependencies().is_empty() || is_written() || find_job_record(desired, task_namespaces).is_some()
+    let has_run = || find_job_record(desired, task_namespaces).is_some();
+    desired.dependencies().is_empty() || (!desired.is_outdated && (is_written() || has_run()))
 }
 
 /// Marks held-back objects as waiting, because their live versions belong to an earlier revision and say nothing about
@@ -59,7 +60,7 @@ pub(crate) fn hold_back(
     for ((desired, live), assessment) in pairs.iter().zip(assessments) {
         if !need_not_wait(desired, live.as_ref(), task_namespaces) {
             held.push((desired, live, assessment));
-        } else if assessment.phase == Phase::Current {
+        } else if assessment.phase == Phase::Current && (!desired.is_outdated || desired.is_setting()) {
             ready.mark_ready(&desired.object);
         }
     }

@@ -3,14 +3,18 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain::{ExtraKind, ObjectRef, Problem, Rendered, record::RenderedObject};
-use manifests::{REDACTED, annotations::parse_dependencies, find_keep_annotation, rollouts::is_check};
+use manifests::{
+    REDACTED, annotations::parse_dependencies, find_keep_annotation, is_never_updated, rollouts::is_check,
+};
 use schema::kinds::{self, AllowedKind, Kind};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use crate::{
+    jobs::Rerun,
     scaled_workloads::list_scaled_workloads,
     secrets,
+    settings::ChangeNumbers,
     task::{DEPENDS_ON_ANNOTATION, REPLACE_ANNOTATION, SPEC_HASH_ANNOTATION},
     view,
 };
@@ -22,13 +26,23 @@ pub(crate) struct DesiredObject {
     pub object: ObjectRef,
     pub manifest: Value,
     pub autoscaler: Autoscaler,
-    /// Number of the last change of this setting, or of this workload's settings; see [`crate::settings`].
-    pub settings_change: u64,
+    /// Numbers of the changes of this setting, or of this workload's settings; see [`crate::settings`].
+    pub changes: ChangeNumbers,
+    /// Time of the command in milliseconds, which marks its runs of Jobs. 0 outside a command.
+    pub stamp: u64,
+    pub rerun: Rerun,
+    /// True if the object has to be written although it has this spec; see [`crate::outdated`].
+    pub is_outdated: bool,
+    /// Other manifests that unpruned revisions have for this object.
+    pub earlier: Vec<Value>,
     /// Uid of a live object that is not the task's, but that it may take over.
     pub takeable_uid: Option<String>,
     file: String,
     line: u32,
 }
+
+/// Fields of a ConfigMap or Secret with its keys and values.
+pub(crate) const VALUE_MAPS: [&str; 2] = ["data", "binaryData"];
 
 /// Desired object and live object, if there is one.
 pub(crate) type ObjectPair = (DesiredObject, Option<Value>);
@@ -114,7 +128,11 @@ impl DesiredObject {
             object,
             manifest,
             autoscaler: Autoscaler::None,
-            settings_change: 0,
+            changes: ChangeNumbers::default(),
+            stamp: 0,
+            rerun: Rerun::Never,
+            is_outdated: false,
+            earlier: vec![],
             takeable_uid: None,
             file: rendered.file.clone(),
             line: rendered.line,
@@ -147,6 +165,20 @@ impl DesiredObject {
 
     pub(crate) fn is_secret(&self) -> bool {
         self.kind.id == Kind::Secret
+    }
+
+    pub(crate) fn is_setting(&self) -> bool {
+        matches!(self.kind.id, Kind::ConfigMap | Kind::Secret)
+    }
+
+    /// Replaces the values of a setting that is never updated with those of the `existing` one.
+    pub(crate) fn keep_values(&mut self, existing: Option<&Value>) {
+        let Some(existing) = existing.filter(|_| is_never_updated(&self.manifest)) else { return };
+        let Some(fields) = self.manifest.as_object_mut() else { return };
+        for map in VALUE_MAPS {
+            fields.remove(map);
+            fields.extend(existing.get(map).map(|values| (map.to_owned(), values.clone())));
+        }
     }
 
     /// Returns true if the object outlives its task.
@@ -201,6 +233,9 @@ impl DesiredObject {
     fn content_without_secrets(&self) -> Value {
         let mut content = self.manifest.clone();
         content["metadata"] = Value::Null;
+        if is_never_updated(&self.manifest) {
+            VALUE_MAPS.into_iter().for_each(|map| content[map] = Value::Null);
+        }
         if let Some(data) = content.get_mut("data").and_then(Value::as_object_mut).filter(|_| self.is_secret()) {
             // The hash is visible to more people than the Secret, and could be used to guess a short value.
             data.values_mut().for_each(|value| *value = Value::Null);

@@ -4,7 +4,7 @@
 //! the changes of admission webhooks are not edits.
 
 use domain::{Health, ObjectStatus};
-use serde_json::{Map, Value};
+use serde_json::Value;
 
 use crate::{
     claim_templates::first_changed_field,
@@ -62,9 +62,9 @@ fn find_lost_field(path: &str, wanted: &Value, live: &Value, owned: Option<&Valu
         (Value::Array(wanted), Some(members)) => wanted.iter().enumerate().find_map(|(index, item)| {
             let path = format!("{path}[{index}]");
             let mut items = view::list(live, "").iter();
-            match members.iter().find(|(member, _)| has_keys(item, member)) {
+            match members.iter().find(|(member, _)| fields::is_item(item, member)) {
                 Some((member, below)) => {
-                    find_lost_field(&path, item, items.find(|live| has_keys(live, member))?, Some(below))
+                    find_lost_field(&path, item, items.find(|live| fields::is_item(live, member))?, Some(below))
                 }
                 None => items.all(|live| first_changed_field("", live, item).is_some()).then_some(path),
             }
@@ -73,10 +73,4 @@ fn find_lost_field(path: &str, wanted: &Value, live: &Value, owned: Option<&Valu
         _ if live.is_null() && ["false", "0", "\"\"", "[]"].contains(&wanted.to_string().as_str()) => None,
         _ => first_changed_field(path, live, wanted),
     }
-}
-
-/// Returns true for the list item that a member of `managedFields` names. A manifest may omit keys with defaults.
-fn has_keys(item: &Value, member: &str) -> bool {
-    let keys = member.strip_prefix("k:").and_then(|keys| serde_json::from_str::<Map<String, Value>>(keys).ok());
-    keys.is_some_and(|keys| keys.iter().all(|(key, value)| item.get(key).is_none_or(|own| own == value)))
 }

@@ -102,7 +102,7 @@ impl Engine {
             crashes: vec![],
             rules: WriteRules::default(),
             owner_lookup: None,
-            emptied_settings: vec![],
+            succession: Arc::default(),
             finds_edits: false,
             queue: self.queue.clone(),
         }

@@ -82,3 +82,61 @@ pub(crate) fn patch(applied: &Value, manifest: &Value) -> Value {
     });
     Value::Object(kept.chain(gone).collect())
 }
+
+/// Returns the part of a manifest or an object that a member of `fieldsV1` names.
+pub(crate) fn find_member<'a>(value: &'a Value, member: &str) -> Option<&'a Value> {
+    match member.strip_prefix("f:") {
+        Some(name) => value.get(name).filter(|field| !field.is_null()),
+        None => value.as_array()?.iter().find(|item| is_item(item, member)),
+    }
+}
+
+/// Returns true for the list item that a member of `fieldsV1` names. A manifest may omit keys with defaults.
+pub(crate) fn is_item(item: &Value, member: &str) -> bool {
+    if let Some(value) = member.strip_prefix("v:") {
+        return serde_json::from_str::<Value>(value).is_ok_and(|value| value == *item);
+    }
+    parse_keys(member).is_some_and(|keys| keys.iter().all(|(key, value)| item.get(key).is_none_or(|own| own == value)))
+}
+
+/// Returns the keys of a list item.
+pub(crate) fn parse_keys(member: &str) -> Option<Map<String, Value>> {
+    serde_json::from_str(member.strip_prefix("k:")?).ok()
+}
+
+/// Removes a field from `fieldsV1`, and the parents that it leaves empty. Returns true if anything remains.
+pub(crate) fn remove(fields: &mut Value, path: &[String]) -> bool {
+    let (Some(members), Some((first, rest))) = (fields.as_object_mut(), path.split_first()) else { return false };
+    if members.get_mut(first).is_some_and(|below| !remove(below, rest)) {
+        members.remove(first);
+    }
+    members.keys().any(|member| member != ".")
+}
+
+/// Removes a field from an object.
+pub(crate) fn remove_value(object: &mut Value, path: &[String]) {
+    let Some((first, rest)) = path.split_first() else { return };
+    match (object, first.strip_prefix("f:")) {
+        (Value::Object(fields), Some(name)) if rest.is_empty() => drop(fields.remove(name)),
+        (Value::Object(fields), Some(name)) => {
+            fields.get_mut(name).into_iter().for_each(|below| remove_value(below, rest))
+        }
+        (Value::Array(items), None) if rest.is_empty() => items.retain(|item| !is_item(item, first)),
+        (Value::Array(items), None) => {
+            items.iter_mut().filter(|item| is_item(item, first)).for_each(|item| remove_value(item, rest));
+        }
+        _ => {}
+    }
+}
+
+/// Formats a path as the API server does in conflicts, for example `.spec.containers[name="web"].image`.
+pub(crate) fn format_path(path: &[String]) -> String {
+    let format_member = |member: &String| match (member.strip_prefix("f:"), parse_keys(member)) {
+        (Some(name), _) => format!(".{name}"),
+        (_, Some(keys)) => {
+            format!("[{}]", keys.iter().map(|(key, value)| format!("{key}={value}")).collect::<Vec<_>>().join(","))
+        }
+        _ => format!("[={}]", member.trim_start_matches("v:")),
+    };
+    path.iter().map(format_member).collect()
+}

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use domain::{ObjectRef, Problem, TaskKey, trial::COPY_LABEL};
 use futures::future::BoxFuture;
+use manifests::is_hook;
 use schema::kinds::Kind;
 use serde_json::Value;
 
@@ -45,6 +46,8 @@ impl OwnerCheck {
             if is_copy(&desired.manifest) && !is_copy(live) {
                 let text = "has the name of a temporary copy: rename it, or the object that is copied";
                 foreign.push(desired.locate_problem(Problem::error("already_exists", text)));
+            } else if is_leftover_hook(desired, live) {
+                desired.takeable_uid = Some(view::text(live, "/metadata/uid").to_owned());
             } else if matches!(find_owner(Some(live), &self.cluster.task), Owner::OtherTask(_) | Owner::Foreign) {
                 let obstacle = self.find_obstacle(desired, live).await?;
                 desired.takeable_uid = obstacle.is_none().then(|| view::text(live, "/metadata/uid").to_owned());
@@ -113,6 +116,14 @@ impl OwnerCheck {
             )
         }))
     }
+}
+
+/// Returns true for a finished Job that Helm or Argo CD has run as a hook. They would also replace it without asking.
+fn is_leftover_hook(desired: &DesiredObject, live: &Value) -> bool {
+    let has_owner = view::controller(live).is_some()
+        || view::label(live, "app.kubernetes.io/part-of") == "marea"
+        || [TASK_LABEL, TENANT_LABEL].iter().any(|label| !view::label(live, label).is_empty());
+    desired.is_job() && !has_owner && is_hook(&desired.manifest) && is_hook(live) && view::job_result(live).is_some()
 }
 
 /// The kinds with which operators set up a tenant need their full name, so that no wildcard gives them away.

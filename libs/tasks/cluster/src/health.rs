@@ -29,6 +29,7 @@ pub(crate) use rules::{
 };
 use serde_json::Value;
 use status::last_change;
+pub(crate) use status::last_spec_change;
 
 /// Time after its last change in which a pod counts as new. It covers the usual stable times.
 const NEW_POD_TIME: jiff::SignedDuration = jiff::SignedDuration::from_mins(2);

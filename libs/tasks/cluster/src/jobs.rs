@@ -5,9 +5,26 @@ use serde_json::Value;
 
 use crate::{
     desired::{DesiredObject, is_kept},
+    health::{Assessment, Phase},
     records::{ApplyRecords, JobRecord},
+    settings::{SettingNumbers, find_last_change},
+    task::{RUN_ANNOTATION, Task},
     view,
 };
+
+/// Reason shown for a Job that has succeeded once, and failed when it ran again.
+const RERUN_FAILED: &str = "RerunFailed";
+/// Numbers of changes below this one are no times, because 0.5.0 counted from 1.
+const MIN_STAMP: u64 = 1_000_000_000;
+
+/// Whether a command runs a Job again that has run with the same spec.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Rerun {
+    Never,
+    /// Only if it is known to have failed.
+    IfFailed,
+    Always,
+}
 
 /// Action for a `kind: Job`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -29,6 +46,8 @@ pub(crate) enum JobAction {
 
 /// Decides from the whole live object and from the record of an earlier Job with the same spec.
 pub(crate) fn decide(desired: &DesiredObject, live: Option<&Value>, record: Option<&JobRecord>) -> JobAction {
+    let is_repeated = runs_again(desired, live, record);
+    let record = record.filter(|_| !is_repeated);
     let Some(live) = live else {
         // The Job ran and was deleted, by its TTL or by a person.
         return if record.is_some() { JobAction::Keep } else { JobAction::Apply };
@@ -36,6 +55,7 @@ pub(crate) fn decide(desired: &DesiredObject, live: Option<&Value>, record: Opti
     let uid = || view::text(live, "/metadata/uid").to_owned();
     let replace = || JobAction::Replace { uid: uid() };
     match (desired.has_spec_of(live), view::job_result(live)) {
+        (true, _) if is_repeated => replace(),
         // One of both reads the copies of a trial, and a template cannot change.
         (true, _)
             if view::annotation(live, STEP_ANNOTATION) != view::annotation(&desired.manifest, STEP_ANNOTATION) =>
@@ -52,6 +72,70 @@ pub(crate) fn decide(desired: &DesiredObject, live: Option<&Value>, record: Opti
         (false, None) if desired.may_be_replaced() => replace(),
         (false, None) => JobAction::Refuse,
     }
+}
+
+/// Returns the last run of a Job with this spec. The record may be older than the live Job.
+fn find_last_run(desired: &DesiredObject, live: Option<&Value>, record: Option<&JobRecord>) -> Option<JobRecord> {
+    live.filter(|live| desired.has_spec_of(live)).map(JobRecord::from_live).or_else(|| record.cloned())
+}
+
+/// Returns true if the command has yet to start a Job that an earlier command has run. A run in progress ends first.
+pub(crate) fn runs_again(desired: &DesiredObject, live: Option<&Value>, record: Option<&JobRecord>) -> bool {
+    let is_running = || live.is_some_and(|live| desired.has_spec_of(live) && view::job_result(live).is_none());
+    let earlier = || find_last_run(desired, live, record).filter(|run| run.stamp != desired.stamp);
+    match desired.rerun {
+        Rerun::Never => false,
+        Rerun::IfFailed => earlier().is_some_and(|run| run.complete == Some(false)),
+        Rerun::Always => earlier().is_some() && (!is_running() || desired.may_be_replaced()),
+    }
+}
+
+/// Marks a Job that is about to be written with the command that has started it.
+pub(crate) fn write_stamp(desired: &DesiredObject, live: Option<&Value>, manifest: &mut Value) {
+    let started = live.filter(|live| desired.has_spec_of(live)).map(|live| JobRecord::from_live(live).stamp);
+    let stamp = started.unwrap_or(desired.stamp);
+    if desired.is_job() && stamp > 0 {
+        manifest["metadata"]["annotations"][RUN_ANNOTATION] = stamp.to_string().into();
+    }
+}
+
+/// Lets the success of a Job stand after a later run has failed. Otherwise no revert could become healthy.
+pub(crate) fn assess_earlier_success(
+    desired: &DesiredObject,
+    live: Option<&Value>,
+    record: Option<&JobRecord>,
+) -> Option<Assessment> {
+    let record = record.filter(|record| desired.rerun == Rerun::Never && record.has_ever_succeeded())?;
+    let has_failed = find_last_run(desired, live, Some(record))?.has_failed();
+    has_failed.then(|| Assessment::new(Phase::Current, RERUN_FAILED, "complete in an earlier run; its last run failed"))
+}
+
+/// Returns a warning if the result of an earlier command stands, although that run has failed or had other settings.
+pub(crate) fn describe_old_result(
+    desired: &DesiredObject,
+    live: Option<&Value>,
+    record: Option<&JobRecord>,
+    numbers: &SettingNumbers,
+    task: &Task,
+) -> Option<Problem> {
+    let is_standing = desired.is_job() && desired.stamp > 0 && !runs_again(desired, live, record);
+    let run = is_standing.then(|| find_last_run(desired, live, record))?.filter(|run| run.stamp != desired.stamp)?;
+    let remedy = format!("to run it again: `marea rerun {} {}`", task.name, desired.object);
+    let warning = match find_last_change(desired, numbers) {
+        _ if run.has_failed() => {
+            Problem::warning("job_failed_earlier", format!("this is the failure of an earlier revision; {remedy}"))
+        }
+        _ if desired.rerun == Rerun::Always => {
+            let text = "still runs for an earlier revision; to start it again, add `marea.dev/replace: \"true\"`";
+            Problem::warning("job_still_running", text)
+        }
+        Some((changed, setting)) if changed > run.stamp.max(MIN_STAMP) => Problem::warning(
+            "job_settings_changed",
+            format!("ran before {setting} changed, and its result stands; {remedy}"),
+        ),
+        _ => return None,
+    };
+    Some(desired.locate_problem(warning))
 }
 
 /// Message about a `kind: Job` that the task's parent has no room to record.

@@ -32,9 +32,11 @@ mod job_ttl;
 mod jobs;
 mod kind_lookup;
 mod logs;
+mod manual_fields;
 mod namespace_state;
 mod object_watch;
 mod observation;
+mod outdated;
 mod owned_pods;
 mod ownership;
 mod parent;
@@ -48,14 +50,18 @@ mod problems;
 mod prune;
 mod queue;
 mod records;
+mod references;
 mod refused_pods;
 mod replicas;
 mod scaled_workloads;
+mod schedules;
 mod secrets;
 mod session;
+mod setting_references;
 mod settings;
 mod step_error;
 mod stuck_pods;
+mod succession;
 mod task;
 mod task_api;
 #[cfg(test)]
@@ -88,5 +94,5 @@ pub use task::{
     DEPENDS_ON_ANNOTATION, NAME_ANNOTATION, ON_DELETE_ANNOTATION, REPLACE_ANNOTATION, SPEC_HASH_ANNOTATION, TASK_LABEL,
     TENANT_LABEL, Task, WAIT_ANNOTATION,
 };
-pub use trial::{CheckRun, RemainingCopies, Trial, find_trial_namespaces};
+pub use trial::{CheckRun, PodReadiness, RemainingCopies, Trial, find_trial_namespaces};
 pub use write_rules::WriteRules;

@@ -15,10 +15,12 @@ use crate::{
     fair_share::allow_queueing,
     health::{self, Assessment, EndedContainer, MISSING, Phase, PodData, PodProblem, Severity, StableTime, WAITING},
     job_ttl::{DELETED, END_UNKNOWN, assess_deleted_job},
-    jobs,
+    jobs, manual_fields,
+    outdated::{assess_outdated, mark_outdated},
     records::{JobRecord, TaskNamespace, find_job_record},
     refused_pods::RefusedPods,
-    settings::find_outdated,
+    settings::{SettingNumbers, read_numbers},
+    task::Task,
     view,
 };
 
@@ -143,6 +145,9 @@ pub(crate) fn assess_object(
     job: Option<&JobRecord>,
     pods: &[Value],
 ) -> Assessment {
+    if let Some(success) = jobs::assess_earlier_success(desired, live, job) {
+        return success;
+    }
     match (live, job) {
         (Some(live), _) => health::assess(live, pods),
         (None, Some(job)) => assess_deleted_job(job),
@@ -161,9 +166,12 @@ fn assess_with_pods(
     // The Jobs of a computation show whether its workers do their work.
     let stable_time = if is_worker(desired) { StableTime::default() } else { pods.stable_time };
     let data = PodData { pods: &pods.live, events: &pods.events, stable_time, now: pods.now };
+    let job = find_job_record(desired, task_namespaces);
     let assessment = match live {
-        Some(live) => health::assess_with(live, &data),
-        None => assess_object(desired, None, find_job_record(desired, task_namespaces), &[]),
+        Some(live) => {
+            jobs::assess_earlier_success(desired, Some(live), job).unwrap_or_else(|| health::assess_with(live, &data))
+        }
+        None => assess_object(desired, None, job, &[]),
     };
     let is_explained = assessment.phase == Phase::Current || assessment.cause.is_some() || assessment.reason == REFUSED;
     match (pods.refused.get(&desired.object), pods.crashes.iter().find(|crash| crash.object == desired.object)) {
@@ -176,22 +184,31 @@ fn assess_with_pods(
     }
 }
 
-/// Assesses the objects of a revision. Pure.
+/// Assesses the objects of a revision. `emptied` are the settings that it drops and still names. Pure.
 pub(crate) fn observe(
-    pairs: &[ObjectPair],
+    pairs: &mut [ObjectPair],
+    emptied: &[ObjectPair],
     task_namespaces: &BTreeMap<String, TaskNamespace>,
     pods: &Pods,
-    manager: &str,
+    task: &Task,
 ) -> Observation {
+    let manager = &task.manager();
+    let numbers = read_numbers(pairs.iter().chain(emptied));
+    mark_outdated(pairs, &numbers, task_namespaces, manager);
+    let pairs = &*pairs;
     let mut assessments: Vec<_> = pairs.iter().map(|pair| assess_with_pods(pair, task_namespaces, pods)).collect();
     let mut due = hold_back(pairs, task_namespaces, &mut assessments);
-    due.extend(find_outdated(pairs, &mut assessments));
+    assess_outdated(pairs, &mut assessments, &mut due);
     allow_queueing(pairs, &mut assessments);
     allow_waiting(pairs, &mut assessments);
     let (mut objects, mut overwritten, mut findings) = (vec![], vec![], Findings::default());
     for (pair @ (DesiredObject { object, .. }, live), assessment) in pairs.iter().zip(&assessments) {
         objects.push(assessment.to_status(object, live.as_ref()));
         findings.add(pair, assessment);
+        findings.add_old_result(pair, task_namespaces, &numbers, task);
+        findings
+            .warnings
+            .extend(live.as_ref().and_then(|live| manual_fields::describe_additions(&pair.0, live, manager)));
         let is_held = assessment.reason == WAITING || due.contains(object);
         if !is_held && needs_repair(pair, assessment, task_namespaces, manager) {
             overwritten.push(object.clone());
@@ -251,6 +268,23 @@ impl Findings {
             }
             Phase::Failed => self.failed.push(problem("not_healthy")),
             Phase::InProgress => self.unready.push(problem("not_ready_in_time")),
+        }
+    }
+
+    /// Adds a warning about the result of an earlier revision. A revision that fails reports only errors, so the
+    /// Job's error gets the same text.
+    fn add_old_result(
+        &mut self,
+        (desired, live): &ObjectPair,
+        task_namespaces: &BTreeMap<String, TaskNamespace>,
+        numbers: &SettingNumbers,
+        task: &Task,
+    ) {
+        let record = find_job_record(desired, task_namespaces);
+        let Some(warning) = jobs::describe_old_result(desired, live.as_ref(), record, numbers, task) else { return };
+        match self.failed.last_mut().filter(|error| error.object == warning.object) {
+            Some(error) => error.message = format!("{}; {}", error.message, warning.message),
+            None => self.warnings.push(warning),
         }
     }
 }

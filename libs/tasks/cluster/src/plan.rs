@@ -13,20 +13,25 @@ use serde_json::Value;
 use crate::{
     Refusal, StepError,
     api::{Accept, Conflicts, Error, WriteMode},
-    apply::{ExtraObjectCheck, JOB_RUNNING, ObjectWriter, Outgoing, find_hidden_values, send_object},
+    apply::{
+        ExtraObjectCheck, JOB_RUNNING, ObjectWriter, Outgoing, find_hidden_values, reduce_other_managers, send_object,
+    },
     autoscalers::find_autoscalers,
     desired::{DesiredObject, ObjectPair, desired_objects},
     diff::diff,
-    dropped_settings::{find_dependent, list_emptied_settings, read_emptied_settings},
+    dropped_settings::read_emptied_settings,
     foreign_objects::OwnerCheck,
     jobs,
+    manual_fields::{ManualFields, describe_additions},
     ownership::{Owner, find_owner},
     parent::Parents,
     problems,
-    prune::{dropped_objects, find_prune_problem, reason_to_keep},
+    prune::{PRUNE_HELD, dropped_objects, find_prune_problem, reason_to_keep},
     records::JobRecord,
+    references::{find_missing_references, find_needed_objects},
     replicas, secrets, settings,
     step_error::object_error,
+    succession::Succession,
     task_api::TaskApi,
 };
 
@@ -64,14 +69,11 @@ fn plan_job(
 }
 
 /// Gives settings and workloads the numbers that they have after the whole revision is applied.
-fn number_all_changes(pairs: &mut [ObjectPair], manager: &str) {
+fn number_all_changes(pairs: &mut [ObjectPair], manager: &str) -> settings::SettingNumbers {
     settings::number_changes(pairs, manager);
-    for index in 0..pairs.len() {
-        let numbered = pairs.iter().map(|(setting, _)| (setting, setting.settings_change));
-        let last = settings::find_last_change(&pairs[index].0, numbered);
-        let (desired, _) = &mut pairs[index];
-        desired.settings_change = desired.settings_change.max(last);
-    }
+    let numbers = settings::collect_numbers(pairs.iter().map(|(setting, _)| (setting, setting.changes.clone())));
+    settings::number_workloads(pairs, &numbers);
+    numbers
 }
 
 /// Returns true if the API server misses a Role or a ServiceAccount that the revision creates.
@@ -102,14 +104,16 @@ impl Planner {
         let mut plan = DryRunResult::default();
         plan.problems.extend(find_prune_problem(&self.cluster, rendered, earlier, options).await?);
         let mut pairs = self.read_full_objects(desired_objects(rendered)).await?;
+        let succession = Succession::new(rendered, earlier);
+        succession.complete_objects(&mut pairs, &self.writer.rules);
         let dropped = dropped_objects(rendered, earlier);
         // These objects are pruned after the apply.
         let pruned: Vec<_> =
             dropped.iter().filter(|desired| !desired.is_kept()).map(|desired| desired.object.clone()).collect();
         find_autoscalers(&self.cluster, &mut pairs, &pruned).await?;
         let count = pairs.len();
-        pairs.extend(read_emptied_settings(&self.cluster, list_emptied_settings(rendered, earlier)).await?);
-        number_all_changes(&mut pairs, &self.cluster.task.manager());
+        pairs.extend(read_emptied_settings(&self.cluster, rendered, succession.emptied_settings).await?);
+        let numbers = number_all_changes(&mut pairs, &self.cluster.task.manager());
         pairs.truncate(count);
         plan.problems.extend(find_hidden_values(&pairs));
         match self.owners.check_owners(&mut pairs).await {
@@ -127,8 +131,23 @@ impl Planner {
             plan.changes.extend(change);
             plan.problems.extend(problems);
         }
-        plan.changes.extend(self.plan_prune(rendered, dropped, options).await?);
+        plan.problems.extend(pairs.iter().filter_map(|(desired, live)| {
+            jobs::describe_old_result(desired, live.as_ref(), jobs.get(&desired.object), &numbers, &self.cluster.task)
+        }));
+        let deleted = self.plan_prune(rendered, dropped, options, &mut plan).await?;
+        plan.problems.extend(find_missing_references(&self.cluster, rendered, earlier, &deleted).await?);
         Ok(plan)
+    }
+
+    /// See [`Session::takes_over_workload`](crate::Session::takes_over_workload).
+    pub(crate) async fn takes_over_workload(&self, rendered: &Rendered) -> Result<bool, StepError> {
+        let mut workloads = desired_objects(rendered);
+        workloads.retain(|desired| desired.kind.may_have_pods() && !desired.kind.id.can_complete());
+        let mut pairs = self.cluster.read_live_objects(workloads).await?;
+        match self.owners.check_owners(&mut pairs).await {
+            Err(StepError::Failed(_)) => Ok(false),
+            checked => checked.map(|()| pairs.iter().any(|(desired, _)| desired.takeable_uid.is_some())),
+        }
     }
 
     async fn read_full_objects(&self, all: Vec<DesiredObject>) -> Result<Vec<ObjectPair>, StepError> {
@@ -174,7 +193,8 @@ impl Planner {
             compared = self.compare_by_dry_run(desired, live.clone(), Conflicts::Force).await;
         }
         match compared {
-            Ok(mut fields) => {
+            Ok((mut fields, additions)) => {
+                found.extend(additions);
                 let has_new_settings =
                     fields.extract_if(.., |change| settings::is_number_field(&change.field)).count() > 0;
                 let restarts = has_new_settings && live.is_some() && desired.kind.id.has_rollouts();
@@ -198,26 +218,27 @@ impl Planner {
         }
     }
 
-    /// Returns the fields that an apply would change. Repeats the comparison if a controller wrote in between, because
-    /// the apply does not cause those changes.
+    /// Returns the fields that an apply would change, and a warning about those that people have added. Repeats the
+    /// comparison if a controller wrote in between, because the apply does not cause those changes.
     async fn compare_by_dry_run(
         &self,
         desired: &DesiredObject,
         live: Option<Value>,
         conflicts: Conflicts,
-    ) -> Result<Vec<FieldChange>, Error> {
+    ) -> Result<(Vec<FieldChange>, Option<Problem>), Error> {
         let (mut live, mut attempts_left) = (live, MAX_COMPARISONS);
         loop {
             let planned = self.dry_run(desired, live.as_ref(), conflicts).await?;
             let fields = diff(&desired.object, live.as_ref(), Some(&planned));
+            let additions = describe_additions(desired, &planned, &self.cluster.task.manager());
             attempts_left -= 1;
             if live.is_none() || fields.is_empty() || attempts_left == 0 {
-                return Ok(fields);
+                return Ok((fields, additions));
             }
             let now = self.cluster.get_object(&desired.path(), Accept::Object).await?;
             let version = |object: &Option<Value>| object.as_ref().map(|o| o["metadata"]["resourceVersion"].clone());
             if now.is_none() || version(&now) == version(&live) {
-                return Ok(fields);
+                return Ok((fields, additions));
             }
             live = now;
         }
@@ -232,7 +253,13 @@ impl Planner {
         let owner = live.and_then(|l| l["metadata"]["ownerReferences"].get(0)).cloned();
         let replicas = replicas::decide(desired, live, &self.cluster.task.manager());
         let out = Outgoing { conflicts, ..self.writer.prepare_outgoing(desired, live, &replicas, owner.as_ref()) };
+        let manager = self.cluster.task.manager();
+        let manual = ManualFields::find(live.unwrap_or(&Value::Null), &out.manifest, &desired.earlier, &manager);
         let mut planned = send_object(&self.cluster, desired, out, WriteMode::DryRun).await?.body;
+        manual.remove_dropped(&mut planned);
+        if let Some(entries) = reduce_other_managers(&planned, &manager, self.owners.take_over) {
+            planned["metadata"]["managedFields"] = entries.into();
+        }
         if desired.is_secret() {
             for key in secrets::unowned_keys(&planned) {
                 planned["data"].as_object_mut().and_then(|data| data.remove(&key));
@@ -241,22 +268,28 @@ impl Planner {
         Ok(planned)
     }
 
+    /// Adds the objects that the revision drops to the plan, and returns those that are deleted.
     async fn plan_prune(
         &self,
         rendered: &Rendered,
         dropped: Vec<DesiredObject>,
         options: &Options,
-    ) -> Result<Vec<Change>, StepError> {
-        let pairs = self.cluster.read_live_objects(dropped).await?;
-        let ours = pairs
-            .into_iter()
-            .filter(|(_, live)| matches!(find_owner(live.as_ref(), &self.cluster.task), Owner::ThisTask { .. }));
-        let change = |(desired, live): ObjectPair| {
-            let reason = live.and_then(|live| reason_to_keep(&desired, &live, options));
-            let is_kept = reason.is_some() || find_dependent(rendered, &desired.object).is_some();
-            let change = if is_kept { ChangeKind::Keep } else { ChangeKind::Delete };
-            Change { object: desired.object, change, fields: vec![] }
-        };
-        Ok(ours.map(change).collect())
+        plan: &mut DryRunResult,
+    ) -> Result<Vec<ObjectRef>, StepError> {
+        let mut ours = self.cluster.read_live_objects(dropped).await?;
+        ours.retain(|(_, live)| matches!(find_owner(live.as_ref(), &self.cluster.task), Owner::ThisTask { .. }));
+        let is_kept =
+            |(desired, live): &&ObjectPair| live.iter().any(|live| reason_to_keep(desired, live, options).is_some());
+        let mut deleted: Vec<_> =
+            ours.iter().filter(|pair| !is_kept(pair)).map(|(desired, _)| desired.object.clone()).collect();
+        for (object, text) in find_needed_objects(&self.cluster, rendered, &deleted).await? {
+            deleted.retain(|other| *other != object);
+            plan.problems.push(Problem::warning(PRUNE_HELD, text).on(&object));
+        }
+        plan.changes.extend(ours.into_iter().map(|(DesiredObject { object, .. }, _)| {
+            let change = if deleted.contains(&object) { ChangeKind::Delete } else { ChangeKind::Keep };
+            Change { object, change, fields: vec![] }
+        }));
+        Ok(deleted)
     }
 }

@@ -13,18 +13,17 @@ use crate::{
     StepError,
     api::Call,
     desired::{DesiredObject, desired_objects, desired_objects_and_checks},
-    dropped_settings::find_dependent,
     observation::Observation,
     owned_pods::find_pods,
     ownership::{Owner, find_owner},
+    references::find_needed_objects,
     step_error::object_error,
     task::ON_DELETE_ANNOTATION,
     task_api::{TaskApi, propagation_policy},
     view,
 };
 
-/// Warning code: objects were not pruned, because pods may need them. The next revision without such pods prunes these
-/// objects.
+/// Warning code: objects were not pruned, because pods or other objects may need them. A later revision prunes them.
 pub const PRUNE_HELD: &str = "prune_held";
 
 /// Result of a prune.
@@ -132,18 +131,17 @@ pub(crate) async fn prune(
     for (desired, live) in cluster.read_live_objects(dropped_objects(current, earlier)).await? {
         let Owner::ThisTask { uid } = find_owner(live.as_ref(), &cluster.task) else { continue };
         match live.and_then(|live| reason_to_keep(&desired, &live, options)) {
-            None => match find_dependent(current, &desired.object) {
-                None => deletable.push((desired, uid)),
-                Some(workload) => {
-                    let text = format!("is no longer in the files, but is kept until {workload} stops reading it");
-                    pruned.warnings.insert(0, Problem::warning(PRUNE_HELD, text).on(&desired.object));
-                }
-            },
+            None => deletable.push((desired, uid)),
             Some(text) => {
                 pruned.warnings.push(Problem::warning("not_pruned", text).on(&desired.object));
                 pruned.kept.push(desired.object);
             }
         }
+    }
+    let dropped: Vec<_> = deletable.iter().map(|(desired, _)| desired.object.clone()).collect();
+    for (object, text) in find_needed_objects(cluster, current, &dropped).await? {
+        deletable.retain(|(desired, _)| desired.object != object);
+        pruned.warnings.insert(0, Problem::warning(PRUNE_HELD, text).on(&object));
     }
     if let Some(warning) = take_needed_objects(cluster, &mut deletable, current, observation).await? {
         // First in the list, because the next prune depends on it and records hold a limited number of problems.

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::{
     desired::{DesiredObject, ObjectKey},
-    task::{CHECKED_ANNOTATION, SPEC_HASH_ANNOTATION},
+    task::{CHECKED_ANNOTATION, RUN_ANNOTATION, SPEC_HASH_ANNOTATION},
     view,
 };
 
@@ -40,9 +40,9 @@ pub(crate) struct ApplyRecords {
 /// Key of the intents in the parent's `data`.
 pub(crate) const INTENTS_KEY: &str = "starting";
 
-/// Intents to create a `kind: Job` with a TTL: the time at which each creation began, by [`job_record_key`]. Written
-/// with the parent, before the Job. After a crash, a Job that has an intent but neither exists nor has a record may
-/// have run.
+/// Intents to create a `kind: Job` with a TTL: the time at which each creation began, by [`job_record_key`], to which
+/// a repeated run adds the uid of the one before. Written with the parent, before the Job. After a crash, a Job that has
+/// an intent but neither exists nor has a record may have run.
 pub(crate) type Intents = BTreeMap<String, Timestamp>;
 
 /// Reads the intents from a parent.
@@ -65,9 +65,15 @@ pub(crate) struct JobRecord {
     /// Why the end of a deleted Job is missing.
     #[serde(default, rename = "gone", skip_serializing_if = "Option::is_none")]
     pub missing_end: Option<MissingEnd>,
-    /// A resourceVersion at which the Job still existed. 0 if unknown.
+    /// A resourceVersion at which the Job still existed. 0 if unknown, or no longer needed.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub version: u64,
+    /// Time of the command that has started the Job, in milliseconds. 0 if unknown.
+    #[serde(default, rename = "by", skip_serializing_if = "is_zero")]
+    pub stamp: u64,
+    /// True if an earlier run with this spec has succeeded.
+    #[serde(default, rename = "passed", skip_serializing_if = "std::ops::Not::not")]
+    pub has_succeeded_before: bool,
 }
 
 /// Why the end of a deleted `kind: Job` is missing.
@@ -88,13 +94,24 @@ fn is_zero(n: &u64) -> bool {
 impl JobRecord {
     /// Records a Job whose end is not known yet.
     pub(crate) fn unfinished(uid: impl Into<String>, version: u64) -> Self {
-        Self { uid: uid.into(), complete: None, missing_end: None, version }
+        Self { uid: uid.into(), complete: None, missing_end: None, version, stamp: 0, has_succeeded_before: false }
     }
 
     /// Records a live Job.
     pub(crate) fn from_live(live: &Value) -> Self {
         let complete = view::job_result(live);
-        Self { complete, ..Self::unfinished(view::text(live, "/metadata/uid"), view::resource_version(live)) }
+        let stamp = view::annotation(live, RUN_ANNOTATION).parse().unwrap_or_default();
+        Self { complete, stamp, ..Self::unfinished(view::text(live, "/metadata/uid"), view::resource_version(live)) }
+    }
+
+    /// Returns true if this run fails a revision.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.complete == Some(false) || self.missing_end == Some(MissingEnd::Deleted)
+    }
+
+    /// Returns true if this run or an earlier one has ended without failing its revision.
+    pub(crate) fn has_ever_succeeded(&self) -> bool {
+        self.has_succeeded_before || !(self.lacks_end() || self.has_failed())
     }
 
     /// Returns true if the end is not known yet.
@@ -183,7 +200,13 @@ impl ApplyRecords {
     }
 
     /// Replaces the record of a Job.
-    pub(crate) fn put_job(&mut self, key: String, job: JobRecord) {
+    pub(crate) fn put_job(&mut self, key: String, mut job: JobRecord) {
+        let has_succeeded =
+            |known: &JobRecord| known.has_succeeded_before || (known.uid != job.uid && known.has_ever_succeeded());
+        job.has_succeeded_before = self.jobs.get(&key).is_some_and(has_succeeded);
+        if job.complete.is_some() {
+            job.version = 0;
+        }
         self.jobs.insert(key, job);
     }
 
@@ -192,14 +215,21 @@ impl ApplyRecords {
         self.jobs.values().any(|job| job.uid == uid)
     }
 
-    /// Records the ends of live Jobs. Returns true if a record changed.
+    /// Records the ends of live Jobs, and runs that a crash has left unrecorded. Returns true if a record changed.
     pub(crate) fn record_job_ends<'a>(&mut self, live: impl Iterator<Item = &'a Value>) -> bool {
         let mut changed = false;
         for object in live {
-            let Some(complete) = view::job_result(object) else { continue };
+            let name = view::text(object, "/metadata/name");
             let uid = view::text(object, "/metadata/uid");
+            let hash = view::annotation(object, SPEC_HASH_ANNOTATION);
+            if !hash.is_empty() && self.job(name, hash).is_none_or(|known| known.uid != uid) {
+                self.record_job(name, object);
+                changed = true;
+            }
+            let Some(complete) = view::job_result(object) else { continue };
             for job in self.jobs.values_mut().filter(|job| job.uid == uid && job.complete.is_none()) {
                 job.complete = Some(complete);
+                job.version = 0;
                 changed = true;
             }
         }

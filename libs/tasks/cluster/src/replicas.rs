@@ -5,6 +5,7 @@ use serde_json::{Value, json};
 
 use crate::{
     desired::{Autoscaler, DesiredObject},
+    task::TRIAL_MANAGER_SUFFIX,
     view,
 };
 
@@ -35,7 +36,7 @@ const RULE_AUTOSCALER: &str = "marea-autoscaler";
 const SCALED_BY: &str = "marea.dev/scaled-by";
 
 /// Managers that own `spec.replicas`.
-fn replicas_managers(live: &Value) -> impl Iterator<Item = &str> {
+pub(crate) fn replicas_managers(live: &Value) -> impl Iterator<Item = &str> {
     let entries = view::list(live, "/metadata/managedFields").iter();
     entries.filter(|e| !e["fieldsV1"]["f:spec"]["f:replicas"].is_null()).map(|e| view::text(e, "/manager"))
 }
@@ -152,5 +153,6 @@ pub(crate) fn is_scaled_by_hand(desired: &DesiredObject, live: &Value) -> bool {
 }
 
 fn is_controller(manager: &str) -> bool {
-    AUTOSCALER_MANAGERS.iter().any(|controller| manager.starts_with(controller))
+    let is_trial = manager.starts_with("marea-") && manager.ends_with(TRIAL_MANAGER_SUFFIX);
+    is_trial || AUTOSCALER_MANAGERS.iter().any(|controller| manager.starts_with(controller))
 }

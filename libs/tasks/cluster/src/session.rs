@@ -18,10 +18,10 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
 use crate::{
-    ApplyResult, Crash, Credentials, Deletion, HealthyObjects, LogOptions, Observation, OwnerLookup, Pruned,
-    RemainingCopies, StableTime, StepError, Trial, WriteRules, claims, computations, deletion, desired::DesiredObject,
-    dropped_settings::list_emptied_settings, job_ttl::finished_jobs::FinishedJobs, logs, prune, stuck_pods,
-    task_api::TaskApi, trial,
+    ApplyResult, Crash, Credentials, Deletion, HealthyObjects, LogOptions, Observation, OwnerLookup, PodReadiness,
+    Pruned, RemainingCopies, StableTime, StepError, Trial, WriteRules, claims, computations, deletion,
+    job_ttl::finished_jobs::FinishedJobs, logs, prune, references, stuck_pods, succession::Succession,
+    task_api::TaskApi, trial, view,
 };
 
 /// Work on one task.
@@ -46,7 +46,7 @@ pub struct Session {
     pub(crate) queue: Option<Arc<str>>,
     pub(crate) rules: WriteRules,
     pub(crate) owner_lookup: Option<OwnerLookup>,
-    pub(crate) emptied_settings: Vec<DesiredObject>,
+    pub(crate) succession: Arc<Succession>,
     pub(crate) finds_edits: bool,
 }
 
@@ -109,10 +109,11 @@ impl Session {
         Self { owner_lookup: Some(lookup), ..self }
     }
 
-    /// Lets applies of `rendered` replace the pods that have read an optional setting of `earlier` revisions.
+    /// Lets applies and checks of `rendered` undo what only `earlier` revisions have: fields that people have edited,
+    /// and optional settings that pods have read.
     #[must_use]
     pub fn replacing(self, rendered: &Rendered, earlier: &[Rendered]) -> Self {
-        Self { emptied_settings: list_emptied_settings(rendered, earlier), ..self }
+        Self { succession: Arc::new(Succession::new(rendered, earlier)), ..self }
     }
 
     /// Lets checks report edited objects. For revisions that are completely applied.
@@ -179,7 +180,33 @@ impl Session {
     /// # Errors
     /// [`StepError::Later`] if the API server does not answer.
     pub async fn delete_task(&self, inventory: &[Rendered]) -> Result<Deletion, StepError> {
-        deletion::delete_task(&self.cluster, inventory).await
+        deletion::delete_task(&self.cluster, inventory, self.rules.keep_objects).await
+    }
+
+    /// Returns the objects that a deletion would remove or keep, and warnings about other objects that need them.
+    pub async fn plan_deletion(&self, inventory: &Rendered) -> Result<DryRunResult, StepError> {
+        deletion::plan_deletion(&self.cluster, inventory, self.rules.keep_objects).await
+    }
+
+    /// Returns a warning for each live object that needs one that was deleted with the task.
+    pub async fn find_stranded_users(&self, inventory: &Rendered) -> Result<Vec<Problem>, StepError> {
+        let objects: Vec<_> = inventory.objects.iter().map(|object| view::object_ref(&object.manifest)).collect();
+        references::find_stranded_users(&self.cluster, &objects, true).await
+    }
+
+    /// Returns warnings about missing Services, settings and keys that the revision names, and about keys of `earlier`
+    /// revisions that it drops although others read them. Sends no request if the revision has all that it names.
+    pub async fn find_missing_references(
+        &self,
+        current: &Rendered,
+        earlier: &[Rendered],
+    ) -> Result<Vec<Problem>, StepError> {
+        references::find_missing_references(&self.cluster, current, earlier, &[]).await
+    }
+
+    /// Returns true if the revision would take over a workload that exists already.
+    pub async fn takes_over_workload(&self, rendered: &Rendered) -> Result<bool, StepError> {
+        self.planner().takes_over_workload(rendered).await
     }
 
     /// Returns a problem if applying `current` needs `?confirm_prune=true`, because the prune would delete more than
@@ -326,9 +353,25 @@ impl Session {
         trial::plan_trial(&self.cluster, rendered, plan).await
     }
 
-    /// Gives the label by which Services select a canary to old pods whose revision had no canary.
-    pub async fn label_old_pods(&self, trial: &Trial) -> Result<(), StepError> {
-        trial::label_old_pods(&self.cluster, trial).await
+    /// Prepares the Services for the current step of a trial. Must be called until no copy is returned.
+    pub async fn prepare_routing(&self, trial: &Trial) -> Result<RemainingCopies, StepError> {
+        trial::prepare_routing(&self.cluster, trial).await
+    }
+
+    /// Lets Services that select only a copy select its original, too, before a failed trial is reverted. Must be
+    /// called until no copy is returned.
+    pub async fn prepare_abort(&self, namespaces: &BTreeSet<String>) -> Result<RemainingCopies, StepError> {
+        trial::overlap_return(&self.cluster, namespaces, false).await
+    }
+
+    /// Returns since when the pods of the copies are ready, in the steps in which they have to stay so.
+    pub async fn read_readiness(&self, trial: &Trial) -> Result<Vec<PodReadiness>, StepError> {
+        trial::read_readiness(&self.cluster, trial).await
+    }
+
+    /// Scales up the originals that an autoscaler has shrunk while they were idle. Returns true if there were any.
+    pub async fn scale_up_originals(&self, trial: &Trial) -> Result<bool, StepError> {
+        trial::scale_up_originals(&self.cluster, trial).await
     }
 
     /// Returns all traffic to the originals, and deletes drained copies and the checks of other revisions. Must be

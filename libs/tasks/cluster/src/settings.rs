@@ -1,153 +1,169 @@
-//! Replaces pods when the *settings* that they read change: ConfigMaps and Secrets. Pure.
+//! Replaces pods when the *settings* that they read change: keys of ConfigMaps and Secrets. Pure.
 //!
-//! The write that changes a setting also gives it a number above all others of the revision. A pod template has the
-//! highest number of its settings. So a crash between both writes loses nothing, objects of earlier versions need no
-//! number, and no hash confirms the guess of a secret value.
+//! The write that changes keys also gives them a number above those of all workloads, which is the time of its command
+//! if that is enough. A pod template has the highest number of the keys that it reads. So a crash between both writes
+//! loses nothing, objects of earlier versions need no number, and no hash confirms the guess of a secret value.
+
+use std::collections::{BTreeMap, BTreeSet};
 
 use domain::ObjectRef;
 use manifests::annotations::RESTART;
-use schema::kinds::Kind;
 use serde_json::Value;
 
 use crate::{
-    desired::{DesiredObject, ObjectPair},
-    health::{Assessment, Phase, WAITING},
+    desired::{DesiredObject, ObjectPair, VALUE_MAPS},
+    setting_references::{SettingReference, list_references},
     view,
 };
 
 /// Annotation with the number of the last change.
 const CHANGE_ANNOTATION: &str = "marea.dev/settings-change";
+/// Annotation of a setting with the numbers of its keys, in JSON.
+const KEYS_ANNOTATION: &str = "marea.dev/settings-change-by-key";
+/// Stands for the keys that this annotation does not list.
+const OTHER_KEYS: &str = "*";
+/// Annotations are limited to 256 KiB. If more keys of a setting have changed, all of them count as changed.
+const MAX_NUMBERED_KEYS: usize = 200;
 
-/// A pod's use of a setting.
-pub(crate) struct SettingReference {
-    pub setting: ObjectRef,
-    /// True if the pod also starts without it.
-    pub is_optional: bool,
+/// Numbers of the changes of a setting. A workload has only the last one.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct ChangeNumbers {
+    last: u64,
+    by_key: BTreeMap<String, u64>,
 }
 
-/// Calls `visit` for each setting that a pod reads as variables or files: with its name, and whether it is optional.
-pub(crate) fn visit_references(value: &mut Value, visit: &mut dyn FnMut(Kind, &mut String, bool)) {
-    if let Value::Array(items) = value {
-        items.iter_mut().for_each(|item| visit_references(item, visit));
+/// Numbers of the settings that have changed.
+pub(crate) type SettingNumbers = BTreeMap<ObjectRef, ChangeNumbers>;
+
+impl ChangeNumbers {
+    pub(crate) fn read(desired: &DesiredObject, live: Option<&Value>) -> Self {
+        let marked = live.map(|live| if desired.kind.id.has_rollouts() { &live["spec"]["template"] } else { live });
+        let read = |key| marked.map_or("", |marked| view::annotation(marked, key));
+        Self {
+            last: read(CHANGE_ANNOTATION).parse().unwrap_or_default(),
+            by_key: serde_json::from_str(read(KEYS_ANNOTATION)).unwrap_or_default(),
+        }
     }
-    for (key, field) in value.as_object_mut().into_iter().flatten() {
-        let kind = match key.as_str() {
-            "configMap" | "configMapRef" | "configMapKeyRef" => Kind::ConfigMap,
-            "secret" | "secretRef" | "secretKeyRef" | "nodePublishSecretRef" | "azureFile" => Kind::Secret,
-            _ => {
-                visit_references(field, visit);
-                continue;
-            }
-        };
-        let is_optional = field["optional"] == true;
-        for name in ["name", "secretName"] {
-            if let Some(Value::String(name)) = field.get_mut(name) {
-                visit(kind, name, is_optional);
-            }
+
+    /// Returns the number of the last change that a pod sees.
+    fn find_last(&self, reference: &SettingReference) -> u64 {
+        let of_key = |key: &String| self.by_key.get(key).or(self.by_key.get(OTHER_KEYS)).copied().unwrap_or(self.last);
+        reference.keys.iter().map(of_key).max().unwrap_or(self.last)
+    }
+
+    fn add_change(&mut self, number: u64, keys: BTreeSet<String>) {
+        self.by_key.entry(OTHER_KEYS.to_owned()).or_insert(self.last);
+        self.by_key.extend(keys.into_iter().map(|key| (key, number)));
+        self.last = number;
+        if self.by_key.len() > MAX_NUMBERED_KEYS {
+            self.by_key.clear();
         }
     }
 }
 
-/// Returns the settings that the pods of a workload read.
-pub(crate) fn list_settings(workload: &Value) -> Vec<ObjectRef> {
-    list_references(workload).into_iter().map(|found| found.setting).collect()
+/// Collects the numbers of those settings whose changes replace pods.
+pub(crate) fn collect_numbers<'a>(all: impl Iterator<Item = (&'a DesiredObject, ChangeNumbers)>) -> SettingNumbers {
+    let changed = all.filter(|(desired, numbers)| desired.is_setting() && numbers.last > 0 && allows_restart(desired));
+    changed.map(|(desired, numbers)| (desired.object.clone(), numbers)).collect()
 }
 
-pub(crate) fn list_references(workload: &Value) -> Vec<SettingReference> {
-    let mut found = vec![];
-    visit_references(&mut workload["spec"]["template"]["spec"].clone(), &mut |kind, name, is_optional| {
-        let setting = refer_to_setting(view::text(workload, "/metadata/namespace"), kind, name);
-        found.push(SettingReference { setting, is_optional });
-    });
-    found
+/// Returns the numbers that settings have in the cluster.
+pub(crate) fn read_numbers<'a>(pairs: impl IntoIterator<Item = &'a ObjectPair>) -> SettingNumbers {
+    collect_numbers(pairs.into_iter().map(|(desired, live)| (desired, ChangeNumbers::read(desired, live.as_ref()))))
 }
 
-pub(crate) fn refer_to_setting(namespace: &str, kind: Kind, name: &str) -> ObjectRef {
-    ObjectRef {
-        namespace: namespace.to_owned(),
-        api_version: "v1".to_owned(),
-        kind: kind.definition().kind.to_owned(),
-        name: name.to_owned(),
-    }
-}
-
-/// Gives the next number to the settings that an apply will change. All other objects keep theirs.
+/// Gives the next number to the keys that an apply will change. All other objects keep their numbers.
 pub(crate) fn number_changes(pairs: &mut [ObjectPair], manager: &str) {
-    let numbers = pairs.iter().map(|(desired, live)| read_number(desired, live.as_ref()));
-    let next = numbers.max().unwrap_or_default().saturating_add(1);
-    let workloads = pairs.iter().filter(|(desired, _)| desired.kind.id.has_rollouts());
-    let in_use: Vec<_> = workloads.flat_map(|(_, live)| live).flat_map(list_settings).collect();
-    for (desired, live) in pairs {
+    for (desired, live) in &mut *pairs {
+        desired.changes = ChangeNumbers::read(desired, live.as_ref());
+    }
+    let workloads = || pairs.iter().filter(|(desired, _)| desired.kind.id.has_rollouts());
+    let in_use: Vec<_> = workloads().flat_map(|(_, live)| live).flat_map(list_references).collect();
+    let highest = workloads().map(|(desired, _)| desired.changes.last).max().unwrap_or_default();
+    let stamp = pairs.iter().map(|(desired, _)| desired.stamp).max().unwrap_or_default();
+    for (desired, live) in pairs.iter_mut().filter(|(desired, _)| desired.is_setting() && allows_restart(desired)) {
         // Pods may be running without an optional setting that does not exist yet.
-        let changes = in_use.contains(&desired.object)
-            && allows_restart(desired)
-            && live.as_ref().is_none_or(|live| changes_values(desired, live, manager));
-        desired.settings_change = if changes { next } else { read_number(desired, live.as_ref()) };
-    }
-}
-
-/// Returns the highest number among a workload's settings; 0 for other objects.
-pub(crate) fn find_last_change<'a>(
-    workload: &DesiredObject,
-    numbered: impl Iterator<Item = (&'a DesiredObject, u64)>,
-) -> u64 {
-    let mut changed = numbered.filter(|(setting, number)| *number > 0 && allows_restart(setting)).peekable();
-    if !workload.kind.id.has_rollouts() || !allows_restart(workload) || changed.peek().is_none() {
-        return 0;
-    }
-    let read = list_settings(&workload.manifest);
-    changed.filter(|(setting, _)| read.contains(&setting.object)).map(|(_, number)| number).max().unwrap_or_default()
-}
-
-/// Adds the number to a manifest that is about to be written.
-pub(crate) fn write_number(desired: &DesiredObject, manifest: &mut Value) {
-    if desired.settings_change > 0 {
-        let marked = if desired.kind.id.has_rollouts() { &mut manifest["spec"]["template"] } else { manifest };
-        marked["metadata"]["annotations"][CHANGE_ANNOTATION] = desired.settings_change.to_string().into();
-    }
-}
-
-/// Returns the workloads whose settings were written after them, and marks them as not ready.
-pub(crate) fn find_outdated(pairs: &[ObjectPair], assessments: &mut [Assessment]) -> Vec<ObjectRef> {
-    let numbers: Vec<_> = pairs.iter().map(|(desired, live)| (desired, read_number(desired, live.as_ref()))).collect();
-    let mut outdated = vec![];
-    for ((desired, live), assessment) in pairs.iter().zip(assessments) {
-        let is_written = live.is_some() && assessment.reason != WAITING;
-        if is_written && read_number(desired, live.as_ref()) < find_last_change(desired, numbers.iter().copied()) {
-            *assessment = Assessment::new(Phase::InProgress, "", "its pods have earlier settings");
-            outdated.push(desired.object.clone());
+        let is_seen = live.is_some() || in_use.iter().any(|reference| reference.setting == desired.object);
+        let keys = list_changed_keys(desired, live.as_ref().unwrap_or(&Value::Null), manager);
+        if is_seen && !keys.is_empty() {
+            let next = highest.max(desired.changes.last).saturating_add(1).max(stamp);
+            desired.changes.add_change(next, keys);
         }
     }
-    outdated
 }
 
-/// Returns true for the path of the number in a diff.
+/// Raises the number of each workload to that of the keys that it reads, and marks it if its pods have a lower one.
+pub(crate) fn number_workloads(pairs: &mut [ObjectPair], numbers: &SettingNumbers) {
+    for (desired, live) in pairs.iter_mut().filter(|(desired, _)| desired.kind.id.has_rollouts()) {
+        let last = find_last_change(desired, numbers).filter(|_| allows_restart(desired)).map_or(0, |(last, _)| last);
+        let running = ChangeNumbers::read(desired, live.as_ref()).last;
+        desired.changes.last = running.max(last);
+        desired.is_outdated = live.is_some() && last > running;
+    }
+}
+
+/// Returns the last change among the keys that the pods of an object read: its number, and the setting.
+pub(crate) fn find_last_change(desired: &DesiredObject, numbers: &SettingNumbers) -> Option<(u64, ObjectRef)> {
+    let references = if numbers.is_empty() { vec![] } else { list_references(&desired.manifest) };
+    references.into_iter().filter_map(|read| Some((numbers.get(&read.setting)?.find_last(&read), read.setting))).max()
+}
+
+/// Adds the numbers to a manifest that is about to be written.
+pub(crate) fn write_numbers(desired: &DesiredObject, manifest: &mut Value) {
+    let ChangeNumbers { last, by_key } = &desired.changes;
+    if *last > 0 {
+        let marked = if desired.kind.id.has_rollouts() { &mut manifest["spec"]["template"] } else { manifest };
+        let annotations = &mut marked["metadata"]["annotations"];
+        annotations[CHANGE_ANNOTATION] = last.to_string().into();
+        if !by_key.is_empty() {
+            annotations[KEYS_ANNOTATION] = serde_json::json!(by_key).to_string().into();
+        }
+    }
+}
+
+/// Returns true for the path of a number in a diff.
 pub(crate) fn is_number_field(field: &str) -> bool {
     field.contains(CHANGE_ANNOTATION)
-}
-
-fn read_number(desired: &DesiredObject, live: Option<&Value>) -> u64 {
-    let marked = live.map(|live| if desired.kind.id.has_rollouts() { &live["spec"]["template"] } else { live });
-    marked.and_then(|marked| view::annotation(marked, CHANGE_ANNOTATION).parse().ok()).unwrap_or_default()
 }
 
 fn allows_restart(desired: &DesiredObject) -> bool {
     view::annotation(&desired.manifest, RESTART) != "false"
 }
 
-fn changes_values(desired: &DesiredObject, live: &Value, manager: &str) -> bool {
-    ["data", "binaryData"].into_iter().any(|map| {
-        // The API server drops the line breaks of base64.
-        let ignored: &[char] = if desired.is_secret() || map == "binaryData" { &['\n', '\r'] } else { &[] };
-        let read =
-            |object: &Value, key: &str| Some(object[map].get(key)?.as_str().unwrap_or_default().replace(ignored, ""));
-        let mut keys = [&desired.manifest, live].into_iter().filter_map(|object| object[map].as_object()).flatten();
-        keys.any(|(key, _)| match read(&desired.manifest, key) {
+fn read_value(desired: &DesiredObject, object: &Value, map: &str, key: &str) -> Option<String> {
+    // The API server drops the line breaks of base64.
+    let ignored: &[char] = if desired.is_secret() || map == "binaryData" { &['\n', '\r'] } else { &[] };
+    Some(object[map].get(key)?.as_str().unwrap_or_default().replace(ignored, ""))
+}
+
+fn list_changed_keys(desired: &DesiredObject, live: &Value, manager: &str) -> BTreeSet<String> {
+    let mut changed = BTreeSet::new();
+    for map in VALUE_MAPS {
+        let keys = [&desired.manifest, live].into_iter().filter_map(|object| object[map].as_object()).flatten();
+        let is_changed = |key: &&String| match read_value(desired, &desired.manifest, map, key) {
             // If the revision adopts a value that somebody has edited, the pods still have the one before.
-            wanted @ Some(_) => wanted != read(live, key) || is_foreign_key(live, map, key, manager),
-            None => !is_foreign_key(live, map, key, manager),
-        })
-    })
+            wanted @ Some(_) => {
+                wanted != read_value(desired, live, map, key) || is_foreign_key(live, map, key, manager)
+            }
+            None => {
+                !is_foreign_key(live, map, key, manager)
+                    || desired.earlier.iter().any(|old| old[map].get(key).is_some())
+            }
+        };
+        changed.extend(keys.map(|(key, _)| key).filter(is_changed).cloned());
+    }
+    changed
+}
+
+/// Returns true if a Secret has values of another revision, which the hash of its spec does not show.
+pub(crate) fn has_other_own_values(desired: &DesiredObject, live: &Value, manager: &str) -> bool {
+    let differs = |key: &String| {
+        let current = read_value(desired, live, "data", key);
+        current.is_some()
+            && current != read_value(desired, &desired.manifest, "data", key)
+            && !is_foreign_key(live, "data", key, manager)
+    };
+    !desired.lacks_secrets() && desired.manifest["data"].as_object().is_some_and(|data| data.keys().any(differs))
 }
 
 /// Returns true if only other managers own a key.

@@ -29,8 +29,14 @@ pub const DEPENDS_ON_ANNOTATION: &str = annotations::DEPENDS_ON;
 /// Annotation with the hash of the applied spec, for a `kind: Job` and for objects that wait for others.
 pub const SPEC_HASH_ANNOTATION: &str = "marea.dev/spec-hash";
 
+/// Annotation of a `kind: Job`: the time of the command that has started it, in milliseconds.
+pub(crate) const RUN_ANNOTATION: &str = "marea.dev/started-by";
+
 /// Annotation of a running check: the revision that it tests.
 pub(crate) const CHECKED_ANNOTATION: &str = "marea.dev/checked-revision";
+
+/// End of the field manager with which a trial patches objects.
+pub(crate) const TRIAL_MANAGER_SUFFIX: &str = "trial";
 
 /// Task that a session works on.
 #[derive(Debug, Clone, PartialEq, Eq)]

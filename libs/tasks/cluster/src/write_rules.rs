@@ -2,10 +2,11 @@
 
 use domain::Options;
 use jiff::Timestamp;
+use manifests::{annotations::RUN, is_hook};
 use schema::{kinds::Kind, quantity::Quantity};
 use serde_json::Value;
 
-use crate::{desired::DesiredObject, view};
+use crate::{desired::DesiredObject, jobs::Rerun, view};
 
 /// Annotation of a pod template with the time of the last command that asked for new pods. The number of a revision
 /// would not do, because it can repeat after a take-over or a restore.
@@ -13,7 +14,7 @@ const RESTART_ANNOTATION: &str = "marea.dev/restarted-at";
 const CLAIM_SIZE: &str = "/spec/resources/requests/storage";
 
 /// Rules for the writes of a session.
-#[derive(Debug, Clone, Copy, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct WriteRules {
     /// Take edited fields, and objects that no live task has.
     pub take_over: bool,
@@ -21,17 +22,49 @@ pub struct WriteRules {
     pub restart: Option<Timestamp>,
     /// True if the files were applied before. Their volume claims may have grown since.
     pub keep_claim_sizes: bool,
+    /// Time of the command.
+    pub created: Option<Timestamp>,
+    /// True if the command has files. Only then do failed hooks and Jobs for each revision run again.
+    pub has_files: bool,
+    /// Job that runs again, as `Job/name`.
+    pub rerun: Option<String>,
+    /// A deletion leaves all objects in the cluster.
+    pub keep_objects: bool,
 }
 
 impl WriteRules {
     /// Returns the rules of a command.
     pub fn new(options: &Options, created: Timestamp, is_revert: bool) -> Self {
-        let keep_claim_sizes = is_revert || options.keep_claim_sizes;
-        Self { take_over: options.take_over, restart: options.restart.then_some(created), keep_claim_sizes }
+        Self {
+            take_over: options.take_over,
+            restart: options.restart.then_some(created),
+            keep_claim_sizes: is_revert || options.keep_claim_sizes,
+            created: Some(created),
+            has_files: !is_revert,
+            rerun: options.rerun.clone(),
+            keep_objects: options.keep_objects,
+        }
+    }
+
+    /// Returns the rules for the return to the live revision, after the command has failed.
+    pub fn after_failure(options: &Options, created: Timestamp) -> Self {
+        Self { rerun: None, ..Self::new(options, created, true) }
+    }
+
+    /// Tells an object which command writes it, and whether that runs it again.
+    pub(crate) fn mark_object(&self, desired: &mut DesiredObject) {
+        desired.stamp = self.created.map_or(0, |time| time.as_millisecond().max(0).cast_unsigned());
+        desired.rerun = match self.has_files {
+            _ if !desired.is_job() => Rerun::Never,
+            _ if self.rerun.as_ref().is_some_and(|name| *name == desired.object.to_string()) => Rerun::Always,
+            true if view::annotation(&desired.manifest, RUN) == "each-revision" => Rerun::Always,
+            true if is_hook(&desired.manifest) => Rerun::IfFailed,
+            _ => Rerun::Never,
+        };
     }
 
     /// Adapts a manifest that is about to replace a live object.
-    pub(crate) fn adapt_manifest(self, desired: &DesiredObject, live: &Value, manifest: &mut Value) {
+    pub(crate) fn adapt_manifest(&self, desired: &DesiredObject, live: &Value, manifest: &mut Value) {
         if desired.kind.id.has_rollouts() {
             // Dropping the annotation would replace the pods again.
             let last = view::annotation(&live["spec"]["template"], RESTART_ANNOTATION).parse().ok();

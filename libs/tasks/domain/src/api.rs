@@ -71,6 +71,14 @@ impl Accepted {
     }
 }
 
+/// Revision to which a revert returns by default.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct PreviousRevision {
+    /// Last healthy revision whose objects differ from those of the latest one. `null` if there is none.
+    pub revision: Option<Revision>,
+}
+
 /// One page of tasks, newest first.
 // status-worker sends `Arc<TaskStatus>`, so that it copies no status.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

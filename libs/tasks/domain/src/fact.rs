@@ -74,6 +74,9 @@ pub struct RevertDetails {
     /// True if the task's pods are also replaced.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub restart: bool,
+    /// True if a Job also runs again.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub rerun: bool,
 }
 
 /// The event of a fact. Message types are `dev.marea.<name>.v1`, for example `dev.marea.task.applied.v1`.
@@ -93,6 +96,9 @@ pub enum FactBody {
         /// Sender of the command. Facts of earlier versions do not name it.
         #[serde(skip_serializing_if = "Option::is_none")]
         actor: Option<String>,
+        /// True if the revision may take over objects and fields.
+        #[serde(skip_serializing_if = "std::ops::Not::not")]
+        take_over: bool,
     },
     /// yaml-manager accepted and rendered the revision.
     #[serde(rename = "task.validated")]

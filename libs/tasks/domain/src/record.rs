@@ -68,6 +68,16 @@ pub struct Options {
     /// Leaves volume claims that have grown at their size, as a revert does. Set for files of an earlier revision.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub keep_claim_sizes: bool,
+    /// Job that runs again, as `Job/name`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(nullable = false))]
+    pub rerun: Option<String>,
+    /// Runs the hooks for an upgrade although no revision has been healthy, because the task has taken over a workload.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub upgrade: bool,
+    /// Leaves all objects in the cluster when the task is deleted.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub keep_objects: bool,
 }
 
 impl Default for Options {
@@ -83,6 +93,9 @@ impl Default for Options {
             restart: false,
             take_over: false,
             keep_claim_sizes: false,
+            rerun: None,
+            upgrade: false,
+            keep_objects: false,
         }
     }
 }
@@ -154,18 +167,28 @@ impl Command {
         TaskKey { tenant: self.tenant.clone(), id: self.task }
     }
 
+    /// Returns true if the command may release something new, so that its trial and its checks run.
+    pub fn is_tested(&self) -> bool {
+        matches!(self.action, Action::Apply { .. }) || self.options.rerun.is_some()
+    }
+
     /// Returns the first fact about this command: `task.submitted` or `task.rollback_requested`. Its message id is
     /// always the same, so it may be published repeatedly.
     pub fn to_fact(&self) -> Fact {
         let actor = || Some(self.actor.clone());
-        let submitted = |command, files, to| FactBody::Submitted { command, files, to, actor: actor() };
+        let Options { rotate_credentials, restart, take_over, .. } = self.options;
+        let submitted = |command, files, to| FactBody::Submitted { command, files, to, actor: actor(), take_over };
         let body = match &self.action {
             Action::Apply { sources } => {
                 submitted(CommandKind::Apply, u32::try_from(sources.len()).unwrap_or(u32::MAX), None)
             }
             Action::Revert { to } => {
-                let Options { rotate_credentials, restart, .. } = self.options;
-                submitted(CommandKind::Revert, 0, Some(RevertDetails { revision: *to, rotate_credentials, restart }))
+                let rerun = self.options.rerun.is_some();
+                submitted(
+                    CommandKind::Revert,
+                    0,
+                    Some(RevertDetails { revision: *to, rotate_credentials, restart, rerun }),
+                )
             }
             Action::Delete => FactBody::RollbackRequested { actor: actor() },
         };

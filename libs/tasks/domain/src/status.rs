@@ -114,6 +114,12 @@ pub struct RevisionStatus {
     /// True for a revert that also replaces the task's pods.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub restart: bool,
+    /// True for a revert that also runs a Job again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub rerun: bool,
+    /// True if the revision may take over objects and fields.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub take_over: bool,
     /// State of the revision.
     pub state: State,
     /// For SUPERSEDED, the revision that took over.
@@ -143,6 +149,7 @@ impl RevisionStatus {
         Some(match self.rotate_credentials {
             true => format!("revision {to} with new credentials"),
             false if self.restart => format!("revision {to} with new pods"),
+            false if self.rerun => format!("revision {to} with another run of a Job"),
             false => format!("revert to revision {to}"),
         })
     }

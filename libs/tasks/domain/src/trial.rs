@@ -75,7 +75,7 @@ impl TrialStep {
         match self {
             Self::StartingCopy => "starting a copy without traffic",
             Self::CheckingCopy => "checking the copy",
-            Self::Canary => "serving next to the old pods",
+            Self::Canary => "running next to the old pods",
             Self::CheckingCanary => "checking the canary again",
             Self::Switching => "switching traffic to the copy",
             Self::Updating => "updating the original",

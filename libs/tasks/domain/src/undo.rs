@@ -5,12 +5,13 @@ use crate::{Revision, State, TaskStatus, fact::CommandKind};
 #[cfg(test)]
 mod tests;
 
-/// Returns the newest healthy revision before the latest one. A restart or a rotation counts as the revision that it has
-/// repeated, because returning to that one would change nothing.
+/// Returns the newest healthy revision before the latest one. A restart, a rotation or a rerun counts as the revision
+/// that it has repeated. Only the server knows whether the files of the two differ.
 pub fn find_last_healthy_revision(status: &TaskStatus) -> Option<Revision> {
     let mut latest = status.desired_revision;
     for revision in &status.revisions {
-        let has_repeated = revision.state == State::Done && (revision.restart || revision.rotate_credentials);
+        let has_repeated =
+            revision.state == State::Done && (revision.restart || revision.rotate_credentials || revision.rerun);
         if revision.revision == latest && has_repeated {
             latest = revision.to.unwrap_or(latest);
         }
@@ -20,8 +21,13 @@ pub fn find_last_healthy_revision(status: &TaskStatus) -> Option<Revision> {
 }
 
 /// Returns the command that undoes the latest revision: a revert to the healthy one before it, or else a deletion.
-/// Returns `None` for a revert that has only removed an unfinished or failed revision.
+/// Returns `None` for a revert that has only removed an unfinished or failed revision, and for a later take-over, whose
+/// objects a revert would delete.
 pub fn suggest_command(status: &TaskStatus) -> Option<String> {
-    let Some(healthy) = find_last_healthy_revision(status) else { return Some(format!("delete {}", status.name)) };
-    (status.revisions.first()?.to != Some(healthy)).then(|| format!("revert {}", status.name))
+    let latest = status.revisions.first()?;
+    let Some(healthy) = find_last_healthy_revision(status) else {
+        let has_taken_over = status.revisions.iter().any(|revision| revision.take_over);
+        return Some(format!("delete {}{}", if has_taken_over { "--keep-objects " } else { "" }, status.name));
+    };
+    (latest.to != Some(healthy) && !latest.take_over).then(|| format!("revert {}", status.name))
 }

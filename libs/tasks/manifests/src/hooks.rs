@@ -9,7 +9,7 @@ mod warnings;
 use domain::{ObjectRef, SourceFile, Tenant};
 pub use hook::Occasion;
 use hook::{Hook, Phase};
-pub use keep::find_keep_annotation;
+pub use keep::{find_keep_annotation, is_never_updated};
 use schema::kinds::Kind;
 use serde_json::Value;
 pub use warnings::warn_unused_annotations;
@@ -25,6 +25,12 @@ use crate::{
 
 /// Code of the warning about an object that is not applied because of its hook.
 const LEFT_OUT: &str = "hook_left_out";
+
+/// Returns true if a manifest or a live object is a hook of Helm or Argo CD.
+pub fn is_hook(object: &Value) -> bool {
+    let events = [hook::HELM_HOOK, hook::ARGO_HOOK].map(|key| object["metadata"]["annotations"][key].as_str());
+    events.into_iter().flatten().any(|events| hook::split_list(events).next().is_some())
+}
 
 /// Returns the object if it is a hook that no revision runs, with a warning. Such an object needs no checks, so a chart
 /// is not refused for a kind or a permission that only its tests or its uninstallation need.

@@ -68,7 +68,8 @@ pub fn choose_image<'a>(own: &ContainerImage, offered: &'a [ContainerImage]) -> 
     }
 }
 
-fn strip_version(image: &str) -> &str {
+/// Returns the repository of an image.
+pub fn strip_version(image: &str) -> &str {
     let named = image.split_once('@').map_or(image, |(named, _)| named);
     // A colon before a slash belongs to the port of a registry.
     named.rsplit_once(':').filter(|(_, tag)| !tag.contains('/')).map_or(named, |(repository, _)| repository)

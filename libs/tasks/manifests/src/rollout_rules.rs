@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use crate::{
     object::Object,
-    policy::annotations::{CANARY_FOR, CANARY_REPLICAS, DEPENDS_ON, ROLLOUT},
+    policy::annotations::{CANARY_FOR, CANARY_REPLICAS, DEPENDS_ON, OVERLAP_FOR, ROLLOUT},
     report::Report,
     rollouts::{
         COPY_SUFFIX, RolloutStrategy, are_neighbours, depends_on, find_checked_workload, is_check, list_items,
@@ -43,6 +43,9 @@ pub fn check_rollouts(files: &[SourceFile], objects: &[Object], values: &[Value]
             [CANARY_FOR, CANARY_REPLICAS].iter().filter_map(|key| object.annotation(key)).filter(|_| !is_canary)
         {
             report.warn(&field, "annotation_unused", format!("this has no effect without `{ROLLOUT}: canary`"));
+        }
+        if let Some(field) = object.annotation(OVERLAP_FOR).filter(|_| read_strategy(value).is_none()) {
+            report.warn(&field, "annotation_unused", format!("this has no effect without {ROLLOUT}"));
         }
         if is_check(value) {
             if find_checked_workload(value, &all).is_none() {

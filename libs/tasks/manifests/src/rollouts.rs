@@ -5,12 +5,15 @@ use schema::kinds::Kind;
 use serde_json::Value;
 
 use crate::policy::annotations::{
-    CANARY_FOR, CANARY_REPLICAS, DEPENDS_ON, ROLE, ROLLOUT, parse_canary_time, parse_dependencies,
+    CANARY_FOR, CANARY_REPLICAS, DEPENDS_ON, OVERLAP_FOR, ROLE, ROLLOUT, parse_canary_time, parse_dependencies,
+    parse_overlap_time,
 };
 
 /// End of the names of temporary copies.
 pub const COPY_SUFFIX: &str = "-trial";
 const DEFAULT_CANARY_TIME: SignedDuration = SignedDuration::from_mins(5);
+/// Covers kube-proxy and ingress controllers in the cluster. Cloud load balancers need more.
+const DEFAULT_OVERLAP_TIME: SignedDuration = SignedDuration::from_secs(10);
 
 /// Way in which the copy of a Deployment gets traffic.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,6 +38,11 @@ pub fn read_strategy(manifest: &Value) -> Option<RolloutStrategy> {
         }),
         _ => Some(RolloutStrategy::BlueGreen),
     }
+}
+
+/// Returns the time for which the Services of a Deployment, or of its copy, select both before they drop one.
+pub fn read_overlap_time(manifest: &Value) -> SignedDuration {
+    read_annotation(manifest, OVERLAP_FOR).and_then(parse_overlap_time).unwrap_or(DEFAULT_OVERLAP_TIME)
 }
 
 /// Returns true for a Job that tests new pods.

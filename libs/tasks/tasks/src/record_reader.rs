@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use blobs::Error;
-use domain::{Action, Command, Outcome, Revision, record::Ending};
+use domain::{Action, Command, Options, Outcome, Rendered, Revision, record::Ending};
 use futures::future::{BoxFuture, join_all};
 
 use crate::history::{History, MAX_CONCURRENT_READS};
@@ -67,6 +67,28 @@ impl History<'_> {
             command = earlier;
         }
         Ok((command, revisions))
+    }
+
+    /// Returns the revision to which a revert goes: the last healthy one whose objects differ from the latest one. If
+    /// the latest one only restarts or reruns something and has not become healthy, going back means to give that up.
+    pub async fn find_previous(&self, are_same: fn(&Rendered, &Rendered) -> bool) -> Result<Option<Revision>, Error> {
+        let Some(latest) = self.last_command().await? else { return Ok(None) };
+        let Options { restart, rotate_credentials, rerun, .. } = &latest.options;
+        let is_repeat =
+            matches!(latest.action, Action::Revert { .. }) && (*restart || *rotate_credentials || rerun.is_some());
+        let is_healthy = |outcome: Option<Outcome>| outcome.is_some_and(|outcome| outcome.ending == Ending::Applied);
+        let gives_up = is_repeat && !is_healthy(self.outcome(latest.revision).await?);
+        let unwanted = self.rendered(latest.revision).await?.filter(|_| !gives_up);
+        let mut outcomes = RecordReader::for_outcomes(self);
+        for revision in self.accepted_below(latest.revision) {
+            if is_healthy(outcomes.read(revision).await?)
+                && let Some(rendered) = self.rendered(revision).await?
+                && unwanted.as_ref().is_none_or(|unwanted| !are_same(unwanted, &rendered))
+            {
+                return Ok(Some(revision));
+            }
+        }
+        Ok(None)
     }
 
     /// Returns the live revision below `revision`, if there is one.

@@ -77,6 +77,8 @@ pub struct RunningWorkload {
     pub own_name: Option<Name>,
     /// Application that the workload is a part of, from the label `app.kubernetes.io/part-of`.
     pub part_of: Option<Name>,
+    /// Part of a chart that the workload is, from the label `app.kubernetes.io/component`.
+    pub component: Option<Name>,
     /// Images of the containers, the main one first.
     pub images: Box<[Box<str>]>,
     /// True if the first image is the service's own for certain. Otherwise, it may be that of a sidecar.

@@ -7,8 +7,8 @@ use axum::{
     extract::{Request, State},
 };
 use bootstrap::{HttpError, http::read_body};
-use cluster::{SendDeadline, Task, WriteRules};
-use domain::{Options, Rendered, Revision, SourceFile, TaskId, TaskKey, TaskName, Tenant, api::DryRunResult};
+use cluster::{SendDeadline, Session, Task, WriteRules};
+use domain::{Options, Problem, Rendered, Revision, SourceFile, TaskId, TaskKey, TaskName, Tenant, api::DryRunResult};
 use jiff::Timestamp;
 use manifests::{Defaults, Occasion, Rendering};
 use serde::{Deserialize, Serialize};
@@ -19,7 +19,7 @@ use super::{
     InternalApi, RETRY_TIME, Shared, convert_error,
     error_responses::{ClusterRefusal, Rejected, Unavailable},
 };
-use crate::{owner_lookup::create_owner_lookup, unpruned::read_unpruned};
+use crate::{inventory::read_inventory, owner_lookup::create_owner_lookup, unpruned::read_unpruned};
 
 /// Request for a plan.
 #[derive(Deserialize, ToSchema)]
@@ -40,16 +40,23 @@ pub(super) struct PlanRequest {
     /// Revision to revert to, if the plan is for a revert.
     #[serde(default)]
     revision: Option<Revision>,
+    /// True if the plan is for the deletion of the task.
+    #[serde(default)]
+    deletes: bool,
 }
 
 /// Dry run of a revision.
-#[derive(Serialize, ToSchema)]
+#[derive(Default, Serialize, ToSchema)]
 #[schema(as = PlanAnswer)]
 pub(super) struct PlanResponse {
     #[serde(flatten)]
     plan: DryRunResult,
     /// Objects that would be applied, without values of Secrets.
     rendered: Rendered,
+    /// True if the task has never been healthy, but takes over a workload, so that the hooks for an upgrade run.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[schema(required = false)]
+    upgrade: bool,
 }
 
 /// Plan a revision
@@ -80,31 +87,32 @@ pub(super) async fn plan_revision(State(api): Shared, http_request: Request) -> 
     api.create_plan(request).await.map(Json)
 }
 
+fn refuse(problems: Vec<Problem>) -> PlanResponse {
+    PlanResponse { plan: DryRunResult { problems, ..DryRunResult::default() }, ..PlanResponse::default() }
+}
+
 impl InternalApi {
     async fn create_plan(&self, request: PlanRequest) -> Result<PlanResponse, HttpError> {
         let key = TaskKey { tenant: request.tenant.name.clone(), id: request.task.unwrap_or_else(TaskId::new) };
         let history = History::read(&self.context.records, &key).await?;
-        let Rendering { problems, rendered } = self.render_revision(&request, &key, &history).await?;
-        let Some(rendered) = rendered else {
-            return Ok(PlanResponse {
-                plan: DryRunResult { problems, ..DryRunResult::default() },
-                rendered: Rendered::default(),
-            });
-        };
         let next = history.last_revision().unwrap_or(0) + 1;
-        let engine = match request.revision {
-            Some(_) => self.clusters.find_revert_engine(&request.options.target, next, &history).await?,
-            None => self.clusters.get_engine(&request.options.target),
-        };
-        let engine = engine.ok_or_else(|| HttpError::invalid_parameter("target", "the target does not exist"))?;
-        let name = request.name.unwrap_or_else(|| TaskName::generated(key.id));
+        if request.deletes {
+            return self.plan_deletion(&request, &key, &history, next).await;
+        }
+        let is_installed = request.options.upgrade || history.live_below(next).await?.is_some();
+        let mut rendering = self.render_revision(&request, &key, &history, is_installed).await?;
+        let Some(first) = &rendering.rendered else { return Ok(refuse(rendering.problems)) };
+        let session = self.open_planning_session(&request, &key, &history, next, first).await?;
+        let upgrade = !is_installed
+            && request.options.take_over
+            && request.revision.is_none()
+            && session.takes_over_workload(first).await.map_err(convert_error)?;
+        if upgrade {
+            rendering = self.render_revision(&request, &key, &history, true).await?;
+        }
+        let Rendering { problems, rendered } = rendering;
+        let Some(rendered) = rendered else { return Ok(PlanResponse { upgrade, ..refuse(problems) }) };
         let earlier = read_unpruned(&history, next).await?;
-        let session = engine.session(
-            Task { key: key.clone(), name },
-            rendered.run_as.as_deref(),
-            SendDeadline::unlimited(),
-            RETRY_TIME,
-        );
         // The plan contains the generation of the credentials, because a new one restarts pods, but not the credentials
         // themselves.
         let generation = match request.options.rotate_credentials {
@@ -112,13 +120,45 @@ impl InternalApi {
             false if rendered.needs.is_empty() => 1,
             false => history.credentials_generation(next).await?,
         };
-        let session = session
-            .with_credentials(BTreeMap::new(), generation)
-            .with_rules(WriteRules::new(&request.options, Timestamp::now(), request.revision.is_some()))
-            .with_owner_lookup(create_owner_lookup(&self.context.records));
+        let session = session.with_credentials(BTreeMap::new(), generation);
         let mut plan = session.plan(&rendered, &earlier, &request.options).await.map_err(convert_error)?;
         plan.problems.splice(0..0, problems);
-        Ok(PlanResponse { plan, rendered: manifests::redact_rendered(rendered) })
+        Ok(PlanResponse { plan, rendered: manifests::redact_rendered(rendered), upgrade })
+    }
+
+    async fn plan_deletion(
+        &self,
+        request: &PlanRequest,
+        key: &TaskKey,
+        history: &History<'_>,
+        next: Revision,
+    ) -> Result<PlanResponse, HttpError> {
+        let Some(newest) = history.newest_rendered(next).await? else { return Ok(PlanResponse::default()) };
+        let session = self.open_planning_session(request, key, history, next, &newest).await?;
+        let inventory = read_inventory(history, &history.written_below(next).await?).await?;
+        let plan = session.plan_deletion(&inventory).await.map_err(convert_error)?;
+        Ok(PlanResponse { plan, ..PlanResponse::default() })
+    }
+
+    /// Opens a session with the account of `rendered`.
+    async fn open_planning_session(
+        &self,
+        request: &PlanRequest,
+        key: &TaskKey,
+        history: &History<'_>,
+        next: Revision,
+        rendered: &Rendered,
+    ) -> Result<Session, HttpError> {
+        let engine = match request.revision.is_some() || request.deletes {
+            true => self.clusters.find_revert_engine(&request.options.target, next, history).await?,
+            false => self.clusters.get_engine(&request.options.target),
+        };
+        let engine = engine.ok_or_else(|| HttpError::invalid_parameter("target", "the target does not exist"))?;
+        let task = Task { key: key.clone(), name: request.name.clone().unwrap_or_else(|| TaskName::generated(key.id)) };
+        Ok(engine
+            .session(task, rendered.run_as.as_deref(), SendDeadline::unlimited(), RETRY_TIME)
+            .with_rules(WriteRules::new(&request.options, Timestamp::now(), request.revision.is_some()))
+            .with_owner_lookup(create_owner_lookup(&self.context.records)))
     }
 
     /// Returns the objects that would be applied, or none if the revision would be rejected.
@@ -127,6 +167,7 @@ impl InternalApi {
         request: &PlanRequest,
         key: &TaskKey,
         history: &History<'_>,
+        is_installed: bool,
     ) -> Result<Rendering, HttpError> {
         let Rendering { mut problems, rendered } = match request.revision {
             Some(n) => {
@@ -136,8 +177,7 @@ impl InternalApi {
                 Rendering { rendered: Some(found).filter(|_| problems.is_empty()), problems }
             }
             None => {
-                let live = history.live_below(history.last_revision().unwrap_or(0) + 1).await?;
-                let occasion = if live.is_some() { Occasion::Upgrade } else { Occasion::Install };
+                let occasion = if is_installed { Occasion::Upgrade } else { Occasion::Install };
                 manifests::render_revision(&request.files, &request.tenant, key.id, Defaults::Add, occasion)
             }
         };

@@ -1,6 +1,6 @@
 //! Judges checks and errors against the deadline, in the same way for revisions, trials and reverts.
 
-use cluster::{Observation, StepError, Verdict};
+use cluster::{Observation, PodReadiness, RemainingCopies, StepError, Verdict};
 use domain::Problem;
 use jiff::SignedDuration;
 
@@ -27,6 +27,10 @@ pub(crate) struct Check {
     pub run: RunVerdict,
     /// True if somebody has approved the canary.
     pub is_approved: bool,
+    /// Pods of the copies that have to stay ready.
+    pub readiness: Vec<PodReadiness>,
+    /// True if an original has just got more replicas, which the observation does not show.
+    pub has_scaled_up: bool,
 }
 
 /// What a computation means for its revision.
@@ -44,7 +48,14 @@ pub(crate) enum RunVerdict {
 
 impl Check {
     pub(crate) fn new(observation: Observation) -> Self {
-        Self { observation, wrote_waiting_objects: false, run: RunVerdict::Fine, is_approved: false }
+        Self {
+            observation,
+            wrote_waiting_objects: false,
+            run: RunVerdict::Fine,
+            is_approved: false,
+            readiness: vec![],
+            has_scaled_up: false,
+        }
     }
 }
 
@@ -56,7 +67,9 @@ pub(super) fn judge(phase: &Phase, observed: Observed, deadline: &mut ReadyDeadl
     };
     match (phase, &event) {
         // Each step of a trial has the whole time, and so has a revert.
-        (Phase::Trying(_), Event::Healthy { .. }) | (Phase::Preparing, Event::Copies(_)) => deadline.clear(),
+        (Phase::Trying(_), Event::Healthy { .. })
+        | (_, Event::Copies(RemainingCopies { are_serving: true, .. }))
+        | (Phase::Preparing, Event::Copies(_)) => deadline.clear(),
         (Phase::Failing(failure), Event::Examined { live: Some(_), .. }) if failure.reverts(at.command) => {
             *deadline = ReadyDeadline::starting(at.now);
         }
@@ -66,16 +79,24 @@ pub(super) fn judge(phase: &Phase, observed: Observed, deadline: &mut ReadyDeadl
 }
 
 fn judge_check(phase: &Phase, check: Check, deadline: &mut ReadyDeadline, at: &Situation) -> Event {
-    let Check { mut observation, wrote_waiting_objects, run, is_approved } = check;
+    let Check { mut observation, wrote_waiting_objects, run, is_approved, readiness, has_scaled_up } = check;
     // While a Job runs for hours, a Deployment may be scaled, and needs time to become healthy again.
     if wrote_waiting_objects || observation.verdict == Verdict::Pending(vec![]) {
         deadline.clear();
     }
-    let has_crashed = matches!(phase, Phase::Trying(trial) if trial.has_crashed(&observation));
+    let trial = if let Phase::Trying(trial) = phase { Some(trial) } else { None };
+    let has_crashed = trial.is_some_and(|trial| trial.has_crashed(&observation));
+    // A crash explains more.
+    if let Some(problem) =
+        trial.filter(|_| !has_crashed).and_then(|trial| trial.find_lost_readiness(&readiness, &observation))
+    {
+        observation.verdict = Verdict::Failed(vec![problem]);
+    }
     let (problems, reaction) = match (run, observation.verdict.clone()) {
         (RunVerdict::Failed(problem), _) => (vec![problem], Reaction::AsRequested),
         (RunVerdict::Stopped(problem), _) => (vec![problem], Reaction::Stop),
         (RunVerdict::Unknown, Verdict::Healthy) => return Event::Unsettled,
+        (_, Verdict::Healthy) if has_scaled_up => return Event::Unsettled,
         (_, Verdict::Healthy) => return Event::Healthy { observation, is_approved },
         (_, Verdict::Failed(problems)) => (problems, Reaction::AsRequested),
         (_, Verdict::Pending(unready))

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use cluster::{Deletion, find_trial_namespaces};
-use domain::{ObjectRef, Problem, status::CLAIM_DELETED};
+use domain::{ObjectRef, Problem, Rendered, status::CLAIM_DELETED};
 
 use super::WorkError;
 use crate::{
@@ -17,7 +17,11 @@ use crate::{
 const CLAIMS_NOTE: &str = "claims";
 
 /// Deletes what is left of a task.
-pub(super) async fn continue_deletion(task: &RevisionApplier<'_>, is_first_step: bool) -> Result<Event, WorkError> {
+pub(super) async fn continue_deletion(
+    task: &RevisionApplier<'_>,
+    is_first_step: bool,
+    keeps_objects: bool,
+) -> Result<Event, WorkError> {
     let records = &task.context.records;
     if is_first_step {
         records.delete_secrets(task.key).await?;
@@ -26,12 +30,15 @@ pub(super) async fn continue_deletion(task: &RevisionApplier<'_>, is_first_step:
     if task.history.existing_records(task.revision).notes {
         claims = records.read_note(task.key, task.revision, CLAIMS_NOTE).await?.unwrap_or_default();
     }
-    match delete_objects(task, &mut claims).await? {
+    let inventory = read_inventory(task.history, &task.history.accepted_below(task.revision)).await?;
+    match delete_objects(task, &inventory, &mut claims).await? {
         Deletion::Pending { problems, objects } => Ok(Event::Remaining(problems, objects)),
         Deletion::Done { kept } => {
             records.delete_log_excerpts(task.key).await?;
             records.delete_task_keys(task.key).await?;
-            let warnings = claims.iter().filter(|claim| !kept.contains(claim)).map(describe_deleted_claim).collect();
+            let gone = claims.iter().filter(|claim| !keeps_objects && !kept.contains(claim));
+            let mut warnings: Vec<_> = gone.map(describe_deleted_claim).collect();
+            warnings.extend(Box::pin(task.session.find_stranded_users(&inventory)).await?);
             Ok(Event::Deleted { kept, warnings })
         }
     }
@@ -39,27 +46,30 @@ pub(super) async fn continue_deletion(task: &RevisionApplier<'_>, is_first_step:
 
 /// Deletes the objects of all revisions, then the task's parts of the servers for tasks, which running pods need. Notes
 /// the volume `claims` first, because no later step can see them.
-async fn delete_objects(task: &RevisionApplier<'_>, claims: &mut BTreeSet<ObjectRef>) -> Result<Deletion, WorkError> {
+async fn delete_objects(
+    task: &RevisionApplier<'_>,
+    inventory: &Rendered,
+    claims: &mut BTreeSet<ObjectRef>,
+) -> Result<Deletion, WorkError> {
     let RevisionApplier { context, servers, history, session, key, revision } = *task;
     let accepted = history.accepted_below(revision);
     if accepted.is_empty() {
         // No revision was applied.
         return Ok(Deletion::Done { kept: vec![] });
     }
-    let inventory = read_inventory(history, &accepted).await?;
     let had_servers = !inventory.needs.is_empty();
     let noted = claims.len();
-    claims.extend(session.list_claims(&inventory).await?);
+    claims.extend(session.list_claims(inventory).await?);
     if claims.len() > noted {
         context.records.put_note(key, revision, CLAIMS_NOTE, claims).await?;
     }
     // A kept Service needs its own selector back.
-    let copies = Box::pin(session.remove_copies(find_trial_namespaces([&inventory]), revision)).await?;
+    let copies = Box::pin(session.remove_copies(find_trial_namespaces([inventory]), revision)).await?;
     if !copies.objects.is_empty() {
         let problem = Problem::error("rollback_blocked", "the pods of a temporary copy have not ended");
         return Ok(Deletion::Pending { problems: vec![problem], objects: copies.objects });
     }
-    let mut deletion = session.delete_task(&[inventory]).await?;
+    let mut deletion = session.delete_task(std::slice::from_ref(inventory)).await?;
     if matches!(&deletion, Deletion::Done { kept } if kept.iter().any(is_claim)) {
         // `delete_task` finds the PersistentVolumeClaims of StatefulSets by name. A revision that was refused before
         // its first write created no StatefulSet, so claims that match only its manifests belong to somebody else. All

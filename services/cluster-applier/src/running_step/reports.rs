@@ -58,7 +58,8 @@ impl Reporter<'_> {
         others: Vec<ObjectStatus>,
     ) -> Result<(), HandlerError> {
         self.step.check_at = Some(self.now + REMOVAL_INTERVAL);
-        self.trial_step = Some(TrialStep::RemovingCopy);
+        let removal = if copies.are_serving { TrialStep::Returning } else { TrialStep::RemovingCopy };
+        self.trial_step = self.trial_step.filter(|_| copies.are_serving).or(Some(removal));
         self.report_progress(copies.resource_version, Health::Progressing, &[copies.objects, others].concat())
             .await
             .map(drop)

@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use cluster::{ApplyResult, CheckRun, Observation, RemainingCopies, StepError, Trial, Verdict, find_trial_namespaces};
 use domain::{
-    Action, ObjectRef, ObjectStatus, Options, Problem, Rendered, Revision, problem,
+    ObjectRef, ObjectStatus, Options, Problem, Rendered, Revision, problem,
     trial::{APPROVAL_NOTE, TrialStep},
 };
 use manifests::rollouts::read_strategy;
@@ -22,10 +22,18 @@ impl RunningStep<'_> {
     pub(super) async fn do_work(&mut self, phase: &Phase) -> Result<Observed, WorkError> {
         // On the heap, so that a step reserves memory only for the work that it does.
         let event = match phase {
-            Phase::Trying(trial) => return Box::pin(self.try_step(trial)).await.map(Observed::Check),
+            Phase::Trying(trial) => match Box::pin(self.session.prepare_routing(trial)).await? {
+                copies if copies.are_serving => Event::Copies(copies),
+                _ => return Box::pin(self.try_step(trial)).await.map(Observed::Check),
+            },
             Phase::Applying => return Box::pin(self.apply()).await.map(Observed::Check),
             Phase::Waiting => return Box::pin(self.check_health()).await.map(Observed::Check),
-            Phase::Reverting(revert) => return Box::pin(self.revert(revert.to)).await.map(Observed::Check),
+            Phase::Reverting(revert) => {
+                match Box::pin(self.session.prepare_abort(&find_trial_namespaces([self.rendered]))).await? {
+                    copies if copies.are_serving => Event::Copies(copies),
+                    _ => return Box::pin(self.revert(revert.to)).await.map(Observed::Check),
+                }
+            }
             Phase::Preparing => Box::pin(self.prepare()).await?,
             Phase::Pruning(observation) => Box::pin(self.prune(observation)).await?,
             Phase::PruningAfterRevert(revert, observation) => {
@@ -38,7 +46,12 @@ impl RunningStep<'_> {
             Phase::Stopping(_) => Event::Stopped(Box::pin(self.stop_computation()).await),
             Phase::Ending(_) | Phase::Ended(_) => Event::Copies(self.remove_copies().await?),
             Phase::Deleting { .. } => {
-                Box::pin(continue_deletion(&self.applier(), self.step.earlier_steps == 0)).await?
+                Box::pin(continue_deletion(
+                    &self.applier(),
+                    self.step.earlier_steps == 0,
+                    self.command.options.keep_objects,
+                ))
+                .await?
             }
         };
         Ok(Observed::Event(event))
@@ -46,8 +59,7 @@ impl RunningStep<'_> {
 
     /// Returns true for new files with a rollout. Reverts have no trial.
     pub(super) fn asks_for_trial(&self) -> bool {
-        matches!(self.command.action, Action::Apply { .. })
-            && self.rendered.objects.iter().any(|object| read_strategy(&object.manifest).is_some())
+        self.command.is_tested() && self.rendered.objects.iter().any(|object| read_strategy(&object.manifest).is_some())
     }
 
     async fn prepare(&mut self) -> Result<Event, WorkError> {
@@ -58,6 +70,9 @@ impl RunningStep<'_> {
             return Ok(Event::Failed(Failure::new(vec![problem], Some(vec![]), Reaction::End)));
         }
         let copies = self.remove_copies().await?;
+        if copies.are_serving {
+            return Ok(Event::Copies(copies));
+        }
         if self.trial.is_some()
             || !self.asks_for_trial()
             || self.history.live_below(self.step.revision).await?.is_none()
@@ -83,22 +98,28 @@ impl RunningStep<'_> {
 
     async fn try_step(&mut self, trial: &Trial) -> Result<Check, WorkError> {
         let objects = trial.render_step(self.rendered, CheckRun::new(self.command));
-        self.session.label_old_pods(trial).await?;
+        let earlier = self.read_unpruned().await?;
+        if trial.step >= TrialStep::Updating {
+            self.session = self.session.clone().replacing(self.rendered, &earlier);
+        }
         let checked = if trial.is_applied { Some(self.session.check(&objects).await?) } else { None };
         let mut check = match checked.filter(|checked| checked.overwritten.is_empty() && checked.due.is_empty()) {
             Some(observation) => Check::new(observation),
             None => {
-                let earlier = self.read_unpruned().await?;
-                if trial.step == TrialStep::Updating {
-                    self.session = self.session.clone().replacing(self.rendered, &earlier);
-                }
                 // The pods of the other revisions keep their credentials.
                 let others = [&*earlier, std::slice::from_ref(self.rendered)].concat();
                 let applied = self.applier().apply_with_servers(&objects, &others).await?;
                 self.keep_warnings(applied)
             }
         };
-        if trial.step == TrialStep::Canary && check.observation.verdict == Verdict::Healthy {
+        let is_healthy = check.observation.verdict == Verdict::Healthy;
+        if is_healthy || trial.step > TrialStep::StartingCopy {
+            check.readiness = self.session.read_readiness(trial).await?;
+        }
+        if is_healthy && trial.step == TrialStep::Updating {
+            check.has_scaled_up = self.session.scale_up_originals(trial).await?;
+        }
+        if is_healthy && trial.step == TrialStep::Canary {
             let records = &self.context.records;
             let approver: Option<String> = records.read_note(&self.step.key, self.step.revision, APPROVAL_NOTE).await?;
             check.is_approved = approver.is_some();
@@ -120,6 +141,8 @@ impl RunningStep<'_> {
 
     /// Also applies objects again that somebody overwrote under Marea's field manager, and those that waited for others.
     async fn check_health(&mut self) -> Result<Check, WorkError> {
+        let earlier = self.read_unpruned().await?;
+        self.session = self.session.clone().replacing(self.rendered, &earlier);
         let observation = self.session.check(self.rendered).await?;
         let Observation { overwritten, due, verdict, .. } = &observation;
         let id = self.command.task;
@@ -133,14 +156,16 @@ impl RunningStep<'_> {
         } else if !may_lack_credentials || !self.session.lacks_credentials(self.rendered).await? {
             return Box::pin(self.complete_check(Check::new(observation))).await;
         }
-        let applied = self.applier().apply_again(self.rendered).await?;
-        Box::pin(self.complete_check(to_check(applied))).await
+        let mut applied = self.applier().apply_again(self.rendered).await?;
+        applied.warnings.retain(|warning| !self.step.warnings.contains(warning));
+        applied.warnings.splice(0..0, self.step.warnings.clone());
+        let check = self.keep_warnings(applied);
+        Box::pin(self.complete_check(check)).await
     }
 
     /// Runs the checks that had no trial, once the revision is healthy, and supervises a computation.
     async fn complete_check(&mut self, mut check: Check) -> Result<Check, WorkError> {
-        let is_due =
-            check.observation.verdict == Verdict::Healthy && matches!(self.command.action, Action::Apply { .. });
+        let is_due = check.observation.verdict == Verdict::Healthy && self.command.is_tested();
         let with_checks =
             is_due.then(|| CheckRun::new(self.command).add_remaining_checks(self.rendered, self.trial.as_ref()));
         if let Some(with_checks) = with_checks.flatten() {
@@ -168,6 +193,8 @@ impl RunningStep<'_> {
         let earlier = self.read_unpruned().await?;
         let mut event = self.prune_to(self.rendered, &earlier, &self.command.options, observation).await?;
         if let Event::Pruned(_, observation) = &mut event {
+            observation.warnings.extend(Box::pin(self.session.find_missing_references(self.rendered, &earlier)).await?);
+            observation.warnings.extend(self.trial.iter().flat_map(Trial::list_warnings));
             observation.warnings.extend(self.step.warnings.clone());
             if let Err(error) = Box::pin(self.session.dismiss_runners(self.rendered)).await {
                 tracing::warn!(task.id = %self.command.task, ?error, "could not delete the workers of a complete computation");
@@ -179,9 +206,8 @@ impl RunningStep<'_> {
     async fn revert(&mut self, to: Revision) -> Result<Check, WorkError> {
         let (live, unpruned) = self.read_revert(to).await?;
         // A reverted take-over keeps its objects, with their values.
-        if !self.command.options.take_over {
-            self.session = self.session.clone().replacing(&live, &unpruned);
-        }
+        let undone = if self.command.options.take_over { &[] } else { &*unpruned };
+        self.session = self.session.clone().replacing(&live, undone);
         // The revert runs with the account of the failed revision.
         let refused = match self.context.access.find_tenant(&self.step.key.tenant).await.map_err(HandlerError::from)? {
             Some(tenant) => {

@@ -106,7 +106,7 @@ fn generated_histories_keep_the_rules() {
 }
 
 #[test]
-#[ignore = "long"]
+#[ignore = "make histories"]
 fn twenty_thousand_histories_keep_the_rules() {
     check_histories(LONG_SEEDS, Duration::MAX);
 }

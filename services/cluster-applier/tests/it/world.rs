@@ -148,7 +148,11 @@ impl World {
     /// Stores and publishes a revision that yaml-manager accepted.
     pub async fn submit_revision(&self, n: Revision, options: Options, objects: &[Value]) {
         self.store_revision(n, options, objects).await;
-        self.publish(n, FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None }).await;
+        self.publish(
+            n,
+            FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false },
+        )
+        .await;
         self.publish(n, FactBody::Validated { objects: 1, warnings: vec![], added: vec![] }).await;
     }
 

@@ -34,7 +34,8 @@ fn object(name: &str, health: Health, message: &str) -> ObjectStatus {
 
 fn status(message: &str) -> TaskStatus {
     let problem = Problem { file: message.into(), line: 3, ..Problem::warning("w", message) };
-    let submitted = |files| FactBody::Submitted { command: CommandKind::Apply, files, to: None, actor: None };
+    let submitted =
+        |files| FactBody::Submitted { command: CommandKind::Apply, files, to: None, actor: None, take_over: false };
     let objects = vec![object("worker", Health::Healthy, message), object("other", Health::Degraded, message)];
     let applied = FactBody::Applied { observed_version: 1, objects: objects.clone(), kept: vec![], warnings: vec![] };
     compute_status(&[
@@ -225,7 +226,8 @@ fn a_task_shows_objects_history_problems_and_a_link_to_revert() {
 
 #[test]
 fn a_superseded_revision_names_its_successor_and_the_list_has_no_filter_for_its_state() {
-    let submitted = || FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None };
+    let submitted =
+        || FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false };
     let started = FactBody::ApplyStarted { objects: 1 };
     let facts =
         [fact(1, 0, submitted()), fact(1, 20, started), fact(2, 900, FactBody::RollbackRequested { actor: None })];

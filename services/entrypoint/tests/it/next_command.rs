@@ -153,7 +153,9 @@ async fn only_rendered_revisions_can_be_reverted_to() {
     assert_eq!(send(revert(9)).await.0, 422);
     assert_eq!(send(harness.put(&id, "?revision=1", CONFIG_MAP)).await.0, 400);
     assert_eq!(send(revert(1)).await.0, 202);
-    let to = |revision, rotate_credentials| Some(RevertDetails { revision, rotate_credentials, restart: false });
+    let to = |revision, rotate_credentials| {
+        Some(RevertDetails { revision, rotate_credentials, restart: false, rerun: false })
+    };
     assert!(matches!(next_fact(&mut facts).await.body, FactBody::Submitted { to: found, .. } if found == to(1, false)));
     let (_, source) = send(harness.get(&format!("/yaml/{id}"))).await;
     assert_eq!((&source["command"], &source["files"][0]["content"]), (&"revert".into(), &CONFIG_MAP.into()));

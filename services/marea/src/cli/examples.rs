@@ -1,7 +1,7 @@
 //! Examples in the help of each command.
 
 /// Commands that have examples.
-pub const COMMANDS: [&str; 34] = [
+pub const COMMANDS: [&str; 36] = [
     "up",
     "apply",
     "run",
@@ -9,12 +9,14 @@ pub const COMMANDS: [&str; 34] = [
     "stop",
     "rotate",
     "status",
+    "wait",
     "list",
     "get",
     "diff",
     "delete",
     "revert",
     "restart",
+    "rerun",
     "approve",
     "promote",
     "logs",
@@ -48,6 +50,8 @@ pub fn examples_for(name: &str) -> &'static str {
         "stop" => STOP,
         "rotate" => ROTATE,
         "restart" => RESTART,
+        "rerun" => RERUN,
+        "wait" => WAIT,
         "approve" => APPROVE,
         "promote" => PROMOTE,
         "status" => STATUS,
@@ -149,6 +153,15 @@ const RESTART: &str = "\
 Examples:
   marea restart shop --wait                replace its pods, and wait until the new ones are ready";
 
+const RERUN: &str = "\
+Examples:
+  marea rerun shop Job/migrate --wait      run the Job again, and wait until it has ended";
+
+const WAIT: &str = "\
+Examples:
+  marea wait shop                          exit code 0: DONE, 1: failed, 3: timed out
+  marea wait shop --for canary             until the canary serves";
+
 const APPROVE: &str = "\
 Examples:
   marea approve shop --wait                check the canary again, and replace the old pods
@@ -157,6 +170,7 @@ Examples:
 const PROMOTE: &str = "\
 Examples:
   marea promote shop-staging shop --wait   give shop the images of shop-staging
+  marea promote shop-staging shop --only Deployment/web --dry-run
   marea promote shop shop --from-server https://staging.example";
 
 const STATUS: &str = "\
@@ -189,11 +203,14 @@ Examples:
 const DELETE: &str = "\
 Examples:
   marea delete shop --wait
+  marea delete shop --dry-run              show what would be deleted
+  marea delete shop --keep-objects         undo a take-over
   marea delete 4be1c2 9a77d0               by the end of their ids";
 
 const REVERT: &str = "\
 Examples:
-  marea revert shop                        to the last healthy revision
+  marea revert shop                        to the last healthy revision that differs
+  marea revert shop --dry-run              show what that would change
   marea revert shop --to 3 --wait
   marea revert shop --confirm-prune        even if this deletes more than half of its objects";
 

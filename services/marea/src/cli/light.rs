@@ -3,7 +3,7 @@
 use clap::{Arg, Command};
 
 /// Commands that only the full program has.
-const MISSING_COMMANDS: [&str; 21] = [
+const MISSING_COMMANDS: [&str; 22] = [
     "up",
     "apply",
     "rotate",
@@ -11,6 +11,7 @@ const MISSING_COMMANDS: [&str; 21] = [
     "diff",
     "revert",
     "restart",
+    "rerun",
     "approve",
     "promote",
     "check",
@@ -74,6 +75,7 @@ mod tests {
                 "result",
                 "stop",
                 "status",
+                "wait",
                 "list",
                 "delete",
                 "logs",

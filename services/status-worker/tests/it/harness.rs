@@ -139,7 +139,7 @@ pub fn fact(key: &TaskKey, revision: Revision, body: FactBody) -> Fact {
 }
 
 pub fn submitted() -> FactBody {
-    FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None }
+    FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false }
 }
 
 pub fn applied() -> FactBody {

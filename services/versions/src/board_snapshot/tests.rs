@@ -49,6 +49,7 @@ fn observe(place: usize) -> ObservedEnvironment {
             labeled_service: Some(name.parse().unwrap()),
             own_name: None,
             part_of: None,
+            component: None,
             images: [image(service, release).into()].into(),
             is_main_image_known: true,
             has_images_of_pods: false,

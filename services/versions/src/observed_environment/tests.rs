@@ -20,6 +20,7 @@ fn workload(image: &str, ready: u32, changed: i64) -> RunningWorkload {
         labeled_service: None,
         own_name: None,
         part_of: None,
+        component: None,
         images: [image.into()].into(),
         is_main_image_known: true,
         has_images_of_pods: false,

@@ -86,9 +86,12 @@ pub struct DiffOptions {
 pub struct RevertOptions {
     /// Full name or id of the task.
     pub task: String,
-    /// Revision to return to [default: the last healthy one before the latest].
+    /// Revision to return to [default: the last healthy one that differs from the latest].
     #[arg(long, alias = "revision", value_name = "N", value_parser = parse_number::<Revision>)]
     pub to: Option<Revision>,
+    /// Show what would change, without changing anything.
+    #[arg(long)]
+    pub dry_run: bool,
     /// Options of the revision.
     #[command(flatten)]
     pub revision_options: RevisionOptions,
@@ -162,6 +165,29 @@ pub struct RestartOptions {
     pub waiting: WaitOptions,
 }
 
+/// Options of `rerun`.
+#[derive(Debug, Args)]
+pub struct RerunOptions {
+    /// Full name or id of the task.
+    pub task: String,
+    /// Job to run again, as Job/name.
+    #[arg(value_parser = parse_job)]
+    pub job: String,
+    /// Options of the revision.
+    #[command(flatten)]
+    pub revision_options: RevisionOptions,
+    /// Options for waiting.
+    #[command(flatten)]
+    pub waiting: WaitOptions,
+}
+
+fn parse_job(text: &str) -> Result<String, &'static str> {
+    match text.split_once('/').unwrap_or(("Job", text)) {
+        (kind, name) if kind.eq_ignore_ascii_case("Job") && !name.is_empty() => Ok(format!("Job/{name}")),
+        _ => Err("expected Job/name; for the pods of a Deployment or StatefulSet, use `marea restart`"),
+    }
+}
+
 /// Options of `approve`.
 #[derive(Debug, Args)]
 pub struct ApproveOptions {
@@ -185,6 +211,12 @@ pub struct PromoteOptions {
     /// URL of the server of FROM, if it has another.
     #[arg(long, value_name = "URL")]
     pub from_server: Option<String>,
+    /// Promote only the images of this object, as Kind/name, or of this repository; may be repeated.
+    #[arg(long, value_name = "OBJECT|IMAGE")]
+    pub only: Vec<String>,
+    /// Show what would change, without changing anything.
+    #[arg(long)]
+    pub dry_run: bool,
     /// Options of the revision.
     #[command(flatten)]
     pub revision_options: RevisionOptions,

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use clap::{Args, ValueEnum};
 use cli_base::{
-    options::{parse_limit, parse_positive},
+    options::{parse_limit, parse_number, parse_positive},
     time::parse_duration,
 };
-use domain::OnFailure;
+use domain::{OnFailure, Revision};
 
 /// Options of a revision.
 #[derive(Debug, Clone, Args)]
@@ -76,6 +76,32 @@ pub struct WaitOptions {
     pub timeout: Duration,
 }
 
+/// Options of `wait`.
+#[derive(Debug, Args)]
+pub struct WaitForOptions {
+    /// Name, id, or end of the id of the task.
+    pub task: String,
+    /// Event to wait for.
+    #[arg(long = "for", value_enum, value_name = "WHAT", default_value_t)]
+    pub goal: WaitGoal,
+    /// Revision to wait for [default: the latest].
+    #[arg(long, value_name = "N", value_parser = parse_number::<Revision>)]
+    pub revision: Option<Revision>,
+    /// Time to wait. After that, the exit code is 3, and the server carries on with the command.
+    #[arg(long, value_name = "TIME", default_value = "15m", value_parser = parse_duration)]
+    pub timeout: Duration,
+}
+
+/// Event that ends the waiting.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, ValueEnum)]
+pub enum WaitGoal {
+    /// The revision has ended.
+    #[default]
+    Done,
+    /// Its canary serves, or it has ended.
+    Canary,
+}
+
 /// Options of `status`.
 #[derive(Debug, Args)]
 pub struct StatusOptions {
@@ -131,6 +157,12 @@ pub struct DeleteOptions {
     /// Delete runs of this folder on this computer instead of tasks; saved files stay.
     #[arg(long, requires = "tasks")]
     pub local: bool,
+    /// Leave all objects in the cluster, for example to undo a take-over.
+    #[arg(long, conflicts_with = "local")]
+    pub keep_objects: bool,
+    /// Show what would be deleted, without changing anything.
+    #[arg(long, conflicts_with = "local")]
+    pub dry_run: bool,
     /// Options for waiting.
     #[command(flatten)]
     pub waiting: WaitOptions,

@@ -16,6 +16,8 @@ fn the_time_of_a_resumed_deletion_counts_from_its_command() {
         to: None,
         rotate_credentials: false,
         restart: false,
+        rerun: false,
+        take_over: false,
         state: State::RollbackBlocked,
         superseded_by: None,
         transitions: vec![transition(0, State::RollingBack), transition(120, State::RollbackBlocked)],

@@ -21,6 +21,7 @@ use crate::{
     fair_share,
     foreign_objects::describe_lost_race,
     jobs,
+    manual_fields::ManualFields,
     ownership::{Owner, find_owner, other_writer},
     parent::owner_reference,
     queue::find_coordinator_queue,
@@ -121,8 +122,9 @@ impl ObjectWriter {
         if desired.is_scalable() {
             find_autoscalers(&self.cluster, &mut pair, &[]).await?;
         }
-        let [pair] = pair;
-        Ok(pair)
+        let [(mut desired, live)] = pair;
+        desired.keep_values(live.as_ref());
+        Ok((desired, live))
     }
 
     async fn attempt_write(
@@ -161,11 +163,28 @@ impl ObjectWriter {
         {
             out.manifest["metadata"]["labels"][QUEUE_LABEL] = name.into();
         }
-        Ok(WriteAttempt::Sent {
-            response: send_object(&self.cluster, desired, out, WriteMode::Persist).await,
-            uid,
-            warnings,
-        })
+        let response = match self.claim_dropped_fields(desired, live.as_ref(), &out.manifest).await {
+            Ok(()) => send_object(&self.cluster, desired, out, WriteMode::Persist).await,
+            Err(error) => Err(error),
+        };
+        Ok(WriteAttempt::Sent { response, uid, warnings })
+    }
+
+    /// Takes the fields that have left the files from people's tools, so that the apply removes them.
+    async fn claim_dropped_fields(
+        &self,
+        desired: &DesiredObject,
+        live: Option<&Value>,
+        manifest: &Value,
+    ) -> Result<(), Error> {
+        let Some(live) = live else { return Ok(()) };
+        let manager = self.cluster.task.manager();
+        let manual = ManualFields::find(live, manifest, &desired.earlier, &manager);
+        let Some(entries) = manual.claim_dropped(live, &manager) else { return Ok(()) };
+        let patch =
+            json!({"metadata": {"resourceVersion": live["metadata"]["resourceVersion"], "managedFields": entries}});
+        let call = Call::merge_patch(&desired.path(), &manager, WriteMode::Persist, &patch).returning_metadata();
+        self.cluster.api.send(&call).await.map(drop)
     }
 
     /// Returns the uid of the live object; `None` if there is none. Fails if the object belongs to somebody else or is
@@ -195,15 +214,18 @@ impl ObjectWriter {
         let uid = live.map(|live| view::text(live, "/metadata/uid"));
         let mut manifest = desired.build_manifest(parent, uid);
         replicas.write_to(&mut manifest);
-        settings::write_number(desired, &mut manifest);
+        settings::write_numbers(desired, &mut manifest);
+        jobs::write_stamp(desired, live, &mut manifest);
         self.rules.adapt_manifest(desired, live.unwrap_or(&Value::Null), &mut manifest);
         self.secrets.mark_template(desired, &mut manifest);
         if let Some(queue) = &self.queue {
             fair_share::add_labels(queue, desired, live, &mut manifest);
         }
         let mut takeovers: Vec<_> = replicas.takeover_field().into_iter().collect();
-        if let Some(live) = live.filter(|_| desired.is_secret()) {
-            takeovers.extend(secrets::string_data_fields(live, &self.cluster.task.manager()));
+        if let Some(live) = live {
+            let manager = self.cluster.task.manager();
+            takeovers.extend(ManualFields::find(live, &manifest, &[], &manager).list_shared());
+            takeovers.extend(secrets::string_data_fields(live, &manager));
         }
         let conflicts = if self.rules.take_over && uid.is_some() { Conflicts::Force } else { Conflicts::Refuse };
         Outgoing { manifest, creates: uid.is_none(), takeovers, conflicts }
@@ -239,10 +261,8 @@ impl ObjectWriter {
                 desired.locate_problem(Problem::warning("cluster_warning", crate::problems::shorten(text)))
             }),
         );
-        let mut live = response.body;
-        if self.rules.take_over {
-            live = dismiss_other_managers(&self.cluster, desired, live).await.map_err(|e| object_error(desired, e))?;
-        }
+        let dismissal = dismiss_other_managers(&self.cluster, desired, response.body, self.rules.take_over);
+        let mut live = dismissal.await.map_err(|e| object_error(desired, e))?;
         if desired.is_secret() {
             let remaining_keys;
             (live, remaining_keys) =

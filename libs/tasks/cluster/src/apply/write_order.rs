@@ -20,7 +20,7 @@ use crate::{
     observation::assess_object,
     pod_reader::PodReader,
     records::{TaskNamespace, find_job_record},
-    settings::find_last_change,
+    settings::{ChangeNumbers, collect_numbers, number_workloads},
 };
 
 /// Writes of an apply.
@@ -55,8 +55,18 @@ impl TierWriter {
         let mut waiting = pairs;
         loop {
             let is_free = |(desired, live): &ObjectPair| need_not_wait(desired, live.as_ref(), task_namespaces);
-            let (due, held): (Vec<_>, Vec<_>) =
-                waiting.into_iter().partition(|pair| is_free(pair) || ready.find_unready(&pair.0).is_empty());
+            let is_due = |pair: &ObjectPair| is_free(pair) || ready.find_unready(&pair.0).is_empty();
+            // Workloads are written after the settings of their round.
+            let written = writes.completed.iter().map(|(setting, _)| (setting, setting.changes.clone()));
+            let others = waiting.iter().filter(|(desired, _)| desired.is_setting()).map(|pair @ (setting, live)| {
+                (
+                    setting,
+                    if is_due(pair) { setting.changes.clone() } else { ChangeNumbers::read(setting, live.as_ref()) },
+                )
+            });
+            let numbers = collect_numbers(written.chain(others));
+            number_workloads(&mut waiting, &numbers);
+            let (due, held): (Vec<_>, Vec<_>) = waiting.into_iter().partition(is_due);
             if due.is_empty() {
                 return Ok(held);
             }
@@ -86,13 +96,8 @@ impl TierWriter {
         writes: &mut Writes,
     ) -> Result<(), StepError> {
         for tier in 0..TIER_COUNT {
-            let (mut now, later): (Vec<_>, Vec<_>) =
-                pairs.into_iter().partition(|(desired, _)| desired.kind.tier == tier);
+            let (now, later): (Vec<_>, Vec<_>) = pairs.into_iter().partition(|(desired, _)| desired.kind.tier == tier);
             pairs = later;
-            for (desired, _) in &mut now {
-                let written = writes.completed.iter().map(|(setting, _)| (setting, setting.settings_change));
-                desired.settings_change = desired.settings_change.max(find_last_change(desired, written));
-            }
             let running = now.into_iter().map(async |(desired, live)| {
                 let written =
                     self.writer.write_object(&desired, live, &task_namespaces[&desired.object.namespace]).await;

@@ -13,7 +13,7 @@ pub(super) fn last_change(live: &Value) -> Option<Timestamp> {
 }
 
 /// Returns the time when the spec last changed.
-pub(super) fn last_spec_change(live: &Value) -> Option<Timestamp> {
+pub(crate) fn last_spec_change(live: &Value) -> Option<Timestamp> {
     let entries = list(live, "/metadata/managedFields").iter();
     let specs = entries.filter(|e| text(e, "/subresource") != "status" && !e["fieldsV1"]["f:spec"].is_null());
     specs.filter_map(|entry| time(entry, "/time")).max()

@@ -33,7 +33,8 @@ const END_UNKNOWN_MESSAGE: &str = "was deleted before Marea saw its end, so it m
 /// Reason shown for a Job that was deleted before it ended.
 pub(crate) const DELETED: &str = "Deleted";
 
-const DELETED_MESSAGE: &str = "was deleted while it was running; to run it again, change its spec or its name";
+const DELETED_MESSAGE: &str =
+    "was deleted while it was running; to run it again, use `marea rerun`, or change its spec";
 
 /// Treatment of the ends of Jobs that a check finds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -12,7 +12,7 @@ use crate::{
     StepError,
     api::{Accept, object_path},
     desired::{DesiredObject, ObjectPair},
-    jobs::find_job_limit_problem,
+    jobs::{find_job_limit_problem, runs_again},
     parent,
     records::{ApplyRecords, Intents, JobRecord, TaskNamespace, job_record_key, read_intents},
     task_api::TaskApi,
@@ -82,16 +82,19 @@ impl JobIntents {
             let Some(ttl) = read_ttl(desired) else { continue };
             let namespace = &desired.object.namespace;
             let parent = &parents[namespace];
-            if parent.records.job(&desired.object.name, &desired.spec_hash()).is_some() {
-                continue;
-            }
+            let record = parent.records.job(&desired.object.name, &desired.spec_hash());
             let key = job_record_key(&desired.object.name, &desired.spec_hash());
+            let intent = match record {
+                None => key.clone(),
+                Some(last) if runs_again(desired, live.as_ref(), record) => format!("{key}/{}", last.uid),
+                Some(_) => continue,
+            };
             let pending = pending_jobs.entry(namespace.clone()).or_default();
-            match self.find_earlier_run(desired, live.as_ref(), ttl, parent).await? {
-                EarlierRun::None => drop(pending.intents.insert(key, self.cluster.now())),
+            match self.find_earlier_run(desired, live.as_ref(), ttl, parent, &intent).await? {
+                EarlierRun::None => drop(pending.intents.insert(intent, self.cluster.now())),
                 EarlierRun::Unrecorded { began, job } => {
                     // The intent stays until the Job is recorded, because this process may crash, too.
-                    pending.intents.insert(key.clone(), began);
+                    pending.intents.insert(intent, began);
                     pending.unrecorded.push((key, job));
                 }
                 EarlierRun::Unknown(problem) => problems.push(problem),
@@ -129,14 +132,16 @@ impl JobIntents {
         live: Option<&Value>,
         ttl: u64,
         parent: &ParentRecords,
+        intent: &str,
     ) -> Result<EarlierRun, StepError> {
-        let key = job_record_key(&desired.object.name, &desired.spec_hash());
-        let unused = parent.records.unused_intents.get(&key);
-        let Some(began) = parent.intents.get(&key).filter(|at| unused != Some(at)).copied() else {
+        let unused = parent.records.unused_intents.get(intent);
+        let Some(began) = parent.intents.get(intent).filter(|at| unused != Some(at)).copied() else {
             return Ok(EarlierRun::None);
         };
-        if let Some(live) = live.filter(|live| desired.has_spec_of(live)) {
-            return Ok(EarlierRun::Unrecorded { began, job: JobRecord::from_live(live) });
+        if let Some(job) = live.filter(|live| desired.has_spec_of(live)).map(JobRecord::from_live) {
+            // The run before is deleted first.
+            let is_replaced = parent.records.has_job(&job.uid);
+            return Ok(if is_replaced { EarlierRun::None } else { EarlierRun::Unrecorded { began, job } });
         }
         if desired.may_be_replaced() || !may_have_run(began, ttl, self.cluster.now()) {
             return Ok(EarlierRun::None);
@@ -162,7 +167,7 @@ impl JobIntents {
         let events: Vec<_> = listed.iter().filter(is_about_this_run).collect();
         let complete = events.iter().find_map(|e| parse_event_reason(view::text(e, "/reason")));
         let uid = events.first().map(|e| view::text(e, "/involvedObject/uid").to_owned());
-        Ok(uid.map(|uid| JobRecord { complete, ..JobRecord::unfinished(uid, 0) }))
+        Ok(uid.map(|uid| JobRecord { complete, stamp: desired.stamp, ..JobRecord::unfinished(uid, 0) }))
     }
 }
 
@@ -193,8 +198,9 @@ pub(super) fn may_have_run(began: Timestamp, ttl: u64, now: Timestamp) -> bool {
 pub(crate) fn record_unused_intents(task_namespace: &mut TaskNamespace, is_unconfirmed: impl Fn(&str) -> bool) {
     let TaskNamespace { records, intents, .. } = task_namespace;
     let unused = intents.iter().filter(|(key, _)| {
-        let (name, spec_hash) = key.split_once('/').unwrap_or((key, ""));
-        records.job(name, spec_hash).is_none() && !is_unconfirmed(name)
+        let (name, rest) = key.split_once('/').unwrap_or((key, ""));
+        let (spec_hash, replaced) = rest.split_once('/').unwrap_or((rest, ""));
+        records.job(name, spec_hash).is_none_or(|job| job.uid == replaced) && !is_unconfirmed(name)
     });
     records.unused_intents = unused.map(|(key, at)| (key.clone(), *at)).collect();
 }

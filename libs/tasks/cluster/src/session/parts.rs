@@ -49,7 +49,7 @@ impl Session {
             cluster: self.cluster.clone(),
             secrets: self.credential_secrets(),
             queue: self.queue.clone(),
-            rules: self.rules,
+            rules: self.rules.clone(),
         }
     }
 
@@ -75,7 +75,8 @@ impl Session {
             extra_objects: self.extra_object_check(),
             tiers: self.tier_writer(),
             owners: self.owner_check(),
-            emptied_settings: self.emptied_settings.clone(),
+            succession: self.succession.clone(),
+            rules: self.rules.clone(),
             makes_namespaces: self.makes_namespaces,
             queue: self.queue.clone(),
         }
@@ -86,6 +87,8 @@ impl Session {
             cluster: self.cluster.clone(),
             pods: self.pod_reader(),
             job_end_finder: self.job_end_finder(),
+            succession: self.succession.clone(),
+            rules: self.rules.clone(),
             finds_edits: self.finds_edits,
         }
     }

@@ -3,13 +3,17 @@
 use std::collections::BTreeSet;
 
 use domain::{ObjectRef, Rendered, record::RenderedObject, trial::COPY_LABEL};
-use manifests::rollouts::{COPY_SUFFIX, depends_on};
+use manifests::{
+    annotations::UPDATE,
+    is_never_updated,
+    rollouts::{COPY_SUFFIX, depends_on},
+};
 use schema::kinds::Kind;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use crate::{
-    settings::{refer_to_setting, visit_references},
+    setting_references::{refer_to_neighbour, visit_references},
     task::{TASK_LABEL, TENANT_LABEL},
     view,
 };
@@ -19,6 +23,8 @@ const MAX_NAME_LENGTH: usize = 63;
 const ACCOUNT_ANNOTATION: &str = "kubernetes.io/service-account.name";
 /// Annotation of a switched Service: the selector and the ports that it gets back if the trial is abandoned.
 pub(super) const OWN_ROUTING_ANNOTATION: &str = "marea.dev/own-routing";
+/// Annotation of a copy whose Services get other ports, so that they cannot also select old pods.
+pub(super) const NEW_PORTS_ANNOTATION: &str = "marea.dev/new-ports";
 /// Annotation of a copied setting: the whole name of its original.
 pub(super) const ORIGINAL_ANNOTATION: &str = "marea.dev/original";
 
@@ -62,20 +68,18 @@ pub(super) fn copy_settings(
 ) -> Vec<RenderedObject> {
     let mut used = BTreeSet::new();
     for RenderedObject { manifest, .. } in objects {
-        let namespace = view::text(manifest, "/metadata/namespace").to_owned();
+        let reader = json!({"metadata": {"namespace": manifest["metadata"]["namespace"]}});
         let Some(pod) = manifest.pointer_mut("/spec/template/spec") else { continue };
-        let mut rename = |kind, name: &mut String| {
-            let setting = refer_to_setting(&namespace, kind, name);
+        let mut rename = |kind, field: &mut Value, key: &str| {
+            let setting = refer_to_neighbour(&reader, kind, field[key].as_str().unwrap_or_default());
             if copied.contains(&setting) {
+                field[key] = name_copy(&setting.name).into();
                 used.insert(setting);
-                *name = name_copy(name);
             }
         };
-        visit_references(pod, &mut |kind, name, _| rename(kind, name));
+        visit_references(pod, &mut rename);
         for secret in pod.get_mut("imagePullSecrets").and_then(Value::as_array_mut).into_iter().flatten() {
-            if let Some(Value::String(name)) = secret.get_mut("name") {
-                rename(Kind::Secret, name);
-            }
+            rename(Kind::Secret, secret, "name");
         }
     }
     rendered
@@ -91,6 +95,9 @@ fn copy_setting(original: &RenderedObject) -> RenderedObject {
     let metadata = &original.manifest["metadata"];
     let annotations = &mut copy.manifest["metadata"]["annotations"];
     annotations[ORIGINAL_ANNOTATION] = metadata["name"].clone();
+    if is_never_updated(&original.manifest) {
+        annotations[UPDATE] = "never".into();
+    }
     // The token of a ServiceAccount is invalid without it.
     if let Some(account) = metadata["annotations"].get(ACCOUNT_ANNOTATION) {
         annotations[ACCOUNT_ANNOTATION] = account.clone();
@@ -100,6 +107,17 @@ fn copy_setting(original: &RenderedObject) -> RenderedObject {
 
 pub(super) fn list_manifests(rendered: &Rendered) -> Vec<&Value> {
     rendered.objects.iter().map(|object| &object.manifest).collect()
+}
+
+/// Returns the other objects with pods in the namespace of a workload.
+pub(super) fn list_other_workloads<'a>(workload: &Value, rendered: &'a Rendered) -> Vec<&'a Value> {
+    let mut others = list_manifests(rendered);
+    others.retain(|other| {
+        view::kind(other).has_rollouts()
+            && other["metadata"]["namespace"] == workload["metadata"]["namespace"]
+            && *other != workload
+    });
+    others
 }
 
 /// Returns the manifests that one waits for, directly or through others.

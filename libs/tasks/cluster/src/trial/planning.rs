@@ -12,15 +12,18 @@ use manifests::{
     ROLLOUT_NOT_POSSIBLE,
     annotations::SCALING_RULES,
     describe_obstacle, find_claim_obstacle,
-    rollouts::{RolloutStrategy, read_strategy, selects_workload},
+    rollouts::{RolloutStrategy, read_overlap_time, read_strategy, selects_workload},
 };
 use schema::kinds::Kind;
 use serde_json::Value;
 
 use super::{
+    capacity::choose_floor,
     checks::list_checks,
-    copies::{list_dependencies, list_manifests},
-    selectors::{choose_labels, extend_policy},
+    copies::{list_dependencies, list_manifests, list_other_workloads},
+    lost_labels::find_scheduling_obstacle,
+    policies::{extend_policy, remove_closed_egress},
+    selectors::choose_labels,
     state::{PlannedCopy, ServiceRouting, Trial},
 };
 use crate::{
@@ -29,7 +32,7 @@ use crate::{
     fields,
     ownership::{Owner, find_owner},
     plan::PODS_RESTART,
-    settings::list_settings,
+    setting_references::list_settings,
     task_api::TaskApi,
     view,
 };
@@ -61,7 +64,7 @@ pub(crate) async fn plan_trial(
     let in_use = list_settings_in_use(cluster, rendered).await?;
     let early = choose_early_objects(rendered, plan, &originals, &in_use);
     let copied_settings = choose_copied_settings(plan, &early);
-    Ok(Some(Trial {
+    let mut trial = Trial {
         step: TrialStep::StartingCopy,
         is_applied: false,
         since: cluster.now(),
@@ -70,7 +73,13 @@ pub(crate) async fn plan_trial(
         early,
         copied_settings,
         policies,
-    }))
+        switch_time: originals.iter().map(read_overlap_time).max().unwrap_or_default(),
+        ready_since: BTreeMap::new(),
+        holds_floor: true,
+        scale_ups: 0,
+    };
+    trial.holds_floor = rendered.objects.iter().any(|object| trial.raise_minimum(object).is_some());
+    Ok(Some(trial))
 }
 
 fn replaces_pods(workload: &ObjectRef, plan: &DryRunResult) -> bool {
@@ -107,10 +116,12 @@ async fn plan_copy(
     let mut wanted_services = list_manifests(rendered);
     wanted_services.retain(|service| selects_workload(service, manifest));
     let mut services = BTreeMap::new();
+    let mut has_new_ports = false;
     for old in live_services.items.iter().filter(|service| selects_workload(service, &live)) {
         let name = view::text(old, "/metadata/name");
         let Some(new) = wanted_services.iter().find(|new| new["metadata"]["name"] == name) else { continue };
-        if is_canary && !list_routes(old).is_subset(&list_routes(new)) {
+        has_new_ports |= !list_routes(old).is_subset(&list_routes(new));
+        if is_canary && has_new_ports {
             return Err(refuse_trial(
                 desired,
                 &format!("the ports of Service/{name} change, which only blue-green can try"),
@@ -126,7 +137,20 @@ async fn plan_copy(
     };
     let has_checks = list_checks(rendered).iter().any(|(_, workload)| *workload == manifest);
     let labels = choose_labels(manifest, live_services.items.iter().chain(wanted_services));
-    Ok(Some(PlannedCopy { original: object.clone(), is_canary, has_checks, replicas, labels, services }))
+    if let Some(obstacle) = find_scheduling_obstacle(manifest, &labels, &list_other_workloads(manifest, rendered)) {
+        return Err(refuse_trial(desired, &obstacle));
+    }
+    let floor = if is_canary || services.is_empty() { 0 } else { choose_floor(object, running, rendered) };
+    Ok(Some(PlannedCopy {
+        original: object.clone(),
+        is_canary,
+        has_checks,
+        replicas,
+        labels,
+        services,
+        has_new_ports,
+        floor,
+    }))
 }
 
 fn list_routes(service: &Value) -> BTreeSet<String> {
@@ -136,6 +160,15 @@ fn list_routes(service: &Value) -> BTreeSet<String> {
 
 fn refuse_trial(desired: &DesiredObject, obstacle: &str) -> StepError {
     StepError::Failed(vec![desired.locate_problem(Problem::error(ROLLOUT_NOT_POSSIBLE, describe_obstacle(obstacle)))])
+}
+
+fn refuse_policy(original: &ObjectRef, policy: &ObjectRef) -> StepError {
+    let obstacle = format!(
+        "{policy} allows egress that only an operator may allow, by a label that a copy lacks (an operator can repeat the \
+         rule for pods with `{COPY_LABEL}: {}`)",
+        original.name
+    );
+    StepError::Failed(vec![Problem::error(ROLLOUT_NOT_POSSIBLE, describe_obstacle(&obstacle)).on(original)])
 }
 
 async fn plan_policies(
@@ -154,7 +187,15 @@ async fn plan_policies(
         policies.retain(|object, _| object.kind == "NetworkPolicy" && object.namespace == *namespace);
         let here: Vec<_> =
             copies.iter().zip(originals).filter(|(copy, _)| copy.original.namespace == *namespace).collect();
-        planned.extend(policies.values().flat_map(|policy| extend_policy(policy, &here)));
+        for (object, policy) in policies {
+            let is_foreign = live.iter().any(|live| std::ptr::eq(live, policy));
+            for mut extension in extend_policy(policy, &here) {
+                if let Some(copy) = is_foreign.then(|| remove_closed_egress(&mut extension, &here, &live)).flatten() {
+                    return Err(refuse_policy(&copy.original, &object));
+                }
+                planned.push(extension);
+            }
+        }
     }
     Ok(planned)
 }

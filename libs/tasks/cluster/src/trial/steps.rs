@@ -5,13 +5,17 @@ use domain::{
     record::RenderedObject,
     trial::{COPY_LABEL, STEP_ANNOTATION, TrialStep},
 };
-use manifests::annotations::{PRIORITY, SERVES};
+use manifests::annotations::{OVERLAP_FOR, PRIORITY, SERVES};
 use schema::kinds::Kind;
 use serde_json::{Value, json};
 
 use super::{
     checks::{CheckRun, build_service, list_checks},
-    copies::{OWN_ROUTING_ANNOTATION, add_object, copy_object, copy_settings, list_dependencies, name_copy},
+    copies::{
+        NEW_PORTS_ANNOTATION, OWN_ROUTING_ANNOTATION, add_object, copy_object, copy_settings, list_dependencies,
+        list_other_workloads, name_copy,
+    },
+    lost_labels::replace_labels,
     state::{PlannedCopy, ServiceRouting, Trial},
 };
 use crate::{
@@ -24,7 +28,9 @@ impl Trial {
     /// Returns the objects that the current step applies.
     pub fn render_step(&self, rendered: &Rendered, run: CheckRun) -> Rendered {
         if self.step >= TrialStep::Returning {
-            return rendered.clone();
+            let objects =
+                rendered.objects.iter().map(|object| self.raise_minimum(object).unwrap_or_else(|| object.clone()));
+            return Rendered { objects: objects.collect(), ..rendered.clone() };
         }
         let mut on_trial: Vec<_> = self.policies.iter().cloned().map(add_object).collect();
         let mut real = vec![];
@@ -36,6 +42,8 @@ impl Trial {
             }
             if let Some(switched) = self.copies.iter().find_map(|copy| self.switch_service(copy, object)) {
                 real.push(switched);
+            } else if let Some(raised) = self.raise_minimum(object).filter(|_| self.step >= TrialStep::Switching) {
+                real.push(raised);
             } else if self.step == TrialStep::Updating {
                 real.push(object.clone());
             } else if self.early.contains(&reference) {
@@ -60,14 +68,19 @@ impl Trial {
         let mut object = copy_object(original);
         let annotations = &mut object.manifest["metadata"]["annotations"];
         annotations[STEP_ANNOTATION] = self.step.as_str().into();
-        if let Some(priority) = original.manifest["metadata"]["annotations"].get(PRIORITY) {
-            annotations[PRIORITY] = priority.clone();
+        for key in [PRIORITY, OVERLAP_FOR] {
+            if let Some(value) = original.manifest["metadata"]["annotations"].get(key) {
+                annotations[key] = value.clone();
+            }
+        }
+        if copy.has_new_ports {
+            annotations[NEW_PORTS_ANNOTATION] = "true".into();
         }
         self.keep_order(&original.manifest, &mut object.manifest, rendered);
         let spec = &mut object.manifest["spec"];
         spec["replicas"] = copy.replicas.into();
         spec["selector"] = json!({"matchLabels": {COPY_LABEL: copy.original.name}});
-        spec["template"]["metadata"]["labels"] = copy.labels.clone();
+        replace_labels(&mut spec["template"], &copy.labels, &list_other_workloads(&original.manifest, rendered));
         object
     }
 

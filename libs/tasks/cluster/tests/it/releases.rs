@@ -7,7 +7,9 @@ use serde_json::{Value, json};
 
 use crate::harness::{Harness, config_map, deployment, secret, service};
 
-const TAKE_OVER: WriteRules = WriteRules { take_over: true, restart: None, keep_claim_sizes: false };
+fn take_over() -> WriteRules {
+    WriteRules { take_over: true, ..WriteRules::default() }
+}
 
 fn describe_reader(name: &str, container: &Value, volumes: &Value) -> Value {
     let mut reader = deployment(name, Some(0));
@@ -101,7 +103,7 @@ pub async fn an_edit_is_named_shown_in_the_plan_and_taken_back(harness: Harness)
     assert_eq!(plan.changes[0].fields[0].from, Some(json!("example/by-hand:1")));
     assert!(plan.problems[0].message.contains("--take-over"), "{plan:?}");
 
-    harness.session().with_rules(TAKE_OVER).apply(&rendered).await.unwrap();
+    harness.session().with_rules(take_over()).apply(&rendered).await.unwrap();
     assert_eq!(list_edits().await, [""; 0]);
 }
 
@@ -114,7 +116,7 @@ pub async fn only_permitted_objects_of_other_tools_are_shown_and_taken(harness: 
     harness.create("/api/v1", "configmaps", theirs).await;
     harness.create("/api/v1", "configmaps", config_map("a", "1")).await;
     let before = harness.create("/apis/apps/v1", "deployments", deployment("web", Some(0))).await;
-    let session = harness.session().with_rules(TAKE_OVER);
+    let session = harness.session().with_rules(take_over());
     let rendered = harness.rendered([config_map("a", "1"), deployment("web", Some(0))]);
     let plan = session.plan(&rendered, &[], &Options::default()).await.unwrap();
     assert!(plan.changes.is_empty() && plan.problems[0].message.contains("marea.dev/take-over"), "{plan:?}");

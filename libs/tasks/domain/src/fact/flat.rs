@@ -31,6 +31,8 @@ pub(super) struct FlatFact {
     to: Option<Revision>,
     rotate_credentials: Option<bool>,
     restart: Option<bool>,
+    rerun: Option<bool>,
+    take_over: Option<bool>,
     observed: Option<u64>,
     health: Option<Health>,
     objects: Option<CountOrObjects>,
@@ -132,8 +134,10 @@ impl FlatFact {
         // Only reverts for new credentials have this field.
         let rotate_credentials = self.rotate_credentials.unwrap_or_default();
         let restart = self.restart.unwrap_or_default();
-        let to = self.to.map(|revision| RevertDetails { revision, rotate_credentials, restart });
-        Ok(FactBody::Submitted { command, files, to, actor: self.actor.take() })
+        let rerun = self.rerun.unwrap_or_default();
+        let to = self.to.map(|revision| RevertDetails { revision, rotate_credentials, restart, rerun });
+        let take_over = self.take_over.unwrap_or_default();
+        Ok(FactBody::Submitted { command, files, to, actor: self.actor.take(), take_over })
     }
 
     fn read_validated(&mut self) -> Result<FactBody, MissingField> {

@@ -27,16 +27,28 @@ fn object_statuses() -> Vec<ObjectStatus> {
 }
 
 fn revert_to(revision: Revision, rotate_credentials: bool) -> RevertDetails {
-    RevertDetails { revision, rotate_credentials, restart: false }
+    RevertDetails { revision, rotate_credentials, restart: false, rerun: false }
 }
 
 fn every_body() -> Vec<FactBody> {
     let problems = || vec![Problem::error("already_exists", "another task's").at("metadata.name")];
     let kept = || vec![object_statuses()[0].object.clone()];
     vec![
-        FactBody::Submitted { command: CommandKind::Apply, files: 3, to: None, actor: None },
-        FactBody::Submitted { command: CommandKind::Revert, files: 0, to: Some(revert_to(2, false)), actor: None },
-        FactBody::Submitted { command: CommandKind::Revert, files: 0, to: Some(revert_to(2, true)), actor: None },
+        FactBody::Submitted { command: CommandKind::Apply, files: 3, to: None, actor: None, take_over: false },
+        FactBody::Submitted {
+            command: CommandKind::Revert,
+            files: 0,
+            to: Some(revert_to(2, false)),
+            actor: None,
+            take_over: false,
+        },
+        FactBody::Submitted {
+            command: CommandKind::Revert,
+            files: 0,
+            to: Some(revert_to(2, true)),
+            actor: None,
+            take_over: false,
+        },
         FactBody::Validated { objects: 6, warnings: problems(), added: vec!["1 HPA".into()] },
         FactBody::Rejected { problems: problems() },
         FactBody::ApplyStarted { objects: 6 },
@@ -100,6 +112,7 @@ fn facts_of_earlier_versions_are_accepted() {
         files: 0,
         to: Some(revert_to(2, false)),
         actor: None,
+        take_over: false,
     });
     assert_eq!(parse_fact(revert).unwrap(), expected);
     assert_eq!(serde_json::to_string(&expected).unwrap(), format!("{{{HEAD},{revert}}}"), "earlier versions read it");

@@ -93,6 +93,8 @@ impl RevisionStatus {
             to: None,
             rotate_credentials: false,
             restart: false,
+            rerun: false,
+            take_over: false,
             state: State::Pending,
             superseded_by: None,
             transitions: vec![],
@@ -105,7 +107,9 @@ impl RevisionStatus {
 
     fn apply_fact(&mut self, fact: &Fact) {
         let state = match &fact.body {
-            FactBody::Submitted { command, files, to, actor } => {
+            FactBody::Submitted { command, files, to, actor, take_over } => {
+                self.take_over = *take_over;
+                self.rerun = to.is_some_and(|revert| revert.rerun);
                 self.actor.clone_from(actor);
                 (self.command, self.files) = (*command, *files);
                 self.to = to.map(|revert| revert.revision);

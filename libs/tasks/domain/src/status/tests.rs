@@ -17,7 +17,7 @@ fn fact(revision: Revision, body: FactBody) -> Fact {
 }
 
 fn submitted() -> FactBody {
-    FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None }
+    FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false }
 }
 
 fn applied() -> FactBody {

@@ -18,7 +18,7 @@ fn end_revision(revision: Revision, command: CommandKind, is_healthy: bool) -> [
         true => FactBody::Applied { observed_version: 1, objects: vec![], kept: vec![], warnings: vec![] },
         false => FactBody::Failed { problems: vec![], objects: vec![] },
     };
-    [fact(FactBody::Submitted { command, files: 1, to: None, actor: None }), fact(end)]
+    [fact(FactBody::Submitted { command, files: 1, to: None, actor: None, take_over: false }), fact(end)]
 }
 
 #[test]
@@ -45,13 +45,21 @@ fn the_first_healthy_revision_is_undone_by_a_deletion_and_later_ones_by_a_revert
 fn a_restart_is_skipped_and_an_aborted_revision_cannot_be_undone() {
     let compute_after = |is_second_healthy, revert: RevertDetails| {
         let mut third = end_revision(3, CommandKind::Revert, true);
-        third[0].body = FactBody::Submitted { command: CommandKind::Revert, files: 0, to: Some(revert), actor: None };
+        third[0].body = FactBody::Submitted {
+            command: CommandKind::Revert,
+            files: 0,
+            to: Some(revert),
+            actor: None,
+            take_over: false,
+        };
         let earlier =
             [end_revision(1, CommandKind::Apply, true), end_revision(2, CommandKind::Apply, is_second_healthy)];
         compute_status(&[earlier.concat(), third.to_vec()].concat()).expect("facts")
     };
-    let restarted = compute_after(true, RevertDetails { revision: 2, rotate_credentials: false, restart: true });
+    let restarted =
+        compute_after(true, RevertDetails { revision: 2, rotate_credentials: false, restart: true, rerun: false });
     assert_eq!(find_last_healthy_revision(&restarted), Some(1));
-    let aborted = compute_after(false, RevertDetails { revision: 1, rotate_credentials: false, restart: false });
+    let aborted =
+        compute_after(false, RevertDetails { revision: 1, rotate_credentials: false, restart: false, rerun: false });
     assert_eq!(suggest_command(&aborted), None);
 }

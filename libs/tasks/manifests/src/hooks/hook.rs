@@ -16,7 +16,7 @@ pub const ARGO_WAVE: &str = "argocd.argoproj.io/sync-wave";
 pub enum Occasion {
     /// No revision of the task has been healthy yet.
     Install,
-    /// An earlier revision has been healthy.
+    /// An earlier revision has been healthy, or the task takes over a workload that runs.
     Upgrade,
 }
 

@@ -1,14 +1,16 @@
-//! Recognizes objects that outlive their task.
+//! Recognizes objects that outlive their task, and settings that keep their values.
 
 use serde_json::Value;
 
 use super::hook::list_contains;
-use crate::policy::annotations::ON_DELETE;
+use crate::policy::annotations::{ON_DELETE, UPDATE};
 
 /// `keep`: Helm deletes the object neither in an upgrade nor with its release.
 pub const HELM_POLICY: &str = "helm.sh/resource-policy";
 /// Mark of Flux, which may also be a label.
 const FLUX_PRUNE: &str = "kustomize.toolkit.fluxcd.io/prune";
+/// `IfNotPresent`: Flux creates the object, and never updates it.
+pub const FLUX_APPLY: &str = "kustomize.toolkit.fluxcd.io/ssa";
 /// Options of Argo CD, separated by commas.
 pub const ARGO_OPTIONS: &str = "argocd.argoproj.io/sync-options";
 
@@ -38,4 +40,12 @@ pub fn find_keep_annotation(object: &Value) -> Option<(&'static str, &'static st
     KEEP_ANNOTATIONS
         .into_iter()
         .find(|&(key, wanted)| has("annotations", key, wanted) || (key == FLUX_PRUNE && has("labels", key, wanted)))
+}
+
+/// Returns true for a ConfigMap or Secret that keeps the values with which it was created.
+pub fn is_never_updated(object: &Value) -> bool {
+    let metadata = &object["metadata"];
+    let mut marks = ["annotations", "labels"].into_iter().filter_map(|map| metadata[map][FLUX_APPLY].as_str());
+    matches!(object["kind"].as_str(), Some("ConfigMap" | "Secret"))
+        && (metadata["annotations"][UPDATE] == "never" || marks.any(|mark| mark.eq_ignore_ascii_case("IfNotPresent")))
 }

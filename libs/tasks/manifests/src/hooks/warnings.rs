@@ -4,9 +4,9 @@ use schema::kinds::Kind;
 
 use super::{
     hook::{ARGO_HOOK, ARGO_WAVE, HELM_HOOK, HELM_WEIGHT, Hook, Occasion, Phase, split_list},
-    keep::{ARGO_OPTIONS, HELM_POLICY, KEEP_ANNOTATIONS},
+    keep::{ARGO_OPTIONS, FLUX_APPLY, HELM_POLICY, KEEP_ANNOTATIONS},
 };
-use crate::{field::Field, object::Object, report::Report};
+use crate::{annotations::RUN, field::Field, object::Object, report::Report};
 
 const HELM_DELETE_POLICY: &str = "helm.sh/hook-delete-policy";
 const ARGO_DELETE_POLICY: &str = "argocd.argoproj.io/hook-delete-policy";
@@ -64,7 +64,10 @@ pub fn warn_unused_events(hook: &Hook<'_>, occasion: Occasion, report: &mut Repo
 /// Warns in an upgrade that a hook may not run. Helm and Argo CD delete it and create it again each time.
 fn warn_single_run(object: &Object, hook: &Hook<'_>, occasion: Occasion, report: &mut Report) {
     let message = match (object.kind.id, occasion) {
-        (Kind::Job, Occasion::Upgrade) => "a Job that has run runs again only if its spec or its name has changed",
+        (Kind::Job, Occasion::Upgrade) if object.annotation(RUN).is_none() => {
+            "a Job that has succeeded runs again only if its spec or its name has changed; to run it each time, add \
+             `marea.dev/run: each-revision`"
+        }
         (Kind::Pod, Occasion::Upgrade) => "a Pod that has run runs again only if its name has changed; use a Job",
         _ => return,
     };
@@ -99,6 +102,10 @@ fn describe_unused(
         HELM_DELETE_POLICY | ARGO_DELETE_POLICY => Some(format!(
             "{key} has no effect: a hook stays like any other object, and a Job is replaced when its spec changes"
         )),
+        FLUX_APPLY if text.eq_ignore_ascii_case("IfNotPresent") => {
+            let is_setting = matches!(object.kind.id, Kind::ConfigMap | Kind::Secret);
+            (!is_setting).then(|| format!("{key} has an effect only on a ConfigMap or Secret; this object is updated"))
+        }
         HELM_POLICY | ARGO_OPTIONS => describe_unused_option(key, text, report),
         _ if PREFIXES.iter().any(|prefix| key.starts_with(prefix)) && !DESCRIPTIVE_KEYS.contains(&key) => {
             Some(format!("{key} has no effect in Marea{}", document::format_suggestion(key, KNOWN_KEYS)))

@@ -25,6 +25,10 @@ pub const ROLE: &str = "marea.dev/role";
 pub const WAIT: &str = "marea.dev/wait";
 /// `"true"`: a running `kind: Job` may be replaced when its manifest changes.
 pub const REPLACE: &str = "marea.dev/replace";
+/// `each-revision`: a `kind: Job` runs again whenever files are applied.
+pub const RUN: &str = "marea.dev/run";
+/// `never`: a ConfigMap or Secret keeps the values with which it was created.
+pub const UPDATE: &str = "marea.dev/update";
 /// `keep`: the object stays in the cluster when it is pruned or the task is deleted.
 pub const ON_DELETE: &str = "marea.dev/on-delete";
 /// Servers that the task asks for, separated by commas. The object's pods get the credentials.
@@ -50,7 +54,9 @@ pub const ROLLOUT: &str = "marea.dev/rollout";
 pub const CANARY_REPLICAS: &str = "marea.dev/canary-replicas";
 /// Time for which a canary serves, or `manual`.
 pub const CANARY_FOR: &str = "marea.dev/canary-for";
-/// Label that a canary shares with the pods of its original, set by Marea. Services select both by it.
+/// Time for which a Service selects both the original and the copy before it drops one of them.
+pub const OVERLAP_FOR: &str = "marea.dev/overlap-for";
+/// Label that a copy shares with the pods of its original, set by Marea. Services select both by it.
 pub const SERVES: &str = "marea.dev/serves";
 /// Label of a ConfigMap with scaling rules for workloads of its namespace. Its value does not matter.
 pub const SCALING_RULES: &str = "marea.dev/scaling-rules";
@@ -76,7 +82,10 @@ pub const SPOT_LABELS: [(&str, &str); 5] = [
     ("kubernetes.azure.com/scalesetpriority", "spot"),
 ];
 
-const KNOWN_KEYS: [&str; 18] = [
+const KNOWN_KEYS: [&str; 21] = [
+    RUN,
+    UPDATE,
+    OVERLAP_FOR,
     RESTART,
     ROLLOUT,
     CANARY_REPLICAS,
@@ -117,6 +126,11 @@ pub fn parse_dependencies(text: &str) -> Option<Vec<(&str, &str)>> {
 /// Returns the duration in the value of [`CANARY_FOR`]; `None` if it has none of at most a day.
 pub fn parse_canary_time(text: &str) -> Option<SignedDuration> {
     text.parse().ok().filter(|time| (SignedDuration::ZERO..=SignedDuration::from_hours(24)).contains(time))
+}
+
+/// Returns the duration in the value of [`OVERLAP_FOR`]; `None` if it has none of at most ten minutes.
+pub fn parse_overlap_time(text: &str) -> Option<SignedDuration> {
+    parse_canary_time(text).filter(|time| *time <= SignedDuration::from_mins(10))
 }
 
 /// Checks the keys under `marea.dev/` in an object's own metadata.
@@ -169,6 +183,9 @@ fn check_annotation(kind: &AllowedKind, key: &str, field: &Field<'_>, report: &m
         ROLLOUT => (!matches!(text, "blue-green" | "canary")).then_some("blue-green or canary"),
         CANARY_FOR => (text != "manual" && parse_canary_time(text).is_none())
             .then_some("a duration of 0s to 24h, for example 5m, or manual"),
+        OVERLAP_FOR => parse_overlap_time(text).is_none().then_some("a duration of 0s to 10m, for example 30s"),
+        RUN => (text != "each-revision").then_some("each-revision"),
+        UPDATE => (text != "never").then_some("never"),
         WAIT if kind.is_extra || kind.id == Kind::Pod => {
             (!matches!(text, "started" | "complete")).then_some("started or complete")
         }
@@ -187,7 +204,8 @@ fn check_annotation(kind: &AllowedKind, key: &str, field: &Field<'_>, report: &m
     let is_unused = match key {
         WAIT if kind.id == Kind::Pod => text == "started",
         WAIT => kind.id != Kind::Job && !kind.is_extra,
-        REPLACE => kind.id != Kind::Job,
+        REPLACE | RUN => kind.id != Kind::Job,
+        UPDATE => !matches!(kind.id, Kind::ConfigMap | Kind::Secret),
         PRIORITY => kind.template.is_none() && !kind.is_extra,
         COMPUTATION => kind.id != Kind::Deployment,
         ROLE if text == "check" => false,

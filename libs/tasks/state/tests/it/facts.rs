@@ -41,7 +41,10 @@ impl Task {
     }
 
     pub fn submitted(&self) -> Fact {
-        self.fact(1, FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None })
+        self.fact(
+            1,
+            FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false },
+        )
     }
 
     pub fn started(&self) -> Fact {

@@ -20,6 +20,7 @@ fn workload(label: Option<&str>, image: &str) -> RunningWorkload {
         labeled_service: label.map(|label| label.parse().unwrap()),
         own_name: None,
         part_of: None,
+        component: None,
         images: [image.into()].into(),
         is_main_image_known: true,
         has_images_of_pods: false,

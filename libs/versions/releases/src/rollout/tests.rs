@@ -15,6 +15,7 @@ fn workload(total: u32, updated: u32, ready: u32) -> RunningWorkload {
         labeled_service: None,
         own_name: None,
         part_of: None,
+        component: None,
         images: ["checkout:2".into()].into(),
         is_main_image_known: true,
         has_images_of_pods: false,

@@ -32,6 +32,7 @@ fn workload(tag: &str, minute: i64) -> RunningWorkload {
         labeled_service: None,
         own_name: None,
         part_of: None,
+        component: None,
         images: [format!("shop/checkout:{tag}").into()].into(),
         is_main_image_known: true,
         has_images_of_pods: false,

@@ -42,6 +42,7 @@ pub enum Hook {
     None,
     Plain,
     WithTtl,
+    EachRevision,
 }
 
 /// Change of the files. Those that name a part add or remove it.
@@ -232,12 +233,12 @@ impl Application {
                 json!({"marea.dev/role": "check", "marea.dev/depends-on": "Deployment/web"});
             all.push(check);
         }
-        if self.hook != Hook::None && files.has_hooks {
+        if self.hook != Hook::None {
             all.push(setting(
                 "database",
                 json!({if fault == Some(Fault::MissingKey) { "HOTS" } else { "HOST" }: "db"}),
             ));
-            all.extend(self.build_hooks(files, fault));
+            all.extend(self.build_hooks(files, fault).into_iter().filter(|_| files.has_hooks));
         }
         all.iter_mut().for_each(|object| object["metadata"]["namespace"] = namespace.into());
         all
@@ -275,6 +276,9 @@ impl Application {
         }
         let mut migrate = build_object("batch/v1", "Job", "migrate", "spec", spec);
         migrate["metadata"]["annotations"] = json!({"helm.sh/hook": "pre-install,pre-upgrade"});
+        if self.hook == Hook::EachRevision {
+            migrate["metadata"]["annotations"]["marea.dev/run"] = "each-revision".into();
+        }
         let mut seed = build_object("batch/v1", "Job", "seed", "spec", build_job_spec("seed", "tool:1", json!([])));
         seed["metadata"]["annotations"] = json!({"helm.sh/hook": "post-install"});
         [migrate, seed]

@@ -6,18 +6,22 @@ use std::{
     time::Duration,
 };
 
+use axum::body::Body;
 use bootstrap::Context;
 use cluster_applier::Clusters;
 use domain::{
-    Action, Command, OnFailure, Options, Outcome, Problem, Revision, SourceFile, TaskId, TaskKey,
+    Action, Command, OnFailure, Options, Outcome, Problem, Revision, SourceFile, TaskId, TaskKey, Tenant,
     record::Ending,
     status::compute_status,
     trial::{APPROVAL_NOTE, TRIAL_NOTE, TrialStep},
     undo,
 };
-use http::Method;
-use messaging::Delivery;
+use http::{Method, Request};
+use messaging::{Delivery, topology::YAML_MANAGER};
 use serde_json::{Value, json};
+use task_services::TaskServers;
+use tasks::History;
+use tower::ServiceExt as _;
 
 use super::{
     application::{
@@ -68,6 +72,7 @@ struct Player {
     clusters: Clusters,
     key: TaskKey,
     files: Files,
+    has_moved_in: bool,
     /// Commands by their number, less one.
     sent: Vec<Sent>,
     /// Edits by hand since the last `DONE`.
@@ -91,6 +96,7 @@ pub async fn play(script: &Script, backend: Backend) -> Result<Trace, Violation>
         clusters,
         key: TaskKey { tenant: "local".parse().unwrap(), id },
         files: Files::new(),
+        has_moved_in: false,
         sent: vec![],
         edits: vec![],
         at_rest: None,
@@ -112,7 +118,8 @@ impl Player {
                 self.stores.effects_left.store(step.crash_after.unwrap_or_default(), Ordering::Relaxed);
                 self.handle_messages(step.until).await?;
             }
-            if self.sent.last().is_some_and(|last| last.ending == Some(Ending::RolledBack)) {
+            // No command follows a deletion.
+            if self.sent.last().is_some_and(|last| last.manifests.is_empty()) {
                 break;
             }
         }
@@ -180,19 +187,42 @@ impl Player {
             Act::Restart if has_ended_as(&[Ending::Applied, Ending::Reverted]) => {
                 self.repeat(self.find_live().unwrap(), Options { restart: true, ..self.choose_options() }).await;
             }
+            Act::Rerun if has_ended_as(&[Ending::Applied]) && self.runs_migration().await => {
+                let options = Options { rerun: Some("Job/migrate".to_owned()), ..self.choose_options() };
+                self.repeat(self.latest(), options).await;
+            }
             Act::Approve => self.approve().await,
             Act::Edit(edit) => {
                 self.edit(edit).await;
                 return Ok(false);
             }
             Act::Undo if has_ended_as(&[Ending::Applied]) => match undo::suggest_command(&status.unwrap()).as_deref() {
-                Some("delete shop") => self.delete(self.application.origin == Origin::New).await,
-                _ => self.revert().await?,
+                Some("delete shop") => self.delete(self.application.origin == Origin::New, false).await,
+                Some("delete --keep-objects shop") => self.delete(false, true).await,
+                Some(_) => self.revert().await?,
+                None => return Ok(false),
             },
-            Act::Delete => self.delete(true).await,
-            Act::Restart | Act::Undo => return Ok(false),
+            Act::Delete => self.delete(true, false).await,
+            Act::Restart | Act::Rerun | Act::Undo => return Ok(false),
         }
         Ok(true)
+    }
+
+    async fn runs_migration(&self) -> bool {
+        let rendered = self.context.records.read_rendered(&self.key, self.latest()).await.unwrap().unwrap();
+        rendered.objects.iter().any(|object| name_object(&object.manifest) == "Job/migrate")
+    }
+
+    /// Asks for a plan as `entrypoint` does.
+    async fn is_upgrade(&self, files: &[SourceFile], options: &Options) -> bool {
+        let tenant = Tenant::local();
+        let body = json!({"tenant": tenant, "task": self.key.id, "files": files, "options": options});
+        let request =
+            Request::post("/internal/plan").header("host", "127.0.0.1").header("authorization", "Bearer between-us");
+        let routes = cluster_applier::routes(&self.context, &self.clusters, &TaskServers::simulated());
+        let router = bootstrap::app(&self.context, routes);
+        let response = router.oneshot(request.body(Body::from(body.to_string())).unwrap()).await.unwrap();
+        bootstrap::read_answer::<Value>(response).await.unwrap()["upgrade"] == true
     }
 
     fn choose_options(&self) -> Options {
@@ -216,6 +246,10 @@ impl Player {
         let sources = vec![SourceFile { name: "shop.yaml".to_owned(), content }];
         let on_failure = if reverts { OnFailure::Revert } else { OnFailure::Keep };
         let options = Options { on_failure, take_over: takes_over || is_moving_in, ..self.choose_options() };
+        if options.take_over && !self.has_moved_in && self.find_live().is_none() {
+            self.has_moved_in = self.is_upgrade(&sources, &options).await;
+        }
+        let options = Options { upgrade: self.has_moved_in, ..options };
         let migration = manifests.iter().find(|manifest| name_object(manifest) == "Job/migrate");
         let expected = Expectation {
             awaited_job: migration.map(|job| job["spec"].clone()),
@@ -227,11 +261,15 @@ impl Player {
     }
 
     async fn revert(&mut self) -> Result<(), Violation> {
-        let status = compute_status(self.stores.facts.lock().iter()).unwrap();
-        let chosen = undo::find_last_healthy_revision(&status);
-        let latest = &self.sent.last().unwrap().manifests;
+        let history = History::read(&self.context.records, &self.key).await.unwrap();
+        let chosen = history.find_previous(manifests::have_same_objects).await.unwrap();
+        let latest = self.sent.last().unwrap();
+        // To revert a restart that has not succeeded is to give it up.
+        let gives_up = latest.is_repeat && latest.ending != Some(Ending::Applied);
         let read_files = |revision| &self.get_sent(revision).manifests;
-        if chosen.map(read_files) != self.list_healthy().map(read_files).rfind(|files| *files != latest) {
+        if chosen.map(read_files)
+            != self.list_healthy().map(read_files).rfind(|files| gives_up || **files != latest.manifests)
+        {
             return Err(Rule::RevertGoesBack.broken(format!("revision {} is reverted to {chosen:?}", self.latest())));
         }
         if let Some(to) = chosen {
@@ -244,16 +282,17 @@ impl Player {
     async fn repeat(&mut self, to: Revision, options: Options) {
         let manifests = self.get_sent(to).manifests.clone();
         let is_good = self.get_sent(to).is_good;
-        let sent = Sent { manifests, is_good, ending: None, is_repeat: options.restart };
-        let expected =
-            Expectation { forbidden_jobs: vec!["Job/migrate", "Job/seed", "Job/smoke"], ..Expectation::default() };
+        let sent = Sent { manifests, is_good, ending: None, is_repeat: options.restart || options.rerun.is_some() };
+        let forbidden_jobs =
+            if options.rerun.is_some() { vec!["Job/seed"] } else { vec!["Job/migrate", "Job/seed", "Job/smoke"] };
+        let expected = Expectation { forbidden_jobs, ..Expectation::default() };
         self.send(Action::Revert { to }, options, sent, expected).await;
     }
 
-    async fn delete(&mut self, may_delete_data: bool) {
+    async fn delete(&mut self, may_delete_data: bool, keep_objects: bool) {
         let sent = Sent { manifests: vec![], is_good: true, ending: None, is_repeat: false };
-        let expected = Expectation { may_delete_all: true, may_delete_data, ..Expectation::default() };
-        self.send(Action::Delete, Options::default(), sent, expected).await;
+        let expected = Expectation { may_delete_all: !keep_objects, may_delete_data, ..Expectation::default() };
+        self.send(Action::Delete, Options { keep_objects, ..Options::default() }, sent, expected).await;
     }
 
     async fn approve(&self) {
@@ -368,7 +407,9 @@ impl Player {
     async fn deliver_next(&mut self) -> bool {
         let next = {
             let mut messages = self.stores.messages.lock();
-            let first = messages.iter().enumerate().min_by_key(|(_, (due, ..))| *due).map(|(index, _)| index);
+            // A new command is validated first, so that the model knows from when it supersedes the one before.
+            let order = |(_, (due, queue, _)): &(_, &(_, &str, _))| (*queue != YAML_MANAGER.name, *due);
+            let first = messages.iter().enumerate().min_by_key(order).map(|(index, _)| index);
             first.map(|index| messages.remove(index))
         };
         let Some((due, queue, delivery)) = next else { return false };

@@ -33,6 +33,8 @@ pub enum Act {
     },
     Revert,
     Restart,
+    /// Runs the migration again.
+    Rerun,
     Approve,
     Edit(Edit),
     /// Runs the command that `DONE` offers.
@@ -55,7 +57,7 @@ pub fn generate() -> impl Strategy<Value = Script> {
     let application = (
         select(&[Origin::New, Origin::New, Origin::New, Origin::HelmTemplate, Origin::HelmManifest][..]),
         select(rollouts.to_vec()),
-        select(&[Hook::None, Hook::Plain, Hook::Plain, Hook::WithTtl][..]),
+        select(&[Hook::None, Hook::Plain, Hook::Plain, Hook::WithTtl, Hook::EachRevision][..]),
         [flag(0.5), flag(0.3), flag(0.4), flag(0.3), flag(0.2)],
     )
         .prop_map(
@@ -79,6 +81,7 @@ pub fn generate() -> impl Strategy<Value = Script> {
         24 => apply,
         5 => Just(Act::Revert),
         2 => Just(Act::Restart),
+        2 => Just(Act::Rerun),
         2 => Just(Act::Approve),
         6 => select(&[Edit::SetImage, Edit::AddVariable, Edit::SetMode][..]).prop_map(Act::Edit),
         1 => Just(Act::Undo),

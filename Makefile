@@ -5,7 +5,7 @@ CARGO ?= cargo
 .DEFAULT_GOAL := help
 export PACKAGE
 
-.PHONY: help up build test test-servers test-long test-all test-quick e2e servers delivery lint fmt clippy doc unused light alone bench bench-limits load picture clean
+.PHONY: help up build test test-servers test-long histories test-all test-quick e2e servers delivery lint fmt clippy doc unused light alone bench bench-limits load picture clean
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)

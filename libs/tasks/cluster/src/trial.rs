@@ -16,6 +16,8 @@ mod routing;
 mod selectors;
 mod state;
 mod steps;
+#[cfg(test)]
+mod tests;
 
 pub(crate) use capacity::scale_up_originals;
 pub use checks::CheckRun;

@@ -116,3 +116,18 @@ fn a_deletion_is_reported_as_blocked_and_later_given_up() {
     assert!(matches!(report_at(120), Effect::ReportBlockers { .. }));
     assert!(matches!(report_at(3_600), Effect::GiveUp));
 }
+
+#[test]
+fn a_canary_fails_if_it_was_unready_between_two_checks() {
+    let mut machine = Machine::new(OnFailure::Keep);
+    let see_ready_since = |second| {
+        let pod = cluster::PodReadiness { uid: "a".to_owned(), original: "web".to_owned(), since: Some(at_second(second)) };
+        Observed::Check(Check { readiness: vec![pod], ..Check::new(Observation::default()) })
+    };
+    let (phase, effects) = machine.advance(5, Phase::Trying(create_trial("Canary")), see_ready_since(1));
+    assert!(matches!(effects[0], Effect::SaveTrial(_)), "{effects:?}");
+    let (phase, _) = machine.advance(10, phase, see_ready_since(1));
+    let (phase, _) = machine.advance(15, phase, see_ready_since(14));
+    let Phase::Failing(Failure { problems, reaction: Reaction::Revert, .. }) = phase else { panic!("{phase:?}") };
+    assert_eq!([&problems[0].code, &problems[0].object], ["copy_lost_readiness", "Deployment/web-trial"]);
+}

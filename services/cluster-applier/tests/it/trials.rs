@@ -19,7 +19,7 @@ const JOBS: &str = "/apis/batch/v1/namespaces/default/jobs";
 fn describe_shop(rollout: &str, version: &str) -> Vec<Value> {
     let mut web = deployment("web", "");
     web["metadata"]["annotations"] = json!({"marea.dev/rollout": rollout, "marea.dev/canary-for": "manual",
-        "marea.dev/depends-on": "Job/migrate"});
+        "marea.dev/overlap-for": "1s",         "marea.dev/depends-on": "Job/migrate"});
     if rollout == "canary" {
         web["spec"]["template"]["metadata"]["labels"]["marea.dev/serves"] = "web".into();
     }
@@ -78,7 +78,7 @@ async fn a_canary_serves_next_to_untouched_pods_until_it_is_approved() {
     assert_eq!(read_field(&world, DEPLOYMENTS, "web", "/metadata/generation").await, 1);
     assert_eq!(read_field(&world, CORE, "configmaps/settings", "/data/key").await, "1");
     assert_eq!(read_field(&world, CORE, "configmaps/settings-trial", "/data/key").await, "2");
-    let peer = "/spec/ingress/0/from/1/podSelector/matchExpressions/0/values/0";
+    let peer = "/spec/ingress/0/from/0/podSelector/matchExpressions/0/values/0";
     assert_eq!(read_field(&world, POLICIES, "db-peers-web-trial", peer).await, "web");
     let migration = read_field(&world, JOBS, "migrate", "/metadata/uid").await;
 

@@ -27,6 +27,7 @@ mod page;
 mod plan;
 mod program;
 mod real_node;
+mod release_sequences;
 mod released;
 mod releases;
 mod run;

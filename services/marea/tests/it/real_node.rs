@@ -1,6 +1,7 @@
 //! Tasks and computations in real containers. A node takes long to start, so each test runs several scenarios on one.
 
 mod commands;
+mod edits;
 mod full_cluster;
 mod health;
 mod heavy_work;

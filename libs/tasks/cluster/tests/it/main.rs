@@ -15,6 +15,7 @@ mod plans;
 mod prune;
 mod releases;
 mod rights;
+mod schedules;
 mod secrets;
 mod services;
 mod stuck_pods;

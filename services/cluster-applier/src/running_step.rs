@@ -138,9 +138,13 @@ impl RunningStep<'_> {
             return Ok(Phase::Ended(Outcome { live, ..create_outcome(Ending::Superseded) }));
         }
         let is_reverting = matches!(self.step.action, StepAction::Revert(_));
-        let rules = match is_reverting {
-            true => WriteRules::after_failure(options, *created),
-            false => WriteRules::new(options, *created, matches!(action, Action::Revert { .. })),
+        let rules = match action {
+            _ if is_reverting => WriteRules::after_failure(options, *created),
+            Action::Revert { to } => WriteRules {
+                unproven_since: self.history.find_unproven_time(*to).await?,
+                ..WriteRules::new(options, *created, true)
+            },
+            _ => WriteRules::new(options, *created, false),
         };
         self.session =
             self.session.clone().with_rules(rules).with_stable_time(options.stable_for().filter(|_| !is_reverting));
@@ -246,10 +250,7 @@ impl RunningStep<'_> {
     }
 
     async fn read_live_revision(&self) -> Result<Option<Rendered>, blobs::Error> {
-        match self.history.live_below(self.step.revision).await? {
-            Some(live) => self.history.rendered(live).await,
-            None => Ok(None),
-        }
+        self.history.read_live_below(self.step.revision).await
     }
 
     async fn publish_start(&self) -> Result<(), HandlerError> {

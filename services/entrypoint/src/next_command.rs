@@ -9,6 +9,7 @@ use axum::{
 use bootstrap::{Caller, HttpError};
 use computation::SecretValues;
 use domain::{Action, Command, Options, Problem, Rendered, Revision, State, TaskKey, api::Accepted};
+use futures::TryStreamExt as _;
 use manifests::annotations::COMPUTATION;
 use tasks::{FindError, History};
 
@@ -213,15 +214,19 @@ async fn check_deletion(history: &History<'_>, options: &Options, last: &Command
         (true, false) => {
             refuse("the task is already being deleted without its objects; repeat that with `keep_objects`")
         }
-        (false, true)
-            if history.newest_rendered(last.revision).await?.is_some_and(|newest| !newest.needs.is_empty()) =>
-        {
-            refuse(
-                "the objects need the task's queues, Redis or storage, which go with it; remove marea.dev/needs first",
-            )
-        }
+        (false, true) if may_use_servers(history).await? => refuse(
+            "the objects need the task's queues, Redis or storage, which go with it; remove marea.dev/needs first",
+        ),
         (false, _) => Ok(()),
     }
+}
+
+/// Returns true if the live revision or a later one asks for servers for tasks.
+async fn may_use_servers(history: &History<'_>) -> Result<bool, HttpError> {
+    let live = history.live_below(Revision::MAX).await?;
+    let mut revisions = history.accepted_below(Revision::MAX);
+    revisions.retain(|revision| Some(*revision) >= live);
+    Ok(history.reduce_rendered(revisions, |rendered| !rendered.needs.is_empty()).try_any(std::future::ready).await?)
 }
 
 /// Checks that a revision has the Job that is to run again.

@@ -115,7 +115,7 @@ impl Applier {
     /// Reads the live objects. Fails if the task may not write one of them.
     async fn read_allowed_objects(&self, rendered: &Rendered) -> Result<Vec<ObjectPair>, StepError> {
         let mut pairs = self.cluster.read_live_objects(desired_objects(rendered)).await?;
-        self.succession.complete_objects(&mut pairs, &self.rules);
+        self.succession.complete_objects(&mut pairs, &self.rules, &self.cluster.task);
         let mut problems = fair_share::find_queue_problems(self.queue.as_deref(), &pairs);
         problems.extend(find_hidden_values(&pairs));
         if !problems.is_empty() {

@@ -64,7 +64,7 @@ impl Checker {
         // An apply leaves those alone that a prune will keep.
         let manager = self.cluster.task.manager();
         emptied.retain(|(_, live)| live.iter().any(|live| fields::applied_by(live, &manager)["f:data"].is_null()));
-        self.succession.complete_objects(&mut pairs, &self.rules);
+        self.succession.complete_objects(&mut pairs, &self.rules, &self.cluster.task);
         let pods = self.pods.read_pods(&pairs, &task_namespaces).await?;
         let mut observation = observe(&mut pairs, &emptied, &task_namespaces, &pods, &self.cluster.task);
         observation.resource_version = observation.resource_version.max(version);
@@ -86,7 +86,7 @@ impl Checker {
             return Ok(None);
         }
         let mut pairs = pair_with_live(all, live);
-        self.succession.complete_objects(&mut pairs, &self.rules);
+        self.succession.complete_objects(&mut pairs, &self.rules, &self.cluster.task);
         Ok(Some(observe(&mut pairs, &[], &task_namespaces, &Pods::default(), &self.cluster.task).objects))
     }
 

@@ -11,11 +11,12 @@ use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
 use crate::{
+    fields,
     jobs::Rerun,
     scaled_workloads::list_scaled_workloads,
     secrets,
     settings::ChangeNumbers,
-    task::{DEPENDS_ON_ANNOTATION, REPLACE_ANNOTATION, SPEC_HASH_ANNOTATION},
+    task::{DEPENDS_ON_ANNOTATION, REPLACE_ANNOTATION, SPEC_HASH_ANNOTATION, Task},
     view,
 };
 
@@ -33,8 +34,8 @@ pub(crate) struct DesiredObject {
     pub rerun: Rerun,
     /// True if the object has to be written although it has this spec; see [`crate::outdated`].
     pub is_outdated: bool,
-    /// Other manifests that unpruned revisions have for this object.
-    pub earlier: Vec<Value>,
+    /// Manifest that the live revision has for this object, if it differs.
+    pub earlier: Option<Value>,
     /// Uid of a live object that is not the task's, but that it may take over.
     pub takeable_uid: Option<String>,
     file: String,
@@ -132,7 +133,7 @@ impl DesiredObject {
             stamp: 0,
             rerun: Rerun::Never,
             is_outdated: false,
-            earlier: vec![],
+            earlier: None,
             takeable_uid: None,
             file: rendered.file.clone(),
             line: rendered.line,
@@ -171,13 +172,17 @@ impl DesiredObject {
         matches!(self.kind.id, Kind::ConfigMap | Kind::Secret)
     }
 
-    /// Replaces the values of a setting that is never updated with those of the `existing` one.
-    pub(crate) fn keep_values(&mut self, existing: Option<&Value>) {
+    /// Replaces the values of a setting that is never updated with those of the `existing` one. Leaves out the keys of
+    /// other managers, which stay theirs.
+    pub(crate) fn keep_values(&mut self, existing: Option<&Value>, task: &Task) {
         let Some(existing) = existing.filter(|_| is_never_updated(&self.manifest)) else { return };
-        let Some(fields) = self.manifest.as_object_mut() else { return };
         for map in VALUE_MAPS {
-            fields.remove(map);
-            fields.extend(existing.get(map).map(|values| (map.to_owned(), values.clone())));
+            self.manifest.as_object_mut().map(|fields| fields.remove(map));
+            for (key, value) in existing[map].as_object().into_iter().flatten() {
+                if !fields::is_foreign_key(existing, map, key, &task.manager()) {
+                    self.manifest[map][key] = value.clone();
+                }
+            }
         }
     }
 

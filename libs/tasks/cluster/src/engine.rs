@@ -103,6 +103,7 @@ impl Engine {
             rules: WriteRules::default(),
             owner_lookup: None,
             succession: Arc::default(),
+            live: None,
             finds_edits: false,
             queue: self.queue.clone(),
         }

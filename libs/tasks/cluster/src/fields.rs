@@ -140,3 +140,12 @@ pub(crate) fn format_path(path: &[String]) -> String {
     };
     path.iter().map(format_member).collect()
 }
+
+/// Returns true if only other managers own a key.
+pub(crate) fn is_foreign_key(live: &Value, map: &str, key: &str, manager: &str) -> bool {
+    let owns = |entry: &&Value| {
+        [map, "stringData"].iter().any(|map| entry["fieldsV1"][format!("f:{map}")].get(format!("f:{key}")).is_some())
+    };
+    let mut owners = view::list(live, "/metadata/managedFields").iter().filter(owns).peekable();
+    owners.peek().is_some() && owners.all(|entry| entry["manager"] != manager)
+}

@@ -6,7 +6,7 @@ use serde_json::Value;
 use crate::{
     desired::{DesiredObject, is_kept},
     health::{Assessment, Phase},
-    records::{ApplyRecords, JobRecord},
+    records::{ApplyRecords, JobRecord, MissingEnd},
     settings::{SettingNumbers, find_last_change},
     task::{RUN_ANNOTATION, Task},
     view,
@@ -20,9 +20,14 @@ const MIN_STAMP: u64 = 1_000_000_000;
 /// Whether a command runs a Job again that has run with the same spec.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Rerun {
+    /// No, and an earlier success stands if its last run has failed.
     Never,
+    /// No, and its last run decides, because the revision has never been healthy.
+    NeverUnproven,
     /// Only if it is known to have failed.
     IfFailed,
+    /// Only if it has not run since this stamp.
+    IfBefore(u64),
     Always,
 }
 
@@ -76,7 +81,12 @@ pub(crate) fn decide(desired: &DesiredObject, live: Option<&Value>, record: Opti
 
 /// Returns the last run of a Job with this spec. The record may be older than the live Job.
 fn find_last_run(desired: &DesiredObject, live: Option<&Value>, record: Option<&JobRecord>) -> Option<JobRecord> {
-    live.filter(|live| desired.has_spec_of(live)).map(JobRecord::from_live).or_else(|| record.cloned())
+    let Some(live) = live.filter(|live| desired.has_spec_of(live)) else { return record.cloned() };
+    let run = JobRecord::from_live(live);
+    // 0.5.0 wrote no stamp, and may have begun this command.
+    let created = view::time(live, "/metadata/creationTimestamp").unwrap_or_default();
+    let is_own = run.stamp == 0 && created.as_second().unsigned_abs() >= desired.stamp / 1000;
+    Some(if is_own { JobRecord { stamp: desired.stamp, ..run } } else { run })
 }
 
 /// Returns true if the command has yet to start a Job that an earlier command has run. A run in progress ends first.
@@ -84,8 +94,9 @@ pub(crate) fn runs_again(desired: &DesiredObject, live: Option<&Value>, record: 
     let is_running = || live.is_some_and(|live| desired.has_spec_of(live) && view::job_result(live).is_none());
     let earlier = || find_last_run(desired, live, record).filter(|run| run.stamp != desired.stamp);
     match desired.rerun {
-        Rerun::Never => false,
-        Rerun::IfFailed => earlier().is_some_and(|run| run.complete == Some(false)),
+        Rerun::Never | Rerun::NeverUnproven => false,
+        Rerun::IfBefore(stamp) => earlier().is_some_and(|run| run.stamp < stamp) && !is_running(),
+        Rerun::IfFailed => earlier().is_some_and(|run| run.has_failed()),
         Rerun::Always => earlier().is_some() && (!is_running() || desired.may_be_replaced()),
     }
 }
@@ -122,6 +133,8 @@ pub(crate) fn describe_old_result(
     let run = is_standing.then(|| find_last_run(desired, live, record))?.filter(|run| run.stamp != desired.stamp)?;
     let remedy = format!("to run it again: `marea rerun {} {}`", task.name, desired.object);
     let warning = match find_last_change(desired, numbers) {
+        // Its error has the remedy.
+        _ if run.missing_end == Some(MissingEnd::Deleted) && !run.has_ever_succeeded() => return None,
         _ if run.has_failed() => {
             Problem::warning("job_failed_earlier", format!("this is the failure of an earlier revision; {remedy}"))
         }
@@ -133,6 +146,12 @@ pub(crate) fn describe_old_result(
             "job_settings_changed",
             format!("ran before {setting} changed, and its result stands; {remedy}"),
         ),
+        last if run.has_tried_settings && last.as_ref().is_none_or(|(changed, _)| *changed < run.stamp) => {
+            Problem::warning(
+                "job_settings_changed",
+                format!("ran with the settings of a trial that was given up; {remedy}"),
+            )
+        }
         _ => return None,
     };
     Some(desired.locate_problem(warning))

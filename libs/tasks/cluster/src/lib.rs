@@ -90,6 +90,7 @@ pub use prune::{PRUNE_HELD, Pruned, revision_of_kept_objects};
 pub use scaled_workloads::{drops_autoscaler, read_scaled_workload, to_api_resource};
 pub use session::Session;
 pub use step_error::StepError;
+pub use succession::has_late_restarts;
 pub use task::{
     DEPENDS_ON_ANNOTATION, NAME_ANNOTATION, ON_DELETE_ANNOTATION, REPLACE_ANNOTATION, SPEC_HASH_ANNOTATION, TASK_LABEL,
     TENANT_LABEL, Task, WAIT_ANNOTATION,

@@ -4,6 +4,7 @@
 //! person's edit would outlive its adoption into the files, and even its removal from them.
 
 use domain::Problem;
+use manifests::is_never_updated;
 use serde_json::{Value, json};
 
 use crate::{
@@ -46,11 +47,11 @@ pub(crate) struct ManualFields {
     added: Vec<Path>,
 }
 
-/// One field in the task's `fieldsV1`, in the manifest, and in earlier manifests.
+/// One field in the task's `fieldsV1`, in the manifest, and in that of the live revision.
 struct Versions<'a> {
     owned: Option<&'a Value>,
     wanted: Option<&'a Value>,
-    earlier: Vec<&'a Value>,
+    earlier: Option<&'a Value>,
 }
 
 /// Returns true for an entry of `managedFields` that a person's tool has written.
@@ -66,11 +67,11 @@ fn list_manual_entries(live: &Value) -> impl Iterator<Item = &Value> {
 }
 
 impl ManualFields {
-    pub(crate) fn find(live: &Value, manifest: &Value, earlier: &[Value], manager: &str) -> Self {
+    pub(crate) fn find(live: &Value, manifest: &Value, earlier: Option<&Value>, manager: &str) -> Self {
         let mut found = Self::default();
         for entry in list_manual_entries(live) {
             let owned = fields::applied_by(live, manager);
-            let versions = Versions { owned: Some(&owned), wanted: Some(manifest), earlier: earlier.iter().collect() };
+            let versions = Versions { owned: Some(&owned), wanted: Some(manifest), earlier };
             found.visit(&[], &entry["fieldsV1"], &versions);
         }
         found
@@ -85,19 +86,20 @@ impl ManualFields {
             let here = Versions {
                 owned: versions.owned.and_then(|owned| owned.get(member)),
                 wanted: versions.wanted.and_then(|wanted| fields::find_member(wanted, member)),
-                earlier: versions.earlier.iter().filter_map(|old| fields::find_member(old, member)).collect(),
+                earlier: versions.earlier.and_then(|old| fields::find_member(old, member)),
             };
             let mut members =
                 below.as_object().into_iter().flat_map(|all| all.keys()).filter(|name| *name != ".").peekable();
             let is_leaf = members.peek().is_none();
             let is_collection = COLLECTIONS.contains(&member.as_str()) || members.any(|name| !name.starts_with("f:"));
-            let was_wanted = here.owned.is_some() || !here.earlier.is_empty();
+            let was_wanted = here.owned.is_some() || here.earlier.is_some();
             if !is_leaf && (here.wanted.is_some() || is_collection) {
                 self.visit(&path, below, &here);
             } else if here.wanted.is_some() {
                 self.shared.extend(here.owned.map(|_| path));
             } else if is_leaf && is_collection {
-                // Only the ownership of an empty collection is left.
+                // Only the ownership of the collection itself is left, which must not keep it from becoming empty.
+                self.shared.extend(here.owned.map(|_| path));
             } else if was_wanted {
                 self.dropped.push(path);
             } else if !(is_leaf && is_default(parent, theirs, member)) {
@@ -151,10 +153,10 @@ fn is_default(parent: &[String], theirs: &Value, member: &str) -> bool {
 
 /// Returns a warning that names the fields which people have added to an object. Names no value, which may be secret.
 pub(crate) fn describe_additions(desired: &DesiredObject, live: &Value, manager: &str) -> Option<Problem> {
-    if desired.is_job() {
+    if desired.is_job() || is_never_updated(&desired.manifest) {
         return None;
     }
-    let ManualFields { added, .. } = ManualFields::find(live, &desired.manifest, &[], manager);
+    let ManualFields { added, .. } = ManualFields::find(live, &desired.manifest, None, manager);
     let is_mark =
         |member: &String| ["f:kubectl.kubernetes.io/", "f:marea.dev/"].iter().any(|mark| member.starts_with(mark));
     let added = added.iter().filter(|path| CONTENTS.contains(&path[0].as_str()) && !path.iter().any(is_mark));

@@ -29,6 +29,7 @@ pub(crate) fn mark_outdated(
         };
     }
     settings::number_workloads(pairs, numbers);
+    settings::mark_waiting_readers(pairs, manager);
 }
 
 /// Marks the outdated workloads and Jobs that wait for nothing as not ready, and adds them to `due`.

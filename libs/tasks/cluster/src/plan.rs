@@ -89,6 +89,7 @@ pub(crate) struct Planner {
     pub writer: ObjectWriter,
     pub owners: OwnerCheck,
     pub extra_objects: ExtraObjectCheck,
+    pub live: Option<Arc<Rendered>>,
     pub makes_namespaces: bool,
     pub queue: Option<Arc<str>>,
 }
@@ -104,8 +105,8 @@ impl Planner {
         let mut plan = DryRunResult::default();
         plan.problems.extend(find_prune_problem(&self.cluster, rendered, earlier, options).await?);
         let mut pairs = self.read_full_objects(desired_objects(rendered)).await?;
-        let succession = Succession::new(rendered, earlier);
-        succession.complete_objects(&mut pairs, &self.writer.rules);
+        let succession = Succession::new(rendered, earlier, self.live.as_deref());
+        succession.complete_objects(&mut pairs, &self.writer.rules, &self.cluster.task);
         let dropped = dropped_objects(rendered, earlier);
         // These objects are pruned after the apply.
         let pruned: Vec<_> =
@@ -254,7 +255,8 @@ impl Planner {
         let replicas = replicas::decide(desired, live, &self.cluster.task.manager());
         let out = Outgoing { conflicts, ..self.writer.prepare_outgoing(desired, live, &replicas, owner.as_ref()) };
         let manager = self.cluster.task.manager();
-        let manual = ManualFields::find(live.unwrap_or(&Value::Null), &out.manifest, &desired.earlier, &manager);
+        let manual =
+            ManualFields::find(live.unwrap_or(&Value::Null), &out.manifest, desired.earlier.as_ref(), &manager);
         let mut planned = send_object(&self.cluster, desired, out, WriteMode::DryRun).await?.body;
         manual.remove_dropped(&mut planned);
         if let Some(entries) = reduce_other_managers(&planned, &manager, self.owners.take_over) {

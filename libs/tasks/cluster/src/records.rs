@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use crate::{
     desired::{DesiredObject, ObjectKey},
-    task::{CHECKED_ANNOTATION, RUN_ANNOTATION, SPEC_HASH_ANNOTATION},
+    task::{CHECKED_ANNOTATION, NEW_SETTINGS_ANNOTATION, RUN_ANNOTATION, SPEC_HASH_ANNOTATION},
     view,
 };
 
@@ -74,6 +74,9 @@ pub(crate) struct JobRecord {
     /// True if an earlier run with this spec has succeeded.
     #[serde(default, rename = "passed", skip_serializing_if = "std::ops::Not::not")]
     pub has_succeeded_before: bool,
+    /// True if the Job has read new values from the copies of a trial.
+    #[serde(default, rename = "tried", skip_serializing_if = "std::ops::Not::not")]
+    pub has_tried_settings: bool,
 }
 
 /// Why the end of a deleted `kind: Job` is missing.
@@ -94,14 +97,28 @@ fn is_zero(n: &u64) -> bool {
 impl JobRecord {
     /// Records a Job whose end is not known yet.
     pub(crate) fn unfinished(uid: impl Into<String>, version: u64) -> Self {
-        Self { uid: uid.into(), complete: None, missing_end: None, version, stamp: 0, has_succeeded_before: false }
+        Self {
+            uid: uid.into(),
+            complete: None,
+            missing_end: None,
+            version,
+            stamp: 0,
+            has_succeeded_before: false,
+            has_tried_settings: false,
+        }
     }
 
     /// Records a live Job.
     pub(crate) fn from_live(live: &Value) -> Self {
         let complete = view::job_result(live);
         let stamp = view::annotation(live, RUN_ANNOTATION).parse().unwrap_or_default();
-        Self { complete, stamp, ..Self::unfinished(view::text(live, "/metadata/uid"), view::resource_version(live)) }
+        let has_tried_settings = !view::annotation(live, NEW_SETTINGS_ANNOTATION).is_empty();
+        Self {
+            complete,
+            stamp,
+            has_tried_settings,
+            ..Self::unfinished(view::text(live, "/metadata/uid"), view::resource_version(live))
+        }
     }
 
     /// Returns true if this run fails a revision.

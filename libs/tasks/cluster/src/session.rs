@@ -47,6 +47,7 @@ pub struct Session {
     pub(crate) rules: WriteRules,
     pub(crate) owner_lookup: Option<OwnerLookup>,
     pub(crate) succession: Arc<Succession>,
+    pub(crate) live: Option<Arc<Rendered>>,
     pub(crate) finds_edits: bool,
 }
 
@@ -109,11 +110,17 @@ impl Session {
         Self { owner_lookup: Some(lookup), ..self }
     }
 
-    /// Lets applies and checks of `rendered` undo what only `earlier` revisions have: fields that people have edited,
-    /// and optional settings that pods have read.
+    /// Names the live revision, whose fields leave the objects with the files, even if people have edited them.
+    #[must_use]
+    pub fn following(self, live: Option<Rendered>) -> Self {
+        Self { live: live.map(Arc::new), ..self }
+    }
+
+    /// Lets applies and checks of `rendered` undo what only `earlier` revisions have: optional settings that pods have
+    /// read, and the fields of [the live one](Self::following).
     #[must_use]
     pub fn replacing(self, rendered: &Rendered, earlier: &[Rendered]) -> Self {
-        Self { succession: Arc::new(Succession::new(rendered, earlier)), ..self }
+        Self { succession: Arc::new(Succession::new(rendered, earlier, self.live.as_deref())), ..self }
     }
 
     /// Lets checks report edited objects. For revisions that are completely applied.

@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use crate::{
     desired::{DesiredObject, ObjectPair, VALUE_MAPS},
+    fields::is_foreign_key,
     setting_references::{SettingReference, list_references},
     view,
 };
@@ -102,6 +103,31 @@ pub(crate) fn number_workloads(pairs: &mut [ObjectPair], numbers: &SettingNumber
     }
 }
 
+/// Marks the workloads that will restart for a setting which still waits, so that nothing that waits for them overtakes
+/// the restart. Only settings count that wait for no more than the workload, because others may wait for the workload.
+pub(crate) fn mark_waiting_readers(pairs: &mut [ObjectPair], manager: &str) {
+    let waiting = pairs.iter().filter_map(|(setting, live)| {
+        let is_held = |live: &&Value| setting.is_outdated || !setting.has_spec_of(live);
+        let can_wait = setting.is_setting() && setting.stamp > 0 && !setting.dependencies().is_empty();
+        let live = live.as_ref().filter(|_| can_wait && allows_restart(setting)).filter(is_held)?;
+        Some((setting.clone(), list_changed_keys(setting, live, manager)))
+    });
+    let waiting: Vec<_> = waiting.filter(|(_, keys)| !keys.is_empty()).collect();
+    for (desired, live) in pairs.iter_mut().filter(|(desired, _)| !waiting.is_empty() && desired.kind.id.has_rollouts())
+    {
+        let own = desired.dependencies();
+        let will_change = |read: SettingReference| {
+            waiting.iter().any(|(setting, keys)| {
+                setting.object == read.setting
+                    && (read.keys.is_empty() || read.keys.iter().any(|key| keys.contains(key)))
+                    && setting.dependencies().iter().all(|awaited| own.contains(awaited))
+            })
+        };
+        let will_restart = allows_restart(desired) && list_references(&desired.manifest).into_iter().any(will_change);
+        desired.is_outdated |= live.is_some() && will_restart;
+    }
+}
+
 /// Returns the last change among the keys that the pods of an object read: its number, and the setting.
 pub(crate) fn find_last_change(desired: &DesiredObject, numbers: &SettingNumbers) -> Option<(u64, ObjectRef)> {
     let references = if numbers.is_empty() { vec![] } else { list_references(&desired.manifest) };
@@ -163,14 +189,9 @@ pub(crate) fn has_other_own_values(desired: &DesiredObject, live: &Value, manage
             && current != read_value(desired, &desired.manifest, "data", key)
             && !is_foreign_key(live, "data", key, manager)
     };
-    !desired.lacks_secrets() && desired.manifest["data"].as_object().is_some_and(|data| data.keys().any(differs))
-}
-
-/// Returns true if only other managers own a key.
-pub(crate) fn is_foreign_key(live: &Value, map: &str, key: &str, manager: &str) -> bool {
-    let owns = |entry: &&Value| {
-        [map, "stringData"].iter().any(|map| entry["fieldsV1"][format!("f:{map}")].get(format!("f:{key}")).is_some())
-    };
-    let mut owners = view::list(live, "/metadata/managedFields").iter().filter(owns).peekable();
-    owners.peek().is_some() && owners.all(|entry| entry["manager"] != manager)
+    // After the command's own write, another value can only come from an admission webhook.
+    let is_unwritten = allows_restart(desired) && ChangeNumbers::read(desired, Some(live)).last < desired.stamp;
+    is_unwritten
+        && !desired.lacks_secrets()
+        && desired.manifest["data"].as_object().is_some_and(|data| data.keys().any(differs))
 }

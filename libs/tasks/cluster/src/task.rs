@@ -32,6 +32,9 @@ pub const SPEC_HASH_ANNOTATION: &str = "marea.dev/spec-hash";
 /// Annotation of a `kind: Job`: the time of the command that has started it, in milliseconds.
 pub(crate) const RUN_ANNOTATION: &str = "marea.dev/started-by";
 
+/// Annotation of a `kind: Job` in a trial that reads values which the originals of its settings do not have yet.
+pub(crate) const NEW_SETTINGS_ANNOTATION: &str = "marea.dev/new-settings";
+
 /// Annotation of a running check: the revision that it tests.
 pub(crate) const CHECKED_ANNOTATION: &str = "marea.dev/checked-revision";
 

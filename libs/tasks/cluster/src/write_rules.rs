@@ -28,6 +28,8 @@ pub struct WriteRules {
     pub has_files: bool,
     /// Job that runs again, as `Job/name`.
     pub rerun: Option<String>,
+    /// For a return to a revision that has never been healthy, the time at which its files were sent.
+    pub unproven_since: Option<Timestamp>,
     /// A deletion leaves all objects in the cluster.
     pub keep_objects: bool,
 }
@@ -42,6 +44,7 @@ impl WriteRules {
             created: Some(created),
             has_files: !is_revert,
             rerun: options.rerun.clone(),
+            unproven_since: None,
             keep_objects: options.keep_objects,
         }
     }
@@ -53,12 +56,20 @@ impl WriteRules {
 
     /// Tells an object which command writes it, and whether that runs it again.
     pub(crate) fn mark_object(&self, desired: &mut DesiredObject) {
-        desired.stamp = self.created.map_or(0, |time| time.as_millisecond().max(0).cast_unsigned());
-        desired.rerun = match self.has_files {
-            _ if !desired.is_job() => Rerun::Never,
+        let to_stamp = |time: Timestamp| time.as_millisecond().max(0).cast_unsigned();
+        desired.stamp = self.created.map_or(0, to_stamp);
+        if !desired.is_job() {
+            return;
+        }
+        let runs_each_time = view::annotation(&desired.manifest, RUN) == "each-revision";
+        // A rerun continues a failed revision, which may not have got to its other Jobs.
+        let continued = self.unproven_since.filter(|_| self.rerun.is_some());
+        desired.rerun = match continued {
             _ if self.rerun.as_ref().is_some_and(|name| *name == desired.object.to_string()) => Rerun::Always,
-            true if view::annotation(&desired.manifest, RUN) == "each-revision" => Rerun::Always,
-            true if is_hook(&desired.manifest) => Rerun::IfFailed,
+            _ if self.has_files && runs_each_time => Rerun::Always,
+            Some(since) if runs_each_time => Rerun::IfBefore(to_stamp(since)),
+            _ if (self.has_files || continued.is_some()) && is_hook(&desired.manifest) => Rerun::IfFailed,
+            _ if self.unproven_since.is_some() => Rerun::NeverUnproven,
             _ => Rerun::Never,
         };
     }

@@ -5,6 +5,7 @@ use std::collections::HashMap;
 use blobs::Error;
 use domain::{Action, Command, Options, Outcome, Rendered, Revision, record::Ending};
 use futures::future::{BoxFuture, join_all};
+use jiff::Timestamp;
 
 use crate::history::{History, MAX_CONCURRENT_READS};
 
@@ -89,6 +90,23 @@ impl History<'_> {
             }
         }
         Ok(None)
+    }
+
+    /// Returns the time at which the files of a revision were sent, unless it has been healthy.
+    pub async fn find_unproven_time(&self, revision: Revision) -> Result<Option<Timestamp>, Error> {
+        if self.outcome(revision).await?.is_some_and(|outcome| outcome.ending == Ending::Applied) {
+            return Ok(None);
+        }
+        let Some(command) = self.command(revision).await? else { return Ok(None) };
+        Ok(Some(self.follow_reverts(command).await?.0.created))
+    }
+
+    /// Returns the rendered objects of the live revision below `revision`.
+    pub async fn read_live_below(&self, revision: Revision) -> Result<Option<Rendered>, Error> {
+        match self.live_below(revision).await? {
+            Some(live) => self.rendered(live).await,
+            None => Ok(None),
+        }
     }
 
     /// Returns the live revision below `revision`, if there is one.

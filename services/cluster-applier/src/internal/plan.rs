@@ -120,7 +120,8 @@ impl InternalApi {
             false if rendered.needs.is_empty() => 1,
             false => history.credentials_generation(next).await?,
         };
-        let session = session.with_credentials(BTreeMap::new(), generation);
+        let session =
+            session.with_credentials(BTreeMap::new(), generation).following(history.read_live_below(next).await?);
         let mut plan = session.plan(&rendered, &earlier, &request.options).await.map_err(convert_error)?;
         plan.problems.splice(0..0, problems);
         Ok(PlanResponse { plan, rendered: manifests::redact_rendered(rendered), upgrade })
@@ -155,9 +156,13 @@ impl InternalApi {
         };
         let engine = engine.ok_or_else(|| HttpError::invalid_parameter("target", "the target does not exist"))?;
         let task = Task { key: key.clone(), name: request.name.clone().unwrap_or_else(|| TaskName::generated(key.id)) };
+        let mut rules = WriteRules::new(&request.options, Timestamp::now(), request.revision.is_some());
+        if let Some(to) = request.revision {
+            rules.unproven_since = history.find_unproven_time(to).await?;
+        }
         Ok(engine
             .session(task, rendered.run_as.as_deref(), SendDeadline::unlimited(), RETRY_TIME)
-            .with_rules(WriteRules::new(&request.options, Timestamp::now(), request.revision.is_some()))
+            .with_rules(rules)
             .with_owner_lookup(create_owner_lookup(&self.context.records)))
     }
 

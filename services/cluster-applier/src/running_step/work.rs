@@ -22,9 +22,9 @@ impl RunningStep<'_> {
     pub(super) async fn do_work(&mut self, phase: &Phase) -> Result<Observed, WorkError> {
         // On the heap, so that a step reserves memory only for the work that it does.
         let event = match phase {
-            Phase::Trying(trial) => match Box::pin(self.session.prepare_routing(trial)).await? {
-                copies if copies.are_serving => Event::Copies(copies),
-                _ => return Box::pin(self.try_step(trial)).await.map(Observed::Check),
+            Phase::Trying(trial) => match Box::pin(self.prepare_routing(trial)).await? {
+                Some(event) => event,
+                None => return Box::pin(self.try_step(trial)).await.map(Observed::Check),
             },
             Phase::Applying => return Box::pin(self.apply()).await.map(Observed::Check),
             Phase::Waiting => return Box::pin(self.check_health()).await.map(Observed::Check),
@@ -86,7 +86,11 @@ impl RunningStep<'_> {
         self.session.check_before_apply(self.rendered).await?;
         let generation =
             if self.rendered.needs.is_empty() { 1 } else { self.applier().read_credentials_generation().await? };
-        let session = self.session.clone().with_credentials(BTreeMap::new(), generation);
+        let session = self
+            .session
+            .clone()
+            .with_credentials(BTreeMap::new(), generation)
+            .following(self.read_live_revision().await?);
         let plan = session.plan(self.rendered, &earlier, options).await?;
         // Without the dry run of an object, it is unknown whether its pods change.
         let errors: Vec<_> = plan.problems.iter().filter(|problem| problem.is_error()).cloned().collect();
@@ -96,12 +100,25 @@ impl RunningStep<'_> {
         Ok(Event::Planned(session.plan_trial(self.rendered, &plan).await?))
     }
 
+    /// Returns an event if the objects of the step may not be written yet, or not at all.
+    async fn prepare_routing(&self, trial: &Trial) -> Result<Option<Event>, StepError> {
+        if trial.step == TrialStep::Switching && !trial.is_applied {
+            let pods = self.session.read_readiness(trial).await?;
+            if let Some(problem) = trial.find_lost_readiness(&pods, &Observation::default()) {
+                return Err(StepError::Failed(vec![problem]));
+            }
+        }
+        let copies = self.session.prepare_routing(trial).await?;
+        Ok(copies.are_serving.then_some(Event::Copies(copies)))
+    }
+
     async fn try_step(&mut self, trial: &Trial) -> Result<Check, WorkError> {
         let objects = trial.render_step(self.rendered, CheckRun::new(self.command));
-        let earlier = self.read_unpruned().await?;
-        if trial.step >= TrialStep::Updating {
-            self.session = self.session.clone().replacing(self.rendered, &earlier);
-        }
+        let earlier = if trial.step >= TrialStep::Updating {
+            self.replace_earlier().await?
+        } else {
+            self.read_unpruned().await?
+        };
         let checked = if trial.is_applied { Some(self.session.check(&objects).await?) } else { None };
         let mut check = match checked.filter(|checked| checked.overwritten.is_empty() && checked.due.is_empty()) {
             Some(observation) => Check::new(observation),
@@ -129,8 +146,7 @@ impl RunningStep<'_> {
     }
 
     async fn apply(&mut self) -> Result<Check, WorkError> {
-        let earlier = self.read_unpruned().await?;
-        self.session = self.session.clone().replacing(self.rendered, &earlier);
+        let earlier = self.replace_earlier().await?;
         let applier = self.applier();
         let (started, applied) =
             tokio::join!(self.publish_start(), applier.apply_with_servers(self.rendered, &earlier));
@@ -141,8 +157,9 @@ impl RunningStep<'_> {
 
     /// Also applies objects again that somebody overwrote under Marea's field manager, and those that waited for others.
     async fn check_health(&mut self) -> Result<Check, WorkError> {
-        let earlier = self.read_unpruned().await?;
-        self.session = self.session.clone().replacing(self.rendered, &earlier);
+        if cluster::has_late_restarts(self.rendered) {
+            self.replace_earlier().await?;
+        }
         let observation = self.session.check(self.rendered).await?;
         let Observation { overwritten, due, verdict, .. } = &observation;
         let id = self.command.task;
@@ -156,6 +173,7 @@ impl RunningStep<'_> {
         } else if !may_lack_credentials || !self.session.lacks_credentials(self.rendered).await? {
             return Box::pin(self.complete_check(Check::new(observation))).await;
         }
+        self.replace_earlier().await?;
         let mut applied = self.applier().apply_again(self.rendered).await?;
         applied.warnings.retain(|warning| !self.step.warnings.contains(warning));
         applied.warnings.splice(0..0, self.step.warnings.clone());
@@ -304,6 +322,14 @@ impl RunningStep<'_> {
             || HandlerError::fail(format!("the live revision {to} of the task {key} has no rendered objects"));
         let live = self.history.rendered(to).await?.ok_or_else(missing)?;
         Ok((live, [std::slice::from_ref(self.rendered), &self.read_unpruned().await?].concat()))
+    }
+
+    /// Lets the session undo what only earlier revisions have, and returns these.
+    async fn replace_earlier(&mut self) -> Result<Arc<[Rendered]>, blobs::Error> {
+        let earlier = self.read_unpruned().await?;
+        let live = if earlier.is_empty() { None } else { self.read_live_revision().await? };
+        self.session = self.session.clone().following(live).replacing(self.rendered, &earlier);
+        Ok(earlier)
     }
 
     async fn read_unpruned(&mut self) -> Result<Arc<[Rendered]>, blobs::Error> {

@@ -12,7 +12,7 @@ struct Server {
 
 impl Server {
     fn start() -> Self {
-        let data = tempfile::tempdir().unwrap();
+        let data = tempfile::tempdir().expect("a folder");
         Self { up: Up::start(&data.path().join("data"), &["--ephemeral"]), _data: data }
     }
 
@@ -67,7 +67,10 @@ fn build_web(image: &str) -> Value {
 fn build_job(name: &str, annotations: Value) -> Value {
     let mut template = build_pods(name, "tool:1", true);
     template["spec"]["restartPolicy"] = "Never".into();
-    annotate(build_object("batch/v1", "Job", name, "spec", json!({"activeDeadlineSeconds": 8, "template": template})), annotations)
+    annotate(
+        build_object("batch/v1", "Job", name, "spec", json!({"activeDeadlineSeconds": 8, "template": template})),
+        annotations,
+    )
 }
 
 #[test]
@@ -75,7 +78,11 @@ fn an_old_result_of_a_job_is_named_with_the_command_that_runs_it_again() {
     let server = Server::start();
     let describe = |key, value| [build_secret(key, value), build_job("migrate", json!({}))];
     let remedy = "`marea rerun shop Job/migrate`";
-    expect(&server.send("diff", "shop", &describe("KYE", "1")), 0, &["Job/migrate: reads the key `KEY`, which Secret/login"]);
+    expect(
+        &server.send("diff", "shop", &describe("KYE", "1")),
+        0,
+        &["Job/migrate: reads the key `KEY`, which Secret/login"],
+    );
     expect(&server.apply("shop", &describe("KYE", "1")), 1, &[]);
     expect(&server.apply("shop", &describe("KEY", "1")), 1, &["the failure of an earlier revision", remedy]);
     expect(&server.run("wait shop"), 1, &["revision 2 is FAILED"]);
@@ -95,7 +102,10 @@ fn an_old_result_of_a_job_is_named_with_the_command_that_runs_it_again() {
 fn a_revert_passes_over_a_repeated_release_and_a_generated_secret() {
     let server = Server::start();
     let describe = |image, password| {
-        [annotate(build_secret("KEY", password), json!({"marea.dev/update": "never"})), build_workload("Deployment", "web", image, true)]
+        [
+            annotate(build_secret("KEY", password), json!({"marea.dev/update": "never"})),
+            build_workload("Deployment", "web", image, true),
+        ]
     };
     ok(server.apply("shop", &describe("web:1", "first")));
     ok(server.send("diff --exit-code", "shop", &describe("web:1", "second")));
@@ -113,7 +123,8 @@ fn a_take_over_is_an_upgrade_and_its_undo_keeps_the_objects() {
     expect(&server.run("delete earlier --dry-run"), 0, &["- delete    Deployment/web"]);
     expect(&server.run("delete earlier --keep-objects --dry-run"), 0, &["keep      Deployment/web"]);
     ok(server.run("delete earlier --keep-objects --wait"));
-    let hooks = [("seed", "post-install"), ("migrate", "pre-upgrade")].map(|(name, hook)| build_job(name, json!({"helm.sh/hook": hook})));
+    let hooks = [("seed", "post-install"), ("migrate", "pre-upgrade")]
+        .map(|(name, hook)| build_job(name, json!({"helm.sh/hook": hook})));
     let moved = server.send("apply --wait --take-over", "shop", &[running, hooks].concat());
     expect(&moved, 0, &["delete --keep-objects shop"]);
     let status = ok(server.run("status shop"));
@@ -127,7 +138,11 @@ fn a_setting_that_another_task_needs_never_goes_without_a_word() {
     ok(server.apply("base", &[build_secret("KEY", "1"), other.clone()]));
     ok(server.apply("shop", &[build_workload("Deployment", "web", "web:1", true)]));
     let user = "Deployment/web of another task";
-    expect(&server.apply("base", &[build_secret("KYE", "1"), other.clone()]), 0, &["Secret/login: loses the key `KEY`", user]);
+    expect(
+        &server.apply("base", &[build_secret("KYE", "1"), other.clone()]),
+        0,
+        &["Secret/login: loses the key `KEY`", user],
+    );
     expect(&server.apply("base", &[other]), 0, &["Secret/login: is no longer in the files, but is kept", user]);
     expect(&server.run("delete base --dry-run"), 0, &["Secret/login: goes with the task", user]);
     expect(&server.run("delete base --wait"), 0, &["Secret/login: goes with the task", user]);
@@ -137,11 +152,20 @@ fn a_setting_that_another_task_needs_never_goes_without_a_word() {
 fn a_promotion_warns_about_a_database_and_can_leave_it_alone() {
     let server = Server::start();
     let describe = |stage: &str, web, database| {
-        [("Deployment", "web", web), ("StatefulSet", "db", database)].map(|(kind, name, image)| build_workload(kind, &format!("{stage}-{name}"), image, false))
+        [("Deployment", "web", web), ("StatefulSet", "db", database)]
+            .map(|(kind, name, image)| build_workload(kind, &format!("{stage}-{name}"), image, false))
     };
     ok(server.apply("staging", &describe("staging", "web:2", "postgres:17")));
     ok(server.apply("shop", &describe("shop", "web:1", "postgres:16")));
-    expect(&server.send("apply --wait --no-check", "staging", &[json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a"}})]), 1, &[]);
+    expect(
+        &server.send(
+            "apply --wait --no-check",
+            "staging",
+            &[json!({"apiVersion": "v1", "kind": "Node", "metadata": {"name": "a"}})],
+        ),
+        1,
+        &[],
+    );
     let warnings = ["warning: StatefulSet/shop-db has data", "warning: task staging runs revision 1"];
     expect(&server.run("promote staging shop --dry-run"), 0, &warnings);
     expect(&server.run("promote staging shop --only mail"), 1, &["`mail` names no object"]);
@@ -152,7 +176,8 @@ fn a_promotion_warns_about_a_database_and_can_leave_it_alone() {
 #[test]
 fn a_pipeline_waits_for_a_canary_and_learns_that_it_had_no_traffic() {
     let server = Server::start();
-    let rollout = json!({"marea.dev/rollout": "canary", "marea.dev/canary-for": "manual", "marea.dev/overlap-for": "0s"});
+    let rollout =
+        json!({"marea.dev/rollout": "canary", "marea.dev/canary-for": "manual", "marea.dev/overlap-for": "0s"});
     ok(server.apply("shop", &[annotate(build_web("web:1"), rollout.clone())]));
     expect(&server.send("apply", "shop", &[annotate(build_web("web:2"), rollout)]), 0, &["wait shop"]);
     let status: Value = serde_json::from_str(&ok(server.run("wait shop --for canary -o json"))).unwrap();

@@ -91,5 +91,6 @@ fn build_patch(live: &Value, manager: &str, take_over: bool) -> Option<Value> {
 fn subtract_fields(fields: &mut Value, taken: &Value) -> bool {
     let Some(members) = fields.as_object_mut() else { return false };
     members.retain(|name, below| taken.get(name).is_none_or(|taken| subtract_fields(below, taken)));
-    !members.is_empty()
+    // The member `.` is the ownership of the map or the list itself.
+    members.keys().any(|name| name != ".")
 }

@@ -123,7 +123,7 @@ impl ObjectWriter {
             find_autoscalers(&self.cluster, &mut pair, &[]).await?;
         }
         let [(mut desired, live)] = pair;
-        desired.keep_values(live.as_ref());
+        desired.keep_values(live.as_ref(), &self.cluster.task);
         Ok((desired, live))
     }
 
@@ -179,7 +179,7 @@ impl ObjectWriter {
     ) -> Result<(), Error> {
         let Some(live) = live else { return Ok(()) };
         let manager = self.cluster.task.manager();
-        let manual = ManualFields::find(live, manifest, &desired.earlier, &manager);
+        let manual = ManualFields::find(live, manifest, desired.earlier.as_ref(), &manager);
         let Some(entries) = manual.claim_dropped(live, &manager) else { return Ok(()) };
         let patch =
             json!({"metadata": {"resourceVersion": live["metadata"]["resourceVersion"], "managedFields": entries}});
@@ -224,7 +224,7 @@ impl ObjectWriter {
         let mut takeovers: Vec<_> = replicas.takeover_field().into_iter().collect();
         if let Some(live) = live {
             let manager = self.cluster.task.manager();
-            takeovers.extend(ManualFields::find(live, &manifest, &[], &manager).list_shared());
+            takeovers.extend(ManualFields::find(live, &manifest, None, &manager).list_shared());
             takeovers.extend(secrets::string_data_fields(live, &manager));
         }
         let conflicts = if self.rules.take_over && uid.is_some() { Conflicts::Force } else { Conflicts::Refuse };

@@ -20,7 +20,7 @@ use crate::{
     observation::assess_object,
     pod_reader::PodReader,
     records::{TaskNamespace, find_job_record},
-    settings::{ChangeNumbers, collect_numbers, number_workloads},
+    settings::{ChangeNumbers, collect_numbers, mark_waiting_readers, number_workloads},
 };
 
 /// Writes of an apply.
@@ -66,6 +66,7 @@ impl TierWriter {
             });
             let numbers = collect_numbers(written.chain(others));
             number_workloads(&mut waiting, &numbers);
+            mark_waiting_readers(&mut waiting, &self.writer.cluster.task.manager());
             let (due, held): (Vec<_>, Vec<_>) = waiting.into_iter().partition(is_due);
             if due.is_empty() {
                 return Ok(held);
@@ -78,7 +79,10 @@ impl TierWriter {
                 let job = find_job_record(desired, task_namespaces);
                 let (live, name) = (written.live.as_ref(), desired.object.to_string());
                 let is_awaited = || held.iter().any(|(other, _)| ready.find_unready(other).contains(&name));
-                if assess_object(desired, live, job, &[]).phase == Phase::Current
+                // The end of a deleted Job is looked up after the writes.
+                let is_known = live.is_some() || job.is_none_or(|job| !job.lacks_end());
+                if is_known
+                    && assess_object(desired, live, job, &[]).phase == Phase::Current
                     && (!is_awaited() || Box::pin(self.pods.has_stayed_up(desired, live)).await?)
                 {
                     ready.mark_ready(&desired.object);

@@ -100,6 +100,7 @@ impl Session {
             writer: self.object_writer(),
             owners: self.owner_check(),
             extra_objects: self.extra_object_check(),
+            live: self.live.clone(),
             makes_namespaces: self.makes_namespaces,
             queue: self.queue.clone(),
         }

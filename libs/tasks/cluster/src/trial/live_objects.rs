@@ -22,8 +22,8 @@ use crate::{
     StepError,
     api::{Accept, object_path},
     desired::{ObjectPair, VALUE_MAPS},
+    fields::is_foreign_key,
     setting_references::list_settings,
-    settings::is_foreign_key,
     task::{CHECKED_ANNOTATION, TRIAL_MANAGER_SUFFIX},
     task_api::TaskApi,
     view,
@@ -51,7 +51,7 @@ pub(crate) async fn add_foreign_keys(cluster: &TaskApi, pairs: &mut [ObjectPair]
         }
         let original =
             cluster.get_object(&object_path(desired.kind, &desired.object.namespace, name), Accept::Object).await?;
-        desired.keep_values(original.as_ref());
+        desired.keep_values(original.as_ref(), &cluster.task);
         let original = original.unwrap_or_default();
         let manifest = &mut desired.manifest;
         let manager = cluster.task.manager();

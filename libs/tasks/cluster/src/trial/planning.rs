@@ -28,11 +28,11 @@ use super::{
 };
 use crate::{
     StepError,
-    desired::{DesiredObject, desired_objects},
+    desired::{DesiredObject, VALUE_MAPS, desired_objects},
     fields,
     ownership::{Owner, find_owner},
     plan::PODS_RESTART,
-    setting_references::list_settings,
+    setting_references::{SettingReference, list_references, list_settings},
     task_api::TaskApi,
     view,
 };
@@ -70,6 +70,7 @@ pub(crate) async fn plan_trial(
         since: cluster.now(),
         copies,
         canary_time,
+        jobs_with_new_settings: find_jobs_with_new_settings(rendered, plan, &copied_settings),
         early,
         copied_settings,
         policies,
@@ -216,6 +217,20 @@ fn choose_copied_settings(plan: &DryRunResult, early: &[ObjectRef]) -> Vec<Objec
             && !early.contains(object)
     };
     plan.changes.iter().filter(is_copied).map(|change| change.object.clone()).collect()
+}
+
+fn find_jobs_with_new_settings(rendered: &Rendered, plan: &DryRunResult, copied: &[ObjectRef]) -> Vec<ObjectRef> {
+    let is_new = |read: SettingReference| {
+        let changes =
+            plan.changes.iter().filter(|change| change.object == read.setting && copied.contains(&change.object));
+        let mut keys = changes.flat_map(|change| &change.fields).filter_map(|change| {
+            let key = VALUE_MAPS.iter().find_map(|map| change.field.strip_prefix(map))?;
+            Some(key.strip_prefix('.').unwrap_or(key).trim_matches(['[', '"', ']']))
+        });
+        keys.any(|key| read.keys.is_empty() || read.keys.iter().any(|own| own == key))
+    };
+    let jobs = list_manifests(rendered).into_iter().filter(|manifest| view::kind(manifest) == Kind::Job);
+    jobs.filter(|job| list_references(job).into_iter().any(is_new)).map(view::object_ref).collect()
 }
 
 /// Chooses the Jobs that the copies wait for, and new objects that pods may use, unless they wait for an original or

@@ -31,12 +31,12 @@ pub(crate) async fn read_readiness(cluster: &TaskApi, trial: &Trial) -> Result<V
     let mut found = vec![];
     for namespace in copies.map(|copy| &copy.original.namespace).collect::<BTreeSet<_>>() {
         let pods = cluster.list_selected(Kind::Pod.definition(), namespace, &selector).await?.items;
-        // The loss of a node is not the fault of a revision.
+        // Neither an eviction nor the loss of a node is the fault of a revision. The latter changes only `Ready`.
         let staying = pods
             .iter()
             .filter(|pod| !view::is_terminating(pod) && !view::is_true(view::condition(pod, "DisruptionTarget")));
         found.extend(staying.map(|pod| {
-            let ready = view::condition(pod, "Ready").filter(|ready| ready["status"] == "True");
+            let ready = view::condition(pod, "ContainersReady").filter(|ready| ready["status"] == "True");
             PodReadiness {
                 uid: view::text(pod, "/metadata/uid").to_owned(),
                 original: view::label(pod, COPY_LABEL).to_owned(),

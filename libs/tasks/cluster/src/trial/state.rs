@@ -31,6 +31,9 @@ pub struct Trial {
     pub(super) early: Vec<ObjectRef>,
     /// Settings that the old pods must not see before they are replaced, or that the copies must not see.
     pub(super) copied_settings: Vec<ObjectRef>,
+    /// Early Jobs that read a changed key of these.
+    #[serde(default)]
+    pub(super) jobs_with_new_settings: Vec<ObjectRef>,
     /// NetworkPolicies that treat the copies like their originals.
     pub(super) policies: Vec<Value>,
     /// Time for which the old pods stay after their Services have dropped them.

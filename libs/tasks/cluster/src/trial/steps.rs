@@ -20,7 +20,7 @@ use super::{
 };
 use crate::{
     desired::DesiredObject,
-    task::{DEPENDS_ON_ANNOTATION, SPEC_HASH_ANNOTATION},
+    task::{DEPENDS_ON_ANNOTATION, NEW_SETTINGS_ANNOTATION, SPEC_HASH_ANNOTATION},
     view,
 };
 
@@ -126,6 +126,9 @@ impl Trial {
             annotations[SPEC_HASH_ANNOTATION] =
                 DesiredObject::from_live(Kind::Job.definition(), &original.manifest).spec_hash().into();
             annotations[STEP_ANNOTATION] = TrialStep::StartingCopy.as_str().into();
+            if self.jobs_with_new_settings.contains(&view::object_ref(&original.manifest)) {
+                annotations[NEW_SETTINGS_ANNOTATION] = "true".into();
+            }
         }
         self.keep_order(&original.manifest, &mut object.manifest, rendered);
         object

@@ -33,16 +33,19 @@ fn variables_and_rules_of_a_copy_need_no_label_that_it_lacks() {
     assert_eq!(template["metadata"]["annotations"], json!({"marea.dev/label-0": "web"}));
     let mut expected = spec;
     expected["affinity"] = avoid(&json!({"matchLabels": {"marea.dev/copy-of": "web"}}))["affinity"].clone();
-    expected["containers"][0]["env"][0]["valueFrom"]["fieldRef"]["fieldPath"] = "metadata.annotations['marea.dev/label-0']".into();
+    expected["containers"][0]["env"][0]["valueFrom"]["fieldRef"]["fieldPath"] =
+        "metadata.annotations['marea.dev/label-0']".into();
     assert_eq!(template["spec"], expected);
 }
 
 #[test]
 fn a_copy_is_refused_if_it_could_land_next_to_a_workload_that_its_original_avoids() {
     let is_refused = |own: &Value, other: &Value| {
-        find_scheduling_obstacle(&build_workload("web", own), &list_copy_labels(), &[&build_workload("db", other)]).is_some()
+        find_scheduling_obstacle(&build_workload("web", own), &list_copy_labels(), &[&build_workload("db", other)])
+            .is_some()
     };
-    let select = |apps: &[&str]| avoid(&json!({"matchExpressions": [{"key": "app", "operator": "In", "values": apps}]}));
+    let select =
+        |apps: &[&str]| avoid(&json!({"matchExpressions": [{"key": "app", "operator": "In", "values": apps}]}));
     assert!(!is_refused(&select(&["web"]), &select(&["db"])));
     assert!(!is_refused(&select(&["db"]), &json!({})));
     assert!(is_refused(&select(&["web", "db"]), &json!({})));
@@ -65,7 +68,9 @@ fn a_trial_repeats_only_the_egress_that_a_tenant_may_allow() {
     for open in [to_range("11.0.0.0/8"), json!({"to": [{"podSelector": {}}]}), json!({"ports": [{"port": 53}]})] {
         assert!(!is_refused(&open, &[]), "{open}");
     }
-    for closed in [to_range("10.1.2.3/32"), to_range("0.0.0.0/0"), json!({}), json!({"to": [{"namespaceSelector": {}}]})] {
+    for closed in
+        [to_range("10.1.2.3/32"), to_range("0.0.0.0/0"), json!({}), json!({"to": [{"namespaceSelector": {}}]})]
+    {
         assert!(is_refused(&closed, &[]), "{closed}");
         assert!(!is_refused(&closed, &[build_policy(json!({"marea.dev/copy-of": "web"}), &closed)]), "{closed}");
     }

@@ -21,11 +21,16 @@ async fn a_failing_cron_job_is_degraded_until_it_is_corrected_and_fails_no_revis
         run["backoffLimit"] = 0.into();
         run["template"]["metadata"]["annotations"] = json!({sandbox::names::OUTCOME: outcome});
         let spec = json!({"schedule": "* * * * *", "concurrencyPolicy": "Replace", "jobTemplate": {"spec": run}});
-        let rendered = harness.rendered([json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "nightly"}, "spec": spec})]);
+        let rendered = harness.rendered([
+            json!({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "nightly"}, "spec": spec}),
+        ]);
         assert_eq!(harness.session().apply(&rendered).await.unwrap().observation.health(), Health::Healthy);
         sandbox.advance(Duration::from_secs(70)).await;
         let seen = harness.session().check(&rendered).await.unwrap();
         let health = if reason.is_empty() { Health::Healthy } else { Health::Degraded };
-        assert_eq!((&seen.verdict, seen.health(), seen.objects[0].reason.as_str()), (&Verdict::Healthy, health, reason));
+        assert_eq!(
+            (&seen.verdict, seen.health(), seen.objects[0].reason.as_str()),
+            (&Verdict::Healthy, health, reason)
+        );
     }
 }

@@ -101,8 +101,10 @@ fn a_service_from_a_path_has_the_workload_of_its_last_part_unless_another_one_ha
 
 #[test]
 fn each_component_of_a_chart_is_a_service_and_the_reported_image_keeps_the_name() {
-    let parts = [("web", "storefront:2"), ("db", "postgres:16")]
-        .map(|(component, image)| RunningWorkload { component: component.parse().ok(), ..workload(Some("shop"), image) });
+    let parts = [("web", "storefront:2"), ("db", "postgres:16")].map(|(component, image)| RunningWorkload {
+        component: component.parse().ok(),
+        ..workload(Some("shop"), image)
+    });
     let name_parts = |services: &[_]| parts.each_ref().map(|part| find_among(services, &parts, part));
     assert_eq!(name_parts(&[]), ["shop-web", "shop-db"]);
     assert_eq!(name_parts(&[("shop".parse().unwrap(), reported("storefront:1"))]), ["shop", "shop-db"]);

@@ -19,7 +19,6 @@ use domain::{
 use http::{Method, Request};
 use messaging::{Delivery, topology::YAML_MANAGER};
 use serde_json::{Value, json};
-use task_services::TaskServers;
 use tasks::History;
 use tower::ServiceExt as _;
 
@@ -33,7 +32,7 @@ use super::{
     },
     rules::{Expectation, Rule, Violation},
     script::{Act, Edit, Script, Step},
-    services::Stores,
+    services::{SERVERS, Stores},
 };
 
 /// Far more than any command needs.
@@ -219,7 +218,7 @@ impl Player {
         let body = json!({"tenant": tenant, "task": self.key.id, "files": files, "options": options});
         let request =
             Request::post("/internal/plan").header("host", "127.0.0.1").header("authorization", "Bearer between-us");
-        let routes = cluster_applier::routes(&self.context, &self.clusters, &TaskServers::simulated());
+        let routes = cluster_applier::routes(&self.context, &self.clusters, &SERVERS);
         let router = bootstrap::app(&self.context, routes);
         let response = router.oneshot(request.body(Body::from(body.to_string())).unwrap()).await.unwrap();
         bootstrap::read_answer::<Value>(response).await.unwrap()["upgrade"] == true

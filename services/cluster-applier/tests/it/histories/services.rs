@@ -3,7 +3,7 @@
 use std::{
     collections::BTreeMap,
     sync::{
-        Arc,
+        Arc, LazyLock,
         atomic::{AtomicU32, Ordering},
     },
 };
@@ -28,6 +28,9 @@ use tokio::{sync::Notify, time::Instant};
 use tokio_util::sync::CancellationToken;
 
 use super::backend::Backend;
+
+/// No history uses them, and their clients take long to load certificates.
+pub static SERVERS: LazyLock<TaskServers> = LazyLock::new(TaskServers::simulated);
 
 /// Everything that outlives a crash.
 pub struct Stores {
@@ -88,8 +91,7 @@ impl Stores {
         stop.cancel();
         yaml_manager::run((*context).clone(), yaml_manager::Config { listen: None }, stop.clone()).await.unwrap();
         let config = cluster_applier::Config::default();
-        Box::pin(cluster_applier::run_on(context.clone(), clusters.clone(), TaskServers::simulated(), config, stop))
-            .await;
+        Box::pin(cluster_applier::run_on(context.clone(), clusters.clone(), SERVERS.clone(), config, stop)).await;
         (context, clusters)
     }
 

@@ -26,7 +26,8 @@ fn releases_work_after_edits_and_helm_and_trials_protect_the_traffic() {
 fn describe_server(name: &str, variables: &Value) -> [Value; 2] {
     let container = json!({"name": "main", "image": "busybox:1", "command": ["httpd", "-f", "-p", "8080"], "env": variables,
         "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}}});
-    let pod = json!({"containers": [container], "terminationGracePeriodSeconds": 1, "securityContext": {"runAsUser": 65532}});
+    let pod =
+        json!({"containers": [container], "terminationGracePeriodSeconds": 1, "securityContext": {"runAsUser": 65532}});
     let spec = json!({"selector": {"matchLabels": {"app": name}}, "template": {"metadata": {"labels": {"app": name}}, "spec": pod}});
     [
         json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name}, "spec": spec}),
@@ -60,7 +61,13 @@ async fn adopted_edits_follow_the_files(user: &User<'_>) {
     assert_says(&ok(send(user, "diff", "web", &with_image(&none, "busybox:1")).await), "MAINTENANCE");
     // Both names lead to the same image.
     user.kubectl("set image deployment/web main=docker.io/library/busybox:1");
-    ok(send(user, "apply --wait", "web", &with_image(&set_variable("MAINTENANCE", "on"), "docker.io/library/busybox:1")).await);
+    ok(send(
+        user,
+        "apply --wait",
+        "web",
+        &with_image(&set_variable("MAINTENANCE", "on"), "docker.io/library/busybox:1"),
+    )
+    .await);
     assert_says(&ok(send(user, "diff", "web", &with_image(&none, "busybox:1")).await), "MAINTENANCE");
     ok(send(user, "apply --wait", "web", &with_image(&none, "busybox:1")).await);
     assert_eq!(user.kubectl("get deployment web --output jsonpath={..env}"), "");
@@ -106,8 +113,7 @@ async fn a_canary_that_is_mostly_unready_fails(user: &User<'_>) {
     let describe = |probe: &str| {
         let mut objects = describe_server("flaky", &json!([]));
         objects[0]["metadata"]["annotations"] = json!({"marea.dev/rollout": "canary", "marea.dev/canary-for": "30s"});
-        objects[0]["spec"]["template"]["spec"]["containers"][0]["readinessProbe"] =
-            json!({"exec": {"command": ["sh", "-c", probe]}, "periodSeconds": 1, "timeoutSeconds": 5, "failureThreshold": 1});
+        objects[0]["spec"]["template"]["spec"]["containers"][0]["readinessProbe"] = json!({"exec": {"command": ["sh", "-c", probe]}, "periodSeconds": 1, "timeoutSeconds": 5, "failureThreshold": 1});
         objects
     };
     ok(send(user, "apply --wait", "flaky", &describe("true")).await);

@@ -52,7 +52,11 @@ pub async fn promote_images(client: &Client, options: PromoteOptions, ui: &mut U
             state.as_str()
         );
     }
-    let describe = || describe_promotion(&own, &images).iter().for_each(|line| report!("{}", escape_controls(line)));
+    let describe = || {
+        describe_promotion(&own, &images, options.only.is_empty())
+            .iter()
+            .for_each(|line| report!("{}", escape_controls(line)))
+    };
     let revision_options = options.revision_options.into();
     if options.dry_run {
         let plan = client.plan_images(&id, &images, &revision_options).await?;
@@ -74,6 +78,7 @@ fn select_images(
         let is_wanted = |name: &str| name.eq_ignore_ascii_case(wanted) || name.rsplit('/').next() == Some(wanted);
         let gets_image = |target: &ContainerImage| manifests::choose_image(target, &offered) == Ok(Some(&source.image));
         is_wanted(&source.object)
+            || is_wanted(&source.image)
             || is_wanted(manifests::strip_version(&source.image))
             || own.iter().any(|target| is_wanted(&target.object) && gets_image(target))
     };
@@ -88,13 +93,14 @@ fn select_images(
 }
 
 /// Returns a line for each container of the target, and warnings about StatefulSets and unused images.
-fn describe_promotion(own: &[ContainerImage], offered: &[ContainerImage]) -> Vec<String> {
+fn describe_promotion(own: &[ContainerImage], offered: &[ContainerImage], offers_all: bool) -> Vec<String> {
+    let cause = if offers_all { "no image matches" } else { "--only chooses no image for it" };
     let chosen: Vec<_> =
         own.iter().map(|container| manifests::choose_image(container, offered).ok().flatten()).collect();
     let changes = own.iter().zip(&chosen).map(|(ContainerImage { object, container, image }, new)| match new {
         Some(new) if new != image => format!("{object}, container {container}: {image} → {new}"),
         Some(_) => format!("{object}, container {container}: already has {image}"),
-        None => format!("{object}, container {container}: keeps {image}, because no image matches"),
+        None => format!("{object}, container {container}: keeps {image}, because {cause}"),
     });
     let unused = offered.iter().filter(|source| !chosen.contains(&Some(source.image.as_str())));
     let warn = |source: &ContainerImage| {

@@ -30,7 +30,16 @@ pub async fn approve_canary(client: &Client, options: &ApproveOptions, ui: &mut 
     let (client, status) = find::find_task_to_change(client, &options.task).await?;
     let applying = status.revisions.iter().find(|revision| revision.state == State::ApplyingInCluster);
     let revision = options.revision.or(applying.map(|found| found.revision)).unwrap_or(status.desired_revision);
-    let accepted = client.approve_canary(&status.id.to_string(), revision).await?;
+    let accepted = client.approve_canary(&status.id.to_string(), revision).await.map_err(|error| {
+        let may_come =
+            error.has_code("no-canary") && !status.state.is_final() && status.trial_step < Some(TrialStep::Canary);
+        let failure = Failure::from(error);
+        if may_come {
+            failure.hint(format_args!("wait for it: `{{marea}} wait {} --for canary`", status.name))
+        } else {
+            failure
+        }
+    })?;
     follow_revision(&client, &accepted, &options.waiting, ui).await
 }
 

@@ -33,8 +33,10 @@ pub async fn run(client: &Client, options: RevertOptions, ui: &mut Ui) -> Comman
         report!("note: revision {to} runs already, because the latest one has not; to go further back, add --to N");
     }
     if options.dry_run {
-        report!("a revert would return to revision {to}");
-        return show_plan(&client.plan_revert(&status.id.to_string(), to, &run_options).await?, ui);
+        let plan = client.plan_revert(&status.id.to_string(), to, &run_options).await?;
+        let copies = if status.trial_step.is_some() { ", and remove the copies of the trial" } else { "" };
+        report!("a revert would return to revision {to}{copies}");
+        return show_plan(&plan, ui);
     }
     prune_guard::check_revert(&client, &status, to, &run_options).await?;
     let accepted = client.revert_task(&status.id.to_string(), to, &run_options).await?;

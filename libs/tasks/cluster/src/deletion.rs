@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use domain::{
     Health, ObjectRef, ObjectStatus, Problem, Rendered,
     api::{Change, ChangeKind, DryRunResult},
+    trial::COPY_LABEL,
 };
 use futures::future::{join_all, try_join_all};
 use schema::kinds::{AllowedKind, Kind};
@@ -88,6 +89,8 @@ pub(crate) async fn plan_deletion(
     let deleted: Vec<_> = listed.remaining.iter().map(view::object_ref).collect();
     let problems = find_stranded_users(cluster, &deleted, false).await?;
     changes.extend(deleted.into_iter().map(|object| (object, ChangeKind::Delete)));
+    let copies = listed.kept.iter().filter(|object| !view::label(object, COPY_LABEL).is_empty());
+    changes.extend(copies.map(|copy| (view::object_ref(copy), ChangeKind::Delete)));
     let changes = changes.into_iter().map(|(object, change)| Change { object, change, fields: vec![] }).collect();
     Ok(DryRunResult { changes, problems })
 }

@@ -16,7 +16,7 @@ use crate::{
     scaled_workloads::list_scaled_workloads,
     secrets,
     settings::ChangeNumbers,
-    task::{DEPENDS_ON_ANNOTATION, REPLACE_ANNOTATION, SPEC_HASH_ANNOTATION, Task},
+    task::{DEPENDS_ON_ANNOTATION, REPLACE_ANNOTATION, SPEC_HASH_ANNOTATION, TASK_LABEL, Task},
     view,
 };
 
@@ -173,13 +173,14 @@ impl DesiredObject {
     }
 
     /// Replaces the values of a setting that is never updated with those of the `existing` one. Leaves out the keys of
-    /// other managers, which stay theirs.
+    /// other managers, which stay theirs unless the task takes the setting over.
     pub(crate) fn keep_values(&mut self, existing: Option<&Value>, task: &Task) {
         let Some(existing) = existing.filter(|_| is_never_updated(&self.manifest)) else { return };
+        let is_own = view::label(existing, TASK_LABEL) == task.key.id.to_string();
         for map in VALUE_MAPS {
             self.manifest.as_object_mut().map(|fields| fields.remove(map));
             for (key, value) in existing[map].as_object().into_iter().flatten() {
-                if !fields::is_foreign_key(existing, map, key, &task.manager()) {
+                if !is_own || !fields::is_foreign_key(existing, map, key, &task.manager()) {
                     self.manifest[map][key] = value.clone();
                 }
             }

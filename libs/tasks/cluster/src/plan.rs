@@ -20,6 +20,7 @@ use crate::{
     desired::{DesiredObject, ObjectPair, desired_objects},
     diff::diff,
     dropped_settings::read_emptied_settings,
+    fields,
     foreign_objects::OwnerCheck,
     jobs,
     manual_fields::{ManualFields, describe_additions},
@@ -53,6 +54,7 @@ fn plan_job(
     desired: &DesiredObject,
     live: Option<&Value>,
     jobs: &BTreeMap<ObjectRef, JobRecord>,
+    manager: &str,
 ) -> Option<PlannedObject> {
     if !desired.is_job() {
         return None;
@@ -62,7 +64,11 @@ fn plan_job(
         jobs::JobAction::Keep => plan_change(desired, ChangeKind::Unchanged, vec![]),
         jobs::JobAction::Delete { .. } => plan_change(desired, ChangeKind::Delete, vec![]),
         jobs::JobAction::Replace { .. } => {
-            plan_change(desired, ChangeKind::Replace, diff(&desired.object, live, Some(&desired.manifest)))
+            // Without the defaults and the marks, which the new Job gets, too.
+            let applied = live.map(|live| fields::extract_manifest(&fields::applied_by(live, manager), live));
+            let mut changes = diff(&desired.object, applied.as_ref(), Some(&desired.manifest));
+            changes.retain(|change| change.to.is_some() || !change.field.contains("marea.dev/"));
+            plan_change(desired, ChangeKind::Replace, changes)
         }
         jobs::JobAction::Refuse => (None, vec![desired.locate_problem(Problem::error("job_running", JOB_RUNNING))]),
     })
@@ -181,7 +187,7 @@ impl Planner {
             // Already reported. The task may not see the values of such an object.
             return Ok((None, vec![]));
         }
-        if let Some(planned) = plan_job(desired, live.as_ref(), jobs) {
+        if let Some(planned) = plan_job(desired, live.as_ref(), jobs, &self.cluster.task.manager()) {
             return Ok(planned);
         }
         let conflicts = if is_own && !self.owners.take_over { Conflicts::Refuse } else { Conflicts::Force };

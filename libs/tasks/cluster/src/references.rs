@@ -181,10 +181,10 @@ fn describe_gap(need: &Need, manifest: Option<&Value>, live: Option<&Value>, man
     if manifest.or(live).is_none() {
         return Some(format!("names {target}, which is neither in the files nor in the namespace"));
     }
-    need.keys
-        .iter()
-        .find(|key| !will_have(key))
-        .map(|key| format!("reads the key `{key}`, which {target} does not have"))
+    let key = need.keys.iter().find(|key| !will_have(key))?;
+    let is_ignored = manifest.is_some_and(|manifest| has_key(manifest, key));
+    let cause = if is_ignored { ", because it is marked as never updated; apply once without the mark" } else { "" };
+    Some(format!("reads the key `{key}`, which {target} does not have{cause}"))
 }
 
 /// Warns about keys that the revision takes out of its settings, and that objects outside it read.

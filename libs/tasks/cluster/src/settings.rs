@@ -14,6 +14,7 @@ use crate::{
     desired::{DesiredObject, ObjectPair, VALUE_MAPS},
     fields::is_foreign_key,
     setting_references::{SettingReference, list_references},
+    task::TASK_LABEL,
     view,
 };
 
@@ -164,12 +165,13 @@ fn read_value(desired: &DesiredObject, object: &Value, map: &str, key: &str) -> 
 
 fn list_changed_keys(desired: &DesiredObject, live: &Value, manager: &str) -> BTreeSet<String> {
     let mut changed = BTreeSet::new();
+    let is_own = view::label(live, TASK_LABEL) == view::label(&desired.manifest, TASK_LABEL);
     for map in VALUE_MAPS {
         let keys = [&desired.manifest, live].into_iter().filter_map(|object| object[map].as_object()).flatten();
         let is_changed = |key: &&String| match read_value(desired, &desired.manifest, map, key) {
             // If the revision adopts a value that somebody has edited, the pods still have the one before.
             wanted @ Some(_) => {
-                wanted != read_value(desired, live, map, key) || is_foreign_key(live, map, key, manager)
+                wanted != read_value(desired, live, map, key) || (is_own && is_foreign_key(live, map, key, manager))
             }
             None => {
                 !is_foreign_key(live, map, key, manager)

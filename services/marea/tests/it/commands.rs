@@ -59,6 +59,7 @@ fn the_command_that_undoes_an_apply_names_the_same_server() {
     let apply = ["apply", "-f", &path, "--wait", "--server", &up.server];
     let printed = ok(command("http://127.0.0.1:1").args(apply).output().expect("started").into());
     assert!(printed.contains(&format!(" --server {} delete shop)", up.server)), "{printed}");
+    let (_files, path) = folder("shop", &CONFIG.replace("\"1\"", "\"2\""));
     let printed = ok(up.run(&["apply", "-f", &path, "--wait"]));
     assert!(printed.contains(" revert shop)") && !printed.contains("--server"), "{printed}");
 }

@@ -86,7 +86,7 @@ fn a_timeout_is_exit_code_3_and_a_rejection_is_1() {
     let (_files, path) = folder("stuck", &stuck);
     let ran = up.run(&["apply", "-f", &path, "--wait", "--timeout", "5s"]);
     assert_eq!(ran.code, 3, "{}\n{}", ran.out, ran.err);
-    assert!(ran.out.contains("ImagePull") && ran.err.contains("status stuck --watch"), "{}\n{}", ran.out, ran.err);
+    assert!(ran.out.contains("ImagePull") && ran.err.contains("wait stuck"), "{}\n{}", ran.out, ran.err);
     assert!(ran.err.contains("fails at its --ready-deadline"), "{}", ran.err);
     let privileged = APP.replace("image: 'nginx:1.27'", "image: 'nginx:1.27', securityContext: {privileged: true}");
     let (_files, path) = folder("root", &privileged);

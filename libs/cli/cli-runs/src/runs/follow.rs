@@ -43,7 +43,7 @@ pub async fn follow_task(
     stream: Option<&mut Ui>,
 ) -> Result<RunStatus, Failure> {
     let name = task.name;
-    let hint = format!("follow it with `{{marea}} status {name} --watch`, or stop it with `{{marea}} stop {name}`");
+    let hint = format!("follow it with `{{marea}} wait {name}`, or stop it with `{{marea}} stop {name}`");
     let detached = |exit| Failure::new(exit, format!("stopped waiting; the task {name} carries on")).hint(&hint);
     tokio::select! {
         ended = await_end(client, task, stream) => ended,

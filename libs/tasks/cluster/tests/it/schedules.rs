@@ -17,7 +17,7 @@ async fn a_failing_cron_job_is_degraded_until_it_is_corrected_and_fails_no_revis
     harness.client = sandbox.client();
     "default".clone_into(&mut harness.namespace);
     for (outcome, reason) in [("OOMKilled", "RunFailed"), ("ImagePullBackOff", "ImagePullBackOff"), ("", "")] {
-        let mut run = job("nightly", "tool:1")["spec"].clone();
+        let mut run = harness.rendered([job("nightly", "tool:1")]).objects[0].manifest["spec"].clone();
         run["backoffLimit"] = 0.into();
         run["template"]["metadata"]["annotations"] = json!({sandbox::names::OUTCOME: outcome});
         let spec = json!({"schedule": "* * * * *", "concurrencyPolicy": "Replace", "jobTemplate": {"spec": run}});

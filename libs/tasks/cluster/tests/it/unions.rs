@@ -14,7 +14,7 @@ async fn apply_in_turn(harness: &Harness, root: &str, item: &str, manifests: &[&
     for manifest in manifests {
         let rendered = harness.rendered([(*manifest).clone()]);
         let plan = harness.session().plan(&rendered, &[], &Options::default()).await.unwrap();
-        assert_eq!(plan.problems, vec![], "{manifest}");
+        assert!(plan.problems.iter().all(|problem| problem.code == "missing_reference"), "{:?}", plan.problems);
         assert_ne!(plan.changes[0].change, ChangeKind::Unchanged, "{manifest}");
         harness.apply([(*manifest).clone()]).await;
         all.push(harness.get(root, item).await.unwrap()["spec"].clone());

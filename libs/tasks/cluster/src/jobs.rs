@@ -7,6 +7,7 @@ use crate::{
     desired::{DesiredObject, is_kept},
     health::{Assessment, Phase},
     records::{ApplyRecords, JobRecord, MissingEnd},
+    setting_references::list_settings,
     settings::{SettingNumbers, find_last_change},
     task::{RUN_ANNOTATION, Task},
     view,
@@ -61,9 +62,11 @@ pub(crate) fn decide(desired: &DesiredObject, live: Option<&Value>, record: Opti
     let replace = || JobAction::Replace { uid: uid() };
     match (desired.has_spec_of(live), view::job_result(live)) {
         (true, _) if is_repeated => replace(),
-        // One of both reads the copies of a trial, and a template cannot change.
+        // They read other copies of a trial, and a template cannot change.
         (true, _)
-            if view::annotation(live, STEP_ANNOTATION) != view::annotation(&desired.manifest, STEP_ANNOTATION) =>
+            if view::annotation(live, STEP_ANNOTATION) != view::annotation(&desired.manifest, STEP_ANNOTATION)
+                || !view::annotation(live, STEP_ANNOTATION).is_empty()
+                    && list_settings(live) != list_settings(&desired.manifest) =>
         {
             JobAction::Keep
         }

@@ -105,6 +105,14 @@ fn generated_histories_keep_the_rules() {
     check_histories(QUICK_SEEDS, QUICK_TIME);
 }
 
+/// In the first, a new workload lost the copy of a Secret. In the second, a hook of a superseded trial was rewritten.
+#[test]
+fn histories_that_only_the_long_run_has_found_keep_the_rules() {
+    for seed in [3638, 5481] {
+        check_histories(seed..seed + 1, Duration::MAX);
+    }
+}
+
 #[test]
 #[ignore = "make histories"]
 fn twenty_thousand_histories_keep_the_rules() {

@@ -124,7 +124,8 @@ async fn drain_and_delete(cluster: &TaskApi, copy: &Value) -> Result<Option<Obje
     }))
 }
 
-/// The checks of this revision stay for their logs, and so do the settings of Jobs that still run.
+/// The checks of this revision stay for their logs, and so do the settings of Jobs that still run, and of new workloads
+/// that came with the copies and are neither updated nor pruned yet.
 async fn delete_other_objects(
     cluster: &TaskApi,
     namespace: &str,
@@ -138,6 +139,10 @@ async fn delete_other_objects(
             (Err(_), None) => in_use.extend(list_settings(&job)),
             _ => {}
         }
+    }
+    for kind in [Kind::Deployment, Kind::StatefulSet].map(Kind::definition) {
+        let workloads = cluster.list(kind, namespace.to_owned(), Accept::Object).await?.items;
+        in_use.extend(workloads.iter().filter(|workload| !view::is_terminating(workload)).flat_map(list_settings));
     }
     for kind in [Kind::Service, Kind::ConfigMap, Kind::Secret, Kind::NetworkPolicy].map(Kind::definition) {
         for object in cluster.list_selected(kind, namespace, selector).await?.items {

@@ -3,6 +3,8 @@
 //! A server-side apply leaves a field alone as long as any other manager owns it. That is right for a controller. But a
 //! person's edit would outlive its adoption into the files, and even its removal from them.
 
+use std::cell::LazyCell;
+
 use domain::Problem;
 use manifests::is_never_updated;
 use serde_json::{Value, json};
@@ -69,8 +71,8 @@ fn list_manual_entries(live: &Value) -> impl Iterator<Item = &Value> {
 impl ManualFields {
     pub(crate) fn find(live: &Value, manifest: &Value, earlier: Option<&Value>, manager: &str) -> Self {
         let mut found = Self::default();
+        let owned = LazyCell::new(|| fields::applied_by(live, manager));
         for entry in list_manual_entries(live) {
-            let owned = fields::applied_by(live, manager);
             let versions = Versions { owned: Some(&owned), wanted: Some(manifest), earlier };
             found.visit(&[], &entry["fieldsV1"], &versions);
         }
@@ -95,10 +97,8 @@ impl ManualFields {
             let was_wanted = here.owned.is_some() || here.earlier.is_some();
             if !is_leaf && (here.wanted.is_some() || is_collection) {
                 self.visit(&path, below, &here);
-            } else if here.wanted.is_some() {
-                self.shared.extend(here.owned.map(|_| path));
-            } else if is_leaf && is_collection {
-                // Only the ownership of the collection itself is left, which must not keep it from becoming empty.
+            } else if here.wanted.is_some() || is_collection {
+                // Of a collection, only its own ownership is left, which must not keep it from becoming empty.
                 self.shared.extend(here.owned.map(|_| path));
             } else if was_wanted {
                 self.dropped.push(path);
@@ -161,12 +161,14 @@ pub(crate) fn describe_additions(desired: &DesiredObject, live: &Value, manager:
         |member: &String| ["f:kubectl.kubernetes.io/", "f:marea.dev/"].iter().any(|mark| member.starts_with(mark));
     let added = added.iter().filter(|path| CONTENTS.contains(&path[0].as_str()) && !path.iter().any(is_mark));
     let names: Vec<_> = added.map(|path| fields::format_path(path).split_off(1)).collect();
-    let more =
-        names.len().checked_sub(MAX_NAMED_FIELDS).filter(|more| *more > 0).map(|more| format!(" and {more} more"));
-    let listed = shorten(&names[..names.len().min(MAX_NAMED_FIELDS)].join(", "));
+    if names.is_empty() {
+        return None;
+    }
+    let (named, others) = names.split_at(names.len().min(MAX_NAMED_FIELDS));
+    let listed = shorten(&named.join(", "));
+    let more = if others.is_empty() { String::new() } else { format!(" and {} more", others.len()) };
     let text = format!(
-        "has more than its files say, and keeps it: {listed}{}; add that to the files, or remove it with kubectl",
-        more.unwrap_or_default()
+        "has more than its files say, and keeps it: {listed}{more}; add that to the files, or remove it with kubectl"
     );
-    (!names.is_empty()).then(|| desired.locate_problem(Problem::warning("field_added", text)))
+    Some(desired.locate_problem(Problem::warning("field_added", text)))
 }

@@ -21,7 +21,7 @@ const MIN_STAMP: u64 = 1_000_000_000;
 /// Whether a command runs a Job again that has run with the same spec.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Rerun {
-    /// No, and an earlier success stands if its last run has failed.
+    /// No, and an earlier success still counts if its last run has failed.
     Never,
     /// No, and its last run decides, because the revision has never been healthy.
     NeverUnproven,
@@ -113,7 +113,7 @@ pub(crate) fn write_stamp(desired: &DesiredObject, live: Option<&Value>, manifes
     }
 }
 
-/// Lets the success of a Job stand after a later run has failed. Otherwise no revert could become healthy.
+/// Counts the success of a Job even after a later run has failed. Otherwise no revert could become healthy.
 pub(crate) fn assess_earlier_success(
     desired: &DesiredObject,
     live: Option<&Value>,
@@ -124,7 +124,7 @@ pub(crate) fn assess_earlier_success(
     has_failed.then(|| Assessment::new(Phase::Current, RERUN_FAILED, "complete in an earlier run; its last run failed"))
 }
 
-/// Returns a warning if the result of an earlier command stands, although that run has failed or had other settings.
+/// Returns a warning if the result of an earlier command is kept, although that run has failed or had other settings.
 pub(crate) fn describe_old_result(
     desired: &DesiredObject,
     live: Option<&Value>,
@@ -132,8 +132,8 @@ pub(crate) fn describe_old_result(
     numbers: &SettingNumbers,
     task: &Task,
 ) -> Option<Problem> {
-    let is_standing = desired.is_job() && desired.stamp > 0 && !runs_again(desired, live, record);
-    let run = is_standing.then(|| find_last_run(desired, live, record))?.filter(|run| run.stamp != desired.stamp)?;
+    let keeps_result = desired.is_job() && desired.stamp > 0 && !runs_again(desired, live, record);
+    let run = keeps_result.then(|| find_last_run(desired, live, record))?.filter(|run| run.stamp != desired.stamp)?;
     let remedy = format!("to run it again: `marea rerun {} {}`", task.name, desired.object);
     let warning = match find_last_change(desired, numbers) {
         // Its error has the remedy.
@@ -147,7 +147,7 @@ pub(crate) fn describe_old_result(
         }
         Some((changed, setting)) if changed > run.stamp.max(MIN_STAMP) => Problem::warning(
             "job_settings_changed",
-            format!("ran before {setting} changed, and its result stands; {remedy}"),
+            format!("ran before {setting} changed, and does not run again; {remedy}"),
         ),
         last if run.has_tried_settings && last.as_ref().is_none_or(|(changed, _)| *changed < run.stamp) => {
             Problem::warning(

@@ -58,8 +58,9 @@ impl Handler for FactHandler {
     async fn handle(&self, delivery: Delivery) -> Result<(), HandlerError> {
         let fact: Fact = delivery.message.decode_data().map_err(HandlerError::fail)?;
         let _unlocked = self.2.lock().await;
-        self.0.states.add_facts(std::slice::from_ref(&fact)).await.map_err(HandlerError::retry)?;
-        self.1.lock().push(fact);
+        // Listed first, so that a test that has waited for a status finds the facts behind it.
+        self.1.lock().push(fact.clone());
+        self.0.states.add_facts(&[fact]).await.map_err(HandlerError::retry)?;
         Ok(())
     }
 }

@@ -94,7 +94,7 @@ fn a_map_with_many_keys_is_parsed_in_bounded_time() {
     let many = (0..200_000).map(|i| format!("k{i}: 1\n")).collect::<String>();
     let began = Instant::now();
     assert_eq!(codes(&format!("{many}k7: 1\n")), ["duplicate_key"]);
-    assert!(began.elapsed() < Duration::from_secs(20));
+    testkit::compare_speed("parsing 200,000 keys", began.elapsed(), Duration::from_secs(20));
 }
 
 #[test]
@@ -141,7 +141,7 @@ fn yaml_bombs_are_rejected_before_they_expand() {
     assert_eq!(codes(&"- ".repeat(10_000)), ["too_deep"]);
     assert_eq!(codes(&(0..10_000).map(|i| format!("{}a:\n", " ".repeat(i % 2_000))).collect::<String>()).len(), 1);
     assert_eq!(codes(&"---\na: 1\n".repeat(10_000)), ["too_many_documents"]);
-    assert!(began.elapsed() < Duration::from_secs(20));
+    testkit::compare_speed("rejecting YAML bombs", began.elapsed(), Duration::from_secs(20));
 }
 
 #[test]

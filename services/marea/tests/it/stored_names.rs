@@ -26,11 +26,11 @@ async fn stored_and_sent_names_keep_working() {
     let otlp = Otlp::start().await;
     let contest = ("the-contest", scenario::CONTEST);
     let Some(installation) = Installation::start("the-tenant", contest, &["--otlp", otlp.url()]).await else { return };
-    let mut names = BTreeSet::new();
+    let mut names = scenario::collect_while_job_runs(&installation).await;
     scenario::apply_task(&installation);
     storage::collect_cluster_names(&installation.data(), &mut names);
     scenario::report_version(&installation);
-    scenario::change_and_delete_task(&installation);
+    scenario::change_and_delete_task(&installation).await;
     scenario::run_contest(&installation).await;
     scenario::publish_unusual_facts(&installation).await;
 

@@ -1,6 +1,6 @@
 //! Uses Marea so that it writes every name.
 
-use std::{fs, time::Duration};
+use std::{collections::BTreeSet, fs, time::Duration};
 
 use domain::{Fact, FactBody, ObjectRef, ObjectStatus, Problem, TaskId};
 use jiff::Timestamp;
@@ -11,7 +11,7 @@ use messaging::{
 use serde_json::json;
 use testkit::until;
 
-use super::installation::Installation;
+use super::{installation::Installation, storage::collect_cluster_names};
 use crate::program::ok;
 
 /// A contest with every key of a contest file, except `access`, `max_length`, and the `title` of fields and tallies.
@@ -61,6 +61,25 @@ spec:
 /// Far above the time that ingest takes to notice that a file is gone.
 const WITHDRAWN_WITHIN: Duration = Duration::from_secs(60);
 
+/// Far above the time that a step of a task takes on a busy machine.
+const STORED_WITHIN: Duration = Duration::from_secs(120);
+
+/// Returns the names in the cluster while a Job runs, because its record loses a field when it ends.
+pub async fn collect_while_job_runs(installation: &Installation) -> BTreeSet<String> {
+    let (_, job) = TASK.split_once("---").expect("two objects");
+    let endless = "template: {metadata: {annotations: {sandbox.marea.dev/run-for: 60m}}, ";
+    let file = installation.write_file("endless.yaml", &job.replace("template: {", endless));
+    ok(installation.run(&["apply", "-f", &file, "--name", "the-task"]));
+    let collect = async || {
+        let mut names = BTreeSet::new();
+        collect_cluster_names(&installation.data(), &mut names);
+        if names.contains("cluster data state jobs once/<hex>") { Ok(names) } else { Err(format!("{names:?}")) }
+    };
+    let names = until("the record of a Job", STORED_WITHIN, collect).await.unwrap_or_else(|e| panic!("{e}"));
+    ok(installation.run(&["delete", "the-task", "--wait"]));
+    names
+}
+
 pub fn apply_task(installation: &Installation) {
     let file = installation.write_file("task.yaml", TASK);
     ok(installation.run(&["apply", "-f", &file, "--name", "the-task", "--wait"]));
@@ -74,12 +93,19 @@ pub fn report_version(installation: &Installation) {
 }
 
 /// Makes a revision fail and revert, has another one rejected, reverts by command, and deletes the task.
-pub fn change_and_delete_task(installation: &Installation) {
+pub async fn change_and_delete_task(installation: &Installation) {
     let crashing = "{labels: {app: web}, annotations: {sandbox.marea.dev/outcome: CrashLoopBackOff}}";
     let crashing = installation.write_file("crashing.yaml", &TASK.replace("{labels: {app: web}}", crashing));
     let reverting = ["--on-failure", "revert", "--ready-deadline", "2s", "--wait"];
-    let failed = installation.run(&[&["apply", "-f", &crashing, "--name", "the-task"][..], &reverting].concat());
-    assert!(failed.err.contains("FAILED"), "{}{}", failed.out, failed.err);
+    // On a busy machine, a revert may end at its first check, and so send no message for another one.
+    let fail_and_revert = async || {
+        let failed = installation.run(&[&["apply", "-f", &crashing, "--name", "the-task"][..], &reverting].concat());
+        assert!(failed.err.contains("FAILED"), "{}{}", failed.out, failed.err);
+        let mut names = BTreeSet::new();
+        installation.vhost.collect_names(&mut names).await;
+        names.contains("message dev.marea.task.check.v1 stage to").then_some(()).ok_or(failed.err)
+    };
+    until("a check of a revert", STORED_WITHIN, fail_and_revert).await.unwrap_or_else(|e| panic!("{e}"));
     let invalid = "{apiVersion: v1, kind: ConfigMap, metadata: {name: numbers}, data: {one: 1}}";
     let invalid = installation.write_file("invalid.yaml", invalid);
     let rejected = installation.run(&["apply", "-f", &invalid, "--no-check", "--wait"]);

@@ -138,7 +138,7 @@ fn files_are_checked_before_they_are_parsed() {
         let problems = check_syntax(&files);
         assert_eq!(problems.iter().map(|p| p.code.as_str()).collect::<Vec<_>>(), [code]);
         assert!(render(&files, &Tenant::local(), task(), Defaults::Add).rendered.is_none());
-        testkit::compare_speed(code, began.elapsed(), Duration::from_secs(5));
+        assert!(began.elapsed() < Duration::from_secs(5));
     }
     assert!(check_syntax(&[file("ok/a.yaml", CM), file("-", CM)]).is_empty());
 }

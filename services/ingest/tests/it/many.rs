@@ -3,9 +3,9 @@
 use std::{
     sync::{
         Arc,
-        atomic::{AtomicU64, Ordering},
+        atomic::{AtomicU64, AtomicUsize, Ordering},
     },
-    time::{Duration, Instant},
+    time::Duration,
 };
 
 use async_trait::async_trait;
@@ -25,17 +25,27 @@ const LATENCY: u64 = 20;
 /// Latency with which it takes more than three seconds to read the gates of all contests, 64 at a time.
 const HIGH_LATENCY: u64 = 600;
 const CONTESTS: usize = 400;
-/// Upper bound for the start. Sequentially, five calls per contest would take at least 40 s.
-const MAX_START: Duration = Duration::from_secs(30);
+/// Number of overlapping writes that shows concurrency. One contest after another would reach one.
+const MIN_CONCURRENT_WRITES: usize = 8;
 
 /// A store with latency.
 struct SlowBlobs {
     store: EmbeddedBlobs,
     /// Milliseconds per call.
     latency: Arc<AtomicU64>,
+    running_writes: AtomicUsize,
+    peak_writes: Arc<AtomicUsize>,
 }
 
 impl SlowBlobs {
+    async fn wait_to_write(&self) -> &EmbeddedBlobs {
+        let running = self.running_writes.fetch_add(1, Ordering::Relaxed) + 1;
+        self.peak_writes.fetch_max(running, Ordering::Relaxed);
+        let store = self.wait_for_store().await;
+        self.running_writes.fetch_sub(1, Ordering::Relaxed);
+        store
+    }
+
     async fn wait_for_store(&self) -> &EmbeddedBlobs {
         tokio::time::sleep(Duration::from_millis(self.latency.load(Ordering::Relaxed))).await;
         &self.store
@@ -45,11 +55,11 @@ impl SlowBlobs {
 #[async_trait]
 impl Blobs for SlowBlobs {
     async fn create(&self, key: &str, body: Bytes) -> Result<bool, Error> {
-        self.wait_for_store().await.create(key, body).await
+        self.wait_to_write().await.create(key, body).await
     }
 
     async fn put(&self, key: &str, body: Bytes) -> Result<(), Error> {
-        self.wait_for_store().await.put(key, body).await
+        self.wait_to_write().await.put(key, body).await
     }
 
     async fn get(&self, key: &str) -> Result<Option<Bytes>, Error> {
@@ -72,6 +82,8 @@ struct ManyContests {
     /// The store without latency.
     records: ContestRecords,
     latency: Arc<AtomicU64>,
+    /// Highest number of writes that have overlapped.
+    peak_writes: Arc<AtomicUsize>,
     folder: TempDir,
 }
 
@@ -85,10 +97,20 @@ impl ManyContests {
         }
         let store = EmbeddedBlobs::open(Database::open_temporary().unwrap()).await.unwrap();
         let latency = Arc::new(AtomicU64::new(LATENCY));
-        let slow = Records::new(Arc::new(SlowBlobs { store: store.clone(), latency: latency.clone() }));
+        let peak_writes = Arc::new(AtomicUsize::new(0));
+        let slow = Records::new(Arc::new(SlowBlobs {
+            store: store.clone(),
+            latency: latency.clone(),
+            running_writes: AtomicUsize::new(0),
+            peak_writes: peak_writes.clone(),
+        }));
         let options = HarnessOptions { records: Some(slow), ..HarnessOptions::with_folder(folder.path()) };
         let harness = Harness::new(embedded_bus().await, options).await;
-        Self { harness, names, records: ContestRecords::new(Arc::new(store)), latency, folder }
+        let records = ContestRecords::new(Arc::new(store));
+        let contests = Self { harness, names, records, latency, peak_writes, folder };
+        // The start waits only for a limited time, so on a busy machine the contests follow later.
+        contests.wait_for_status(&contests.names[CONTESTS - 1], 202).await;
+        contests
     }
 
     /// Casts votes in a contest until the response has this status. On a busy machine, a confirm can take longer than a
@@ -105,15 +127,14 @@ impl ManyContests {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn many_contests_are_stored_concurrently_at_the_start() {
-    let began = Instant::now();
     let contests = ManyContests::start().await;
-    let took = began.elapsed();
-    assert!(took < MAX_START, "{CONTESTS} contests took {took:?}");
-    let stored = contests.records.list_contests().await.unwrap();
-    assert!(contests.names.iter().all(|name| stored.contains(name)), "{} are stored", stored.len());
+    let peak_writes = contests.peak_writes.load(Ordering::Relaxed);
+    assert!(peak_writes >= MIN_CONCURRENT_WRITES, "at most {peak_writes} writes overlapped");
     for name in &contests.names {
         contests.wait_for_status(name, 202).await;
     }
+    let stored = contests.records.list_contests().await.unwrap();
+    assert!(contests.names.iter().all(|name| stored.contains(name)), "{} are stored", stored.len());
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -135,7 +156,7 @@ async fn votes_are_accepted_and_contests_close_although_reading_all_gates_takes_
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn many_contests_whose_files_are_removed_are_withdrawn_concurrently() {
-    let ManyContests { harness: _harness, names, records, latency, folder } = ManyContests::start().await;
+    let ManyContests { harness: _harness, names, records, latency, folder, .. } = ManyContests::start().await;
     latency.store(HIGH_LATENCY, Ordering::Relaxed);
     for name in &names {
         std::fs::remove_file(folder.path().join(format!("{name}.yaml"))).unwrap();

@@ -2,9 +2,9 @@
 //! requests.
 //!
 //! While the broker confirms a lane's batches, the next one grows, so load increases the size of batches and not their
-//! number. A batch is republished with the same id and number until it is confirmed. After [`MAX_ANSWER_DELAY`],
-//! requests are answered without a confirm: with an unknown outcome if their batch was published. Ballots that still
-//! wait to be published are refused and discarded.
+//! number. At lower rates, the `pacer` holds batches back for the same effect. A batch is republished with the same id
+//! and number until it is confirmed. After [`MAX_ANSWER_DELAY`], requests are answered without a confirm: with an
+//! unknown outcome if their batch was published. Ballots that still wait to be published are refused and discarded.
 //!
 //! A contest has one *lane* or, with routes, one per combination of the values of the fields in `by`. A lane publishes
 //! while fewer than `batches_in_flight` of its batches are unconfirmed. Each process numbers its batches per contest,
@@ -18,6 +18,7 @@ mod batch_numbers;
 mod circuit_breaker;
 mod lane;
 mod meters;
+mod pacer;
 mod publish;
 mod signals;
 mod ticket;

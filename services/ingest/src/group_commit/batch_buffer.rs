@@ -4,7 +4,7 @@ use std::{collections::VecDeque, sync::Arc};
 
 use tokio::time::Instant;
 
-use super::{BatchOutcome, BatchTicket};
+use super::{BatchOutcome, BatchTicket, pacer::FULL_BATCH_BALLOTS};
 
 #[cfg(test)]
 mod tests;
@@ -19,6 +19,8 @@ pub(super) struct BufferedBatch {
     pub(super) ballots: u32,
     /// Arrival of the first ballot.
     pub(super) since: Instant,
+    /// Arrival of the last ballot.
+    pub(super) last_arrival: Instant,
 }
 
 /// A lane's unpublished batches. Only the last one accepts ballots.
@@ -33,8 +35,8 @@ pub(super) struct BatchBuffer {
 pub(super) struct AddedBallots {
     pub(super) ticket: Arc<BatchTicket>,
     pub(super) bytes: usize,
-    /// True if the buffer was empty before.
-    pub(super) was_empty: bool,
+    /// True if these ballots began the next batch, or made it full.
+    pub(super) wakes_driver: bool,
 }
 
 /// Ballots that were never published.
@@ -58,22 +60,38 @@ impl BatchBuffer {
             return None;
         }
         let was_empty = self.batches.is_empty();
+        let now = Instant::now();
+        let was_full = self.is_next_full();
         if self.batches.back().is_none_or(|open| open.segments.len() + estimated_bytes > MAX_SEGMENTS_BYTES) {
             let segments = Vec::with_capacity(estimated_bytes.max(1 << 10));
-            let (ticket, since) = (Arc::default(), Instant::now());
-            self.batches.push_back(BufferedBatch { ticket, segments, ballots: 0, since });
+            let ticket = Arc::default();
+            self.batches.push_back(BufferedBatch { ticket, segments, ballots: 0, since: now, last_arrival: now });
         }
         let open = self.batches.back_mut().expect("a batch was added if there was none");
         let before = open.segments.len();
         write(&mut open.segments);
         if open.segments.len() > MAX_SEGMENTS_BYTES && before > 0 {
-            let (segments, since) = (open.segments.split_off(before), Instant::now());
+            let segments = open.segments.split_off(before);
             let (ticket, bytes): (Arc<BatchTicket>, _) = (Arc::default(), segments.len());
-            self.batches.push_back(BufferedBatch { ticket: ticket.clone(), segments, ballots, since });
-            return Some(AddedBallots { ticket, bytes, was_empty });
+            self.batches.push_back(BufferedBatch {
+                ticket: ticket.clone(),
+                segments,
+                ballots,
+                since: now,
+                last_arrival: now,
+            });
+            return Some(AddedBallots { ticket, bytes, wakes_driver: !was_full });
         }
         open.ballots += ballots;
-        Some(AddedBallots { ticket: open.ticket.clone(), bytes: open.segments.len() - before, was_empty })
+        open.last_arrival = now;
+        let ticket = open.ticket.clone();
+        let bytes = open.segments.len() - before;
+        Some(AddedBallots { ticket, bytes, wakes_driver: was_empty || (!was_full && self.is_next_full()) })
+    }
+
+    /// Returns true if holding the next batch back would gain nothing.
+    pub(super) fn is_next_full(&self) -> bool {
+        self.batches.len() > 1 || self.batches.front().is_some_and(|next| next.ballots >= FULL_BATCH_BALLOTS)
     }
 
     /// Removes the next batch.

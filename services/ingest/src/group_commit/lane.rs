@@ -21,6 +21,7 @@ use tokio_util::sync::CancellationToken;
 use super::{
     BatchNumbers, BatchOutcome, BatchTicket, GroupCommit, MAX_ANSWER_DELAY,
     batch_buffer::{BatchBuffer, BufferedBatch},
+    pacer::Pacer,
     publish::LaneAddress,
 };
 
@@ -67,7 +68,7 @@ impl Lane {
     ) -> Option<Arc<BatchTicket>> {
         let added = self.buffer.lock().add_ballots(estimated_bytes, ballots, write)?;
         self.commit.backpressure.add_unconfirmed(added.bytes);
-        if added.was_empty {
+        if added.wakes_driver {
             self.arrived.notify_one();
             if !self.has_driver.swap(true, Ordering::Relaxed) {
                 self.commit.spawn_tracked(LaneDriver::new(self.clone()).publish_batches());
@@ -108,19 +109,21 @@ struct LaneDriver {
     /// Round-robin position that selects queue and slot. Starts at random, so that processes do not use the same ones
     /// at the same time.
     turn: usize,
+    pacer: Pacer,
 }
 
 impl LaneDriver {
     fn new(lane: Arc<Lane>) -> Self {
         let turn = rand::random_range(0..usize::from(u16::MAX));
-        Self { lane, unconfirmed: Vec::new(), publishing: FuturesUnordered::new(), turn }
+        let pacer = Pacer::new(Instant::now());
+        Self { lane, unconfirmed: Vec::new(), publishing: FuturesUnordered::new(), turn, pacer }
     }
 
     async fn publish_batches(mut self) {
         let lane = self.lane.clone();
         let mut ending = false;
         loop {
-            self.publish_waiting();
+            let held_until = self.publish_waiting(ending);
             if ending && self.unconfirmed.is_empty() && lane.buffer.lock().close_if_empty() {
                 return;
             }
@@ -129,6 +132,7 @@ impl LaneDriver {
                 biased;
                 Some(number) = self.publishing.next() => self.confirm_batch(number),
                 () = lane.arrived.notified() => {}
+                () = sleep_until(held_until.unwrap_or_else(Instant::now)), if held_until.is_some() => {}
                 () = sleep_until(deadline.unwrap_or_else(Instant::now)), if deadline.is_some() => self.expire_overdue(),
                 () = lane.ended.cancelled(), if !ending => ending = true,
                 () = lane.commit.stop.cancelled(), if !ending => ending = true,
@@ -138,20 +142,30 @@ impl LaneDriver {
 
     /// Publishes batches up to the limit of unconfirmed ones. Leaves overdue ballots to [`LaneDriver::expire_overdue`],
     /// which discards them: if this process was paused, the contest may be closed and final by now.
-    fn publish_waiting(&mut self) {
+    ///
+    /// Returns the time until which the next batch is held back, if it is.
+    fn publish_waiting(&mut self, ending: bool) -> Option<Instant> {
         while self.unconfirmed.len() < self.lane.commit.settings.in_flight.max(1) {
             let mut buffer = self.lane.buffer.lock();
-            if buffer.oldest_arrival().is_some_and(|since| since.elapsed() >= MAX_ANSWER_DELAY) {
-                return;
+            let since = buffer.oldest_arrival()?;
+            let now = Instant::now();
+            if now >= since + MAX_ANSWER_DELAY {
+                return None;
             }
-            let Some(next) = buffer.take_next() else { return };
+            let held_until = self.pacer.hold_until(since).filter(|until| *until > now);
+            if held_until.is_some() && !ending && !buffer.is_next_full() {
+                return held_until;
+            }
+            let next = buffer.take_next()?;
             drop(buffer);
+            self.pacer.record_batch(next.ballots, next.last_arrival, now);
             self.publish_batch(next);
         }
+        None
     }
 
     fn publish_batch(&mut self, buffered: BufferedBatch) {
-        let BufferedBatch { ticket, segments, ballots, since } = buffered;
+        let BufferedBatch { ticket, segments, ballots, since, .. } = buffered;
         let (lane, commit) = (&self.lane, self.lane.commit.clone());
         let (turn, numbers) = (self.turn, lane.batch_numbers.number_next_batch(ballots));
         self.turn = self.turn.wrapping_add(1);

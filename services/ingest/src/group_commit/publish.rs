@@ -22,6 +22,9 @@ const RETRY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(20), Duration:
 /// before the batch is overdue.
 const NEXT_QUEUE_TIMEOUT: Duration = Duration::from_millis(500);
 
+/// Number of consecutive batches that share a slot. Tally counts them with one call, and reads one changed slot.
+const BATCHES_PER_SLOT: usize = 32;
+
 /// Destination of a lane's batches, and their common header.
 pub(super) struct LaneAddress {
     pub(super) key: Arc<str>,
@@ -52,7 +55,7 @@ impl GroupCommit {
         let now = Timestamp::now();
         let now = Timestamp::from_millisecond(now.as_millisecond()).unwrap_or(now);
         let HeaderNumbers { number, cumulative, confirmed } = numbers;
-        let slot = turn % usize::from(self.settings.slots.max(1));
+        let slot = turn / BATCHES_PER_SLOT % usize::from(self.settings.slots.max(1));
         let header = BatchHeader {
             batch: Uuid::now_v7(),
             slot: u16::try_from(slot).expect("less than a u16"),

@@ -7,7 +7,8 @@ fn segments_larger_than_estimated_start_the_next_batch() {
     let added: Vec<_> =
         (0..10).map(|_| buffer.add_ballots(10, 1, |out| out.resize(out.len() + large, 0)).unwrap()).collect();
     assert!(added.iter().all(|ballots| ballots.bytes == large));
-    assert_eq!(added.iter().filter(|ballots| ballots.was_empty).count(), 1);
+    let waking: Vec<_> = (0..added.len()).filter(|at| added[*at].wakes_driver).collect();
+    assert_eq!(waking, [0, 4], "the first ballot, and the one that makes the first batch full");
     let mut sizes = Vec::new();
     while let Some(batch) = buffer.take_next() {
         assert!(batch.segments.len() <= MAX_SEGMENTS_BYTES, "{}", batch.segments.len());

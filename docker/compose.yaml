@@ -119,6 +119,7 @@ services:
     environment:
       <<: *platform
       MAREA_RUNNER_IMAGE: ${MAREA_RUNNER_IMAGE:-localhost/marea/runner:dev}
+      MAREA_NOTIFY_HOSTS: ${MAREA_NOTIFY_HOSTS:-}
     depends_on: *stores
 
   yaml-manager:

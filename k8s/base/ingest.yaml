@@ -32,6 +32,7 @@ spec:
           image: marea/ingest
           ports:
             - {name: http, containerPort: 8084}
+            - {name: direct, containerPort: 8089}
           resources:
             requests: {cpu: 200m, memory: 64Mi}
             limits: {memory: 384Mi}
@@ -45,6 +46,8 @@ spec:
             - {name: MAREA_CONTESTS, value: /etc/marea/contests}
             # The network policy admits only gateways and Prometheus. Optional, because an environment may run an older image.
             - {name: OPTIONAL_MAREA_TRUSTED_PROXIES, value: "10.0.0.0/8,100.64.0.0/10,172.16.0.0/12,192.168.0.0/16,fc00::/7"}
+            # For the Service `votes` of the component `front`.
+            - {name: OPTIONAL_MAREA_DIRECT_LISTEN, value: "0.0.0.0:8089"}
           volumeMounts:
             - {name: contests, mountPath: /etc/marea/contests, readOnly: true}
       volumes:

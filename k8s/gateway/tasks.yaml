@@ -12,6 +12,7 @@ spec:
         - path: {type: PathPrefix, value: /tokens}
         - path: {type: PathPrefix, value: /dead-letters}
         - path: {type: PathPrefix, value: /audit-log}
+        - path: {type: PathPrefix, value: /receivers}
         - path: {type: PathPrefix, value: /queue}
         - path: {type: PathPrefix, value: /usage}
         - path: {type: PathPrefix, value: /sessions}

@@ -77,7 +77,7 @@ impl Hall {
         let phones = (0..PHONES)
             .map(|number| tokio::spawn(use_phone(number, start + DURATION * number / PHONES, forms, receipts)));
         let times = try_join_all(phones.collect::<Vec<_>>()).await?.into_iter().collect::<Result<Vec<_>>>()?;
-        let cpu = CpuTime::now().each(&cpu, PHONES as usize);
+        let cpu = CpuTime::now().since(&cpu).per(PHONES.into());
         let (mut received, mut counted): (Vec<f64>, Vec<f64>) = times.into_iter().unzip();
         let probe = || async {
             let totals = self.reader.standings("hall", &[]).await?.totals;

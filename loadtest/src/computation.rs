@@ -16,6 +16,7 @@ use anyhow::{Context, Result, ensure};
 use testkit::{KubernetesOptions, PodRunner, Process, RabbitMq, S3};
 
 use crate::{
+    build::Build,
     cpu::CpuTime,
     line::{TASK_BUCKET, TaskInstallation},
     report::{NO_GOAL, Row},
@@ -41,7 +42,7 @@ const BY_HAND: &str = "by-hand";
 pub async fn measure() -> Result<Vec<Row>> {
     let s3 = S3::start_with_iam().await.context("no S3")?;
     let options = KubernetesOptions { ends_pods: false, ..KubernetesOptions::default() };
-    let installation = TaskInstallation::start_with(options, Some(&s3)).await?;
+    let installation = TaskInstallation::start_with(&Build::current()?, options, Some(&s3)).await?;
     let pods = PodRunner::start(&installation.kubernetes, "default", &[(IMAGE, binary("swj")?)]).await;
     let ours = run_task(&installation).await?;
     let variables = pods.variables(&format!("{TASK}-worker")).context("the task has no worker")?;
@@ -105,6 +106,6 @@ async fn run_by_hand(rabbit: &RabbitMq, mut variables: BTreeMap<String, String>)
 /// Prints the duration of a run and its CPU time per chunk, without processes that have ended. Returns the seconds.
 fn print_run(name: &str, began: Instant, before: &CpuTime) -> f64 {
     let seconds = began.elapsed().as_secs_f64();
-    eprintln!("computation, {name}: {seconds:.1} s, {}", CpuTime::now().each(before, CHUNKS));
+    eprintln!("computation, {name}: {seconds:.1} s, {}", CpuTime::now().since(before).per(CHUNKS as f64));
     seconds
 }

@@ -12,9 +12,10 @@ use tempfile::TempDir;
 use testkit::{RabbitMq, RedisCluster};
 
 use crate::{
+    build::Build,
     cpu::{self, CpuTime},
     report::{NO_GOAL, Row},
-    up::{RunningService, start_service},
+    up::{RunningService, start_program},
 };
 
 /// Returns ballots for the sample contest `bands` as JSON, the same in every run.
@@ -68,10 +69,15 @@ impl Servers {
 
     /// Starts ingest with the sample contests.
     pub async fn start_ingest(&self) -> Result<RunningService> {
+        self.start_ingest_of(&Build::current()?).await
+    }
+
+    /// Starts the ingest of a build with the sample contests.
+    pub async fn start_ingest_of(&self, build: &Build) -> Result<RunningService> {
         let mut variables = self.variables();
         variables.push(("MAREA_SAMPLES", "true".to_owned()));
         variables.push(("MAREA_DRAW_KEY", "0123456789abcdef0123456789abcdef".to_owned()));
-        start_service("ingest", &variables, self.folder.path()).await
+        start_program(build, "ingest", &variables, self.folder.path()).await
     }
 }
 

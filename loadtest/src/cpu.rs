@@ -2,7 +2,7 @@
 
 use std::{
     collections::{BTreeMap, HashMap},
-    fmt::Write as _,
+    fmt,
 };
 
 /// Ticks per second in `/proc`. Linux has always reported 100 since version 2.6.
@@ -36,20 +36,47 @@ impl CpuTime {
         self.0.get(program).copied().unwrap_or_default()
     }
 
-    /// Returns the CPU milliseconds per item since then: the sum, and the share of each program.
-    pub fn each(&self, since: &Self, count: usize) -> String {
-        let millis = |(program, now): (&String, &f64)| {
-            (program.clone(), (now - since.0.get(program).unwrap_or(&0.0)) * 1e3 / count as f64)
-        };
-        let mut shares: Vec<(String, f64)> = self.0.iter().map(millis).collect();
-        shares.sort_by(|(_, one), (_, other)| other.total_cmp(one));
-        let total: f64 = shares.iter().map(|(_, millis)| millis).sum();
-        let mut text = format!("{total:.1} ms of CPU time each:");
-        for (program, millis) in shares.iter().filter(|(_, millis)| *millis >= 0.05) {
-            let _ = write!(text, " {program} {millis:.1}");
-        }
-        text
+    /// Returns the seconds used by all programs.
+    pub fn total(&self) -> f64 {
+        self.0.values().sum()
     }
+
+    /// Returns the time used since then.
+    pub fn since(mut self, earlier: &Self) -> Self {
+        self.0.iter_mut().for_each(|(program, seconds)| *seconds -= earlier.of(program));
+        self
+    }
+
+    /// Leaves out these programs.
+    pub fn without(mut self, programs: &[&str]) -> Self {
+        self.0.retain(|program, _| !programs.contains(&program.as_str()));
+        self
+    }
+
+    /// Returns the time per item.
+    pub fn per(mut self, items: f64) -> Self {
+        self.0.values_mut().for_each(|seconds| *seconds /= items);
+        self
+    }
+}
+
+/// Shows the sum in milliseconds, and the share of each program.
+impl fmt::Display for CpuTime {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let mut shares: Vec<_> = self.0.iter().map(|(program, seconds)| (program, seconds * 1e3)).collect();
+        shares.sort_by(|(_, one), (_, other)| other.total_cmp(one));
+        write!(out, "{:.1} ms of CPU time:", self.total() * 1e3)?;
+        shares.retain(|(_, millis)| *millis >= 0.05);
+        shares.iter().try_for_each(|(program, millis)| write!(out, " {program} {millis:.1}"))
+    }
+}
+
+/// Returns the highest resident memory of this process's descendants with these names, added up, in MiB.
+pub fn sum_peak_memory(programs: &[&str]) -> u64 {
+    let all = read_processes();
+    let named =
+        all.iter().filter(|(pid, stat)| programs.contains(&stat.program.as_str()) && is_descendant(**pid, &all));
+    named.map(|(pid, _)| read_memory(*pid, "VmHWM:")).sum::<u64>() >> 20
 }
 
 /// Returns the CPU seconds of a process, or 0 if it does not exist.
@@ -59,9 +86,13 @@ pub fn seconds(pid: u32) -> f64 {
 
 /// Returns the resident memory of a process in bytes, or 0 if it does not exist.
 pub fn resident(pid: u32) -> u64 {
+    read_memory(pid, "VmRSS:")
+}
+
+fn read_memory(pid: u32, field: &str) -> u64 {
     let text = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
     let kibibytes =
-        text.lines().find_map(|line| line.strip_prefix("VmRSS:")?.trim().strip_suffix(" kB")?.parse::<u64>().ok());
+        text.lines().find_map(|line| line.strip_prefix(field)?.trim().strip_suffix(" kB")?.parse::<u64>().ok());
     kibibytes.unwrap_or_default() << 10
 }
 

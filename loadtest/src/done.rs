@@ -46,7 +46,7 @@ pub async fn on_the_api_server() -> Result<Vec<Row>> {
     let installation = TaskInstallation::start().await?;
     let before = CpuTime::now();
     let mut ours = time_tasks(&installation.client).await?;
-    eprintln!("tasks of five objects, including their deletion: {}", CpuTime::now().each(&before, TASKS));
+    eprintln!("tasks of five objects, including their deletion: {}", CpuTime::now().since(&before).per(TASKS as f64));
     let mut bare = cluster::five_applies(&installation.kubernetes.client().await, TASKS, WARM_UP).await?;
     let (p50, bare) = (percentile(&mut ours, 50.0), percentile(&mut bare, 50.0));
     let passive = Row {

@@ -1,8 +1,8 @@
-//! Measures what an installation delivers: votes through `front` into MongoDB, in containers on a real node with
-//! network policies. The same load straight to `ingest` shows what the proxy costs.
+//! Measures what an installation delivers: votes through the Services `votes` and `front` into MongoDB, in containers on
+//! a real node with network policies, compared with the baseline.
 
 use std::{
-    path::Path,
+    path::{Path, PathBuf},
     time::{Duration, Instant},
 };
 
@@ -11,8 +11,9 @@ use client::Client;
 use testkit::{FullCluster, in_own_network, until, workspace};
 
 use crate::{
+    build::{BASELINE, Build, Compared},
     contest::{ballots, write},
-    cpu::CpuTime,
+    cpu::{CpuTime, sum_peak_memory},
     report::{NO_GOAL, Row},
     up::binary,
     wrk,
@@ -23,11 +24,21 @@ const CONNECTIONS: u32 = 256;
 /// Number of different votes.
 const VOTES: usize = 10_000;
 /// Number of runs through each address. They alternate, so that a slow minute affects both.
-const ROUNDS: usize = 3;
+const RUNS: usize = 3;
+/// Programs that a vote passes.
+const VOTE_PROGRAMS: [&str; 6] = ["nginx", "ingest", "beam.smp", "tally", "mongod", "valkey-server"];
 /// Time in which tally has to count the votes that still wait at the end of a run.
 const COUNT_TIMEOUT: Duration = Duration::from_mins(5);
 /// Interval at which the standings are read meanwhile.
 const COUNT_INTERVAL: Duration = Duration::from_millis(100);
+
+/// Median runs of one installation.
+struct Installed {
+    through_front: Throughput,
+    direct: Throughput,
+    /// Of [`VOTE_PROGRAMS`], in MiB.
+    memory: u64,
+}
 
 /// Result of one run.
 struct Throughput {
@@ -36,47 +47,79 @@ struct Throughput {
     description: String,
 }
 
-/// Installs Marea and measures it.
-pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
+/// Installs both builds in turn, each on a new node, and measures them.
+pub async fn measure(seconds: u32, rounds: usize) -> Result<Vec<Row>> {
     // Outside of the node's network, because it downloads packages.
     let built =
         tokio::process::Command::new(workspace().join("libs/testing/testkit/servers/stand-ins.sh")).output().await?;
     ensure!(built.status.success(), "no stand-in images: {}", String::from_utf8_lossy(&built.stderr));
-    let run = async move || {
-        let cluster = Box::pin(FullCluster::start()).await?;
-        Some(Box::pin(install_and_measure(&cluster, seconds)).await)
+    let measure_build = async |build: &Build| {
+        let run = async || {
+            let cluster = Box::pin(FullCluster::start()).await?;
+            Some(Box::pin(install_and_measure(&cluster, build, seconds)).await)
+        };
+        tokio::task::block_in_place(|| in_own_network(run)).context("this machine cannot start the node")?
     };
-    let measured = tokio::task::spawn_blocking(move || in_own_network(run)).await?;
-    let [ours, direct] = measured.context("this machine cannot start the node")??;
-    Ok(vec![Row {
-        what: format!("single votes through `front` into MongoDB, {CONNECTIONS} connections, median of {ROUNDS}"),
-        ratio: format!("{:.2}", ours.rate / direct.rate),
-        ours: ours.description,
-        bare: format!("without `front`: {}", direct.description),
+    let compared = Compared::measure(rounds, measure_build).await?;
+    let [ours, baseline] = compared.find_medians(|installed| installed.through_front.rate);
+    let compare = |service: &str, ours: &Throughput| Row {
+        what: format!("single votes through the Service `{service}` into MongoDB, {CONNECTIONS} connections"),
+        ours: ours.description.clone(),
+        bare: format!("{BASELINE} through `front`: {}", baseline.through_front.description),
+        ratio: format!("{:.2}", ours.rate / baseline.through_front.rate),
+        goal: NO_GOAL,
+        met: ours.rate >= 1.6 * baseline.through_front.rate,
+    };
+    let memory = Row {
+        what: "peak memory of the services and servers for votes, added up".to_owned(),
+        ours: format!("{} MiB", ours.memory),
+        bare: format!("{BASELINE}: {} MiB", baseline.memory),
+        ratio: format!("{:.2}", ours.memory as f64 / baseline.memory as f64),
         goal: NO_GOAL,
         met: true,
-    }])
+    };
+    Ok(vec![Row { goal: "≥ 1.6", ..compare("votes", &ours.direct) }, compare("front", &ours.through_front), memory])
 }
 
-/// Returns the median runs with and without `front`.
-async fn install_and_measure(cluster: &FullCluster, seconds: u32) -> Result<[Throughput; 2]> {
-    cluster.load_marea(binary("marea")?.parent().context("not in a folder")?, "bench");
-    let installed = cluster.command(workspace().join("k8s/install")).args(["--tag", "bench"]).output()?;
-    ensure!(installed.status.success(), "{}", String::from_utf8_lossy(&installed.stderr));
-    let ingest = cluster.kubectl("--namespace marea get service ingest -o jsonpath={.spec.clusterIP}");
-    let urls = [cluster.find_front(), format!("http://{ingest}:8084")];
+async fn install_and_measure(cluster: &FullCluster, build: &Build, seconds: u32) -> Result<Installed> {
+    cluster.load_marea(&collect_programs(build, cluster.home())?, "bench");
+    let installed = cluster.command(build.tree.join("k8s/install")).args(["--tag", "bench"]).output()?;
+    // The installer ends with the current `marea doctor`, which objects to the baseline's version.
+    ensure!(installed.status.success() || build.name == BASELINE, "{}", String::from_utf8_lossy(&installed.stderr));
+    // The baseline has no Service `votes`. It gets the same load, so that its memory is comparable.
+    let (service, port) = if build.name == BASELINE { ("ingest", 8084) } else { ("votes", 8080) };
+    let direct = cluster.kubectl(&format!("--namespace marea get service {service} -o jsonpath={{.spec.clusterIP}}"));
+    let urls = [cluster.find_front(), format!("http://{direct}:{port}")];
     let (client, list) = (Client::new(&urls[0], Some(cluster.read_token("marea-demo")))?, cluster.home().join("votes"));
     write(&list, &ballots(VOTES))?;
+    let restarts =
+        || cluster.kubectl("--namespace marea get pods -o jsonpath={..restartCount}").replace(['0', ' '], "");
+    let restarts_before = restarts();
     let mut runs = [vec![], vec![]];
-    for _ in 0..ROUNDS {
+    for _ in 0..RUNS {
         for (url, runs) in urls.iter().zip(&mut runs) {
-            runs.push(vote(&client, url, &list, seconds).await?);
+            let run = vote(&client, url, &list, seconds).await?;
+            eprintln!("installation: {}, {url}: {}", build.name, run.description);
+            runs.push(run);
         }
     }
-    Ok(runs.map(|mut runs| {
+    ensure!(restarts() == restarts_before, "a container restarted, perhaps at its limit of memory");
+    let [through_front, direct] = runs.map(|mut runs| {
         runs.sort_by(|one, other| one.rate.total_cmp(&other.rate));
-        runs.swap_remove(ROUNDS / 2)
-    }))
+        runs.swap_remove(RUNS / 2)
+    });
+    Ok(Installed { through_front, direct, memory: sum_peak_memory(&VOTE_PROGRAMS) })
+}
+
+/// Returns a folder with the programs of all images. Those that are no services come from the current build.
+fn collect_programs(build: &Build, parent: &Path) -> Result<PathBuf> {
+    let folder = parent.join("programs");
+    std::fs::create_dir(&folder)?;
+    for name in std::fs::read_to_string(workspace().join("docker/programs"))?.lines() {
+        let program = if ["marea", "runner", "swj"].contains(&name) { binary(name) } else { build.find_program(name) };
+        std::os::unix::fs::symlink(program?, folder.join(name))?;
+    }
+    Ok(folder)
 }
 
 /// Votes for some seconds, and waits until every accepted vote is counted.
@@ -95,7 +138,7 @@ async fn vote(client: &Client, url: &str, list: &Path, seconds: u32) -> Result<T
     };
     until("the standings", COUNT_TIMEOUT, probe).await.map_err(|why| anyhow!(why))?;
     let rate = load.requests as f64 / began.elapsed().as_secs_f64();
-    let cpu = CpuTime::now().each(&cpu, usize::try_from(load.requests / 1000)?);
+    let cpu = CpuTime::now().since(&cpu).per(load.requests as f64 / 1e3);
     // wrk does not wait for the last request of each connection.
     let counted = await_counted(client, wanted).await?;
     ensure!(counted <= wanted + u64::from(CONNECTIONS), "{counted} are counted, but only {wanted} were accepted");

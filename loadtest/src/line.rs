@@ -4,13 +4,22 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use client::{Client, Upload};
-use domain::{SourceFile, State};
+use client::{Client, TokenRequest, Upload};
+use domain::{SourceFile, State, Tenant, access::Scope};
 use futures::{StreamExt, TryStreamExt, stream};
+use k8s_openapi::api::core::v1::Namespace;
+use kube::{Api, api::PostParams};
+use serde_json::json;
 use tempfile::TempDir;
 use testkit::{Gateway, Kubernetes, KubernetesOptions, Process, RabbitMq, RedisCluster, S3};
 
-use crate::{bare::cluster, cpu::CpuTime, report::Row, up::start_service};
+use crate::{
+    bare::cluster,
+    build::{BASELINE, Build, Compared},
+    cpu::CpuTime,
+    report::Row,
+    up::start_program,
+};
 
 /// Number of concurrent POSTs.
 const CONCURRENT_POSTS: usize = 32;
@@ -18,6 +27,8 @@ const CONCURRENT_POSTS: usize = 32;
 const WORKERS: usize = 16;
 /// Time limit for the whole measurement.
 const TIMEOUT: Duration = Duration::from_secs(120);
+/// Programs of Kubernetes and of the load, as Linux shortens their names.
+const OTHER_PROGRAMS: [&str; 6] = ["kube-apiserver", "kube-controller", "kube-scheduler", "etcd", "kwok", "loadtest"];
 /// Bucket with the folders of tasks.
 pub const TASK_BUCKET: &str = "tasks";
 
@@ -39,11 +50,11 @@ pub struct TaskInstallation {
 impl TaskInstallation {
     /// Starts everything.
     pub async fn start() -> Result<Self> {
-        Self::start_with(KubernetesOptions::default(), None).await
+        Self::start_with(&Build::current()?, KubernetesOptions::default(), None).await
     }
 
     /// Starts everything on such a cluster. With `task_storage`, tasks can ask for RabbitMQ and for that storage.
-    pub async fn start_with(options: KubernetesOptions, task_storage: Option<&S3>) -> Result<Self> {
+    pub async fn start_with(build: &Build, options: KubernetesOptions, task_storage: Option<&S3>) -> Result<Self> {
         let folder = tempfile::tempdir()?;
         let rabbit = RabbitMq::start(1).await.context("no RabbitMQ")?;
         let redis = RedisCluster::start().await.context("no Redis")?;
@@ -65,10 +76,10 @@ impl TaskInstallation {
             logins.extend(list_task_logins(&rabbit, s3));
         }
         let with_cluster = [variables.clone(), logins].concat();
-        let applier = start_service("cluster-applier", &with_cluster, folder.path()).await?;
-        let manager = start_service("yaml-manager", &variables, folder.path()).await?;
-        let entrypoint = start_service("entrypoint", &variables, folder.path()).await?;
-        let status_worker = start_service("status-worker", &variables, folder.path()).await?;
+        let applier = start_program(build, "cluster-applier", &with_cluster, folder.path()).await?;
+        let manager = start_program(build, "yaml-manager", &variables, folder.path()).await?;
+        let entrypoint = start_program(build, "entrypoint", &variables, folder.path()).await?;
+        let status_worker = start_program(build, "status-worker", &variables, folder.path()).await?;
         let routes = [("/status", vec![status_worker.url]), ("/", vec![entrypoint.url])];
         let gateway = Gateway::start(&routes).await;
         Ok(Self {
@@ -102,32 +113,84 @@ fn list_task_logins(rabbit: &RabbitMq, s3: &S3) -> [(&'static str, String); 4] {
     ]
 }
 
-/// Measures tasks of one object per second, from the first POST until the last one is DONE.
-pub async fn measure(count: usize) -> Result<Vec<Row>> {
-    let installation = TaskInstallation::start().await?;
-    run_tasks(&installation, "warm", count / 10).await?;
-    let before = CpuTime::now();
-    let ours = run_tasks(&installation, "task", count).await?;
-    let between = CpuTime::now();
-    let bare = cluster::tasks(&installation.kubernetes.client().await, WORKERS, count).await?;
-    eprintln!("line: {}", between.each(&before, count));
-    eprintln!("bare: {}", CpuTime::now().each(&between, count));
-    Ok(vec![Row {
+/// Results of one build on its own servers.
+struct Round {
+    /// Of a tenant without a limit, and of one with `max_tasks`.
+    runs: [TaskRun; 2],
+    /// Tasks per second of a plain client that makes the same API calls.
+    bare_rate: f64,
+}
+
+struct TaskRun {
+    rate: f64,
+    /// Of Marea, RabbitMQ and Redis, per task.
+    cpu: CpuTime,
+}
+
+/// Measures tasks of one object, from the first POST until the last one is DONE: their rate, and their CPU time compared
+/// with the baseline.
+pub async fn measure(count: usize, rounds: usize) -> Result<Vec<Row>> {
+    let compared = Compared::measure(rounds, async |build| measure_build(build, count).await).await?;
+    let [median, _] = compared.find_medians(|round| round.runs[0].rate);
+    let (ours, bare) = (median.runs[0].rate, median.bare_rate);
+    let mut rows = vec![Row {
         what: format!("{count} tasks of one object, POST → DONE, real servers"),
         ours: format!("{ours:.0}/s"),
         bare: format!("the same API calls at concurrency 16: {bare:.0}/s"),
         ratio: format!("{:.2}", ours / bare),
         goal: "≥ 200/s and ≥ 0.75",
         met: ours >= 200.0 && ours >= 0.75 * bare,
-    }])
+    }];
+    for (index, tenant) in ["no limit", "`max_tasks`"].into_iter().enumerate() {
+        let [ours, baseline] = compared.find_medians(|round| round.runs[index].cpu.total()).map(|at| &at.runs[index]);
+        let ratio = ours.cpu.total() / baseline.cpu.total();
+        rows.push(Row {
+            what: format!("CPU time per task outside Kubernetes, {tenant}"),
+            ours: format!("{}; {:.0}/s", ours.cpu, ours.rate),
+            bare: format!("{BASELINE}: {}; {:.0}/s", baseline.cpu, baseline.rate),
+            ratio: format!("{ratio:.2}"),
+            goal: "≤ 0.7",
+            met: ratio <= 0.7,
+        });
+    }
+    Ok(rows)
 }
 
-async fn run_tasks(installation: &TaskInstallation, prefix: &str, count: usize) -> Result<f64> {
+async fn measure_build(build: &Build, count: usize) -> Result<Round> {
+    let installation = TaskInstallation::start_with(build, KubernetesOptions::default(), None).await?;
+    let limited = create_limited_tenant(&installation, 2 * count).await?;
+    let measure_tenant = async |client: &Client| {
+        run_tasks(client, "warm", count / 10).await?;
+        let before = CpuTime::now();
+        let rate = run_tasks(client, "task", count).await?;
+        let cpu = CpuTime::now().since(&before).per(count as f64);
+        eprintln!("line: {}: {rate:.0}/s, {cpu}", build.name);
+        anyhow::Ok(TaskRun { rate, cpu: cpu.without(&OTHER_PROGRAMS) })
+    };
+    let runs = [measure_tenant(&installation.client).await?, measure_tenant(&limited).await?];
+    let bare_rate = cluster::tasks(&installation.kubernetes.client().await, WORKERS, count).await?;
+    Ok(Round { runs, bare_rate })
+}
+
+/// Returns a client of a new tenant with a limit of tasks.
+async fn create_limited_tenant(installation: &TaskInstallation, max_tasks: usize) -> Result<Client> {
+    let namespace: Namespace = serde_json::from_value(json!({"metadata": {"name": "limited"}}))?;
+    Api::all(installation.kubernetes.client().await).create(&PostParams::default(), &namespace).await?;
+    let admin = &installation.client;
+    let tenant: Tenant =
+        serde_json::from_value(json!({"name": "limited", "namespaces": ["limited"], "max_tasks": max_tasks}))?;
+    admin.put_tenant(&tenant, false).await.context("no tenant")?;
+    let scopes = [Scope::Read, Scope::Write].into();
+    let request = TokenRequest { tenant: tenant.name, scopes, expires: None, note: "load".to_owned() };
+    Ok(admin.with_token(Some(admin.create_token(&request).await.context("no token")?.token)))
+}
+
+async fn run_tasks(client: &Client, prefix: &str, count: usize) -> Result<f64> {
     let began = Instant::now();
     let post = |number: usize| async move {
         let content = format!("apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: {prefix}-{number}\ndata:\n  k: v\n");
         let files = vec![SourceFile { name: "one.yaml".into(), content }];
-        let id = installation.client.submit_task(&Upload { files, ..Upload::default() }).await?.id;
+        let id = client.submit_task(&Upload { files, ..Upload::default() }).await?.id;
         anyhow::Ok(id.to_string())
     };
     let posts = stream::iter((0..count).map(post)).buffer_unordered(CONCURRENT_POSTS);
@@ -135,7 +198,7 @@ async fn run_tasks(installation: &TaskInstallation, prefix: &str, count: usize) 
     for id in &ids {
         let mut version = 0;
         loop {
-            let status = installation.client.wait_for_status(id, version, Duration::from_secs(1)).await?;
+            let status = client.wait_for_status(id, version, Duration::from_secs(1)).await?;
             version = status.version;
             if status.state == State::Done {
                 break;

@@ -3,11 +3,14 @@
 //! Results on the same machine vary by a fifth from hour to hour. The ratio to the minimal client is more stable, so
 //! both are printed. A missed goal is reported in the table, and does not change the exit code.
 
+mod applications;
 mod audience;
 mod bare;
+mod build;
 mod bulk;
 mod computation;
 mod contest;
+mod counted;
 mod cpu;
 mod done;
 mod growth;
@@ -26,7 +29,7 @@ mod visible;
 mod votes;
 mod wrk;
 
-use std::{path::PathBuf, process::ExitCode};
+use std::{num::NonZero, path::PathBuf, process::ExitCode};
 
 use anyhow::Result;
 use clap::{Parser, ValueEnum};
@@ -42,6 +45,9 @@ struct Cli {
     /// Duration of each load, in seconds.
     #[arg(long, default_value_t = 10)]
     seconds: u32,
+    /// Number of turns that each build takes in the comparisons with an earlier commit.
+    #[arg(long, default_value = "3")]
+    rounds: NonZero<usize>,
     /// Number of tasks in measurements that count tasks.
     #[arg(long, default_value_t = 1_000)]
     tasks: usize,
@@ -83,8 +89,10 @@ enum Scenario {
     DoneUp,
     /// Time from POST to DONE on a real API server, for five ConfigMaps and the sample task.
     DoneReal,
-    /// Tasks per second from POST to DONE, on real servers.
+    /// Tasks per second and CPU time per task from POST to DONE, on real servers, compared with an earlier commit.
     Line,
+    /// 40 applications installed and upgraded from files and from a chart, compared with Helm and kubectl.
+    Applications,
     /// Reads of the status of random tasks.
     Status,
     /// One vote per request with a broker, compared with servers in Node and Go and a minimal hyper server.
@@ -93,6 +101,8 @@ enum Scenario {
     VotesBulk,
     /// Counting of queued ballots: embedded, in Redis only, and with MongoDB.
     Tally,
+    /// Single votes from request to standings on real servers, compared with an earlier commit and with a server in Go.
+    Counted,
     /// Time from casting a vote until the standings show it, in `marea up`.
     Visible,
     /// 10,000 phones load the form and vote within 10 s, in `marea up` and with real servers.
@@ -116,7 +126,8 @@ enum Scenario {
     PiecesNode,
     /// Only if named: `marea run` with a million pieces, and with one output of 5 GB; 15 minutes.
     PiecesScale,
-    /// Only if named: votes through `front` into MongoDB, after k8s/install on a real node; 5 minutes. Needs root.
+    /// Only if named: votes through `front` into MongoDB, after k8s/install on a real node, compared with an earlier
+    /// commit; 7 minutes per round. Needs root.
     Installation,
     /// Only if named: the rate of votes in `marea up` with ten open pages `/system`, compared with none; 5 minutes.
     SystemPage,
@@ -131,6 +142,8 @@ enum Scenario {
     /// Only if named: Marea's autoscaler next to HorizontalPodAutoscalers, after steps in load and with 5 to 200 users;
     /// 30 minutes.
     Autoscaler,
+    /// Only if named: the steps in load of `autoscaler`, without its users; 12 minutes.
+    Reaction,
     /// Only if named: run every query of the dashboards and rules, and cause faults until alerts fire; 15 minutes.
     Boards,
     /// Only if named: replace every service and drain a node while 40 users work; 8 minutes.
@@ -150,6 +163,7 @@ impl Scenario {
                 | Self::Scaling
                 | Self::Study
                 | Self::Autoscaler
+                | Self::Reaction
                 | Self::Boards
                 | Self::Drill
         )
@@ -192,11 +206,13 @@ async fn measure(scenario: Scenario, cli: &Cli) -> Result<Vec<Row>> {
         Scenario::PostBroker => post::over_a_broker(cli.seconds).await,
         Scenario::DoneUp => done::in_up().await,
         Scenario::DoneReal => done::on_the_api_server().await,
-        Scenario::Line => line::measure(cli.tasks).await,
+        Scenario::Line => line::measure(cli.tasks, cli.rounds.get()).await,
+        Scenario::Applications => applications::measure(cli.rounds.get()).await,
         Scenario::Status => status::measure(cli.statuses, cli.seconds).await,
         Scenario::Votes => votes::measure(cli.nodes, cli.seconds).await,
         Scenario::VotesBulk => bulk::measure(cli.seconds).await,
         Scenario::Tally => tallied::measure(cli.seconds).await,
+        Scenario::Counted => counted::measure(cli.seconds, cli.rounds.get()).await,
         Scenario::Visible => visible::measure(cli.seconds).await,
         Scenario::SystemPage => system_page::measure(cli.seconds).await,
         Scenario::Audience => audience::measure().await,
@@ -209,12 +225,13 @@ async fn measure(scenario: Scenario, cli: &Cli) -> Result<Vec<Row>> {
         Scenario::PiecesPool => pieces::pool::measure().await,
         Scenario::PiecesNode => pieces::node::measure().await,
         Scenario::PiecesScale => pieces::scale::measure().await,
-        Scenario::Installation => installation::measure(cli.seconds).await,
+        Scenario::Installation => installation::measure(cli.seconds, cli.rounds.get()).await,
         Scenario::Computation => computation::measure().await,
         Scenario::Growth => growth::measure(cli.ballots, cli.growth_tasks).await,
         Scenario::Scaling => Box::pin(scaling::measure(&cli.service)).await.map(|()| vec![]),
         Scenario::Study => Box::pin(scaling::study::measure(cli.step_seconds, &cli.think)).await.map(|()| vec![]),
         Scenario::Autoscaler => Box::pin(scaling::comparison::measure(cli.step_seconds, &cli.think)).await,
+        Scenario::Reaction => Box::pin(scaling::comparison::measure_reaction()).await,
         Scenario::Boards => Box::pin(scaling::boards::measure(&cli.think)).await.map(|()| vec![]),
         Scenario::Drill => {
             Box::pin(scaling::drill::measure(DRILL_SECONDS, &cli.think, cli.other.as_deref())).await.map(|()| vec![])

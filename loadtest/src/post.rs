@@ -101,7 +101,7 @@ impl Servers {
         let entrypoint = start_service("entrypoint", &variables, self.folder.path()).await?;
         let before = CpuTime::now();
         let load = run_load(&entrypoint.url, self.folder.path(), seconds).await?;
-        eprintln!("post-broker, {name}: {}", CpuTime::now().each(&before, load.requests as usize));
+        eprintln!("post-broker, {name}: {}", CpuTime::now().since(&before).per(load.requests as f64));
         Ok(load)
     }
 }

@@ -102,7 +102,14 @@ fn finished_task(task: TaskId) -> Vec<Fact> {
         body,
     };
     vec![
-        fact(FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false }),
+        fact(FactBody::Submitted {
+            command: CommandKind::Apply,
+            files: 1,
+            to: None,
+            actor: None,
+            take_over: false,
+            context: Box::default(),
+        }),
         fact(FactBody::Validated { objects: 1, warnings: vec![], added: vec![] }),
         fact(FactBody::ApplyStarted { objects: 1 }),
         fact(FactBody::Applied { observed_version: 1, objects: vec![], kept: vec![], warnings: vec![] }),

@@ -10,7 +10,7 @@ use anyhow::{Result, ensure};
 use tempfile::TempDir;
 use testkit::{Process, free_port, http, until};
 
-use crate::cpu;
+use crate::{build::Build, cpu};
 
 /// Time limit for a start on a busy machine.
 const START_TIMEOUT: Duration = Duration::from_secs(30);
@@ -28,9 +28,7 @@ pub struct Up {
 
 /// Returns the path of a program next to this one.
 pub fn binary(name: &str) -> Result<PathBuf> {
-    let path = std::env::current_exe()?.with_file_name(name);
-    ensure!(path.exists(), "{} is not built: cargo build --release --workspace", path.display());
-    Ok(path)
+    Build::current()?.find_program(name)
 }
 
 impl Up {
@@ -84,8 +82,18 @@ pub struct RunningService {
 
 /// Starts a service with these settings.
 pub async fn start_service(name: &str, variables: &[(&str, String)], logs: &Path) -> Result<RunningService> {
+    start_program(&Build::current()?, name, variables, logs).await
+}
+
+/// Starts a service of a build with these settings.
+pub async fn start_program(
+    build: &Build,
+    name: &str,
+    variables: &[(&str, String)],
+    logs: &Path,
+) -> Result<RunningService> {
     let port = free_port();
-    let mut command = Command::new(binary(name)?);
+    let mut command = Command::new(build.find_program(name)?);
     command.env("MAREA_LISTEN", format!("127.0.0.1:{port}")).envs(variables.iter().map(|(k, v)| (k, v)));
     let process = Process::start(name, command, &logs.join(format!("{name}.log")));
     let url = format!("http://127.0.0.1:{port}");

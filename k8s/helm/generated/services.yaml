@@ -220,6 +220,7 @@ data:
         location /tokens { proxy_pass http://entrypoint; }
         location /dead-letters { proxy_pass http://entrypoint; }
         location /audit-log { proxy_pass http://entrypoint; }
+        location /receivers { proxy_pass http://entrypoint; }
         location /queue { proxy_pass http://entrypoint; }
         location /usage { proxy_pass http://entrypoint; }
         location /sessions { proxy_pass http://entrypoint; }
@@ -252,7 +253,7 @@ data:
     }
 kind: ConfigMap
 metadata:
-  name: front-gc9g94ff24
+  name: front-g8tmdbfd4d
   namespace: "@namespace@"
 ---
 apiVersion: v1
@@ -457,6 +458,22 @@ spec:
     targetPort: http
   selector:
     app.kubernetes.io/name: versions
+---
+apiVersion: v1
+kind: Service
+metadata:
+  labels:
+    app.kubernetes.io/name: votes
+    app.kubernetes.io/part-of: marea
+  name: votes
+  namespace: "@namespace@"
+spec:
+  ports:
+  - name: http
+    port: 8080
+    targetPort: direct
+  selector:
+    app.kubernetes.io/name: ingest
 ---
 apiVersion: v1
 kind: Service
@@ -1159,7 +1176,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: front-gc9g94ff24
+          name: front-g8tmdbfd4d
         name: configuration
       - emptyDir:
           sizeLimit: 64Mi
@@ -1236,6 +1253,8 @@ spec:
           value: /etc/marea/contests
         - name: OPTIONAL_MAREA_TRUSTED_PROXIES
           value: 10.0.0.0/8,100.64.0.0/10,172.16.0.0/12,192.168.0.0/16,fc00::/7
+        - name: OPTIONAL_MAREA_DIRECT_LISTEN
+          value: 0.0.0.0:8089
         envFrom:
         - configMapRef:
             name: marea-platform-7mdgdd2kk7
@@ -1260,6 +1279,8 @@ spec:
         ports:
         - containerPort: 8084
           name: http
+        - containerPort: 8089
+          name: direct
         readinessProbe:
           failureThreshold: 2
           httpGet:
@@ -2829,6 +2850,21 @@ spec:
   policyTypes:
   - Ingress
   - Egress
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: votes
+  namespace: "@namespace@"
+spec:
+  ingress:
+  - ports:
+    - port: direct
+  podSelector:
+    matchLabels:
+      app.kubernetes.io/name: ingest
+  policyTypes:
+  - Ingress
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

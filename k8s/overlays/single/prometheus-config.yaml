@@ -11,6 +11,7 @@ scrape_configs:
     relabel_configs:
       # The containers of all services have this name. Pods that have ended are not scraped.
       - {source_labels: [__meta_kubernetes_pod_container_name], regex: service, action: keep}
+      - {source_labels: [__meta_kubernetes_pod_container_port_name], regex: http, action: keep}
       - {source_labels: [__meta_kubernetes_pod_phase], regex: Succeeded|Failed, action: drop}
       - {source_labels: [__meta_kubernetes_namespace], target_label: namespace}
       - {source_labels: [__meta_kubernetes_pod_name], target_label: pod}

@@ -5,6 +5,9 @@
 // the broker in one system call (write_buffer.go), and the garbage collector runs less often. Go uses all cores by
 // default. More channels or connections to the broker do not help. The queue has the same settings as Marea's (quorum,
 // reject-publish). Settings: PORT (default 8090), AMQP, QUEUE.
+//
+// Built with the tag "counter", it also counts the votes (counter.go). Settings: MONGO, and REDIS, the URL of a node of
+// a cluster.
 package main
 
 import (
@@ -28,6 +31,18 @@ const (
 	maxBodyBytes = 1 << 20
 )
 
+// Returns the number of counted votes.
+type countVotes func() (int, error)
+
+// Nil without the tag "counter", which takes a while to compile.
+var startCounting func(amqpURL, queue string) (countVotes, error)
+
+type server struct {
+	*publisher
+	// Nil if votes are only queued.
+	counted countVotes
+}
+
 type accepted struct {
 	Accepted int      `json:"accepted"`
 	IDs      []string `json:"ids"`
@@ -40,7 +55,13 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	server := &fasthttp.Server{Handler: publisher.answer, MaxRequestBodySize: maxBodyBytes}
+	handler := server{publisher: publisher}
+	if startCounting != nil {
+		if handler.counted, err = startCounting(url, publisher.queue); err != nil {
+			log.Fatal(err)
+		}
+	}
+	server := &fasthttp.Server{Handler: handler.answer, MaxRequestBodySize: maxBodyBytes}
 	go func() {
 		if err := server.ListenAndServe("127.0.0.1:" + cmp.Or(os.Getenv("PORT"), "8090")); err != nil {
 			log.Fatal(err)
@@ -54,15 +75,26 @@ func main() {
 	}
 }
 
-func (p *publisher) answer(request *fasthttp.RequestCtx) {
+func (s server) answer(request *fasthttp.RequestCtx) {
 	switch path := string(request.Path()); {
 	case path == "/votes" && request.IsPost():
-		p.takeVote(request)
+		s.takeVote(request)
+	case path == "/standings" && request.IsGet() && s.counted != nil:
+		s.showStandings(request)
 	case path == "/livez" && request.IsGet():
 		request.SetBodyString("ok")
 	default:
 		request.SetStatusCode(fasthttp.StatusNotFound)
 	}
+}
+
+func (s server) showStandings(request *fasthttp.RequestCtx) {
+	total, err := s.counted()
+	if err != nil {
+		respond(request, fasthttp.StatusServiceUnavailable, map[string]string{"error": err.Error()})
+		return
+	}
+	respond(request, fasthttp.StatusOK, map[string]any{"totals": map[string]int{"counted": total}})
 }
 
 func (p *publisher) takeVote(request *fasthttp.RequestCtx) {

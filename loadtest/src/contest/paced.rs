@@ -13,6 +13,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use futures::future::try_join_all;
+use rand::{RngExt, SeedableRng, rngs::StdRng};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
@@ -48,6 +49,8 @@ pub struct PacedResult {
     pub p99: f64,
     /// Number of responses other than 202.
     pub failed: usize,
+    /// Time from which the schedule counts.
+    pub start: Instant,
 }
 
 /// Results of one connection.
@@ -59,7 +62,8 @@ struct ConnectionResult {
 }
 
 struct OpenLoop {
-    pace: Pace,
+    /// Time of each request, from `start`.
+    schedule: Vec<Duration>,
     requests: Vec<Vec<u8>>,
     next: AtomicUsize,
     start: Instant,
@@ -67,11 +71,31 @@ struct OpenLoop {
 
 /// Posts these bodies in turn to `http://<address>/votes`.
 pub async fn run(url: &str, bodies: &[String], pace: Pace) -> Result<PacedResult> {
+    let times = (0_u32..).map(|number| Duration::from_secs_f64(f64::from(number) / pace.rate));
+    let schedule = times.take_while(|after| after.as_secs() < pace.seconds.into()).collect();
+    run_schedule(url, bodies, pace.connections, schedule).await
+}
+
+/// Returns the times of voters who act independently at this mean rate, the same in every run.
+pub fn draw_random_schedule(rate: f64, seconds: u32) -> Vec<Duration> {
+    let mut random = StdRng::seed_from_u64(1);
+    let next = |last: &Duration| Some(*last + Duration::from_secs_f64(-(1.0 - random.random::<f64>()).ln() / rate));
+    std::iter::successors(Some(Duration::ZERO), next).take_while(|after| after.as_secs() < seconds.into()).collect()
+}
+
+/// Like [`run`], with the time of each request.
+pub async fn run_schedule(
+    url: &str,
+    bodies: &[String],
+    connections: usize,
+    schedule: Vec<Duration>,
+) -> Result<PacedResult> {
+    let measured = schedule.last().context("no requests")?.saturating_sub(WARM_UP).as_secs_f64();
     let address = url.strip_prefix("http://").context("expected http://")?.to_owned();
     let requests = bodies.iter().map(|body| request(&address, body)).collect();
     let start = Instant::now() + Duration::from_millis(200);
-    let load = Arc::new(OpenLoop { pace, requests, next: AtomicUsize::new(0), start });
-    let workers = (0..pace.connections).map(|_| {
+    let load = Arc::new(OpenLoop { schedule, requests, next: AtomicUsize::new(0), start });
+    let workers = (0..connections).map(|_| {
         let (load, address) = (load.clone(), address.clone());
         async move { tokio::spawn(async move { load.work(&address).await }).await? }
     });
@@ -80,9 +104,8 @@ pub async fn run(url: &str, bodies: &[String], pace: Pace) -> Result<PacedResult
         millis.extend(result.millis);
         failed += result.failed;
     }
-    let measured = Duration::from_secs(pace.seconds.into()).saturating_sub(WARM_UP).as_secs_f64();
     let (p50, p99) = (percentile(&mut millis, 50.0), percentile(&mut millis, 99.0));
-    Ok(PacedResult { rate: millis.len() as f64 / measured, p50, p99, failed })
+    Ok(PacedResult { rate: millis.len() as f64 / measured, p50, p99, failed, start })
 }
 
 fn request(host: &str, body: &str) -> Vec<u8> {
@@ -99,10 +122,7 @@ impl OpenLoop {
         let (mut result, mut buffer) = (ConnectionResult::default(), Vec::with_capacity(MAX_RESPONSE_BYTES));
         loop {
             let number = self.next.fetch_add(1, Ordering::Relaxed);
-            let after = Duration::from_secs_f64(number as f64 / self.pace.rate);
-            if after.as_secs() >= self.pace.seconds.into() {
-                return Ok(result);
-            }
+            let Some(&after) = self.schedule.get(number) else { return Ok(result) };
             let due = self.start + after;
             sleep_until(due).await;
             stream.write_all(&self.requests[number % self.requests.len()]).await?;

@@ -41,15 +41,27 @@ pub struct Peer {
 pub async fn start_peers(amqp: &str, folder: &Path) -> Result<Vec<Peer>> {
     let sources = Path::new(env!("CARGO_MANIFEST_DIR")).join("peers");
     let commands =
-        [(FASTIFY, install_fastify(&sources.join("fastify"))?), (GO, build_go(&sources.join("go"), folder)?)];
+        [(FASTIFY, install_fastify(&sources.join("fastify"))?), (GO, build_go(&sources.join("go"), "", folder)?)];
     let mut peers = vec![];
     for (name, command) in commands {
         match command {
             Some(command) => peers.push(Peer::start(name, command, amqp, folder).await?),
-            None => eprintln!("votes: skipping {name}; loadtest/peers/README.md lists what it needs"),
+            None => eprintln!("votes: skipping {name}; loadtest/peers/README.md lists its requirements"),
         }
     }
     Ok(peers)
+}
+
+/// Starts the peer in Go so that it also counts. `redis` is the URL of one node. Returns `None`, with a message, if Go or
+/// its modules are missing.
+pub async fn start_counting_peer(amqp: &str, mongo: &str, redis: &str, folder: &Path) -> Result<Option<Peer>> {
+    let Some(mut command) = build_go(&Path::new(env!("CARGO_MANIFEST_DIR")).join("peers/go"), "counter", folder)?
+    else {
+        eprintln!("counted: skipping {GO}; loadtest/peers/README.md lists its requirements");
+        return Ok(None);
+    };
+    command.env("MONGO", mongo).env("REDIS", redis);
+    Peer::start(GO, command, amqp, folder).await.map(Some)
 }
 
 impl Peer {
@@ -85,12 +97,12 @@ fn install_fastify(source: &Path) -> Result<Option<Command>> {
     Ok(is_ready.then_some(command))
 }
 
-/// Builds the peer in Go, and returns the command that starts it; `None` if that is impossible. Go downloads missing
-/// modules.
-fn build_go(source: &Path, folder: &Path) -> Result<Option<Command>> {
+/// Builds the peer in Go with these build tags, and returns the command that starts it; `None` if that is impossible. Go
+/// downloads missing modules.
+fn build_go(source: &Path, tags: &str, folder: &Path) -> Result<Option<Command>> {
     let program = folder.join("go-peer");
     let mut build = Command::new("go");
-    build.args(["build", "-trimpath", "-buildvcs=false", "-o"]).arg(&program);
+    build.args(["build", "-trimpath", "-buildvcs=false", "-tags", tags, "-o"]).arg(&program);
     build.current_dir(source).env("CGO_ENABLED", "0");
     let is_built = is_installed("go") && build.status()?.success();
     Ok(is_built.then(|| Command::new(program)))

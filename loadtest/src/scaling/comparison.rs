@@ -13,7 +13,7 @@ use super::{
     study::{Level, USERS, level_points, measure_levels},
     write,
 };
-use crate::report::{Row, percentile};
+use crate::report::{NO_GOAL, Row, percentile};
 
 /// Goal for the median time to a decision, in seconds.
 const MAX_DECISION_SECONDS: f64 = 2.0;
@@ -42,7 +42,16 @@ pub async fn measure(seconds: u32, think: &str) -> Result<Vec<Row>> {
     });
     plot::lines("comparison-latency.svg", "milliseconds per request, p95", &USERS, &lines)?;
     println!("{}", to_markdown(&levels));
-    Ok(vec![summarize_steps(times)])
+    Ok(summarize_steps(times))
+}
+
+/// Measures only the time to a decision after a step in load.
+///
+/// # Errors
+/// Fails if a server or a service does not start, or a load is not followed in time.
+pub async fn measure_reaction() -> Result<Vec<Row>> {
+    let cluster = Box::pin(Cluster::start(Scaler::Rules)).await?;
+    step::measure(&cluster).await.map(summarize_steps)
 }
 
 fn describe_scaler(scaler: Scaler) -> &'static str {
@@ -53,16 +62,28 @@ fn describe_scaler(scaler: Scaler) -> &'static str {
     }
 }
 
-fn summarize_steps(mut times: StepTimes) -> Row {
-    let (ours, other) = (percentile(&mut times.rule, 50.0), percentile(&mut times.autoscaler, 50.0));
-    Row {
-        what: "step in load until more replicas are requested (p50)".to_owned(),
-        ours: format!("{ours:.1} s"),
+fn summarize_steps(mut times: StepTimes) -> Vec<Row> {
+    let other = percentile(&mut times.autoscaler, 50.0);
+    let default = percentile(&mut times.default_rule, 50.0);
+    let fast = percentile(&mut times.rule, 50.0);
+    let what = "step in load until more replicas are requested (p50)";
+    let alike = Row {
+        what: format!("{what}, both through Prometheus every 15 s"),
+        ours: format!("{default:.1} s"),
         bare: format!("HorizontalPodAutoscaler: {other:.1} s"),
-        ratio: format!("{:.2}", ours / other),
+        ratio: format!("{:.2}", default / other),
+        goal: NO_GOAL,
+        met: true,
+    };
+    let direct = Row {
+        what: format!("{what}, straight from the source every second"),
+        ours: format!("{fast:.1} s"),
+        bare: NO_GOAL.to_owned(),
+        ratio: NO_GOAL.to_owned(),
         goal: "≤ 2 s",
-        met: ours <= MAX_DECISION_SECONDS,
-    }
+        met: fast <= MAX_DECISION_SECONDS,
+    };
+    vec![alike, direct]
 }
 
 fn to_markdown(levels: &[Level]) -> String {

@@ -1,8 +1,8 @@
 //! Measures the time from a step in load until more replicas are requested: by Marea's autoscaler, and by a
 //! `HorizontalPodAutoscaler` on the same metric.
 //!
-//! The autoscaler asks the server of the metric directly. The other one gets the value as usual: Prometheus scrapes it,
-//! and prometheus-adapter offers it to the API server.
+//! Prometheus scrapes the metric, and prometheus-adapter offers it to the API server. One rule reads it from Prometheus
+//! too, at the default interval, which is that of the `HorizontalPodAutoscaler`. Another asks its server every second.
 
 use std::{
     sync::{
@@ -14,6 +14,7 @@ use std::{
 
 use anyhow::{Result, ensure};
 use axum::{Json, Router, routing::get};
+use futures::future::try_join_all;
 use k8s_openapi::api::{apps::v1::Deployment, autoscaling::v2::HorizontalPodAutoscaler};
 use kube::{Api, api::PostParams};
 use serde::Serialize;
@@ -31,9 +32,11 @@ const LOW_LOAD: u32 = 50;
 const HIGH_LOAD: u32 = 350;
 /// Load that one replica carries.
 const TARGET: u32 = 100;
-/// Deployment that the rule scales, and the one that the `HorizontalPodAutoscaler` scales.
+/// Deployments that the fast rule, the default rule and the `HorizontalPodAutoscaler` scale.
 const BY_RULE: &str = "step-by-rule";
+const BY_DEFAULT_RULE: &str = "step-by-default-rule";
 const BY_AUTOSCALER: &str = "step-by-hpa";
+const DEPLOYMENTS: [&str; 3] = [BY_RULE, BY_DEFAULT_RULE, BY_AUTOSCALER];
 /// Time by which each step begins later than the one before, so that steps fall into all phases of the intervals.
 const OFFSET: Duration = Duration::from_millis(1_300);
 /// Pause between two checks.
@@ -44,8 +47,10 @@ const DECISION_TIMEOUT: Duration = Duration::from_secs(240);
 /// Seconds from each step to the decisions.
 #[derive(Debug, Default, Serialize)]
 pub struct StepTimes {
-    /// Of Marea's autoscaler.
+    /// Of the rule that asks the server of the metric every second.
     pub rule: Vec<f64>,
+    /// Of the rule that asks Prometheus at the default interval.
+    pub default_rule: Vec<f64>,
     /// Of the `HorizontalPodAutoscaler`.
     pub autoscaler: Vec<f64>,
 }
@@ -93,36 +98,35 @@ pub async fn measure(cluster: &Cluster) -> Result<StepTimes> {
     );
     cluster.prometheus.add_jobs(&job).await?;
     let deployments: Api<Deployment> = Api::namespaced(client.clone(), "marea");
-    for name in [BY_RULE, BY_AUTOSCALER] {
+    for name in DEPLOYMENTS {
         deployments.create(&PostParams::default(), &serde_json::from_value(deployment(name))?).await?;
     }
     let autoscalers: Api<HorizontalPodAutoscaler> = Api::namespaced(client, "marea");
     autoscalers.create(&PostParams::default(), &serde_json::from_value(autoscaler())?).await?;
-    replace_rules(&cluster.pods, &rule(&server.address))?;
+    replace_rules(&cluster.pods, &create_rules(&server.address, &cluster.prometheus.url))?;
     let mut times = StepTimes::default();
     // The first step only shows that both work.
     for step in 0..=STEPS {
         server.load.store(LOW_LOAD, Relaxed);
         let is_quiet = || async {
-            let replicas =
-                [read_replicas(&deployments, BY_RULE).await?, read_replicas(&deployments, BY_AUTOSCALER).await?];
-            ensure!(replicas == [1, 1], "{replicas:?} replicas");
+            let replicas = try_join_all(DEPLOYMENTS.map(|name| read_replicas(&deployments, name))).await?;
+            ensure!(replicas == [1; DEPLOYMENTS.len()], "{replicas:?} replicas");
             Ok(())
         };
         until("one replica each", DECISION_TIMEOUT, is_quiet).await.map_err(anyhow::Error::msg)?;
         tokio::time::sleep(OFFSET * step).await;
         server.load.store(HIGH_LOAD, Relaxed);
         let began = Instant::now();
-        let (by_rule, by_autoscaler) =
-            tokio::try_join!(await_step(&deployments, BY_RULE, began), await_step(&deployments, BY_AUTOSCALER, began))?;
-        eprintln!("scaling: step {step}: {by_rule:.2} s and {by_autoscaler:.2} s");
+        let seconds = try_join_all(DEPLOYMENTS.map(|name| await_step(&deployments, name, began))).await?;
+        eprintln!("scaling: step {step}: {seconds:.2?} s");
         if step > 0 {
-            times.rule.push(by_rule);
-            times.autoscaler.push(by_autoscaler);
+            times.rule.push(seconds[0]);
+            times.default_rule.push(seconds[1]);
+            times.autoscaler.push(seconds[2]);
         }
     }
     replace_rules(&cluster.pods, &json!({"rules": []}))?;
-    cluster.kubectl(&["delete", "deployment,hpa", BY_RULE, BY_AUTOSCALER, "--ignore-not-found"]).await?;
+    cluster.kubectl(&[&["delete", "deployment,hpa", "--ignore-not-found"][..], &DEPLOYMENTS].concat()).await?;
     Ok(times)
 }
 
@@ -163,18 +167,25 @@ fn autoscaler() -> Value {
     }})
 }
 
-fn rule(address: &str) -> Value {
-    let metric = json!({
-        "strategy": "target", "source": "load", "json_path": "$.value", "per_replica": true, "target": TARGET,
+fn create_rules(address: &str, prometheus: &str) -> Value {
+    let create_rule = |name: &str, source: &str, field: &str, value: &str| {
+        let metric =
+            json!({"strategy": "target", "source": source, field: value, "per_replica": true, "target": TARGET});
+        json!({
+            "name": name,
+            "workload": {"kind": "Deployment", "namespace": "marea", "name": name},
+            "replicas": {"min": 1, "max": 10},
+            "scale_up": {"wait": "0s"},
+            "scale_down": {"wait": "0s"},
+            "metrics": [metric],
+        })
+    };
+    let mut fast = create_rule(BY_RULE, "load", "json_path", "$.value");
+    fast["check_every"] = "1s".into();
+    let default = create_rule(BY_DEFAULT_RULE, "metrics", "query", "marea:service_queue_depth:sum{service=\"step\"}");
+    let sources = json!({
+        "load": {"type": "http", "url": format!("http://{address}/load")},
+        "metrics": {"type": "prometheus", "url": prometheus},
     });
-    let rule = json!({
-        "name": "step",
-        "workload": {"kind": "Deployment", "namespace": "marea", "name": BY_RULE},
-        "replicas": {"min": 1, "max": 10},
-        "check_every": "1s",
-        "scale_up": {"wait": "0s"},
-        "scale_down": {"wait": "0s"},
-        "metrics": [metric],
-    });
-    json!({"sources": {"load": {"type": "http", "url": format!("http://{address}/load")}}, "rules": [rule]})
+    json!({"sources": sources, "rules": [fast, default]})
 }

@@ -36,7 +36,7 @@ use futures::{
 use jiff::Timestamp;
 use messaging::{
     Bus,
-    topology::{DEAD_LETTER_QUEUE, ballot_groups, consumed_queues},
+    topology::{DEAD_LETTER_QUEUE, ballot_groups, pipeline_queues},
 };
 use tokio::{
     sync::Mutex,
@@ -261,7 +261,7 @@ async fn read_depths(bus: Arc<dyn Bus>, is_embedded: bool) -> Depths {
         let depth = bus.queue_depth(queue).await.ok();
         (queue, depth.map(|depth| (depth.ready + depth.unacknowledged) as f64))
     };
-    let names: Vec<_> = consumed_queues().map(|queue| queue.name).collect();
+    let names: Vec<_> = pipeline_queues().map(|queue| queue.name).collect();
     let (queues, (_, dead_letters)) = tokio::join!(join_all(names.into_iter().map(read)), read(DEAD_LETTER_QUEUE));
     let sums = CONSUMERS.map(|consumer| {
         let own = queues.iter().filter(|(queue, _)| find_consumer(queue) == Some(consumer));

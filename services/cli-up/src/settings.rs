@@ -27,9 +27,10 @@ bootstrap::settings! {
 }
 
 /// Settings of separate services that `up` does not have, each with the reason.
-const UNUSED_SETTINGS: [(&str, &str); 9] = [
+const UNUSED_SETTINGS: [(&str, &str); 10] = [
     ("access", "without --admin-token this computer's user may do everything; with it every request needs a token"),
     ("applier_url", "all services are in this process"),
+    ("direct_listen", "no proxy is in front of this process"),
     ("internal_token", "all services are in this process"),
     ("kubeconfig", "set KUBECONFIG to use a file other than ~/.kube/config, and --kube-context to choose a context"),
     ("own_url", "all services are in this process"),

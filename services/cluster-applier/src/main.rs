@@ -7,6 +7,7 @@ fn main() -> ExitCode {
         name: "cluster-applier",
         about: "Applies tasks to clusters and checks their health; prunes, reverts and deletes them",
         version: env!("CARGO_PKG_VERSION"),
+        threads: bootstrap::Threads::One,
     };
     bootstrap::main(program, cluster_applier::run)
 }

@@ -64,7 +64,7 @@ pub use overview::{
 pub use releases::{BoardPage, ServiceDetails, announce_releases, releases, releases_live, service, service_live};
 pub use result::{PreviewContent, ResultPreview};
 pub use revision_diff::{RevisionPair, revision_diff};
-pub use revisions::task_history;
+pub use revisions::{HISTORY_PAGE_SIZE, MAX_REVISIONS, task_history};
 pub use rule::{Period, RuleDetails, rule, rule_live};
 pub use rules::{rule_path, rules, rules_live};
 pub use run::{ListedRun, RunView, find_picture_type, local_run, piece_table, run_live};

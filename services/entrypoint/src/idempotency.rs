@@ -23,7 +23,7 @@ pub fn hash_request(operation: &str, options: &Options, files: &[SourceFile]) ->
     let mut hasher = Sha256::new();
     hasher.update(operation.len().to_le_bytes());
     hasher.update(operation);
-    hasher.update(serde_json::to_vec(options).expect("options are a map of scalars"));
+    hasher.update(serde_json::to_vec(options).expect("options have string keys only"));
     hash_files(files, &mut hasher);
     hex::encode(hasher.finalize())
 }

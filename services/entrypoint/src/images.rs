@@ -68,6 +68,9 @@ pub async fn replace_images(
 ) -> Result<Response, HttpError> {
     caller.require_scope(Scope::Write)?;
     let options = Options { keep_claim_sizes: true, ..query.revision_options(&service.targets)? };
+    if options.delete_after_seconds.is_some() {
+        return Err(HttpError::invalid_parameter("delete_after", "only new files change the lifetime of a task"));
+    }
     let mismatch = |detail| HttpError::unprocessable("images-do-not-match", detail);
     if images.len() > MAX_IMAGES || images.iter().any(|offered| offered.image.len() > MAX_IMAGE_BYTES) {
         return Err(mismatch(format!("expected at most {MAX_IMAGES} images of {MAX_IMAGE_BYTES} bytes")));

@@ -1,4 +1,5 @@
-//! HTTP interface for tasks, usage, logins, tenants, tokens and dead letters.
+//! HTTP interface for tasks, usage, logins, tenants, tokens and dead letters. Also deletes expired tasks, and sends
+//! notifications.
 //!
 //! Each command is stored as a record and published as a message that contains only ids. The client receives 202 after
 //! a quorum of the broker has confirmed the message.
@@ -9,13 +10,18 @@ mod accepted;
 mod admin;
 mod approval;
 mod command;
+mod comparison;
 mod computations;
 mod delete;
 mod error_responses;
+mod expiry;
+mod follow;
+mod history;
 mod idempotency;
 mod images;
 mod names;
 mod next_command;
+mod notifications;
 mod parameters;
 mod plan;
 mod previous;
@@ -46,6 +52,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::sessions::Sessions;
 pub use crate::{
+    notifications::HostPattern,
     sessions::{GroupRule, LoginParameters, ProviderUrl},
     usage::Prices,
 };
@@ -68,6 +75,9 @@ bootstrap::settings! {
         spot_workers: bool = false,
         /// Seconds between sweeps of abandoned records; 0 disables them.
         sweep_seconds: u64 = 3600,
+        /// Hosts to which tenants may send events, each as `HOST`, `*.DOMAIN` or `HOST:PORT`, for example
+        /// `hooks.slack.com`.
+        notify_hosts: Vec<HostPattern> = vec![],
         /// Prices of a reserved hour, as `cpu=0.03,memory=0.004,gpu=0.35`. Memory counts in GiB. `spot_cpu`,
         /// `spot_memory` and `spot_gpu` apply on spot nodes.
         prices: Prices = Prices::default(),
@@ -121,6 +131,7 @@ struct ServiceParts {
     currency: String,
     known_costs: usage::KnownCosts,
     sessions: Option<Sessions>,
+    sender: notifications::Sender,
 }
 
 impl EntrypointService {
@@ -139,6 +150,7 @@ impl EntrypointService {
             currency: config.currency.clone(),
             known_costs: usage::KnownCosts::default(),
             sessions: Sessions::new(context, config),
+            sender: notifications::Sender::new(&context.records, &config.notify_hosts),
         }))
     }
 
@@ -161,6 +173,9 @@ pub fn routes(context: &Context, config: &Config) -> OpenApiRouter {
         .routes(routes!(submit::submit_task))
         .routes(routes!(read::read_revision, replace::replace_task, delete::delete_task))
         .routes(routes!(previous::find_previous))
+        .routes(routes!(history::list_history))
+        .routes(routes!(comparison::compare_files))
+        .routes(routes!(follow::read_follow, follow::report_follow))
         .routes(routes!(approval::approve_canary))
         .routes(routes!(images::replace_images))
         .routes(routes!(computations::run_computation))
@@ -180,24 +195,28 @@ pub fn routes(context: &Context, config: &Config) -> OpenApiRouter {
         .routes(routes!(queue::list_queue))
         .routes(routes!(usage::read_usage))
         .merge(sessions::routes())
+        .merge(notifications::receivers::routes())
         .merge(admin::routes())
         .with_state(EntrypointService::new(context, config))
 }
 
-/// Serves requests, sweeps abandoned records and renews logins until `shutdown`.
+/// Serves requests, sweeps abandoned records, renews logins, deletes expired tasks and notifies until `shutdown`.
 pub async fn run(context: Context, config: Config, shutdown: CancellationToken) -> anyhow::Result<()> {
     sessions::warn_about_settings(&context, &config);
     let sweeping = sweep::sweep_regularly(&context, Duration::from_secs(config.sweep_seconds), shutdown.clone());
     let renewing = Box::pin(sessions::renew_regularly(Sessions::new(&context, &config), shutdown.clone()));
+    let service = EntrypointService::new(&context, &config);
+    let expiring = Box::pin(shutdown.run_until_cancelled(service.expire_regularly()));
+    let notifying = Box::pin(notifications::consume_steps(&context, &config.notify_hosts, shutdown.clone()));
     let serving = async {
         let Some(address) = config.listen else { return anyhow::Ok(()) };
         let listener = listen(&context, address).await?;
         serve(listener, app(&context, routes(&context, &config)), shutdown.clone()).await;
         Ok(())
     };
-    // An error of the server also ends the other two.
+    // An error of the server also ends the background work.
     tokio::try_join!(serving, async {
-        tokio::join!(sweeping, renewing);
+        tokio::join!(sweeping, renewing, expiring, notifying);
         Ok(())
     })
     .map(drop)

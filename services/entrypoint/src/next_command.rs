@@ -11,7 +11,7 @@ use computation::SecretValues;
 use domain::{Action, Command, Options, Problem, Rendered, Revision, State, TaskKey, api::Accepted};
 use futures::TryStreamExt as _;
 use manifests::annotations::COMPUTATION;
-use tasks::{FindError, History};
+use tasks::{FindError, History, republish_commands};
 
 use crate::{
     EntrypointService,
@@ -93,6 +93,11 @@ impl EntrypointService {
             if let Some(stored) = self.find_stored_command(key, &next, lowest_revision..=last.revision).await? {
                 return self.publish_and_wait(&stored).await;
             }
+            if next.if_match.is_some_and(|expected| expected < last.revision) {
+                // The client cannot learn of a command whose message was lost, and would be refused until the next sweep.
+                let unprocessed = history.unprocessed_above(last.revision - 1);
+                republish_commands(&*self.context.bus, &self.context.records, key, &unprocessed).await.ok();
+            }
             check_conditions(&history, &next, &last).await?;
             self.check_cost(&origin.caller, key, &history, &next).await?;
             if next.action == Action::Delete && last.action == Action::Delete {
@@ -103,6 +108,7 @@ impl EntrypointService {
             let is_new = command.options.take_over && history.live_below(command.revision).await?.is_none();
             command.options.upgrade =
                 last.options.upgrade || (is_new && Box::pin(self.is_moving_in(&origin.caller, &command)).await?);
+            self.set_lifetime(&mut command, Some(&last.options)).await?;
             let command = Command { idempotency: next.idempotency_key.as_deref().map(hash_key), ..command };
             if let Some(values) = &next.secrets {
                 self.replace_secrets(key, values).await?;

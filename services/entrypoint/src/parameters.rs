@@ -1,8 +1,15 @@
 //! Validates query parameters and headers. Unknown parameters are rejected.
 
+use std::ops::RangeInclusive;
+
 use axum::http::{HeaderMap, header};
 use bootstrap::{HttpError, http::single_header};
-use domain::{OnFailure, Options, Revision, TaskName, api::Form, limits};
+use domain::{
+    OnFailure, Options, Provenance, Revision, TaskName,
+    api::Form,
+    limits,
+    provenance::{MAX_PROVENANCE_BYTES, is_commit_id},
+};
 use jiff::{SignedDuration, fmt::friendly::SpanParser};
 use serde::Deserialize;
 use utoipa::IntoParams;
@@ -14,6 +21,10 @@ mod tests;
 const MAX_READY_DEADLINE: SignedDuration = SignedDuration::from_hours(24);
 /// Maximum of `stable_for`.
 const MAX_STABLE_FOR: SignedDuration = SignedDuration::from_hours(1);
+/// Upper limit of `delete_after`.
+const MAX_LIFETIME: SignedDuration = SignedDuration::from_secs(limits::MAX_LIFETIME_SECONDS as i64);
+/// Lower limit of `ready_deadline` and `delete_after`.
+const ONE_SECOND: SignedDuration = SignedDuration::from_secs(1);
 
 /// Query parameters of `POST /yaml`.
 #[derive(Debug, Clone, Default, Deserialize, IntoParams)]
@@ -42,6 +53,27 @@ pub struct SubmitQuery {
     /// Take fields that others have edited, and objects that no live task has.
     #[param(value_type = Option<bool>, nullable = false)]
     pub take_over: bool,
+    /// Time after which the task is deleted, for example `48h`; at most `8784h`. Files without it end the lifetime.
+    #[param(value_type = Option<String>, nullable = false, pattern = "^([1-9][0-9]{0,6}s|[1-9][0-9]{0,4}m|[1-9][0-9]{0,2}h)$", example = "48h")]
+    pub delete_after: Option<String>,
+    /// Full id of the Git commit of the files.
+    #[param(value_type = Option<String>, nullable = false, pattern = "^([0-9a-f]{40}|[0-9a-f]{64})$")]
+    pub commit: String,
+    /// The files differ from that commit.
+    #[param(value_type = Option<bool>, nullable = false)]
+    pub uncommitted: bool,
+    /// Author of the commit; at most 500 bytes.
+    #[param(value_type = Option<String>, nullable = false, max_length = 500)]
+    pub author: String,
+    /// Reason for the revision; at most 500 bytes.
+    #[param(value_type = Option<String>, nullable = false, max_length = 500)]
+    pub message: String,
+    /// Path in the repository that the sender follows; at most 500 bytes.
+    #[param(value_type = Option<String>, nullable = false, max_length = 500)]
+    pub followed_path: String,
+    /// Text by which that sender recognizes its inputs and options; at most 500 bytes.
+    #[param(value_type = Option<String>, nullable = false, max_length = 500)]
+    pub fingerprint: String,
 }
 
 /// Query parameters of `PUT /yaml/{id}`.
@@ -86,6 +118,30 @@ pub struct ReplaceQuery {
     /// Take fields that others have edited, and objects that no live task has.
     #[param(value_type = Option<bool>, nullable = false)]
     pub take_over: bool,
+    /// Time after which the task is deleted, for example `48h`; at most `8784h`. Files without it end the lifetime.
+    #[param(value_type = Option<String>, nullable = false, pattern = "^([1-9][0-9]{0,6}s|[1-9][0-9]{0,4}m|[1-9][0-9]{0,2}h)$", example = "48h")]
+    pub delete_after: Option<String>,
+    /// Full id of the Git commit of the files.
+    #[param(value_type = Option<String>, nullable = false, pattern = "^([0-9a-f]{40}|[0-9a-f]{64})$")]
+    pub commit: String,
+    /// The files differ from that commit.
+    #[param(value_type = Option<bool>, nullable = false)]
+    pub uncommitted: bool,
+    /// Author of the commit; at most 500 bytes.
+    #[param(value_type = Option<String>, nullable = false, max_length = 500)]
+    pub author: String,
+    /// Reason for the revision; at most 500 bytes.
+    #[param(value_type = Option<String>, nullable = false, max_length = 500)]
+    pub message: String,
+    /// Path in the repository that the sender follows; at most 500 bytes.
+    #[param(value_type = Option<String>, nullable = false, max_length = 500)]
+    pub followed_path: String,
+    /// Text by which that sender recognizes its inputs and options; at most 500 bytes.
+    #[param(value_type = Option<String>, nullable = false, max_length = 500)]
+    pub fingerprint: String,
+    /// Mark this revert as a repair of edits in the cluster.
+    #[param(value_type = Option<bool>, nullable = false)]
+    pub repair: bool,
 }
 
 /// Query parameters of `DELETE /yaml/{id}`.
@@ -118,7 +174,18 @@ impl SubmitQuery {
     /// Returns the options of the revision.
     pub fn revision_options(&self, targets: &[String]) -> Result<Options, HttpError> {
         let base = parse_options(self.on_failure, self.ready_deadline.as_deref(), self.target.as_deref(), targets)?;
+        let Self { commit, uncommitted, author, message, followed_path, fingerprint, .. } = self.clone();
         Ok(Options {
+            delete_after_seconds: parse_lifetime(self.delete_after.as_deref())?,
+            provenance: check_provenance(Provenance {
+                commit,
+                uncommitted,
+                author,
+                message,
+                followed_path,
+                fingerprint,
+                repair: false,
+            })?,
             stable_for_seconds: self.stable_for.as_deref().map(parse_stable_for).transpose()?,
             take_over: self.take_over,
             ..base
@@ -138,8 +205,24 @@ impl ReplaceQuery {
                 "expected `?revision=` with the revision that has the Job",
             ));
         }
-        let rerun = self.rerun.clone();
+        if self.delete_after.is_some() && self.revision.is_some() {
+            return Err(HttpError::invalid_parameter("delete_after", "only new files change the lifetime of a task"));
+        }
+        if self.repair && self.revision.is_none() {
+            return Err(HttpError::invalid_parameter("repair", "expected `?revision=` with the revision that runs"));
+        }
+        let Self { rerun, commit, uncommitted, author, message, followed_path, fingerprint, repair, .. } = self.clone();
         Ok(Options {
+            delete_after_seconds: parse_lifetime(self.delete_after.as_deref())?,
+            provenance: check_provenance(Provenance {
+                commit,
+                uncommitted,
+                author,
+                message,
+                followed_path,
+                fingerprint,
+                repair,
+            })?,
             stable_for_seconds,
             prune_volumes,
             confirm_prune,
@@ -177,19 +260,43 @@ pub fn parse_options(
     Ok(options)
 }
 
+/// Returns the seconds of `delete_after`.
+pub fn parse_lifetime(text: Option<&str>) -> Result<Option<u32>, HttpError> {
+    let Some(text) = text else { return Ok(None) };
+    parse_seconds(text, ONE_SECOND..=MAX_LIFETIME).map(Some).ok_or_else(|| {
+        HttpError::invalid_parameter("delete_after", "expected a duration of 1s to 8784h (366 days), for example 48h")
+    })
+}
+
+fn check_provenance(provenance: Provenance) -> Result<Provenance, HttpError> {
+    let Provenance { commit, author, message, followed_path, fingerprint, .. } = &provenance;
+    if !commit.is_empty() && !is_commit_id(commit) {
+        return Err(HttpError::invalid_parameter("commit", "expected the full id: 40 or 64 hexadecimal digits"));
+    }
+    for (name, text) in
+        [("author", author), ("message", message), ("followed_path", followed_path), ("fingerprint", fingerprint)]
+    {
+        if text.len() > MAX_PROVENANCE_BYTES {
+            return Err(HttpError::invalid_parameter(name, format!("expected at most {MAX_PROVENANCE_BYTES} bytes")));
+        }
+    }
+    Ok(provenance)
+}
+
 fn parse_deadline(text: &str) -> Result<u32, HttpError> {
-    let parsed = SpanParser::new().parse_duration(text).ok().filter(|d| *d <= MAX_READY_DEADLINE);
-    let seconds = parsed.and_then(|d| u32::try_from(d.as_secs()).ok()).filter(|s| *s > 0);
-    seconds.ok_or_else(|| {
+    parse_seconds(text, ONE_SECOND..=MAX_READY_DEADLINE).ok_or_else(|| {
         HttpError::invalid_parameter("ready_deadline", "expected a duration of 1s to 24h, for example 10m")
     })
 }
 
 fn parse_stable_for(text: &str) -> Result<u32, HttpError> {
-    let parsed = SpanParser::new().parse_duration(text).ok().filter(|d| !d.is_negative() && *d <= MAX_STABLE_FOR);
-    parsed
-        .and_then(|d| u32::try_from(d.as_secs()).ok())
+    parse_seconds(text, SignedDuration::ZERO..=MAX_STABLE_FOR)
         .ok_or_else(|| HttpError::invalid_parameter("stable_for", "expected a duration of 0s to 1h, for example 30s"))
+}
+
+fn parse_seconds(text: &str, allowed: RangeInclusive<SignedDuration>) -> Option<u32> {
+    let duration = SpanParser::new().parse_duration(text).ok().filter(|duration| allowed.contains(duration))?;
+    duration.as_secs().try_into().ok()
 }
 
 /// Returns the revision in `If-Match`; `None` if the header is missing or `*`.

@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeSet, HashMap},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -15,6 +16,9 @@ use tasks::{History, compute_lowest_task_id};
 
 use crate::EntrypointService;
 
+#[cfg(test)]
+mod tests;
+
 /// Number of tasks that are looked up at the same time. After a start, thousands of deleted tasks may be unknown.
 const CONCURRENT_READS: usize = 32;
 /// Number of tasks per list. If a client gives up during a long search, the next request continues after the last list.
@@ -27,6 +31,13 @@ const NEW_TASK_AGE: SignedDuration = SignedDuration::from_mins(1);
 const REPEATED_TASK_AGE: SignedDuration = SignedDuration::from_hours(25);
 /// Time after which tasks up to [`REPEATED_TASK_AGE`] are listed again.
 const RELIST_INTERVAL: Duration = Duration::from_mins(10);
+
+/// Shortest mean time between two new tasks of a tenant, in all replicas together. Disk syncs make it twice as long.
+const MIN_TASK_INTERVAL: Duration = Duration::from_micros(200);
+/// Age from which a list is not used, however far its tenant is from the limit.
+const MAX_LIST_AGE: Duration = Duration::from_secs(1);
+/// Number of tasks that a list may lack because they were being stored.
+const CONCURRENT_TASKS: usize = 32;
 
 /// Tasks that this process has listed, so that a request need not list all tasks that its tenant ever had.
 #[derive(Default)]
@@ -45,9 +56,20 @@ struct TenantTasks {
     listed_to: Option<TaskId>,
     /// Last call of [`TenantTasks::relist_repeated`].
     relisted: Option<Instant>,
+    /// Start of the last complete list.
+    listed_at: Option<Instant>,
+    /// Lets concurrent requests share a list.
+    listing: Arc<tokio::sync::Mutex<()>>,
 }
 
 impl TenantTasks {
+    /// Returns true if other replicas cannot have stored enough tasks since the last list to reach the limit.
+    fn is_far_below(&self, limit: usize, now: Instant) -> bool {
+        let room = limit.saturating_sub(self.existing.len() + CONCURRENT_TASKS);
+        let time_to_fill = MIN_TASK_INTERVAL.saturating_mul(u32::try_from(room).unwrap_or(u32::MAX));
+        self.listed_at.is_some_and(|at| now.duration_since(at) < time_to_fill.min(MAX_LIST_AGE))
+    }
+
     /// Lets the next list start early enough for the tasks of repeated requests.
     fn relist_repeated(&mut self) {
         self.listed_to = self.listed_to.min(compute_lowest_task_id(REPEATED_TASK_AGE));
@@ -55,6 +77,7 @@ impl TenantTasks {
             self.deleted = self.deleted.split_off(listed_to);
         }
         self.relisted = Some(Instant::now());
+        self.listed_at = None;
     }
 
     /// Adds the tasks of a list that started after `after`. Tasks above `settled` may still be followed by others with
@@ -97,6 +120,33 @@ impl KnownTasks {
         self.by_tenant.lock().entry(tenant.clone()).or_default().add_page(after, page, settled);
     }
 
+    fn note_complete_list(&self, tenant: &TenantName, started: Instant) {
+        if let Some(tasks) = self.by_tenant.lock().get_mut(tenant)
+            && tasks.relisted.is_none_or(|at| at <= started)
+        {
+            tasks.listed_at = tasks.listed_at.max(Some(started));
+        }
+    }
+
+    fn is_far_below(&self, tenant: &TenantName, limit: usize) -> bool {
+        self.by_tenant.lock().get(tenant).is_some_and(|tasks| tasks.is_far_below(limit, Instant::now()))
+    }
+
+    /// Returns the lock that a request holds while it lists a tenant's tasks for the limit.
+    fn find_list_lock(&self, tenant: &TenantName) -> Arc<tokio::sync::Mutex<()>> {
+        self.by_tenant.lock().entry(tenant.clone()).or_default().listing.clone()
+    }
+
+    /// Returns true if a complete list has started since then.
+    fn has_listed_since(&self, tenant: &TenantName, since: Instant) -> bool {
+        self.by_tenant.lock().get(tenant).is_some_and(|tasks| tasks.listed_at >= Some(since))
+    }
+
+    /// Returns the number of tasks that may still exist.
+    fn count_existing(&self, tenant: &TenantName) -> usize {
+        self.by_tenant.lock().get(tenant).map_or(0, |tasks| tasks.existing.len())
+    }
+
     /// Returns the tasks that may still exist, newest first.
     fn existing(&self, tenant: &TenantName) -> Vec<TaskId> {
         let by_tenant = self.by_tenant.lock();
@@ -123,11 +173,19 @@ impl EntrypointService {
 
     /// Returns true if the tenant has at least `minimum` tasks that are not deleted.
     async fn has_tasks(&self, tenant: &TenantName, minimum: usize) -> Result<bool, HttpError> {
-        self.list_new_tasks(tenant).await?;
+        let known = &self.known_tasks;
+        if known.is_far_below(tenant, minimum) {
+            return Ok(false);
+        }
+        let asked = Instant::now();
+        let listing = known.find_list_lock(tenant).lock_owned().await;
+        if !known.has_listed_since(tenant, asked) && !known.is_far_below(tenant, minimum) {
+            self.list_new_tasks(tenant).await?;
+        }
+        drop(listing);
         // If the tenant has created fewer tasks than the limit, or this process knows enough deleted ones, no task has
         // to be looked up.
-        Ok(self.known_tasks.existing(tenant).len() >= minimum
-            && self.find_existing_tasks(tenant, minimum).await?.len() >= minimum)
+        Ok(known.count_existing(tenant) >= minimum && self.find_existing_tasks(tenant, minimum).await?.len() >= minimum)
     }
 
     /// Returns the number of the tenant's tasks that are not deleted.
@@ -166,10 +224,12 @@ impl EntrypointService {
     async fn list_new_tasks(&self, tenant: &TenantName) -> Result<(), HttpError> {
         let settled = compute_lowest_task_id(NEW_TASK_AGE);
         let mut after = self.known_tasks.start_list(tenant);
+        let started = Instant::now();
         loop {
             let page = self.context.records.list_tasks(tenant, after, PAGE_SIZE).await?;
             self.known_tasks.add_page(tenant, after, &page, settled);
             if page.len() < PAGE_SIZE {
+                self.known_tasks.note_complete_list(tenant, started);
                 return Ok(());
             }
             after = page.last().copied();

@@ -156,7 +156,8 @@ async fn read_session(
 ) -> Result<Json<CurrentSession>, HttpError> {
     let token_name = service.context.records.read_token_note(&caller.actor).await?;
     let tenant = caller.tenant.name.clone();
-    Ok(Json(CurrentSession { person: caller.actor, token_name, tenant, scopes: caller.scopes }))
+    let namespace = caller.tenant.default_namespace().to_owned();
+    Ok(Json(CurrentSession { person: caller.actor, token_name, tenant, scopes: caller.scopes, namespace }))
 }
 
 /// Log out

@@ -115,6 +115,7 @@ impl EntrypointService {
         let mut command = origin.new_command(id, TaskName::generated(id), FIRST_REVISION, action, task.options);
         command.options.upgrade = Box::pin(self.is_moving_in(&origin.caller, &command)).await?;
         command.name = self.claim_task_name(&tenant.name, task.name, id).await?;
+        self.set_lifetime(&mut command, None).await?;
         if let Some(values) = &task.secrets {
             self.replace_secrets(&command.key(), values).await?;
         }

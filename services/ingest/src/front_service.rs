@@ -4,6 +4,7 @@
 use std::{convert::Infallible, pin::Pin};
 
 use axum::{Router, body::Body, response::Response};
+use bootstrap::HttpError;
 use http::{Method, Request};
 use hyper::{body::Incoming, service::Service};
 use tower::ServiceExt;
@@ -12,7 +13,7 @@ use crate::{
     grpc::{GrpcService, is_grpc},
     http::answer_preflight,
     service::Ingest,
-    voters::Peer,
+    voters::{FORWARDED_FOR, Peer},
 };
 
 /// Answers gRPC requests and HTTP requests that cast ballots, and passes all others to a router.
@@ -21,20 +22,38 @@ pub struct FrontService {
     ingest: Ingest,
     grpc: GrpcService,
     router: Router,
-    /// True if only the router answers.
-    is_public: bool,
+    offer: Offer,
+}
+
+/// Requests that a [`FrontService`] answers.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Offer {
+    /// Ballots, and the routes of its router.
+    Everything,
+    /// The routes of its router.
+    PublicPages,
+    /// Ballots of clients that no proxy vouches for.
+    DirectBallots,
 }
 
 impl FrontService {
     /// Creates the service for `ingest` and a router.
     pub fn new(ingest: Ingest, router: Router) -> Self {
         let grpc = GrpcService::new(&ingest);
-        Self { ingest, grpc, router, is_public: false }
+        Self { ingest, grpc, router, offer: Offer::Everything }
     }
 
     /// Creates a service that answers nothing but the pages of this router.
     pub fn for_public_pages(ingest: Ingest, router: Router) -> Self {
-        Self { is_public: true, ..Self::new(ingest, router) }
+        Self { offer: Offer::PublicPages, ..Self::new(ingest, router) }
+    }
+
+    /// Creates a service that only takes ballots, and limits their senders by the address of the connection.
+    pub fn for_direct_ballots(ingest: Ingest) -> Self {
+        let refuse = async || {
+            HttpError::not_found("this address only takes ballots, such as POST /votes; use Marea's main address")
+        };
+        Self { offer: Offer::DirectBallots, ..Self::new(ingest, Router::new().fallback(refuse)) }
     }
 }
 
@@ -45,7 +64,11 @@ impl Service<Request<Incoming>> for FrontService {
 
     fn call(&self, mut request: Request<Incoming>) -> Self::Future {
         let peer = Peer(bootstrap::http::find_calling_peer().map(|address| address.ip()));
-        if let Some(target) = self.ingest.find_cast_target(request.uri().path()).filter(|_| !self.is_public) {
+        if self.offer == Offer::DirectBallots {
+            request.headers_mut().remove(FORWARDED_FOR);
+        }
+        let takes_ballots = self.offer != Offer::PublicPages;
+        if let Some(target) = self.ingest.find_cast_target(request.uri().path()).filter(|_| takes_ballots) {
             match *request.method() {
                 Method::POST => {
                     let ingest = self.ingest.clone();
@@ -62,7 +85,7 @@ impl Service<Request<Incoming>> for FrontService {
             }
         }
         request.extensions_mut().insert(peer);
-        if !self.is_public && is_grpc(request.headers()) {
+        if takes_ballots && is_grpc(request.headers()) {
             let grpc = self.grpc.clone();
             return Box::pin(async move { Ok(grpc.answer_request(request).await) });
         }

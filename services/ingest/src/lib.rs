@@ -24,7 +24,11 @@ mod request_metrics;
 mod service;
 mod voters;
 
-use bootstrap::{CoreContext, app, http::Server, listen};
+use bootstrap::{
+    CoreContext, app,
+    http::{Limits, Server},
+    listen,
+};
 use tokio_util::sync::CancellationToken;
 
 pub use config::Config;
@@ -36,17 +40,22 @@ pub use service::Ingest;
 pub async fn run(context: CoreContext, config: Config, shutdown: CancellationToken) -> anyhow::Result<()> {
     let ingest = Ingest::new(&context, &config);
     let requests_ended = CancellationToken::new();
-    let serving = async {
-        let _ended = requests_ended.drop_guard_ref();
-        let Some(address) = config.listen else {
+    let serve = async |address, front, limits| {
+        let Some(address) = address else {
             shutdown.cancelled().await;
             return anyhow::Ok(());
         };
         // Listens at once, so that `/readyz` can report a store that is down.
         let listener = listen(&context, address).await?;
-        let front = FrontService::new(ingest.clone(), app(&context, routes(&ingest)));
-        Server { limits: config.limits() }.serve_service(listener, front, shutdown.clone()).await;
+        Server { limits }.serve_service(listener, front, shutdown.clone()).await;
         Ok(())
+    };
+    let serving = async {
+        let _ended = requests_ended.drop_guard_ref();
+        let front = FrontService::new(ingest.clone(), app(&context, routes(&ingest)));
+        let limits = Limits { connections: config.count_connections_per_address(), ..config.limits() };
+        let direct = serve(config.direct_listen, FrontService::for_direct_ballots(ingest.clone()), limits);
+        tokio::try_join!(serve(config.listen, front, limits), direct).map(drop)
     };
     let maintaining = async {
         ingest.maintain(&shutdown).await;

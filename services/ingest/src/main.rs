@@ -2,13 +2,14 @@
 
 use std::process::ExitCode;
 
-use bootstrap::Program;
+use bootstrap::{Program, Threads};
 
 fn main() -> ExitCode {
     let program = Program {
         name: env!("CARGO_PKG_NAME"),
         about: "Accepts ballots over HTTP and gRPC and publishes them in batches",
         version: env!("CARGO_PKG_VERSION"),
+        threads: Threads::PerCore,
     };
     bootstrap::main(program, ingest::run)
 }

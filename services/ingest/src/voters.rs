@@ -20,6 +20,9 @@ pub(crate) const UNKNOWN_VOTER: &str = "unknown_voter";
 /// Code of the fault of a ballot whose address has reached its limit.
 pub(crate) const RATE_LIMITED: &str = "rate_limited";
 
+/// Header in which a proxy names its client.
+pub(crate) const FORWARDED_FOR: &str = "x-forwarded-for";
+
 /// Ballots per minute that a device or code may send beyond those that count: enough for a person who tries again.
 const VOTER_REPEATS: u32 = 20;
 
@@ -41,7 +44,7 @@ pub(crate) struct Sender {
 pub(crate) fn find_client(peer: Peer, headers: &HeaderMap, proxies: &[IpNet]) -> IpAddr {
     let mut client = peer.0.map_or(Ipv4Addr::UNSPECIFIED.into(), |address| address.to_canonical());
     if proxies.iter().any(|network| network.contains(&client)) {
-        let last = headers.get_all("x-forwarded-for").iter().next_back().and_then(|value| value.to_str().ok());
+        let last = headers.get_all(FORWARDED_FOR).iter().next_back().and_then(|value| value.to_str().ok());
         let named = last.and_then(|value| value.rsplit(',').next()?.trim().parse::<IpAddr>().ok());
         client = named.map_or(client, |named| named.to_canonical());
     }

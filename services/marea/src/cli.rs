@@ -10,9 +10,9 @@ use cli_base::options::GlobalOptions;
 use cli_contests::options::{BallotOptions, CastOptions, ContestCommand};
 #[cfg(feature = "full")]
 use cli_platform::options::{
-    ApplyOptions, ApproveOptions, AuditLogOptions, CheckOptions, DeadLetterCommand, DiffOptions, GetOptions,
-    PromoteOptions, RerunOptions, RestartOptions, RevertOptions, RotateOptions, ScalingCommand, TenantCommand,
-    TokenCommand, VersionsOptions,
+    ApplyOptions, ApproveOptions, AuditLogOptions, CheckOptions, DeadLetterCommand, DiffOptions, FollowOptions,
+    GetOptions, HistoryOptions, NotifyCommand, PromoteOptions, RerunOptions, RestartOptions, RevertOptions,
+    RotateOptions, ScalingCommand, TenantCommand, TokenCommand, VersionsOptions,
 };
 use cli_runs::options::{
     CleanOptions, ComputationOptions, DeleteOptions, ExplainOptions, ListOptions, LoginOptions, LogsOptions,
@@ -95,6 +95,19 @@ pub enum Command {
     /// Give a task the images that another task runs, if that one is healthy now.
     #[cfg(feature = "full")]
     Promote(PromoteOptions),
+    /// List the revisions of a task: time, sender, outcome, new images, commit and message.
+    #[cfg(feature = "full")]
+    History(HistoryOptions),
+    /// Apply each new commit of a Git repository to a task.
+    ///
+    /// A commit is applied once, and only if it changes the objects. One that has failed or was reverted is never
+    /// applied again. Needs git, and helm or kubectl for a chart or an overlay.
+    #[cfg(feature = "full")]
+    Follow(Box<FollowOptions>),
+    /// Send the tenant's events to a chat or a program.
+    #[command(subcommand)]
+    #[cfg(feature = "full")]
+    Notify(NotifyCommand),
     /// Print the logs of a task's pods, or of the pieces of a run.
     Logs(LogsOptions),
     /// List what a piece of a local run has read and written, and what has changed since.

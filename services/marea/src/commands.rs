@@ -5,8 +5,8 @@ use cli_base::{CommandResult, connect::create_client, options::GlobalOptions, ui
 use cli_contests::{cast, contest, vote};
 #[cfg(feature = "full")]
 use cli_platform::{
-    apply, audit_log, check, dead_letter, diff, doctor, get, promote, release, revert, rotate, scaling, tenant, token,
-    versions,
+    apply, audit_log, check, dead_letter, diff, doctor, follow, get, history, notify, promote, release, revert, rotate,
+    scaling, tenant, token, versions,
 };
 use cli_runs::{clean, delete, explain, list, login, logs, queue, result, run, runs, status, stop, usage, wait};
 #[cfg(feature = "full")]
@@ -19,7 +19,7 @@ use crate::{cli::Command, completion, version};
 pub async fn run(command: Command, global: &GlobalOptions, ui: &mut Ui) -> CommandResult {
     match command {
         #[cfg(feature = "full")]
-        Command::Apply(options) => apply::run(&create_client(global)?, options, ui).await,
+        Command::Apply(options) => Box::pin(apply::run(&create_client(global)?, options, ui)).await,
         Command::Run(options) => run::run(*options, global, ui).await,
         Command::Result(options) => result::run(&options, global, ui).await,
         Command::Stop(options) => stop::run(&options, global, ui).await,
@@ -45,6 +45,12 @@ pub async fn run(command: Command, global: &GlobalOptions, ui: &mut Ui) -> Comma
         Command::Approve(options) => release::approve_canary(&create_client(global)?, &options, ui).await,
         #[cfg(feature = "full")]
         Command::Promote(options) => promote::promote_images(&create_client(global)?, options, ui).await,
+        #[cfg(feature = "full")]
+        Command::History(options) => history::run(&create_client(global)?, &options, ui).await,
+        #[cfg(feature = "full")]
+        Command::Follow(options) => Box::pin(follow::run(&create_client(global)?, &options, ui)).await,
+        #[cfg(feature = "full")]
+        Command::Notify(command) => notify::run(&create_client(global)?, command, ui).await,
         Command::Logs(options) => logs::run(&options, global, ui).await,
         Command::Explain(options) => explain::run(&options, ui),
         Command::Clean(options) => clean::run(&options, ui),
@@ -55,7 +61,7 @@ pub async fn run(command: Command, global: &GlobalOptions, ui: &mut Ui) -> Comma
         #[cfg(feature = "full")]
         Command::AuditLog(options) => audit_log::run(&create_client(global)?, &options, ui).await,
         #[cfg(feature = "full")]
-        Command::Check(options) => check::run(&options, ui),
+        Command::Check(options) => check::run(&options, ui).await,
         #[cfg(feature = "full")]
         Command::Contest(command) => contest::run(command, global, ui).await,
         #[cfg(feature = "full")]

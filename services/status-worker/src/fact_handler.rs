@@ -1,12 +1,16 @@
-//! Adds facts to states. Many deliveries share one call of the store.
+//! Adds facts to states, and then passes them on for notifications. Many deliveries share one call of the store.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use bootstrap::trace;
-use domain::Fact;
+use bootstrap::{
+    Context,
+    notifications::{SubscribedTenants, publish_step},
+    trace,
+};
+use domain::{Fact, FactBody, TenantName, event::NotificationStep};
 use jiff::Timestamp;
-use messaging::{Delivery, Handler, HandlerError};
+use messaging::{Bus, Delivery, Handler, HandlerError};
 use state::{Error, StateStore};
 use tokio::sync::{mpsc, oneshot};
 use tracing::Instrument as _;
@@ -28,15 +32,24 @@ pub struct FactHandler {
     states: Arc<dyn StateStore>,
     /// `None` if lost commands are not searched for.
     new_commands: Option<Arc<NewCommands>>,
+    bus: Arc<dyn Bus>,
+    subscribed: SubscribedTenants,
 }
 
 /// Creates the handler and its background work, which ends when the handler is dropped.
 pub fn create_fact_handler(
-    states: Arc<dyn StateStore>,
+    context: &Context,
     new_commands: Option<Arc<NewCommands>>,
-) -> (FactHandler, impl Future<Output = ()>) {
+) -> (FactHandler, impl Future<Output = ()> + use<>) {
     let (queue, queued) = mpsc::channel(MAX_BATCH_SIZE);
-    (FactHandler { queue, states: states.clone(), new_commands }, add_queued_facts(queued, states))
+    let handler = FactHandler {
+        queue,
+        states: context.states.clone(),
+        new_commands,
+        bus: context.bus.clone(),
+        subscribed: SubscribedTenants::new(&context.records),
+    };
+    (handler, add_queued_facts(queued, context.states.clone()))
 }
 
 async fn add_queued_facts(mut queued: mpsc::Receiver<QueuedFact>, states: Arc<dyn StateStore>) {
@@ -64,6 +77,27 @@ impl FactHandler {
             .map_err(|_| HandlerError::retry("the process is stopping"))?;
         result.await.map_err(|_| HandlerError::retry("the process is stopping"))?.map_err(HandlerError::retry)
     }
+
+    /// Has `entrypoint` look for events. A failure only postpones this fact, so that it pauses no consumer of facts.
+    async fn request_inspection(&self, tenant: &TenantName, step: &NotificationStep) -> Result<(), HandlerError> {
+        if self.subscribed.contains(tenant).await.map_err(HandlerError::postpone)? {
+            publish_step(&*self.bus, step, None).await.map_err(HandlerError::postpone)?;
+        }
+        Ok(())
+    }
+}
+
+/// Returns the first step of a notification, if the fact can lead to an event.
+fn create_inspection(fact: &Fact) -> Option<NotificationStep> {
+    use FactBody::{Applied, Failed, Progress, Rejected, Reverted};
+    matches!(fact.body, Applied { .. } | Failed { .. } | Rejected { .. } | Reverted { .. } | Progress { .. }).then(
+        || NotificationStep::Inspect {
+            tenant: fact.tenant.clone(),
+            task: fact.task,
+            revision: fact.revision,
+            fact: fact.body.type_name().to_owned(),
+        },
+    )
 }
 
 #[async_trait]
@@ -77,7 +111,12 @@ impl Handler for FactHandler {
         if let Some(commands) = &self.new_commands {
             commands.note_fact(&fact);
         }
-        self.add_fact(fact).instrument(span).await
+        let inspection = create_inspection(&fact).map(|step| (fact.tenant.clone(), step));
+        self.add_fact(fact).instrument(span).await?;
+        match inspection {
+            Some((tenant, step)) => self.request_inspection(&tenant, &step).await,
+            None => Ok(()),
+        }
     }
 
     async fn is_healthy(&self) -> bool {

@@ -84,7 +84,7 @@ pub fn routes(context: &Context, config: &Config) -> OpenApiRouter {
 /// Consumes facts and serves requests until `shutdown`, then drains.
 pub async fn run(context: Context, config: Config, shutdown: CancellationToken) -> anyhow::Result<()> {
     let new_commands = (config.refold_seconds > 0).then(Arc::<stalled_commands::NewCommands>::default);
-    let (fact_handler, adding_facts) = fact_handler::create_fact_handler(context.states.clone(), new_commands.clone());
+    let (fact_handler, adding_facts) = fact_handler::create_fact_handler(&context, new_commands.clone());
     let republishing = async {
         if let Some(commands) = &new_commands {
             shutdown.run_until_cancelled(commands.republish_regularly(&context)).await;

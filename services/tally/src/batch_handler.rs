@@ -1,7 +1,8 @@
 //! Handles delivered batches. Batches that wait at the same time form a *round*: a [`BatchCounter`] counts them
-//! together, which takes few calls to the stores.
+//! together, which takes few calls to the stores. After a small round, the next one waits for the log's
+//! [`write_interval`](ballots::BallotLog::write_interval).
 
-use std::{panic::AssertUnwindSafe, sync::Arc};
+use std::{collections::VecDeque, panic::AssertUnwindSafe, pin::pin, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use futures::{FutureExt, StreamExt, future::BoxFuture, stream::FuturesUnordered};
@@ -9,7 +10,10 @@ use messaging::{
     Delivery, DeliveryGuard, Handler, HandlerError, Message,
     topology::{QueueSet, ballot_groups},
 };
-use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::{
+    sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot},
+    time::{Instant, sleep},
+};
 
 use crate::{
     BatchCounter, CountError, DeliveredBatch, Stores,
@@ -19,6 +23,9 @@ use crate::{
 /// Maximum number of batches per round. Needed for beats, which are empty batches: many may wait at once, and
 /// [`MAX_ROUND_BYTES`] hardly limits them, because they have no ballots.
 const MAX_ROUND_BATCHES: usize = 64;
+/// Number of waiting batches that starts a round early. The broker delivers 24 per queue, less those whose
+/// acknowledgement is pending, so a higher number would limit the rate of a single queue.
+const MAX_HELD_BATCHES: usize = 16;
 /// A round takes no further batch once it has this many bytes, which is some thousand ballots. So only its last batch
 /// can exceed the limit. The limit is this low so that one call can store a whole round before its timeout, even if the
 /// log takes only a few thousand ballots per second.
@@ -35,6 +42,8 @@ struct WaitingBatch {
     reply: oneshot::Sender<Result<(), CountError>>,
     /// One permit per byte, out of [`MAX_ADMITTED_BYTES`].
     byte_permits: Option<OwnedSemaphorePermit>,
+    /// True if it was delivered before. It may be handled alone, and then no other batch can join it.
+    is_repeated: bool,
 }
 
 /// Handles the batches of one group of queues.
@@ -65,17 +74,31 @@ pub(crate) fn create_handlers(
     (handlers, run_rounds(counter, waiting))
 }
 
-async fn run_rounds(counter: BatchCounter, mut waiting: mpsc::Receiver<WaitingBatch>) {
+async fn run_rounds(counter: BatchCounter, mut arriving: mpsc::Receiver<WaitingBatch>) {
     let mut running: FuturesUnordered<BoxFuture<'static, bool>> = FuturesUnordered::new();
+    let mut waiting = WaitingBatches::default();
     let mut bytes = MAX_ROUND_BYTES;
+    let mut next_round = pin!(sleep(Duration::ZERO));
     loop {
+        let can_start = !waiting.0.is_empty() && running.len() < MAX_ROUNDS;
+        let is_urgent = waiting.is_urgent(bytes);
+        let due = async {
+            if !is_urgent {
+                next_round.as_mut().await;
+            }
+        };
         tokio::select! {
             biased;
-            Some(in_time) = running.next(), if !running.is_empty() => bytes = next_round_size(bytes, in_time),
-            first = waiting.recv(), if running.len() < MAX_ROUNDS => {
-                let Some(first) = first else { break };
-                let batches = take_waiting_batches(first, &mut waiting, bytes);
+            Some(in_time) = running.next() => bytes = next_round_size(bytes, in_time),
+            batch = arriving.recv(), if waiting.0.len() < MAX_ROUND_BATCHES => match batch {
+                Some(batch) => waiting.0.push_back(batch),
+                // All handlers have ended, so nobody waits for a result.
+                None => break,
+            },
+            () = due, if can_start => {
+                let batches = waiting.take_round(bytes);
                 if !batches.is_empty() {
+                    next_round.as_mut().reset(Instant::now() + counter.stores.ballots.write_interval());
                     running.push(run_round(counter.clone(), batches).boxed());
                 }
             }
@@ -90,22 +113,31 @@ fn next_round_size(bytes: usize, in_time: bool) -> usize {
     if in_time { (bytes * 2).min(MAX_ROUND_BYTES) } else { (bytes / 2).max(1) }
 }
 
-/// Takes the batches that already wait. Skips those whose handler timed out, because they are delivered again.
-fn take_waiting_batches(
-    first: WaitingBatch,
-    waiting: &mut mpsc::Receiver<WaitingBatch>,
-    max_bytes: usize,
-) -> Vec<WaitingBatch> {
-    let (mut batches, mut bytes, mut next) = (Vec::new(), 0, Some(first));
-    while let Some(one) = next {
-        if !one.reply.is_closed() {
-            bytes += one.delivered.body.len();
-            batches.push(one);
-        }
-        let full = batches.len() >= MAX_ROUND_BATCHES || bytes >= max_bytes;
-        next = if full { None } else { waiting.try_recv().ok() };
+/// Batches that are in no round yet, oldest first.
+#[derive(Default)]
+struct WaitingBatches(VecDeque<WaitingBatch>);
+
+impl WaitingBatches {
+    /// Returns true if the next round should not wait for further batches.
+    fn is_urgent(&self, max_bytes: usize) -> bool {
+        self.0.len() >= MAX_HELD_BATCHES
+            || self.0.iter().any(|batch| batch.is_repeated)
+            || self.0.iter().map(|batch| batch.delivered.body.len()).sum::<usize>() >= max_bytes
     }
-    batches
+
+    /// Takes the batches of a round. Skips those whose handler timed out, because they are delivered again.
+    fn take_round(&mut self, max_bytes: usize) -> Vec<WaitingBatch> {
+        let (mut batches, mut bytes) = (Vec::new(), 0);
+        while bytes < max_bytes
+            && let Some(next) = self.0.pop_front()
+        {
+            if !next.reply.is_closed() {
+                bytes += next.delivered.body.len();
+                batches.push(next);
+            }
+        }
+        batches
+    }
 }
 
 /// Runs one round. Returns true if the stores answered in time.
@@ -147,7 +179,8 @@ impl Handler for BatchHandler {
         let (reply, answer) = oneshot::channel();
         let delivered = DeliveredBatch { group: self.group, body };
         let stopping = || HandlerError::retry("the process stops");
-        self.queue.send(WaitingBatch { delivered, reply, byte_permits }).await.map_err(|_| stopping())?;
+        let is_repeated = delivery.maybe_repeated;
+        self.queue.send(WaitingBatch { delivered, reply, byte_permits, is_repeated }).await.map_err(|_| stopping())?;
         // If counting panicked, `reply` was dropped. The handler panics too, so that the message becomes a dead letter
         // after a few attempts, with this text as the reason.
         let Ok(result) = answer.await else {

@@ -12,6 +12,7 @@
 //!
 //! Each part owns its state, and holds only the stores and parts that it uses. [`TallyService::new`] connects them.
 
+mod announcer;
 mod audit;
 mod batch_counter;
 mod batch_handler;
@@ -63,6 +64,7 @@ pub use rebuild::RebuildResult;
 pub use stores::{check_settle_seconds, connect_ballot_log};
 
 use crate::{
+    announcer::EndAnnouncer,
     audit::Auditor,
     completeness::{CompletenessProver, CountingProcesses, InFlightTracker, ReportPublisher},
     counter_cache::CounterCache,
@@ -183,9 +185,15 @@ impl TallyService {
                 definitions: definitions.clone(),
                 auditor: auditor.clone(),
                 standings: standings.clone(),
+                announcer: EndAnnouncer::new(context, &definitions),
                 due: Notify::new(),
             },
-            shared_streams: Arc::new(SharedStreams::new(&standings_cache, &context.access, &context.stopping)),
+            shared_streams: Arc::new(SharedStreams::new(
+                &standings_cache,
+                &context.access,
+                ballots.write_interval(),
+                &context.stopping,
+            )),
             shared_address: OnceLock::new(),
             stores,
             counter_cache,

@@ -14,6 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     StoreError,
+    announcer::EndAnnouncer,
     audit::{Auditor, TimedAudit},
     definitions::{CurrentContest, DefinitionCache},
     standings::StandingsReader,
@@ -33,6 +34,7 @@ pub struct RegularAudits {
     pub(crate) definitions: Arc<DefinitionCache>,
     pub(crate) auditor: Arc<Auditor>,
     pub(crate) standings: Arc<StandingsReader>,
+    pub(crate) announcer: EndAnnouncer,
     /// Starts the next audits at once.
     pub(crate) due: Notify,
 }
@@ -97,19 +99,26 @@ impl RegularAudits {
     /// Finds out whether a closed contest is final, so that lists show it even if nobody reads its standings. Reuses an
     /// audit that was asked for at `asked` or later.
     async fn check_final(&self, contest: &str, asked: Instant) {
-        let Ok(Some(CurrentContest { definition, gate })) = self.definitions.read_round(contest).await else {
-            return;
-        };
+        let Ok(Some(round)) = self.definitions.read_round(contest).await else { return };
+        let CurrentContest { definition, gate } = &round;
         if gate.closed_since(&definition.open, Timestamp::now()).is_none() {
             return;
         }
         // Reading the standings of a final contest also records that it is final. This needs a recent audit.
         let checked = match self.auditor.audit_since(contest, Some(asked)).await {
-            Ok(_) => self.standings.read_standings_data(definition, &gate).await.map(drop),
+            Ok(_) => self.standings.read_standings_data(definition.clone(), gate).await,
             Err(error) => Err(error),
         };
-        if let Err(error) = checked {
-            tracing::debug!(target: LOG_TARGET, %error, contest, "could not find out whether the contest is final");
+        match checked {
+            Ok(standings) if standings.is_final => {
+                if let Err(error) = self.announcer.announce_end(&round).await {
+                    tracing::warn!(%error, contest, "end of a contest not announced; trying again in a minute");
+                }
+            }
+            Ok(_) => {}
+            Err(error) => {
+                tracing::debug!(target: LOG_TARGET, %error, contest, "could not find out whether the contest is final");
+            }
         }
     }
 }

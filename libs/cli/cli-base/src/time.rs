@@ -15,6 +15,11 @@ pub fn format_age(then: Timestamp, now: Timestamp) -> String {
     }
 }
 
+/// Returns a time in UTC, to the second: `2026-12-01T18:00:00Z`.
+pub fn format_time(time: Timestamp) -> String {
+    time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
+}
+
 /// Parses a time with its zone, as in RFC 3339.
 pub fn parse_time(text: &str) -> Result<Timestamp, &'static str> {
     text.parse()

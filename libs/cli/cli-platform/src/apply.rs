@@ -5,21 +5,25 @@ use cli_base::{
     connect::RETRY_TIME,
     failure::Failure,
     report,
+    time::{format_age, parse_duration},
     ui::{Ui, escape_controls},
 };
 use cli_runs::problems;
 use cli_runs::{find, progress::KnownObjects, wait};
-use client::{Accepted, Client, Upload};
-use domain::{ExtraKind, Problem, Rendered, Revision, SourceFile, State, TaskName, Tenant, access::Policy};
+use client::{Accepted, Client, RevisionOptions, Upload};
+use domain::{ExtraKind, Problem, Provenance, Rendered, Revision, SourceFile, State, TaskName, Tenant, access::Policy};
+use jiff::Timestamp;
 use manifests::Defaults;
 use schema::kinds::ALLOWED_KINDS;
 use serde_json::Value;
 
 use crate::{
     check,
+    commit::find_commit,
     diff::show_plan,
     options::ApplyOptions,
     prune_guard,
+    rendering::ManifestInput,
     sources::{DefaultName, Sources},
 };
 
@@ -29,10 +33,17 @@ const SERVER_DEPENDENT_PROBLEMS: [&str; 4] = ["api_version", "kind_not_allowed",
 
 /// Runs the command `apply`.
 pub async fn run(client: &Client, options: ApplyOptions, ui: &mut Ui) -> CommandResult {
-    let mut sources = Sources::read(&options.files, options.recursive)?;
+    let input = ManifestInput::new(&options.files, options.recursive, &options.chart)?;
+    let name = options.name.or_else(|| input.find_default_name().map(accept_default_name));
+    let revision_options = RevisionOptions { delete_after: options.delete_after, ..options.revision_options.into() };
+    let paths = input.list_paths();
+    let reading = Box::pin(input.read_for_task(client, name.as_ref().map(TaskName::as_str), &revision_options));
+    let (sources, commit) = tokio::join!(reading, find_commit(&paths));
+    let mut sources = sources?;
+    let provenance = Provenance { message: options.message.unwrap_or_default(), ..commit };
     check::require_text(&sources, ui)?;
     let rendered = if options.no_check { None } else { check_manifests(&sources, ui)? };
-    let name = options.name.or_else(|| sources.name.take().map(accept_default_name));
+    check::print_warnings(&sources, ui);
     let (client, found) = match &name {
         Some(name) => {
             let found = find::find_task_by_name(client, name.as_str()).await?;
@@ -45,16 +56,28 @@ pub async fn run(client: &Client, options: ApplyOptions, ui: &mut Ui) -> Command
     if let (None, Some(revision)) = (&id, options.if_revision) {
         return Err(missing_revision(name.as_ref(), revision));
     }
-    let upload =
-        Upload { files: sources.files, name, options: options.revision_options.into(), if_match: options.if_revision };
+    let files = std::mem::take(&mut sources.files);
+    let upload = Upload { files, name, options: revision_options, if_match: options.if_revision };
     if options.dry_run {
-        let plan = client.plan_changes(id.as_deref(), &upload).await?;
+        let mut plan = client.plan_changes(id.as_deref(), &upload).await?;
+        plan.problems = plan.problems.into_iter().map(|problem| sources.locate(problem)).collect();
         return show_plan(&plan, ui);
     }
     if let Some(task) = &live {
         prune_guard::check_upload(&client, task, rendered.as_ref(), &upload).await?;
     }
-    let accepted = send_manifests(&client, id.as_deref(), &upload).await?;
+    let lifetime = upload.options.delete_after.as_deref().and_then(|text| parse_duration(text).ok());
+    let accepted = send_with_provenance(&client, id.as_deref(), upload, provenance).await?;
+    match lifetime {
+        Some(lifetime) => report!(
+            "note: the task is deleted in {}, unless it is applied again",
+            format_age(Timestamp::UNIX_EPOCH, Timestamp::UNIX_EPOCH + lifetime)
+        ),
+        None if live.is_some_and(|task| task.delete_at.is_some()) => {
+            report!("note: without --delete-after, the task no longer expires")
+        }
+        None => {}
+    }
     if !options.waiting.wait {
         return wait::print_accepted(&accepted, ui);
     }
@@ -77,18 +100,36 @@ fn accept_default_name(default: DefaultName) -> TaskName {
     name
 }
 
+/// Leaves the commit out for an older server, which refuses unknown parameters.
+async fn send_with_provenance(
+    client: &Client,
+    id: Option<&str>,
+    mut upload: Upload,
+    provenance: Provenance,
+) -> Result<Accepted, Failure> {
+    upload.options.provenance = provenance;
+    match send_manifests(client, id, &upload).await {
+        Err(error) if error.has_code("invalid-parameter") && !upload.options.provenance.commit.is_empty() => {
+            let message = std::mem::take(&mut upload.options.provenance.message);
+            upload.options.provenance = Provenance { message, ..Provenance::default() };
+            Ok(send_manifests(client, id, &upload).await?)
+        }
+        sent => Ok(sent?),
+    }
+}
+
 /// Sends a new revision of the task with this id. Without an id, sends a new task, or a revision if somebody has
 /// created a task of this name in the meantime.
-async fn send_manifests(client: &Client, id: Option<&str>, upload: &Upload) -> Result<Accepted, Failure> {
+async fn send_manifests(client: &Client, id: Option<&str>, upload: &Upload) -> Result<Accepted, client::Error> {
     if let Some(id) = id {
-        return Ok(client.replace_task(id, upload).await?);
+        return client.replace_task(id, upload).await;
     }
     match (client.submit_task(upload).await, &upload.name) {
         (Err(error), Some(name)) if error.status() == Some(409) => {
             let task = client.get_status(name.as_str()).await.map_err(|_| error)?;
-            Ok(client.replace_task(&task.id.to_string(), upload).await?)
+            client.replace_task(&task.id.to_string(), upload).await
         }
-        (answer, _) => Ok(answer?),
+        (answer, _) => answer,
     }
 }
 

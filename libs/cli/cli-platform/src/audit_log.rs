@@ -1,6 +1,6 @@
 //! `audit-log`: shows who has changed tenants, tokens and contests.
 
-use cli_base::{CommandResult, report, table::Table, ui::Ui};
+use cli_base::{CommandResult, report, table::Table, time::format_time, ui::Ui};
 use client::Client;
 use serde_json::json;
 
@@ -26,7 +26,7 @@ pub async fn run(client: &Client, options: &AuditLogOptions, ui: &mut Ui) -> Com
         }
         let mut table = Table::new(&["TIME", "WHO", "ACTION", "SUBJECT", "DETAIL"]);
         for entry in &entries {
-            let time = entry.time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string();
+            let time = format_time(entry.time);
             table.row([&time, &entry.actor, &entry.action, &entry.subject, &entry.detail].map(Into::into).into());
         }
         table.print(ui)?;

@@ -12,7 +12,7 @@ use domain::{Problem, Rendered, Tenant, access::Policy};
 use manifests::{Defaults, check_syntax, render};
 use serde_json::json;
 
-use crate::{options::CheckOptions, revision_diff, sources::Sources};
+use crate::{options::CheckOptions, rendering::ManifestInput, revision_diff, sources::Sources};
 
 /// Result of checking files.
 pub struct CheckResult {
@@ -43,7 +43,8 @@ pub fn check_sources(sources: &Sources, tenant: &Tenant, defaults: Defaults) -> 
         problems = rendering.problems;
         rendered = rendering.rendered;
     }
-    CheckResult { problems: problems.into_iter().map(|p| sources.locate(p)).collect(), rendered }
+    let located = problems.into_iter().map(|p| sources.locate(p));
+    CheckResult { problems: sources.warnings.iter().cloned().chain(located).collect(), rendered }
 }
 
 /// Fails if a file is not readable as text. If `apply` left such a file out, the new revision would delete its objects.
@@ -57,9 +58,16 @@ pub fn require_text(sources: &Sources, ui: &Ui) -> Result<(), Failure> {
     Err(Failure::failed(format!("nothing was sent: {}", format_count(sources.problems.len(), "problem"))))
 }
 
+/// Prints the warnings about charts, which the server cannot repeat, to stderr.
+pub fn print_warnings(sources: &Sources, ui: &Ui) {
+    for warning in &sources.warnings {
+        report!("{}", format_problem(warning, ui));
+    }
+}
+
 /// Runs the command `check`.
-pub fn run(options: &CheckOptions, ui: &mut Ui) -> CommandResult {
-    let sources = Sources::read(&options.files, options.recursive)?;
+pub async fn run(options: &CheckOptions, ui: &mut Ui) -> CommandResult {
+    let sources = ManifestInput::new(&options.files, options.recursive, &options.chart)?.read_for_check().await?;
     let tenant = Tenant { policy: options.policy.into(), ..Tenant::local() };
     let defaults = if options.no_defaults { Defaults::Omit } else { Defaults::Add };
     let checked = check_sources(&sources, &tenant, defaults);

@@ -1,18 +1,20 @@
 //! `diff`: shows what applying files would change.
 
+mod summary;
+
 use cli_base::{
     CommandResult,
     failure::Failure,
     options::OutputFormat,
     report,
-    ui::{Ui, escape_controls},
+    ui::{Tone, Ui, escape_controls},
 };
 use cli_runs::{find, plan::is_change};
 use client::{Client, DryRunResult, FieldChange, Upload};
-use domain::State;
+use domain::{Problem, State};
 use serde_json::{Value, json};
 
-use crate::{check, options::DiffOptions, revision_diff, sources::Sources, text_diff};
+use crate::{check, options::DiffOptions, rendering::ManifestInput, revision_diff, text_diff};
 
 /// Length up to which an old and a new value are printed on one line, in bytes.
 const MAX_INLINE_VALUE: usize = 80;
@@ -49,9 +51,20 @@ async fn diff_revisions(client: &Client, task: &str, revision: u32, ui: &mut Ui)
 
 /// Compares files with the objects in the cluster. Returns true if they differ.
 async fn diff_cluster(client: &Client, options: DiffOptions, ui: &mut Ui) -> Result<bool, Failure> {
-    let mut sources = Sources::read(&options.files, options.recursive)?;
+    let input = ManifestInput::new(&options.files, options.recursive, &options.chart)?;
+    let default_name = input.find_default_name();
+    let revision_options = options.revision_options.into();
+    let mut name = options.name.clone().or_else(|| default_name.as_ref().map(|default| default.name.to_string()));
+    // The release of a chart is named after the task, not after its id.
+    if input.has_chart()
+        && let Some(given) = &options.name
+        && let Ok(task) = client.get_status(given).await
+    {
+        name = Some(task.name.to_string());
+    }
+    let mut sources = Box::pin(input.read_for_task(client, name.as_deref(), &revision_options)).await?;
     check::require_text(&sources, ui)?;
-    let found = match (&options.name, sources.name.take()) {
+    let found = match (&options.name, default_name) {
         (Some(name), _) => match client.get_status(name).await {
             Err(error) if error.status() == Some(404) => None,
             answer => Some(answer?),
@@ -62,16 +75,35 @@ async fn diff_cluster(client: &Client, options: DiffOptions, ui: &mut Ui) -> Res
     let live = found.filter(|task| task.state != State::RolledBack);
     let id = live.map(|task| task.id.to_string());
     let files = std::mem::take(&mut sources.files);
-    let upload = Upload { files, options: options.revision_options.into(), ..Upload::default() };
+    let upload = Upload { files, options: revision_options, ..Upload::default() };
     let mut plan = client.plan_changes(id.as_deref(), &upload).await?;
-    plan.problems = plan.problems.into_iter().map(|p| sources.locate(p)).collect();
+    plan.problems =
+        sources.warnings.iter().cloned().chain(plan.problems.into_iter().map(|p| sources.locate(p))).collect();
     show_plan(&plan, ui)?;
     Ok(plan.changes.iter().any(is_change))
 }
 
-/// Prints the result of a dry run. Fails if applying would fail.
+/// Prints the result of a dry run, for people below a summary. Fails if applying would fail.
 pub fn show_plan(plan: &DryRunResult, ui: &mut Ui) -> CommandResult {
-    cli_runs::plan::show_plan(plan, print_field, ui)
+    let mut plan = plan.clone();
+    if matches!(ui.format, OutputFormat::Table | OutputFormat::Wide) && !plan.changes.is_empty() {
+        let mut lines = summary::summarize_plan(&plan);
+        if plan.problems.iter().any(Problem::is_error) {
+            lines = vec![("refused", "the revision would fail; the errors are at the end".to_owned())];
+        }
+        for (label, text) in lines {
+            ui.print_line(format_args!(
+                "{}{}",
+                ui.paint(Tone::Dim, format_args!("{label:<9}")),
+                escape_controls(&text)
+            ))?;
+        }
+        ui.print_line("")?;
+    }
+    if ui.format == OutputFormat::Table {
+        plan.changes.iter_mut().for_each(summary::remove_noise);
+    }
+    cli_runs::plan::show_plan(&plan, print_field, ui)
 }
 
 /// Prints short values on one line, and long ones as a unified diff.

@@ -3,14 +3,16 @@
 mod admin;
 mod manifests;
 mod scaling;
+mod team;
 mod versions;
 
 pub use admin::{
     AuditLogOptions, DeadLetterCommand, ScopeName, TenantCommand, TenantOptions, TokenCommand, WITHDRAW_ALL,
 };
 pub use manifests::{
-    ApplyOptions, ApproveOptions, CheckOptions, DiffOptions, GetOptions, PolicyName, PromoteOptions, RerunOptions,
-    RestartOptions, RevertOptions, RotateOptions,
+    ApplyOptions, ApproveOptions, ChartOptions, CheckOptions, DiffOptions, GetOptions, PolicyName, PromoteOptions,
+    RerunOptions, RestartOptions, RevertOptions, RotateOptions,
 };
 pub use scaling::{CheckRulesOptions, ExplainOptions, PauseOptions, ReplayOptions, ScalingCommand};
+pub use team::{FollowOptions, FormatName, HistoryOptions, NotifyCommand, ReceiverOptions};
 pub use versions::{RecordOptions, VersionsCommand, VersionsOptions};

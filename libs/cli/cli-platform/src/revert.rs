@@ -26,7 +26,8 @@ pub async fn run(client: &Client, options: RevertOptions, ui: &mut Ui) -> Comman
     {
         report!("warning: revision {to} never became DONE, and a revert runs no check or trial");
     }
-    let run_options: RevisionOptions = options.revision_options.into();
+    let mut run_options: RevisionOptions = options.revision_options.into();
+    run_options.provenance.message = options.message.unwrap_or_default();
     let runs_already = status.live_revision == Some(to)
         && (status.state == State::Rejected || status.describe_automatic_revert().is_some());
     if runs_already && options.to.is_none() {
@@ -52,5 +53,5 @@ pub async fn run(client: &Client, options: RevertOptions, ui: &mut Ui) -> Comman
 fn no_healthy_revision(status: &TaskStatus) -> Failure {
     let name = &status.name;
     Failure::failed(format!("task {name} has no earlier revision that was healthy and differs from the latest"))
-        .hint(format_args!("list its revisions with `{{marea}} status {name} --events`, and choose one: --to N"))
+        .hint(format_args!("list its revisions with `{{marea}} history {name}`, and choose one: --to N"))
 }

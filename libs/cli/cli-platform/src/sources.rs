@@ -3,7 +3,7 @@
 mod default_name;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs,
     io::Read as _,
     path::{Path, PathBuf},
@@ -32,24 +32,42 @@ pub struct Sources {
     pub problems: Vec<Problem>,
     /// Path of each file by the name that it is sent under.
     paths: BTreeMap<String, String>,
-    /// Default name of the task.
-    pub name: Option<DefaultName>,
+    /// Warnings about charts.
+    pub warnings: Vec<Problem>,
+    /// Paths of the sources from which a program has rendered files.
+    rendered: BTreeSet<String>,
 }
 
 impl Sources {
     /// Reads files, folders (with subfolders if `recursive`) and `-` for stdin.
     pub fn read(arguments: &[PathBuf], recursive: bool) -> Result<Self, Failure> {
-        let mut sources = Self { name: DefaultName::from_arguments(arguments), ..Self::default() };
-        for argument in arguments {
-            let before = sources.paths.len();
-            sources.read_argument(argument, recursive)?;
-            // An empty folder is probably a mistake, even next to others.
-            if sources.paths.len() == before {
-                return Err(Failure::usage(format!("no .yaml, .yml or .json file in {}", argument.display()))
-                    .hint("give a file, or include subfolders with --recursive"));
-            }
-        }
+        let mut sources = Self::default();
+        arguments.iter().try_for_each(|argument| sources.read_path(argument, recursive))?;
         Ok(sources)
+    }
+
+    /// Adds one such argument.
+    pub(crate) fn read_path(&mut self, argument: &Path, recursive: bool) -> Result<(), Failure> {
+        let before = self.paths.len();
+        self.read_argument(argument, recursive)?;
+        // An empty folder is probably a mistake, even next to others.
+        if self.paths.len() == before {
+            return Err(Failure::usage(format!("no .yaml, .yml or .json file in {}", argument.display()))
+                .hint("give a file, or include subfolders with --recursive"));
+        }
+        Ok(())
+    }
+
+    /// Adds the objects that a program has rendered from the file at `path`.
+    pub(crate) fn add_rendered(&mut self, name: &str, path: &Path, content: &str) {
+        let path = path.display().to_string();
+        self.rendered.insert(path.clone());
+        // The server refuses the names of kustomize's own file, whose generators also define objects.
+        let mut name = PathBuf::from(name);
+        if name.file_stem().is_some_and(|stem| stem.eq_ignore_ascii_case(KUSTOMIZATION)) {
+            name.set_file_name("generated-by-kustomize.yaml");
+        }
+        self.add(&name.to_string_lossy(), path, content.as_bytes());
     }
 
     fn read_argument(&mut self, argument: &Path, recursive: bool) -> Result<(), Failure> {
@@ -101,6 +119,10 @@ impl Sources {
     pub fn locate(&self, mut problem: Problem) -> Problem {
         if let Some(path) = self.paths.get(&problem.file) {
             problem.file.clone_from(path);
+            // The lines of the output are not those of the source.
+            if self.rendered.contains(path) {
+                (problem.line, problem.column) = (0, 0);
+            }
         }
         if problem.code == manifests::DUPLICATE_OBJECT {
             // The message names the other file as `name:line`. One name may be the end of another, so the longest counts.

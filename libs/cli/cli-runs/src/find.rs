@@ -49,14 +49,18 @@ pub async fn find_task_or_run(name: &str, is_local: bool, global: &GlobalOptions
     }
 }
 
+/// Returns a task on the server, or explains that it is missing.
+pub async fn require_task(client: &Client, text: &str) -> Result<TaskStatus, Failure> {
+    match client.get_status(text).await {
+        Err(error) if error.status() == Some(404) => Err(missing_task(client, text).await),
+        answer => Ok(answer?),
+    }
+}
+
 /// Finds a task to change. Returns it with a client that retries for a while, because the server has just answered: a
 /// later failure is probably temporary.
 pub async fn find_task_to_change(client: &Client, text: &str) -> Result<(Client, TaskStatus), Failure> {
-    let task = match client.get_status(text).await {
-        Ok(task) => task,
-        Err(error) if error.status() == Some(404) => return Err(missing_task(client, text).await),
-        Err(error) => return Err(error.into()),
-    };
+    let task = require_task(client, text).await?;
     if RunName::translate(text) != task.name.as_str() && text.parse::<TaskId>().is_err() && !is_distinct_suffix(text) {
         let hint = format!(
             "the id of `{}` ends with this text; to change that task, use its full name or the id {}",
@@ -78,7 +82,7 @@ pub async fn find_task_by_name(client: &Client, name: &str) -> Result<Option<Tas
 }
 
 /// Reports a task that does not exist, with tasks of similar names.
-pub async fn missing_task(client: &Client, text: &str) -> Failure {
+async fn missing_task(client: &Client, text: &str) -> Failure {
     let wanted = TaskFilter { name: Some(text), state: None };
     // Reads a whole page, because many deleted tasks may have the same name.
     let page = client.list_tasks(wanted, None, MAX_TASKS_PER_REQUEST).await;

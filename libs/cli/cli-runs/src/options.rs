@@ -10,6 +10,6 @@ pub use computation::{
 };
 pub use tasks::{
     DEFAULT_TIMEOUT, DeleteOptions, FailureReaction, ListOptions, LogsOptions, RevisionOptions, StatusOptions,
-    WaitForOptions, WaitGoal, WaitOptions,
+    WaitForOptions, WaitGoal, WaitOptions, parse_lifetime,
 };
 pub use teams::{LoginOptions, QueueOptions, UsageOptions};

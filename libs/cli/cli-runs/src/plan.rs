@@ -7,7 +7,7 @@ use cli_base::{
     ui::{Tone, Ui, escape_controls},
 };
 use client::{Change, DryRunResult, FieldChange};
-use domain::{ObjectRef, Problem};
+use domain::{ObjectRef, Problem, api::PlanSummary};
 use serde::Serialize;
 
 use crate::problems;
@@ -25,6 +25,8 @@ pub fn is_change(object: &Change) -> bool {
 struct PlanReport<'a> {
     objects: Vec<ChangeReport<'a>>,
     problems: &'a [Problem],
+    #[serde(skip_serializing_if = "Option::is_none")]
+    summary: Option<&'a PlanSummary>,
 }
 
 /// A change that always has `fields`, so that scripts can loop over them. The server leaves out an empty list.
@@ -40,7 +42,7 @@ impl<'a> PlanReport<'a> {
     fn new(plan: &'a DryRunResult) -> Self {
         let objects =
             plan.changes.iter().map(|Change { object, change, fields }| ChangeReport { object, change, fields });
-        Self { objects: objects.collect(), problems: &plan.problems }
+        Self { objects: objects.collect(), problems: &plan.problems, summary: plan.summary.as_ref() }
     }
 }
 

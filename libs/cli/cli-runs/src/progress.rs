@@ -104,7 +104,7 @@ impl Progress {
     /// Returns the changes since the last call, in the order in which they happened.
     pub fn take_lines(&mut self, status: &TaskStatus) -> Vec<ProgressLine> {
         self.longest_name = self.longest_name.max(KnownObjects::of_status(&status.objects).longest_name);
-        let Some(revision) = status.revisions.iter().find(|r| r.revision == self.revision) else {
+        let Some(revision) = status.find_revision(self.revision) else {
             return vec![];
         };
         let start = revision.transitions.first().map_or(status.created, |t| t.time);

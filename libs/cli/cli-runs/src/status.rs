@@ -14,6 +14,7 @@ use cli_base::{
 use client::Client;
 use domain::{
     Health, ObjectStatus, State, TaskName, TaskStatus,
+    api::FollowStatus,
     object::group_unhealthy,
     status::{REVERTED, RevisionStatus, format_elapsed},
 };
@@ -82,8 +83,24 @@ async fn show_task(client: &Client, mut status: TaskStatus, options: &StatusOpti
     match (ui.format, options.events) {
         (OutputFormat::Name, _) => Ok(ui.print_line(&status.name)?),
         (_, true) => print_history(&status, ui),
-        _ => print_task(&status, run.as_ref(), ui),
+        _ => {
+            // The task is shown even if this cannot be read.
+            let follows = client.find_follow(&status.id.to_string()).await.ok().flatten();
+            print_task(&status, run.as_ref(), follows.as_ref(), ui)
+        }
     }
+}
+
+/// Prints the repository that a task follows, with its last check.
+pub fn print_follow(follows: &FollowStatus, ui: &mut Ui) -> CommandResult {
+    let now = Timestamp::now();
+    let overdue = if follows.is_overdue(now) { "; `marea follow` seems to have stopped" } else { "" };
+    let source = escape_controls(&follows.report.describe_source());
+    ui.print_line(format_args!("follows   {source}; checked {} ago{overdue}", format_age(follows.checked, now)))?;
+    if let Some(problem) = follows.report.describe_problem() {
+        ui.print_line(format_args!("{:10}{}", "", ui.paint(Tone::Bad, escape_controls(&problem))))?;
+    }
+    Ok(())
 }
 
 /// Prints every change as it happens, until the task's latest revision ends.
@@ -132,9 +149,15 @@ fn print_history(status: &TaskStatus, ui: &mut Ui) -> CommandResult {
     Ok(table.print(ui)?)
 }
 
-fn print_task(status: &TaskStatus, run: Option<&RunStatus>, ui: &mut Ui) -> CommandResult {
+fn print_task(
+    status: &TaskStatus,
+    run: Option<&RunStatus>,
+    follows: Option<&FollowStatus>,
+    ui: &mut Ui,
+) -> CommandResult {
     let wide = ui.format == OutputFormat::Wide;
     print_head(status, ui)?;
+    follows.map_or(Ok(()), |follows| print_follow(follows, ui))?;
     run.map_or(Ok(()), |run| runs::print_run(run, ui))?;
     // Marea wrote the manifests of a run, and the run reports its own waits and failures.
     if run.is_some() && !wide {
@@ -185,13 +208,22 @@ fn print_head(status: &TaskStatus, ui: &mut Ui) -> CommandResult {
     {
         ui.print_line(format_args!("sent by   {}", escape_controls(actor)))?;
     }
+    let provenance = status.revisions.first().map(|latest| status.find_provenance(latest)).unwrap_or_default();
+    for (label, text) in [("commit", provenance.format_commit()), ("message", provenance.message)] {
+        if !text.is_empty() {
+            ui.print_line(format_args!("{label:<10}{}", escape_controls(&text)))?;
+        }
+    }
+    if let Some(time) = status.delete_at {
+        ui.print_line(format_args!("expires   {time}, in {}", format_age(Timestamp::now(), time)))?;
+    }
     Ok(())
 }
 
 /// Returns the time at which the task entered its state. The last transition may be later, because it can repeat the
 /// state.
 fn state_since(status: &TaskStatus) -> Timestamp {
-    let own = status.revisions.iter().find(|r| r.revision == status.desired_revision);
+    let own = status.find_revision(status.desired_revision);
     let transitions = own.map_or(&[][..], |revision| &revision.transitions);
     let same = transitions.iter().rev().take_while(|step| step.state == status.state);
     same.last().map_or(status.updated, |step| step.time)
@@ -329,7 +361,14 @@ mod tests {
         let mut facts = vec![
             fact(
                 0,
-                FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false },
+                FactBody::Submitted {
+                    command: CommandKind::Apply,
+                    files: 1,
+                    to: None,
+                    actor: None,
+                    take_over: false,
+                    context: Box::default(),
+                },
             ),
             fact(5, applied),
         ];

@@ -128,9 +128,8 @@ pub async fn run(client: &Client, what: &Wait<'_>, ui: &mut Ui) -> CommandResult
     let (accepted, until) = (what.accepted, Instant::now() + what.timeout);
     let is_outdated =
         |end: &RevisionStatus| what.resumed.as_ref().is_some_and(|resumed| resumed.is_outdated(end, Instant::now()));
-    let id = accepted.id.to_string();
     let mut progress = Progress::new(accepted.revision, what.objects);
-    let mut status = client.get_status(&id).await?;
+    let mut status = client.get_status(&accepted.id.to_string()).await?;
     loop {
         print_progress(&mut progress, &status, what.can_undo && has_changed_objects(&client, &status).await, ui)?;
         let is_applying =
@@ -150,7 +149,7 @@ pub async fn run(client: &Client, what: &Wait<'_>, ui: &mut Ui) -> CommandResult
             return Err(timeout_failure(&status, what.timeout));
         }
         let left = progress.until_next().map_or(left, |soon| left.min(soon));
-        status = next_status(&client, &id, status, left).await?;
+        status = next_status(&client, &status, accepted.revision, left).await?;
     }
 }
 
@@ -177,11 +176,19 @@ pub fn note_simulation(client: &Client, status: &TaskStatus, ended: CommandResul
     Ok(())
 }
 
-async fn next_status(client: &Client, id: &str, last: TaskStatus, left: Duration) -> Result<TaskStatus, Failure> {
-    let wait = POLL_TIME.min(left);
-    // A server that answers at once must not be asked in a tight loop.
-    let (answer, ()) = tokio::join!(client.wait_for_status(id, last.version, wait), tokio::time::sleep(MIN_PAUSE));
-    Ok(answer?)
+async fn next_status(
+    client: &Client,
+    last: &TaskStatus,
+    revision: Revision,
+    left: Duration,
+) -> Result<TaskStatus, Failure> {
+    let next_request = Instant::now() + MIN_PAUSE;
+    let status = client.wait_for_status(&last.id.to_string(), last.version, POLL_TIME.min(left)).await?;
+    // A server that answers at once must not be asked in a tight loop, but the end is reported without delay.
+    if find_end(last, revision).is_some() || find_end(&status, revision).is_none() {
+        tokio::time::sleep_until(next_request).await;
+    }
+    Ok(status)
 }
 
 /// Minimum time between two requests.
@@ -220,7 +227,7 @@ pub fn print_progress(
 /// Returns the state of a revision that has ended or is blocked. A higher revision that has not been accepted yet does
 /// not end this one, because it may still be rejected.
 pub fn find_end(status: &TaskStatus, revision: Revision) -> Option<&RevisionStatus> {
-    let own = status.revisions.iter().find(|r| r.revision == revision)?;
+    let own = status.find_revision(revision)?;
     has_ended(own.state).then_some(own)
 }
 

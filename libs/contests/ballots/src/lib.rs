@@ -186,6 +186,11 @@ pub trait BallotLog: Send + Sync + 'static {
         0
     }
 
+    /// Returns the time for which batches should be collected, because a write costs much more than a ballot in it.
+    fn write_interval(&self) -> Duration {
+        Duration::ZERO
+    }
+
     /// Checks that the store answers, for `/readyz`.
     async fn check_ready(&self) -> Result<(), Error>;
 

@@ -60,6 +60,8 @@ const DUPLICATE_KEY: i32 = 11_000;
 const MAX_COMMAND_DOCUMENTS: usize = 1_000;
 /// Concurrent commands of one operation.
 const MAX_CONCURRENT_COMMANDS: usize = 2;
+/// Time between two writes of few ballots. Leaves the standings time to show a vote within 300 ms.
+const WRITE_INTERVAL: Duration = Duration::from_millis(150);
 
 /// Ballots in MongoDB.
 #[derive(Debug, Clone)]
@@ -133,6 +135,10 @@ async fn apply_timeout<T>(deadline: Duration, work: impl Future<Output = Result<
 
 #[async_trait]
 impl BallotLog for MongoBallots {
+    fn write_interval(&self) -> Duration {
+        WRITE_INTERVAL
+    }
+
     async fn log_batches(&self, batches: &[IncomingBatch<'_>]) -> Result<Vec<Vec<BallotVerdict>>, Error> {
         let prepared = insert::prepare_batches(batches)?;
         self.run_operation("insert", insert::insert_ballots(&self.0, prepared)).await

@@ -179,7 +179,7 @@ impl BusState {
             return Some(QueueDepth { ready: self.memory_queue(queue).count_suspects(), ..QueueDepth::default() });
         }
         for target in consumed_queues() {
-            for delay in Delay::ALL {
+            for &delay in target.delays() {
                 if topology::delay_queue_name(delay, target.name) == queue {
                     return Some(QueueDepth { ready: self.delayed.count(target, delay), ..QueueDepth::default() });
                 }

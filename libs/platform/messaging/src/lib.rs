@@ -18,7 +18,7 @@ pub use message::{DeadLetter, MAX_MESSAGE_BYTES, Message, Route};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use crate::topology::{Delay, QueueSet, delay_queue_name, suspects_queue_name};
+use crate::topology::{QueueSet, delay_queue_name, suspects_queue_name};
 
 /// Error of a publish.
 #[derive(Debug, thiserror::Error)]
@@ -71,8 +71,8 @@ pub trait Bus: Send + Sync + 'static {
     /// milliseconds.
     async fn publish(&self, route: &Route, message: Message) -> Result<(), PublishError>;
 
-    /// Declares the first `queues` queues of a group in advance, so that no message waits for a declaration. Leaves
-    /// existing queues unchanged.
+    /// Declares a single queue, or the first `queues` queues of a group, so that no message waits for a declaration.
+    /// Leaves existing queues unchanged.
     async fn declare_queues(&self, _group: &'static QueueSet, _queues: usize) -> Result<(), BrokerError> {
         Ok(())
     }
@@ -104,7 +104,7 @@ pub trait Bus: Send + Sync + 'static {
     /// consumer. Includes delivered messages only if the bus reports their number. Counts delay queues before the main
     /// queue, so that a message that moves to the main queue during the count is not missed.
     async fn count_waiting(&self, queue: &'static QueueSet) -> Result<u64, BrokerError> {
-        let delay_queues = Delay::ALL.map(|delay| delay_queue_name(delay, queue.name));
+        let delay_queues: Vec<_> = queue.delays().iter().map(|delay| delay_queue_name(*delay, queue.name)).collect();
         let mut waiting = 0;
         // From the longest delay on: the embedded bus counts a message by its remaining delay, so it could otherwise
         // move to a queue that was already counted.
@@ -122,13 +122,13 @@ pub trait Bus: Send + Sync + 'static {
         Ok(None)
     }
 
-    /// Returns the number of subscriptions that this process has started. After an increase, deliveries to an earlier
-    /// subscription may have been lost in transit.
+    /// Returns the number of subscriptions to ballots that this process has started. After an increase, deliveries to
+    /// an earlier subscription may have been lost in transit.
     fn count_subscriptions(&self) -> u64 {
         0
     }
 
-    /// Returns true if all messages delivered to this process before `then` have reached their handlers. The embedded
+    /// Returns true if all ballots delivered to this process before `then` have reached their handlers. The embedded
     /// bus always returns true: none of its messages are in transit without being counted by [`Bus::queue_depth`].
     fn has_read_until(&self, then: Instant) -> bool;
 

@@ -165,7 +165,11 @@ impl Bus for RabbitMqBus {
     }
 
     async fn declare_queues(&self, group: &'static QueueSet, queues: usize) -> Result<(), BrokerError> {
-        self.ballots.declare(self, group, queues).await
+        if group.is_group {
+            self.ballots.declare(self, group, queues).await
+        } else {
+            keeper::declare_and_keep(self, group).await
+        }
     }
 
     fn keep_queues(&self, group: &'static QueueSet, queues: usize, create_probe: fn() -> Message) {

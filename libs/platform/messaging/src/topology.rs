@@ -57,6 +57,17 @@ impl QueueSet {
         Self { name, facts: &[], prefetch: 24, is_group: true }
     }
 
+    /// Returns how many handled deliveries are acknowledged together. A quorum queue writes each acknowledgement to its
+    /// disk, and delivers nothing in place of these until then.
+    pub fn max_pending_acks(&self) -> usize {
+        usize::from(self.prefetch / 4).max(1)
+    }
+
+    /// Returns the delays that messages to this set can have, shortest first.
+    pub fn delays(&self) -> &'static [Delay] {
+        if *self == NOTIFICATIONS { &Delay::FOR_RECEIVERS } else { &Delay::SHORT }
+    }
+
     /// Returns the name of the group's queue with an index.
     pub fn member_name(&self, index: usize) -> String {
         format!("{}.{index}", self.name)
@@ -109,6 +120,15 @@ pub static STATUS_WORKER: QueueSet = QueueSet::single(
 /// All task queues.
 pub static TASK_QUEUES: [&QueueSet; 3] = [&YAML_MANAGER, &CLUSTER_APPLIER, &STATUS_WORKER];
 
+/// Events on their way to tenants' receivers. Only its consumer declares it, so an installation without receivers does
+/// not have it.
+pub static NOTIFICATIONS: QueueSet = QueueSet::single(
+    "marea.notifications",
+    &[],
+    // Most deliveries wait for a receiver, which may be slow.
+    256,
+);
+
 /// Ballots of contests of kind `votes`, unless the contest routes them elsewhere.
 pub static VOTES: QueueSet = QueueSet::group("marea.ballots.votes");
 /// Ballots of contests of kind `scores`, unless the contest routes them elsewhere.
@@ -117,9 +137,14 @@ pub static SCORES: QueueSet = QueueSet::group("marea.ballots.scores");
 /// Limit of queues per group.
 pub const MAX_GROUP_QUEUES: usize = 32;
 
-/// Returns all queues and groups that have consumers, always in the same order.
-pub fn consumed_queues() -> impl Iterator<Item = &'static QueueSet> + Clone {
+/// Returns the queues and groups that tasks and ballots pass through.
+pub fn pipeline_queues() -> impl Iterator<Item = &'static QueueSet> + Clone {
     TASK_QUEUES.into_iter().chain(ballot_groups())
+}
+
+/// Returns all queues and groups that can have consumers, always in the same order.
+pub fn consumed_queues() -> impl Iterator<Item = &'static QueueSet> + Clone {
+    pipeline_queues().chain([&NOTIFICATIONS])
 }
 
 /// Available delays. Each is a quorum queue `<queue>.delay.<milliseconds>` whose messages expire into their target
@@ -131,11 +156,16 @@ pub enum Delay {
     S1,
     S5,
     S15,
+    M1,
+    M10,
+    H1,
 }
 
 impl Delay {
-    /// All delays, shortest first.
-    pub const ALL: [Delay; 4] = [Delay::Ms250, Delay::S1, Delay::S5, Delay::S15];
+    /// Delays of tasks and ballots, shortest first.
+    pub const SHORT: [Delay; 4] = [Delay::Ms250, Delay::S1, Delay::S5, Delay::S15];
+    /// Delays of [`NOTIFICATIONS`], shortest first.
+    const FOR_RECEIVERS: [Delay; 6] = [Delay::S1, Delay::S5, Delay::S15, Delay::M1, Delay::M10, Delay::H1];
 
     /// Returns the delay as a duration.
     pub const fn duration(self) -> Duration {
@@ -144,6 +174,9 @@ impl Delay {
             Self::S1 => 1_000,
             Self::S5 => 5_000,
             Self::S15 => 15_000,
+            Self::M1 => 60_000,
+            Self::M10 => 600_000,
+            Self::H1 => 3_600_000,
         })
     }
 }

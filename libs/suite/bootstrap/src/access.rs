@@ -23,7 +23,7 @@ use records::Records;
 pub use caller::Caller;
 use follower::ReadHistory;
 use record_cache::RecordCache;
-pub use token::{TOKEN_HINT, is_token, issue_token};
+pub use token::{TOKEN_HINT, is_token, issue_token, name_platform_tenant};
 
 use crate::{HttpError, Secret};
 

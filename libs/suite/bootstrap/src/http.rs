@@ -28,7 +28,7 @@ pub use error::HttpError;
 pub use error_codes::{ERROR_CODES, ErrorCode};
 pub use events::{stream_encoded_events, stream_events};
 pub use extract::{Json, NoParameters, Path, Query, accepts, has_media_type, read_body};
-pub use guard::{Guard, client_has_tag, is_from_this_computer, single_header};
+pub use guard::{Guard, client_has_tag, is_from_this_computer, is_loopback, single_header};
 pub use idle_suspensions::IdleSuspensions;
 pub use interrupt::{interrupt_on_revocation, interrupt_on_stop};
 pub use outage_cause::explain_outages;

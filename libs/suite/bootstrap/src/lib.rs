@@ -11,6 +11,7 @@ mod connect;
 mod connect_error;
 mod context;
 pub mod http;
+pub mod notifications;
 mod open_files;
 mod platform;
 mod program;
@@ -21,7 +22,9 @@ pub mod shutdown;
 pub mod telemetry;
 pub mod trace;
 
-pub use access::{Access, AccessError, Caller, TOKEN_CHECK_INTERVAL, TOKEN_HINT, is_token, issue_token};
+pub use access::{
+    Access, AccessError, Caller, TOKEN_CHECK_INTERVAL, TOKEN_HINT, is_token, issue_token, name_platform_tenant,
+};
 pub use applier_client::{ApplierClient, read_answer};
 pub use backend::{AttemptError, Backend};
 pub use connect::{
@@ -33,7 +36,7 @@ pub use context::{Context, CoreContext, ProcessContext, RecordsContext};
 pub use http::{HttpError, app, app_without_servers, listen, serve};
 pub use open_files::raise_open_files_limit;
 pub use platform::{AccessMode, Platform};
-pub use program::{HELP_NOTES, Program, main};
+pub use program::{HELP_NOTES, Program, Threads, main};
 pub use readiness::{Details, Readiness, ReadinessReport};
 pub use secret::Secret;
 pub use service_context::ServiceContext;

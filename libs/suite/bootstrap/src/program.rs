@@ -40,6 +40,17 @@ pub struct Program {
     pub about: &'static str,
     /// Version.
     pub version: &'static str,
+    /// Threads that run its futures.
+    pub threads: Threads,
+}
+
+/// Threads that run the futures of a service. Blocking work has threads of its own.
+#[derive(Debug, Clone, Copy)]
+pub enum Threads {
+    /// For a service that mostly waits for servers, and grows by replicas. Saves the CPU time of waking other threads.
+    One,
+    /// For a service whose requests can keep all cores busy.
+    PerCore,
 }
 
 /// Selects the settings of the platform that a program has.
@@ -75,8 +86,11 @@ fn run_program<T: Settings>(
     if matches.get_flag("print-config") {
         return print_text(&format!("{}{}", render_yaml(&platform, wanted), render_yaml(&config, |_| true)));
     }
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build();
-    let runtime = runtime.expect("a runtime needs only threads and an event queue");
+    let mut builder = match program.threads {
+        Threads::One => tokio::runtime::Builder::new_current_thread(),
+        Threads::PerCore => tokio::runtime::Builder::new_multi_thread(),
+    };
+    let runtime = builder.enable_all().build().expect("a runtime needs only threads and an event queue");
     let code = runtime.block_on(run_with_telemetry(program, platform, config, work));
     // Aborts all work that is still running. Dropping the runtime instead would wait for blocking calls.
     runtime.shutdown_timeout(Duration::ZERO);

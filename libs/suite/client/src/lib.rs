@@ -9,7 +9,10 @@ mod computations;
 #[cfg(feature = "platform")]
 mod contest;
 mod error;
+mod history;
 mod lines;
+#[cfg(feature = "platform")]
+mod receivers;
 mod rollouts;
 mod runs;
 #[cfg(feature = "platform")]
@@ -111,6 +114,11 @@ impl Client {
     #[must_use]
     pub fn with_token(&self, token: Option<String>) -> Self {
         Self { token, ..self.clone() }
+    }
+
+    /// Returns the caller's token.
+    pub fn token(&self) -> Option<&str> {
+        self.token.as_deref()
     }
 
     /// Returns a client that retries for this long after a 503 or a lost connection.

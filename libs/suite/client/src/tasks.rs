@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use domain::{
-    OnFailure, Rendered, Revision, SourceFile, TaskName, TaskStatus,
+    OnFailure, Provenance, Rendered, Revision, SourceFile, TaskName, TaskStatus,
     api::{Explanation, PreviousRevision},
 };
 use reqwest::{
@@ -46,6 +46,10 @@ pub struct RevisionOptions {
     pub confirm_prune: bool,
     /// True if the revision takes edited fields, and objects that no live task has. Not for computations.
     pub take_over: bool,
+    /// Lifetime of the task, for example `48h`. Only for new files.
+    pub delete_after: Option<String>,
+    /// Commit and message. Not for computations.
+    pub provenance: Provenance,
 }
 
 /// Filter of a list of tasks; the default selects all.
@@ -72,26 +76,40 @@ pub struct LogSelection<'a> {
 
 impl RevisionOptions {
     /// Returns the query parameters that new tasks and new revisions share.
-    pub(crate) fn shared_query(&self) -> [(&'static str, Option<&str>); 5] {
+    pub(crate) fn shared_query(&self) -> [(&'static str, Option<&str>); 12] {
         let on_failure = self.on_failure.map(|f| match f {
             OnFailure::Keep => "keep",
             OnFailure::Revert => "revert",
         });
         let (deadline, target) = (self.ready_deadline.as_deref(), self.target.as_deref());
+        let Provenance { commit, uncommitted, author, message, followed_path, fingerprint, repair: _ } =
+            &self.provenance;
+        let [commit, author, message, followed_path, fingerprint] =
+            [commit, author, message, followed_path, fingerprint]
+                .map(|text| Some(text.as_str()).filter(|text| !text.is_empty()));
         [
             ("on_failure", on_failure),
             ("ready_deadline", deadline),
             ("stable_for", self.stable_for.as_deref()),
             ("target", target),
             ("take_over", self.take_over.then_some("true")),
+            ("delete_after", self.delete_after.as_deref()),
+            ("commit", commit),
+            ("uncommitted", uncommitted.then_some("true")),
+            ("author", author),
+            ("message", message),
+            ("followed_path", followed_path),
+            ("fingerprint", fingerprint),
         ]
     }
 
     /// Returns the query parameters of a new revision.
-    pub(crate) fn revision_query(&self) -> Vec<(&'static str, &str)> {
+    pub fn revision_query(&self) -> Vec<(&'static str, &str)> {
         let flag = |set: bool| set.then_some("true");
         let prune = [("prune_volumes", flag(self.prune_volumes)), ("confirm_prune", flag(self.confirm_prune))];
-        present_parameters(self.shared_query().into_iter().chain(prune))
+        present_parameters(
+            self.shared_query().into_iter().chain(prune).chain([("repair", flag(self.provenance.repair))]),
+        )
     }
 }
 
@@ -102,7 +120,7 @@ impl Upload {
         present_parameters(self.options.shared_query().into_iter().chain(name))
     }
 
-    fn attach_files(&self, request: RequestBuilder) -> RequestBuilder {
+    pub(crate) fn attach_files(&self, request: RequestBuilder) -> RequestBuilder {
         let part = |file: &SourceFile| Part::text(file.content.clone()).file_name(file.name.clone());
         let form = self.files.iter().fold(Multipart::new(), |form, file| form.part("files", part(file)));
         let request = match self.if_match {

@@ -92,7 +92,7 @@ pub(crate) async fn plan_deletion(
     let copies = listed.kept.iter().filter(|object| !view::label(object, COPY_LABEL).is_empty());
     changes.extend(copies.map(|copy| (view::object_ref(copy), ChangeKind::Delete)));
     let changes = changes.into_iter().map(|(object, change)| Change { object, change, fields: vec![] }).collect();
-    Ok(DryRunResult { changes, problems })
+    Ok(DryRunResult { changes, problems, summary: None })
 }
 
 fn list_kinds(all: &[DesiredObject]) -> KindsByNamespace {

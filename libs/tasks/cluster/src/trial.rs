@@ -16,6 +16,7 @@ mod routing;
 mod selectors;
 mod state;
 mod steps;
+mod summary;
 #[cfg(test)]
 mod tests;
 
@@ -29,3 +30,4 @@ pub(crate) use readiness::read_readiness;
 pub use routing::RemainingCopies;
 pub(crate) use routing::{overlap_return, prepare_routing};
 pub use state::Trial;
+pub use summary::summarize_plan;

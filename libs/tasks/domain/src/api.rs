@@ -6,8 +6,10 @@
 
 mod admin;
 mod explanation;
+mod history;
 mod plan;
 mod queue;
+mod receivers;
 mod session;
 mod usage;
 
@@ -17,8 +19,12 @@ use serde::{Deserialize, Serialize};
 
 pub use admin::{AuditEntry, AuditPage, CreatedToken, DeadLetter, NamespaceState, QuotaUse, TenantUse, TokenRequest};
 pub use explanation::{Explanation, ObjectPods, PodStatus};
-pub use plan::{Change, ChangeKind, DryRunResult, FieldChange};
+pub use history::{
+    FileComparison, FollowReport, FollowStatus, HistoryEntry, HistoryPage, ImageChange, describe_image_change,
+};
+pub use plan::{Change, ChangeKind, DryRunResult, FieldChange, PlanSummary, PlannedTrial};
 pub use queue::{Priority, QueuedTask};
+pub use receivers::{CreatedReceiver, DeliveryAttempt, EventFormat, Receiver, ReceiverRequest};
 pub use session::{
     BrowserLogin, CurrentSession, DeviceLogin, LoginProof, LoginProvider, RedirectRequest, Session, SessionRequest,
 };

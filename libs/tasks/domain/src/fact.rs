@@ -5,7 +5,8 @@ use serde::{Deserialize, Serialize};
 use uuid::Uuid;
 
 use crate::{
-    Health, ObjectRef, ObjectStatus, Problem, Revision, TaskId, TaskKey, TaskName, TenantName, trial::TrialStep,
+    Health, ObjectRef, ObjectStatus, Problem, Provenance, Revision, TaskId, TaskKey, TaskName, TenantName,
+    trial::TrialStep,
 };
 
 mod flat;
@@ -79,6 +80,17 @@ pub struct RevertDetails {
     pub rerun: bool,
 }
 
+/// Parts of a command that do not change its objects.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
+pub struct CommandContext {
+    /// Commit and message.
+    #[serde(skip_serializing_if = "Provenance::is_empty")]
+    pub provenance: Provenance,
+    /// Time at which the task expires.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub delete_at: Option<Timestamp>,
+}
+
 /// The event of a fact. Message types are `dev.marea.<name>.v1`, for example `dev.marea.task.applied.v1`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(tag = "type")]
@@ -99,6 +111,9 @@ pub enum FactBody {
         /// True if the revision may take over objects and fields.
         #[serde(skip_serializing_if = "std::ops::Not::not")]
         take_over: bool,
+        /// Commit, message and lifetime.
+        #[serde(flatten)]
+        context: Box<CommandContext>,
     },
     /// yaml-manager accepted and rendered the revision.
     #[serde(rename = "task.validated")]

@@ -5,6 +5,7 @@
 
 pub mod access;
 pub mod api;
+pub mod event;
 pub mod extra_kind;
 pub mod fact;
 pub mod id;
@@ -13,6 +14,7 @@ pub mod log_excerpt;
 pub mod need;
 pub mod object;
 pub mod pod_failure;
+pub mod provenance;
 pub mod record;
 pub mod run_name;
 pub mod status;
@@ -28,6 +30,7 @@ pub use log_excerpt::{LogExcerpt, LogExcerpts};
 pub use need::{TaskServer, credentials_secret_name};
 pub use object::{Health, ObjectRef, ObjectStatus};
 pub use pod_failure::PodFailure;
+pub use provenance::Provenance;
 pub use record::{Action, Command, OnFailure, Options, Outcome, Rendered, SourceFile};
 pub use run_name::RunName;
 pub use status::{State, TaskStatus};

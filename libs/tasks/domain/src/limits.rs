@@ -25,6 +25,8 @@ pub const MAX_YAML_ALIASES: usize = 1_000;
 pub const MAX_YAML_NODES: usize = 500_000;
 /// Length of an `Idempotency-Key`.
 pub const MAX_IDEMPOTENCY_KEY_BYTES: usize = 255;
+/// Lifetime of a task, in seconds: a leap year.
+pub const MAX_LIFETIME_SECONDS: u32 = 366 * 24 * 3_600;
 /// Size of the last lines of a crashed container in a status.
 pub const MAX_LOG_EXCERPT_BYTES: usize = 4 << 10;
 /// Crashed containers whose last lines a status contains.

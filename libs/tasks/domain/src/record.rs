@@ -7,10 +7,10 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use crate::{
-    ExtraKind, Fact, FactBody, ObjectRef, ObjectStatus, Problem, Revision, TaskId, TaskKey, TaskName, TaskServer,
-    TenantName,
+    ExtraKind, Fact, FactBody, ObjectRef, ObjectStatus, Problem, Provenance, Revision, TaskId, TaskKey, TaskName,
+    TaskServer, TenantName,
     access::Policy,
-    fact::{CommandKind, RevertDetails},
+    fact::{CommandContext, CommandKind, RevertDetails},
 };
 
 /// A submitted file.
@@ -78,6 +78,17 @@ pub struct Options {
     /// Leaves all objects in the cluster when the task is deleted.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub keep_objects: bool,
+    /// Lifetime that an apply asks for, in seconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(nullable = false))]
+    pub delete_after_seconds: Option<u32>,
+    /// Time at which the task expires, unless a later command changes it. entrypoint sets it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, format = DateTime, nullable = false))]
+    pub delete_at: Option<Timestamp>,
+    /// Commit and message.
+    #[serde(skip_serializing_if = "Provenance::is_empty")]
+    pub provenance: Provenance,
 }
 
 impl Default for Options {
@@ -96,6 +107,9 @@ impl Default for Options {
             rerun: None,
             upgrade: false,
             keep_objects: false,
+            delete_after_seconds: None,
+            delete_at: None,
+            provenance: Provenance::default(),
         }
     }
 }
@@ -104,6 +118,11 @@ impl Options {
     /// Returns the time that objects have to become healthy.
     pub fn ready_deadline(&self) -> SignedDuration {
         SignedDuration::from_secs(self.ready_deadline_seconds.into())
+    }
+
+    /// Returns true if the files come from an earlier revision, as in a promotion.
+    pub fn has_earlier_files(&self) -> bool {
+        self.keep_claim_sizes
     }
 
     /// Returns the time for which all new containers have to stay up, if the revision sets one.
@@ -176,8 +195,16 @@ impl Command {
     /// always the same, so it may be published repeatedly.
     pub fn to_fact(&self) -> Fact {
         let actor = || Some(self.actor.clone());
-        let Options { rotate_credentials, restart, take_over, .. } = self.options;
-        let submitted = |command, files, to| FactBody::Submitted { command, files, to, actor: actor(), take_over };
+        let Options { rotate_credentials, restart, take_over, delete_at, .. } = self.options;
+        let context = || Box::new(CommandContext { provenance: self.options.provenance.clone(), delete_at });
+        let submitted = |command, files, to| FactBody::Submitted {
+            command,
+            files,
+            to,
+            actor: actor(),
+            take_over,
+            context: context(),
+        };
         let body = match &self.action {
             Action::Apply { sources } => {
                 submitted(CommandKind::Apply, u32::try_from(sources.len()).unwrap_or(u32::MAX), None)

@@ -5,7 +5,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
 use crate::{
-    Health, LogExcerpt, ObjectRef, ObjectStatus, Problem, Revision, TaskId, TaskName, TenantName,
+    Health, LogExcerpt, ObjectRef, ObjectStatus, Problem, Provenance, Revision, TaskId, TaskName, TenantName,
     fact::{CommandKind, FactStamps},
     trial::TrialStep,
 };
@@ -139,6 +139,9 @@ pub struct RevisionStatus {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "openapi", schema(nullable = false))]
     pub actor: Option<String>,
+    /// Commit and message, if the sender has named any.
+    #[serde(default, skip_serializing_if = "Provenance::is_empty")]
+    pub provenance: Provenance,
 }
 
 impl RevisionStatus {
@@ -148,10 +151,36 @@ impl RevisionStatus {
         let to = self.to?;
         Some(match self.rotate_credentials {
             true => format!("revision {to} with new credentials"),
+            false if self.provenance.repair => format!("repair of revision {to}"),
             false if self.restart => format!("revision {to} with new pods"),
             false if self.rerun => format!("revision {to} with another run of a Job"),
             false => format!("revert to revision {to}"),
         })
+    }
+
+    /// Returns true for a revert that goes back. A restart, a rotation, a rerun or a repair only repeats a revision.
+    pub fn goes_back(&self) -> bool {
+        self.command == CommandKind::Revert
+            && !(self.restart || self.rotate_credentials || self.rerun || self.provenance.repair)
+    }
+
+    /// Returns the time of a fact about this revision, by the type of the fact.
+    pub fn find_fact_time(&self, fact: &str) -> Option<Timestamp> {
+        let mut own = self.transitions.iter().filter(|step| step.state != State::Superseded);
+        own.find(|step| step.event == fact).map(|step| step.time)
+    }
+
+    /// Returns true if the manifests were completed, so that the objects are known.
+    pub fn has_objects(&self) -> bool {
+        ["task.validated", "task.apply_started", "task.applied"].iter().any(|fact| self.find_fact_time(fact).is_some())
+    }
+
+    /// Returns true if the revision has failed and was reverted automatically.
+    pub fn is_reverted(&self) -> bool {
+        // The warning arrives with `task.failed`, a moment before `task.reverted`. Older outcomes do not have it.
+        self.state == State::Failed
+            && (self.problems.iter().any(|problem| problem.code == REVERTED)
+                || self.find_fact_time("task.reverted").is_some())
     }
 }
 
@@ -199,6 +228,10 @@ pub struct TaskStatus {
     /// Time of the latest fact.
     #[cfg_attr(feature = "openapi", schema(value_type = String, format = DateTime))]
     pub updated: Timestamp,
+    /// Time at which the task expires and is deleted, if it has a lifetime.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(value_type = Option<String>, format = DateTime, nullable = false))]
+    pub delete_at: Option<Timestamp>,
     /// Revisions, newest first.
     pub revisions: Vec<RevisionStatus>,
     /// Objects and their health, from the newest fact about them. Some or all may be missing, for example after a
@@ -219,10 +252,35 @@ pub const CLAIM_DELETED: &str = "claim_deleted";
 impl TaskStatus {
     /// Returns for example `reverted to revision 1` if the desired revision has failed and was reverted automatically.
     pub fn describe_automatic_revert(&self) -> Option<String> {
-        let failed = self.revisions.first().filter(|revision| revision.state == State::Failed)?;
-        // The warning arrives with `task.failed`, a moment before `task.reverted`. Older outcomes do not have it.
-        let is_reverted = failed.problems.iter().any(|problem| problem.code == REVERTED)
-            || failed.transitions.iter().any(|transition| transition.event == "task.reverted");
+        let is_reverted = self.revisions.first()?.is_reverted();
         self.live_revision.filter(|_| is_reverted).map(|live| format!("reverted to revision {live}"))
+    }
+
+    /// Returns a revision.
+    pub fn find_revision(&self, number: Revision) -> Option<&RevisionStatus> {
+        let position = self.revisions.binary_search_by(|known| number.cmp(&known.revision)).ok()?;
+        self.revisions.get(position)
+    }
+
+    /// Follows reverts to the revision that has brought the files.
+    pub fn find_files_revision<'a>(&'a self, mut revision: &'a RevisionStatus) -> &'a RevisionStatus {
+        while let Some(earlier) = revision.to.filter(|to| *to < revision.revision).and_then(|to| self.find_revision(to))
+        {
+            revision = earlier;
+        }
+        revision
+    }
+
+    /// Returns the provenance of a revision for people. A revert has its own message, and the commit of its files.
+    pub fn find_provenance(&self, revision: &RevisionStatus) -> Provenance {
+        let Provenance { commit, uncommitted, .. } = self.find_files_revision(revision).provenance.clone();
+        Provenance { commit, uncommitted, fingerprint: String::new(), ..revision.provenance.clone() }
+    }
+
+    /// Returns the revision to which the task has returned by itself after this one had failed.
+    pub fn find_automatic_revert(&self, failed: &RevisionStatus) -> Option<Revision> {
+        let mut earlier =
+            self.revisions.iter().filter(|other| failed.is_reverted() && other.revision < failed.revision);
+        earlier.find(|other| other.state == State::Done).map(|healthy| healthy.revision)
     }
 }

@@ -5,13 +5,12 @@ use crate::{Revision, State, TaskStatus, fact::CommandKind};
 #[cfg(test)]
 mod tests;
 
-/// Returns the newest healthy revision before the latest one. A restart, a rotation or a rerun counts as the revision
-/// that it has repeated. Only the server knows whether the files of the two differ.
+/// Returns the newest healthy revision before the latest one. A restart, a rotation, a rerun or a repair counts as the
+/// revision that it has repeated. Only the server knows whether the files of the two differ.
 pub fn find_last_healthy_revision(status: &TaskStatus) -> Option<Revision> {
     let mut latest = status.desired_revision;
     for revision in &status.revisions {
-        let has_repeated =
-            revision.state == State::Done && (revision.restart || revision.rotate_credentials || revision.rerun);
+        let has_repeated = revision.state == State::Done && !revision.goes_back();
         if revision.revision == latest && has_repeated {
             latest = revision.to.unwrap_or(latest);
         }
@@ -26,7 +25,7 @@ pub fn find_last_healthy_revision(status: &TaskStatus) -> Option<Revision> {
 pub fn suggest_command(status: &TaskStatus) -> Option<String> {
     let latest = status.revisions.first()?;
     let Some(healthy) = find_last_healthy_revision(status) else {
-        let has_taken_over = status.revisions.iter().any(|revision| revision.take_over);
+        let has_taken_over = status.revisions.iter().any(|revision| revision.take_over && !revision.provenance.repair);
         return Some(format!("delete {}{}", if has_taken_over { "--keep-objects " } else { "" }, status.name));
     };
     (latest.to != Some(healthy) && !latest.take_over).then(|| format!("revert {}", status.name))

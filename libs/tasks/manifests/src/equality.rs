@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use domain::Rendered;
+use domain::{Rendered, SourceFile};
 use serde_json::Value;
 
-use crate::{annotations::DEPENDS_ON, is_never_updated, rollouts::name_object};
+use crate::{annotations::DEPENDS_ON, is_never_updated, parse_objects, rollouts::name_object};
 
 /// Returns true if a revert from one revision to the other would change nothing. An installation and an upgrade of the
 /// same files are equal, although they apply other hooks.
@@ -26,11 +26,27 @@ pub fn have_same_objects(one: &Rendered, other: &Rendered) -> bool {
     index(one) == index(other)
 }
 
-/// Removes the order, which follows from the hooks, and values that are never applied again.
-fn reduce_manifest(mut manifest: Value) -> Value {
-    if is_never_updated(&manifest) {
+/// Returns true if two sets of files have the same objects, whatever their order, files and comments.
+pub fn contain_same_objects(one: &[SourceFile], other: &[SourceFile]) -> bool {
+    let list = |files: &[SourceFile]| {
+        let mut objects: Vec<_> = files.iter().flat_map(|file| parse_objects(file).objects).collect();
+        objects.iter_mut().for_each(remove_kept_values);
+        objects.sort_by_cached_key(|object| (name_object(object), object["metadata"]["namespace"].to_string()));
+        objects
+    };
+    list(one) == list(other)
+}
+
+/// Removes values that are never applied again.
+fn remove_kept_values(manifest: &mut Value) {
+    if is_never_updated(manifest) {
         ["data", "stringData", "binaryData"].into_iter().for_each(|map| manifest[map] = Value::Null);
     }
+}
+
+/// Also removes the order, which follows from the hooks.
+fn reduce_manifest(mut manifest: Value) -> Value {
+    remove_kept_values(&mut manifest);
     manifest["metadata"]["annotations"][DEPENDS_ON] = Value::Null;
     manifest
 }

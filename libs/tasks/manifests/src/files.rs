@@ -73,10 +73,10 @@ fn find_problem(file: &SourceFile) -> Option<Problem> {
     let last = file.name.rsplit('/').next().unwrap_or_default();
     let message = match last {
         "kustomization.yaml" | "kustomization.yml" | "Kustomization" => {
-            "this file is for kustomize, not Kubernetes; run `kustomize build DIR | marea apply -f -`"
+            "this file is for kustomize, not Kubernetes; let `marea apply -f DIR` render its folder"
         }
         "Chart.yaml" | "Chart.yml" => {
-            "this file is for Helm, not Kubernetes; run `helm template CHART | marea apply -f -`"
+            "this file is for Helm, not Kubernetes; let `marea apply -f CHART` render its folder"
         }
         _ => return None,
     };

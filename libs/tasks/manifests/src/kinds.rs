@@ -141,8 +141,8 @@ fn suggest_alternative(kind: &str) -> Option<&'static str> {
         "ScaledObject" | "ScaledJob" => {
             "use a HorizontalPodAutoscaler, or label the worker app.kubernetes.io/component: worker to get one automatically"
         }
-        "Kustomization" => "run `kustomize build DIR | marea apply -f -`",
-        "HelmChart" | "HelmRelease" => "run `helm template CHART | marea apply -f -`",
+        "Kustomization" => "apply the folder with kustomization.yaml: `marea apply -f DIR`",
+        "HelmChart" | "HelmRelease" => "apply the chart itself: `marea apply -f CHART`",
         "Gateway" | "HTTPRoute" | "Route" | "VirtualService" => "use an Ingress",
         "Rollout" => "use a Deployment",
         "Certificate" | "Issuer" => "refer to a TLS Secret in the Ingress; the administrator issues certificates",

@@ -47,7 +47,7 @@ mod yaml;
 
 pub use defaults::Defaults;
 pub use emit::to_yaml;
-pub use equality::have_same_objects;
+pub use equality::{contain_same_objects, have_same_objects};
 pub use files::decode_source;
 pub use growth::list_growth;
 pub use hooks::{Occasion, find_keep_annotation, is_hook, is_never_updated};

@@ -196,7 +196,7 @@ fn require_text<'n>(root: &Field<'n>, key: &'static str, report: &mut Report) ->
 fn suggest_command(root: &Field<'_>, key: &str) -> &'static str {
     match key {
         "kind" if root.text_of("apiVersion").is_some() && root.get("version").is_some() => {
-            "; this looks like a Helm chart: run `helm template . | marea apply -f -`"
+            "; this looks like a Helm chart: apply its folder, which has Chart.yaml"
         }
         "kind" if root.get("services").is_some() => {
             "; this looks like a file for Docker Compose: convert it, for example with `kompose convert`"

@@ -13,6 +13,13 @@ pub(crate) const AUDIT_LOG: &str = "_audit/";
 pub(crate) const USAGE: &str = "_usage/";
 pub(crate) const SECRETS: &str = "_secrets/";
 pub(crate) const TASK_KEYS: &str = "_keys/";
+pub(crate) const EXPIRIES: &str = "_expiries/";
+pub(crate) const FOLLOWS: &str = "_follows/";
+pub(crate) const RECEIVERS: &str = "_notify/receivers/";
+pub(crate) const RECEIVER_SECRETS: &str = "_notify/secrets/";
+pub(crate) const DELIVERY_ATTEMPTS: &str = "_notify/attempts/";
+pub(crate) const ANNOUNCED_TASKS: &str = "_announced/";
+pub(crate) const ANNOUNCED_CONTESTS: &str = "_notify/contests/";
 pub(crate) const INSTALLATION: &str = "_installation";
 /// Incarnation of the state store at the last comparison with all tasks.
 pub(crate) const COMPARED: &str = "_compared";

@@ -8,22 +8,26 @@
 //! _access/tenants/<tenant>    _access/tokens/<token id>    _access/namespaces/<namespace>/<number>
 //! _access/logins/<token id>    _audit/<time left>-<random>    _usage/<day>/<tenant>/<writer>-<page>
 //! _scaling/rules    _scaling/states/<number>    _scaling/recordings/<start>-<bytes>
-//! _versions/<tenant>/<service>/<number>
+//! _versions/<tenant>/<service>/<number>    _expiries/<second>/<tenant>/<id>/<revision>    _follows/<tenant>/<id>
+//! _notify/receivers|secrets|attempts/<tenant>/<receiver>    _notify/contests/<round>    _announced/<tenant>/<id>
 //! ```
 //!
 //! A note is data that a consumer stores while it processes a command.
 //!
 //! Most records are created once and never changed: the first writer wins, and a second writer gets an error or the
 //! first record. Only notes, logs, secrets, tenants, tokens, logins, usage, expired idempotency keys, `_compared`, keys
-//! of tasks and `_scaling/rules` are replaced.
+//! of tasks, `_scaling/rules`, and the records of followers and notifications are replaced.
 
 mod access;
 mod audit_log;
 mod claims;
+mod expiries;
+mod follows;
 mod keys;
 mod log_excerpts;
 mod logins;
 mod namespaces;
+mod receivers;
 mod scaling;
 mod sealed;
 mod secrets;
@@ -37,8 +41,10 @@ use std::sync::Arc;
 
 use blobs::{Blobs, Error, MeasuredBlobs, PROBE_KEY, json::encode};
 pub use claims::{IdempotencyClaim, NameClaim};
+pub use expiries::Expiry;
 pub use logins::{Login, Membership};
 pub use namespaces::{CLAIM_TAKEOVER_AGE, NamespaceClaim};
+pub use receivers::{AnnouncedStates, ReceiverSecret};
 pub use scaling::RecordingBlock;
 pub use secrets::SealedSecrets;
 pub use sweep::{IDEMPOTENCY_KEY_LIFETIME, SweepReport};

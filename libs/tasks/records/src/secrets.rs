@@ -46,7 +46,7 @@ impl Records {
         self.blobs.delete(&secrets_key(key)).await
     }
 
-    /// Deletes the secrets or keys under `prefix` whose task was never stored, or was deleted meanwhile.
+    /// Deletes the records under `prefix` whose task was never stored, or was deleted meanwhile.
     pub(crate) async fn sweep_secrets(&self, prefix: &str, now: Timestamp) -> Result<(), Error> {
         let mut after = None;
         loop {

@@ -42,7 +42,7 @@ impl Records {
     /// - the last command of any other task, if this command has no other records and is older than 7 days, because the
     ///   task would stay `PENDING`. Such a command is kept if it deletes the task, because objects may still exist.
     /// - idempotency keys older than 24 h
-    /// - secrets and keys of tasks that do not exist
+    /// - secrets, keys, checks of repositories and announced states of tasks that do not exist
     ///
     /// Also frees the names of tasks that do not exist. Other commands whose messages are probably lost are only
     /// reported. Tasks that were processed are kept, however long they run. Tasks and names with invalid records are
@@ -59,7 +59,7 @@ impl Records {
                 break;
             }
         }
-        for prefix in [keys::SECRETS, keys::TASK_KEYS] {
+        for prefix in [keys::SECRETS, keys::TASK_KEYS, keys::FOLLOWS, keys::ANNOUNCED_TASKS] {
             if let Err(error) = self.sweep_secrets(prefix, now).await {
                 tracing::warn!(%error, "could not look for abandoned secrets; the next sweep tries again");
             }

@@ -7,7 +7,11 @@ use blobs::Error;
 use domain::TaskKey;
 use tls::{SealingKey, generate_secret};
 
-use crate::{Records, keys::TASK_KEYS, skip_invalid};
+use crate::{
+    Records,
+    keys::{RECEIVER_SECRETS, TASK_KEYS},
+    skip_invalid,
+};
 
 /// Shortest entry of `secrets_key`. Anybody with a backup could try shorter ones.
 const MIN_SECRET_LENGTH: usize = 32;
@@ -40,6 +44,11 @@ impl WrappingKeys {
 
     pub(crate) fn unwrap_text(&self, record: &str, wrapped: &str) -> Option<String> {
         self.0.iter().find_map(|secret| String::from_utf8(SealingKey::derive(secret, record).unseal(wrapped)?).ok())
+    }
+
+    /// Like [`Self::unwrap_text`], but also accepts a JSON object, which was stored without the setting.
+    pub(crate) fn open_text(&self, record: &str, stored: String) -> Option<String> {
+        if stored.starts_with('{') { Some(stored) } else { self.unwrap_text(record, &stored) }
     }
 
     fn is_current(&self, record: &str, wrapped: &str) -> bool {
@@ -97,15 +106,17 @@ impl Records {
         Ok(())
     }
 
-    /// Wraps all keys with the first entry of the setting. If that restores the key of a task that is being deleted,
-    /// the next sweep deletes it.
+    /// Wraps all keys and the secrets of receivers with the first entry of the setting. If that restores the key of a
+    /// task that is being deleted, the next sweep deletes it.
     pub async fn rewrap_task_keys(&self) -> Result<RewrapReport, Error> {
         let keys = &self.wrapping_keys;
         let mut report = RewrapReport::default();
-        for entry in self.blobs.list(TASK_KEYS, None, usize::MAX).await? {
+        let mut entries = self.blobs.list(TASK_KEYS, None, usize::MAX).await?;
+        entries.extend(self.blobs.list(RECEIVER_SECRETS, None, usize::MAX).await?);
+        for entry in entries {
             let wrapped = skip_invalid(self.blobs.read_json::<String>(&entry.key).await)?.flatten();
             let Some(wrapped) = wrapped.filter(|wrapped| !keys.is_current(&entry.key, wrapped)) else { continue };
-            match keys.unwrap_text(&entry.key, &wrapped).and_then(|key| keys.wrap_text(&entry.key, &key)) {
+            match keys.open_text(&entry.key, wrapped).and_then(|key| keys.wrap_text(&entry.key, &key)) {
                 Some(rewrapped) => {
                     self.blobs.put_json(&entry.key, &rewrapped).await?;
                     report.rewrapped += 1;

@@ -2,8 +2,8 @@
 //!
 //! The facts of a task are a hash, `marea:{<task id>}`, which a script changes atomically. The tenant's indexes are
 //! written before the first fact about a command, so that they may list too many tasks, but never too few. A fail-over
-//! may lose the last acknowledged writes; status-worker adds the lost facts again, and every later fact also repeats
-//! the entries in the indexes.
+//! may lose the last acknowledged writes; status-worker then adds all facts again, and with them the entries in the
+//! indexes.
 
 mod change_notifiers;
 mod index;
@@ -91,16 +91,14 @@ impl RedisStateStore {
     }
 
     async fn add_with_indexes(&self, facts: &[Fact]) -> Result<(), Error> {
-        let (indexing, adding) = (index::add_tasks(&self.client, facts), task::add_facts(&self.client, facts));
-        let added = if facts.iter().any(|fact| fact.body.begins_command()) {
-            indexing.await?;
-            adding.await
-        } else {
-            // Sent together, because the indexes nearly always have the task already.
-            tokio::try_join!(indexing, adding).map(drop)
-        };
+        let first_facts: Vec<&Fact> = facts.iter().filter(|fact| fact.body.begins_command()).collect();
+        index::add_tasks(&self.client, &first_facts).await?;
+        let added = task::add_facts(&self.client, facts).await;
         self.changes.wake(facts.iter().map(|fact| fact.task));
-        added
+        // These facts overtook the first one of their task, or Redis has lost that one.
+        let mut unlisted = added?;
+        unlisted.retain(|fact| first_facts.iter().all(|first| first.task != fact.task));
+        index::add_tasks(&self.client, &unlisted).await
     }
 
     async fn remove_with_indexes(&self, key: &TaskKey) -> Result<(), Error> {

@@ -99,7 +99,8 @@ pub fn find_programs_of<const N: usize>(script: &str, names: [&str; N]) -> Optio
 fn find_program(name: &str) -> Option<PathBuf> {
     let cache = cache_folder();
     let path = std::env::var_os("PATH").unwrap_or_default();
-    let built = [cache.join(format!("kubernetes-{}", kubernetes_version())), cache.join("bin")];
+    let built =
+        [cache.join(format!("kubernetes-{}", kubernetes_version())), cache.join("bin"), cache.join("tools/bin")];
     let folders = built.into_iter().chain(SYSTEM_FOLDERS.map(PathBuf::from)).chain(std::env::split_paths(&path));
     folders.map(|folder| folder.join(name)).find(|path| is_executable(path))
 }

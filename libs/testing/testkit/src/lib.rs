@@ -52,8 +52,8 @@ pub use pod_runner::PodRunner;
 pub use ports::free_port;
 pub use process::Process;
 pub use programs::{
-    SERVERS, assert_level_has_servers, cache_folder, find_programs, is_ci, kubernetes_version, report_skipped,
-    report_unsuitable,
+    SERVERS, assert_level_has_servers, cache_folder, find_programs, find_programs_of, is_ci, kubernetes_version,
+    report_skipped, report_unsuitable,
 };
 pub use rabbitmq::{BrokerOperator, QueueDepth, RabbitMq, TlsListener};
 pub use redis::{RedisCluster, RedisServer, SlotMove};

@@ -36,7 +36,7 @@ async fn every_peer_refuses_the_same_votes_and_queues_all_others() {
     let folder = tempfile::tempdir().unwrap();
     let peers = start_peers(&amqp, folder.path()).await.unwrap();
     for name in [FASTIFY, GO].into_iter().filter(|name| peers.iter().all(|peer| peer.name != *name)) {
-        report_skipped(&format!("cannot install the peer {name} (loadtest/peers/README.md lists what it needs)"));
+        report_skipped(&format!("cannot install the peer {name} (loadtest/peers/README.md lists its requirements)"));
     }
     for peer in &peers {
         for vote in VALID {

@@ -140,6 +140,7 @@ impl Kubelet {
                 "__meta_kubernetes_namespace": "marea",
                 "__meta_kubernetes_pod_name": name,
                 "__meta_kubernetes_pod_phase": "Running",
+                "__meta_kubernetes_pod_container_port_name": "http",
                 "__meta_kubernetes_pod_container_name": "service",
                 "__meta_kubernetes_pod_label_app_kubernetes_io_name": pod.service,
             }})
@@ -172,6 +173,8 @@ impl Kubelet {
         files.write(&self.client).await.map_err(Error::msg)?;
         let environment = files.read_variables(&self.client, ip).await.map_err(Error::msg)?;
         command.current_dir(&folder).envs(environment).env("MAREA_LISTEN", format!("{ip}:{port}"));
+        // All pods share this machine's ports.
+        command.env_remove("OPTIONAL_MAREA_DIRECT_LISTEN");
         if let Some((_, kubeconfig)) = self.kubeconfigs.iter().find(|(owner, _)| *owner == service) {
             command.env("MAREA_KUBECONFIG", kubeconfig);
         }

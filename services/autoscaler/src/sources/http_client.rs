@@ -6,7 +6,7 @@ use bootstrap::Secret;
 use parking_lot::Mutex;
 use reqwest::{Certificate, Client, redirect::Policy};
 use tls::Certificates;
-use url::{Host, Url};
+use url::Url;
 
 use super::SourceError;
 use crate::address_guard::AddressGuard;
@@ -42,7 +42,7 @@ impl HttpClients {
         identity: Option<String>,
     ) -> Result<Client, SourceError> {
         // A proxy would resolve names itself, after the guard. It also cannot reach this machine's loopback address.
-        let direct = *guard != AddressGuard::AllowAll || is_loopback(url);
+        let direct = *guard != AddressGuard::AllowAll || url.host_str().is_some_and(bootstrap::http::is_loopback);
         let key = ClientKey { guard: guard.clone(), ca: ca.map(|pem| pem.expose().to_owned()), identity, direct };
         let mut clients = self.0.lock();
         if let Some(client) = clients.get(&key) {
@@ -84,13 +84,4 @@ fn create_client(key: &ClientKey) -> Result<Client, SourceError> {
 fn parse_certificates(pem: &str) -> Result<Vec<Certificate>, SourceError> {
     let certificates = Certificate::from_pem_bundle(pem.as_bytes()).ok().filter(|list| !list.is_empty());
     certificates.ok_or_else(|| SourceError::setting("ca", "expected certificates in PEM format"))
-}
-
-fn is_loopback(url: &Url) -> bool {
-    match url.host() {
-        Some(Host::Domain(name)) => name == "localhost",
-        Some(Host::Ipv4(address)) => address.is_loopback(),
-        Some(Host::Ipv6(address)) => address.is_loopback(),
-        None => false,
-    }
 }

@@ -12,6 +12,7 @@ const OWNERS: [(&str, &[&str]); 6] = [
             "tokens",
             "dead-letters",
             "audit-log",
+            "receivers",
             "queue",
             "usage",
             "sessions",

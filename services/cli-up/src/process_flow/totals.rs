@@ -7,7 +7,7 @@ use flow::{
     Measure, Reading,
     parts::{BALLOTS, CONSUMERS, STORES, WAITING_OPERATION, WAITING_ROUTE, find_consumer, list_services},
 };
-use messaging::topology::{consumed_queues, find_queue};
+use messaging::topology::{find_queue, pipeline_queues};
 
 use super::request_owner::find_owner;
 
@@ -60,7 +60,7 @@ impl Totals {
         let mut totals = Self::default();
         // Most counters appear only with their first event.
         let services = list_services().flat_map(|name| [(Measure::Requests, name), (Measure::Errors, name)]);
-        let queues = consumed_queues().map(|queue| (Measure::Handled, queue.name));
+        let queues = pipeline_queues().map(|queue| (Measure::Handled, queue.name));
         let stores = STORES.iter().map(|store| (Measure::Calls, store.name));
         let ballots = [Measure::Accepted, Measure::Counted, Measure::Batches, Measure::BatchedBallots];
         let all = services.chain(queues).chain(stores).chain(ballots.map(|measure| (measure, BALLOTS)));

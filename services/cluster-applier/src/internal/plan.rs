@@ -7,8 +7,11 @@ use axum::{
     extract::{Request, State},
 };
 use bootstrap::{HttpError, http::read_body};
-use cluster::{SendDeadline, Session, Task, WriteRules};
-use domain::{Options, Problem, Rendered, Revision, SourceFile, TaskId, TaskKey, TaskName, Tenant, api::DryRunResult};
+use cluster::{SendDeadline, Session, StepError, Task, WriteRules, summarize_plan};
+use domain::{
+    Options, Problem, Rendered, Revision, SourceFile, TaskId, TaskKey, TaskName, Tenant,
+    api::{DryRunResult, PlanSummary},
+};
 use jiff::Timestamp;
 use manifests::{Defaults, Occasion, Rendering};
 use serde::{Deserialize, Serialize};
@@ -99,7 +102,8 @@ impl InternalApi {
         if request.deletes {
             return self.plan_deletion(&request, &key, &history, next).await;
         }
-        let is_installed = request.options.upgrade || history.live_below(next).await?.is_some();
+        let has_live_revision = history.live_below(next).await?.is_some();
+        let is_installed = request.options.upgrade || has_live_revision;
         let mut rendering = self.render_revision(&request, &key, &history, is_installed).await?;
         let Some(first) = &rendering.rendered else { return Ok(refuse(rendering.problems)) };
         let session = self.open_planning_session(&request, &key, &history, next, first).await?;
@@ -123,6 +127,17 @@ impl InternalApi {
         let session =
             session.with_credentials(BTreeMap::new(), generation).following(history.read_live_below(next).await?);
         let mut plan = session.plan(&rendered, &earlier, &request.options).await.map_err(convert_error)?;
+        let is_tested = request.revision.is_none() || request.options.rerun.is_some();
+        let mut trial = None;
+        if is_tested && has_live_revision && !plan.problems.iter().any(Problem::is_error) {
+            match Box::pin(session.plan_trial(&rendered, &plan)).await {
+                Ok(planned) => trial = planned,
+                Err(StepError::Failed(refusals)) => plan.problems.extend(refusals),
+                Err(error) => return Err(convert_error(error)),
+            }
+        }
+        let summary = summarize_plan(&rendered, &plan, trial.as_ref(), is_tested);
+        plan.summary = Some(PlanSummary { upgrade: is_installed || upgrade, ..summary });
         plan.problems.splice(0..0, problems);
         Ok(PlanResponse { plan, rendered: manifests::redact_rendered(rendered), upgrade })
     }

@@ -36,6 +36,7 @@ pub(super) async fn continue_deletion(
         Deletion::Done { kept } => {
             records.delete_log_excerpts(task.key).await?;
             records.delete_task_keys(task.key).await?;
+            records.delete_follow(task.key).await?;
             let gone = claims.iter().filter(|claim| !keeps_objects && !kept.contains(claim));
             let mut warnings: Vec<_> = gone.map(describe_deleted_claim).collect();
             warnings.extend(Box::pin(task.session.find_stranded_users(&inventory)).await?);

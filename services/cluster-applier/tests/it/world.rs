@@ -151,7 +151,14 @@ impl World {
         self.store_revision(n, options, objects).await;
         self.publish(
             n,
-            FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false },
+            FactBody::Submitted {
+                command: CommandKind::Apply,
+                files: 1,
+                to: None,
+                actor: None,
+                take_over: false,
+                context: Box::default(),
+            },
         )
         .await;
         self.publish(n, FactBody::Validated { objects: 1, warnings: vec![], added: vec![] }).await;

@@ -7,10 +7,11 @@ use axum::{
     http::{HeaderMap, HeaderValue},
 };
 use client::{Client, ObjectPods};
-use domain::{Revision, TaskStatus};
+use domain::{Revision, TaskStatus, api::HistoryEntry};
 use jiff::Timestamp;
 use maud::Markup;
 use serde::Deserialize;
+use tokio::time::timeout;
 
 use super::{TableQuery, result::read_preview, run_outputs::read_run};
 use crate::{
@@ -22,8 +23,8 @@ use crate::{
 /// Longest time that one request waits for a change.
 pub(super) const LONG_POLL: Duration = Duration::from_secs(20);
 
-/// Longest time that a page waits for the pods. Without them, it shows the objects alone.
-const PODS_TIMEOUT: Duration = Duration::from_millis(700);
+/// Longest time that a page waits for pods, images and the followed repository. It is shown without them, too.
+const DETAILS_TIMEOUT: Duration = Duration::from_millis(700);
 
 pub async fn show_page(
     reader: PageReader,
@@ -37,9 +38,26 @@ pub async fn show_page(
 
 /// Reads the pods, and the run or the result of a task. Keeps the known pods if the cluster does not respond soon enough.
 pub(super) async fn read_details(client: &Client, task: &TaskStatus, known: TaskDetails) -> TaskDetails {
-    let (pods, run) = tokio::join!(read_pods(client, task), Box::pin(read_run(client, task)));
+    let id = task.id.to_string();
+    let (pods, run, history, follows) = tokio::join!(
+        read_pods(client, task),
+        Box::pin(read_run(client, task)),
+        read_newest_history(client, task, known.history),
+        timeout(DETAILS_TIMEOUT, client.find_follow(&id)),
+    );
+    let follows = follows.ok().and_then(Result::ok).unwrap_or(known.follows);
     let result = if run.is_some() { None } else { read_preview(client, task).await };
-    TaskDetails { pods: pods.unwrap_or(known.pods), result, run, is_simulated: client.is_simulated() }
+    TaskDetails { pods: pods.unwrap_or(known.pods), result, run, is_simulated: client.is_simulated(), history, follows }
+}
+
+/// Returns the newest revisions. Keeps the known ones if they are current, because each read takes all their objects.
+async fn read_newest_history(client: &Client, task: &TaskStatus, known: Vec<HistoryEntry>) -> Vec<HistoryEntry> {
+    let newest = task.revisions.iter().take(page::MAX_REVISIONS).map(|revision| (revision.revision, revision.state));
+    if newest.eq(known.iter().map(|entry| (entry.revision, entry.state))) {
+        return known;
+    }
+    let read = timeout(DETAILS_TIMEOUT, client.get_history(&task.id.to_string(), None, page::MAX_REVISIONS)).await;
+    read.ok().and_then(Result::ok).map_or(known, |page| page.revisions)
 }
 
 /// Returns the pods of a task's objects; `None` if the cluster does not respond soon enough.
@@ -48,7 +66,7 @@ async fn read_pods(client: &Client, task: &TaskStatus) -> Option<Vec<ObjectPods>
         return Some(vec![]);
     }
     let id = task.id.to_string();
-    tokio::time::timeout(PODS_TIMEOUT, client.get_pods(&id)).await.ok()?.ok()
+    timeout(DETAILS_TIMEOUT, client.get_pods(&id)).await.ok()?.ok()
 }
 
 /// Query of a task's page.
@@ -127,7 +145,13 @@ pub async fn show_history(
     Path(id): Path<String>,
     Query(asked): Query<TableQuery>,
 ) -> Result<Markup, PageError> {
-    Ok(page::task_history(&reader.client.get_status(&id).await?, asked.page, reader.signed_in()))
+    let task = reader.client.get_status(&id).await?;
+    let first = task.revisions.chunks(page::HISTORY_PAGE_SIZE).take(asked.page.saturating_add(1)).next_back();
+    let before = first.and_then(<[_]>::first).map(|newest| newest.revision + 1);
+    // Without it, only the images and the names of tokens are missing.
+    let history =
+        reader.client.get_history(&task.id.to_string(), before, page::HISTORY_PAGE_SIZE).await.unwrap_or_default();
+    Ok(page::task_history(&task, &history.revisions, asked.page, reader.signed_in()))
 }
 
 /// Returns `None` for a revision that has no source, or is not rendered.

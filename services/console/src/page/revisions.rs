@@ -2,7 +2,9 @@
 
 use domain::{
     Revision, State, TaskStatus,
+    api::HistoryEntry,
     fact::CommandKind,
+    provenance::shorten_commit,
     status::{RevisionStatus, Transition, format_elapsed},
 };
 use maud::{Markup, html};
@@ -15,14 +17,17 @@ use super::{
 use crate::time::format_exact;
 
 /// Maximum number of revisions on a page of their task.
-pub(super) const MAX_REVISIONS: usize = 20;
+pub const MAX_REVISIONS: usize = 20;
+/// Maximum number of new images that a revision lists.
+const MAX_IMAGES: usize = 10;
 /// Revisions per page of the whole history.
-const PAGE_SIZE: usize = 100;
+pub const HISTORY_PAGE_SIZE: usize = 100;
 
 /// Renders the newest revisions.
-pub(super) fn render_newest_revisions(task: &TaskStatus) -> Markup {
+pub(super) fn render_newest_revisions(task: &TaskStatus, history: &[HistoryEntry]) -> Markup {
     html! {
-        @for revision in task.revisions.iter().take(MAX_REVISIONS) { (render_revision(task, revision)) }
+        (render_comparison_form(task))
+        @for revision in task.revisions.iter().take(MAX_REVISIONS) { (render_revision(task, revision, history)) }
         (render_history_link(task))
     }
 }
@@ -37,20 +42,65 @@ pub(super) fn render_history_link(task: &TaskStatus) -> Markup {
 }
 
 /// Renders a page of the whole history.
-pub fn task_history(task: &TaskStatus, number: usize, signed_in: Option<&str>) -> Markup {
-    let page = TablePage::new(number, PAGE_SIZE, task.revisions.len());
+pub fn task_history(task: &TaskStatus, history: &[HistoryEntry], number: usize, signed_in: Option<&str>) -> Markup {
+    let page = TablePage::new(number, HISTORY_PAGE_SIZE, task.revisions.len());
     let title = format!("History of {}", task.name);
     let content = html! {
         p { a href={ "/tasks/" (task.id) } { "← Task " (task.name) } }
         h1 { (title) }
+        (render_comparison_form(task))
         h2 { "Newest first" }
-        @for revision in page.select(&task.revisions) { (render_revision(task, revision)) }
+        @for revision in page.select(&task.revisions) { (render_revision(task, revision, history)) }
         (page.render_links("revisions", |number| format!("/tasks/{}/history?page={number}", task.id)))
     };
     Frame::new(&title, NavigationItem::Tasks, signed_in).around(&content)
 }
 
-fn render_revision(task: &TaskStatus, revision: &RevisionStatus) -> Markup {
+/// Renders the form that compares any two revisions, by default the newest ones.
+fn render_comparison_form(task: &TaskStatus) -> Markup {
+    let mut comparable = task.revisions.iter().filter(|revision| revision.has_objects());
+    let (Some(to), Some(from)) = (comparable.next(), comparable.next()) else { return html! {} };
+    html! {
+        form.row method="get" action={ "/tasks/" (task.id) "/diff" } data-key="compare" {
+            @for (name, label, revision) in [("from", "From revision", from), ("to", "To revision", to)] {
+                div {
+                    label for={ "compare-" (name) } { (label) }
+                    input id={ "compare-" (name) } type="number" name=(name) value=(revision.revision)
+                        min="1" max=(task.desired_revision) required;
+                }
+            }
+            button type="submit" { "Compare" }
+        }
+    }
+}
+
+/// Renders who has sent a revision and why, with its commit and its new images.
+fn render_provenance(task: &TaskStatus, revision: &RevisionStatus, entry: Option<&HistoryEntry>) -> Markup {
+    let provenance = task.find_provenance(revision);
+    let sender = entry.map(HistoryEntry::format_sender).or_else(|| revision.actor.clone());
+    let images = entry.map(HistoryEntry::describe_images).unwrap_or_default();
+    html! {
+        @if !provenance.message.is_empty() { p.message { (provenance.message) } }
+        @if !provenance.commit.is_empty() {
+            p.hint {
+                "Commit " code title=(provenance.commit) { (shorten_commit(&provenance.commit)) }
+                @if !provenance.author.is_empty() { " by " (provenance.author) }
+                @if provenance.uncommitted { ", with uncommitted changes" }
+            }
+        }
+        @if let Some(sender) = sender.filter(|sender| sender != "local") { p.hint { "Sent by " (sender) } }
+        @if !images.is_empty() {
+            p.hint {
+                "New images: "
+                @for (index, image) in images.iter().take(MAX_IMAGES).enumerate() { @if index > 0 { ", " } code { (image) } }
+                @if images.len() > MAX_IMAGES { ", and " (images.len() - MAX_IMAGES) " more" }
+            }
+        }
+        @if let Some(to) = task.find_automatic_revert(revision) { p.hint { "Reverted to revision " (to) } }
+    }
+}
+
+fn render_revision(task: &TaskStatus, revision: &RevisionStatus, history: &[HistoryEntry]) -> Markup {
     let what = match revision.command {
         CommandKind::Apply => format_count(revision.files, "file"),
         CommandKind::Revert => revision.describe_revert().unwrap_or_else(|| "revert to an earlier revision".to_owned()),
@@ -64,7 +114,7 @@ fn render_revision(task: &TaskStatus, revision: &RevisionStatus) -> Markup {
             "Revision " (revision.revision) ": " (what) " " (task_state_badge(revision.state))
             @if let Some(by) = revision.superseded_by { " by revision " (by) }
         }
-        @if let Some(actor) = revision.actor.as_ref().filter(|actor| *actor != "local") { p.hint { "Sent by " (actor) } }
+        (render_provenance(task, revision, history.iter().find(|entry| entry.revision == revision.revision)))
         ol {
             @for step in &revision.transitions {
                 li {
@@ -106,11 +156,5 @@ fn describe_step(revision: &RevisionStatus, step: &Transition) -> String {
 /// Returns the newest earlier revision with which this one can be compared.
 fn find_previous(task: &TaskStatus, revision: &RevisionStatus) -> Option<Revision> {
     let mut earlier = task.revisions.iter().filter(|other| other.revision < revision.revision);
-    has_objects(revision).then(|| earlier.find(|other| has_objects(other)).map(|other| other.revision)).flatten()
-}
-
-/// Returns true if the manifests of a revision were completed, so that its objects are known.
-fn has_objects(revision: &RevisionStatus) -> bool {
-    let mut own = revision.transitions.iter().filter(|step| step.state != State::Superseded);
-    own.any(|step| ["task.validated", "task.apply_started", "task.applied"].contains(&step.event.as_str()))
+    earlier.find(|other| revision.has_objects() && other.has_objects()).map(|other| other.revision)
 }

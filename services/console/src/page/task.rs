@@ -1,7 +1,12 @@
 //! The page of one task: details, objects, problems, history.
 
 use client::ObjectPods;
-use domain::{Revision, State, TaskStatus, status::RevisionStatus, trial::TrialStep};
+use domain::{
+    Revision, State, TaskStatus,
+    api::{FollowStatus, HistoryEntry},
+    status::RevisionStatus,
+    trial::TrialStep,
+};
 use jiff::Timestamp;
 use maud::{Markup, html};
 
@@ -19,7 +24,7 @@ use super::{
     run_form::{self, command::COMMAND_PATH, runs_computation},
     task_way::render_way,
 };
-use crate::time::render_age;
+use crate::time::{format_exact, render_age, render_time_left};
 
 /// Seconds after which the page reloads without script, until the task reaches a final state.
 const REFRESH: u32 = 3;
@@ -35,6 +40,10 @@ pub struct TaskDetails {
     pub run: Option<RunView>,
     /// True if the cluster is simulated.
     pub is_simulated: bool,
+    /// Senders and new images of the newest revisions; empty if they are unknown.
+    pub history: Vec<HistoryEntry>,
+    /// Last check of the repository that the task follows.
+    pub follows: Option<FollowStatus>,
 }
 
 /// Renders the page of one task.
@@ -119,7 +128,7 @@ pub fn task_live(task: &TaskStatus, details: &TaskDetails, chosen: &ObjectChoice
         // A run shows its own reasons for waiting or failing.
         @if details.run.is_none() { (render_reason(task, &details.pods)) }
         @if let Some(run) = &details.run { (run_live(run)) h2 #task { "Task" } }
-        (render_details(task, now))
+        (render_details(task, details.follows.as_ref(), now))
         @if let Some(revision) = task.revisions.first() { (render_way(revision)) }
         @if let Some(result) = &details.result { (render_result(task, result)) }
         // Marea has written the manifests of a run, so their notes are of no use to its owner.
@@ -128,7 +137,7 @@ pub fn task_live(task: &TaskStatus, details: &TaskDetails, chosen: &ObjectChoice
         (render_objects(task, &details.pods, chosen, now))
         @if !task.kept.is_empty() { (render_kept(task)) }
         h2 #history { "History" }
-        (render_newest_revisions(task))
+        (render_newest_revisions(task, &details.history))
     }
 }
 
@@ -147,7 +156,7 @@ fn render_kept(task: &TaskStatus) -> Markup {
     }
 }
 
-fn render_details(task: &TaskStatus, now: Timestamp) -> Markup {
+fn render_details(task: &TaskStatus, follows: Option<&FollowStatus>, now: Timestamp) -> Markup {
     html! {
         dl.facts {
             div { dt { "State" } dd { (render_task_state(task.state)) } }
@@ -167,6 +176,28 @@ fn render_details(task: &TaskStatus, now: Timestamp) -> Markup {
             div { dt { "Sent" } dd { (render_age(task.created, now)) } }
             div { dt { "Last change" } dd { (render_age(task.updated, now)) } }
             div.wide { dt { "Id" } dd { code { (task.id) } } }
+            @if let Some(time) = task.delete_at {
+                div.wide { dt { "Expires" } dd { (render_time_left(time, now)) ", " (format_exact(time)) } }
+            }
+            @if let Some(follows) = follows {
+                div.wide { dt { "Follows" } dd { (follows.report.describe_source()) } }
+                // The page is not updated by a check, so it has the exact time.
+                div.wide { dt { "Repository checked" } dd { time datetime=(follows.checked) { (format_exact(follows.checked)) } } }
+            }
+        }
+        @if let Some(follows) = follows { (render_follow_problems(follows, now)) }
+    }
+}
+
+fn render_follow_problems(follows: &FollowStatus, now: Timestamp) -> Markup {
+    html! {
+        @if follows.is_overdue(now) {
+            p.reason.busy {
+                "New commits are not applied: " code { "marea follow" } " last checked the repository "
+                (render_age(follows.checked, now)) "."
+            }
+        } @else if let Some(problem) = follows.report.describe_problem() {
+            p.reason.bad { "The task may differ from its repository: " (problem) }
         }
     }
 }

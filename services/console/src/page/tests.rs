@@ -34,8 +34,14 @@ fn object(name: &str, health: Health, message: &str) -> ObjectStatus {
 
 fn status(message: &str) -> TaskStatus {
     let problem = Problem { file: message.into(), line: 3, ..Problem::warning("w", message) };
-    let submitted =
-        |files| FactBody::Submitted { command: CommandKind::Apply, files, to: None, actor: None, take_over: false };
+    let submitted = |files| FactBody::Submitted {
+        command: CommandKind::Apply,
+        files,
+        to: None,
+        actor: None,
+        take_over: false,
+        context: Box::default(),
+    };
     let objects = vec![object("worker", Health::Healthy, message), object("other", Health::Degraded, message)];
     let applied = FactBody::Applied { observed_version: 1, objects: objects.clone(), kept: vec![], warnings: vec![] };
     compute_status(&[
@@ -88,7 +94,7 @@ fn pages() -> Vec<(&'static str, String)> {
             super::task(&task, &TaskDetails::default(), &ObjectChoice(Some(EVIL.into())), now, Some("")).into_string(),
         ),
         ("manifests", manifests(&task, &shown, 0, Some("")).into_string()),
-        ("history", task_history(&task, 0, Some("")).into_string()),
+        ("history", task_history(&task, &[], 0, Some("")).into_string()),
         ("upload", upload(&form, Some("")).into_string()),
         ("delete", confirm_delete(&task, Some("")).into_string()),
         ("revert", confirm_revert(&task, 1, Some("")).into_string()),
@@ -226,8 +232,14 @@ fn a_task_shows_objects_history_problems_and_a_link_to_revert() {
 
 #[test]
 fn a_superseded_revision_names_its_successor_and_the_list_has_no_filter_for_its_state() {
-    let submitted =
-        || FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false };
+    let submitted = || FactBody::Submitted {
+        command: CommandKind::Apply,
+        files: 1,
+        to: None,
+        actor: None,
+        take_over: false,
+        context: Box::default(),
+    };
     let started = FactBody::ApplyStarted { objects: 1 };
     let facts =
         [fact(1, 0, submitted()), fact(1, 20, started), fact(2, 900, FactBody::RollbackRequested { actor: None })];

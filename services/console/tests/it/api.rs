@@ -251,8 +251,14 @@ fn facts() -> [Fact; 7] {
         since: Timestamp::from_millisecond(1_790_000_000_500).ok(),
     };
     let warning = Problem { file: "worker.yaml".into(), line: 12, column: 7, ..Problem::warning("latest", EVIL) };
-    let submitted =
-        |files| FactBody::Submitted { command: CommandKind::Apply, files, to: None, actor: None, take_over: false };
+    let submitted = |files| FactBody::Submitted {
+        command: CommandKind::Apply,
+        files,
+        to: None,
+        actor: None,
+        take_over: false,
+        context: Box::default(),
+    };
     let objects = vec![
         object("Job", "splitter", Health::Healthy, "Complete", "complete"),
         object("Deployment", "worker", Health::Progressing, "", "ready 2/3"),

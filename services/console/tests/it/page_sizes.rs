@@ -86,8 +86,14 @@ fn task(revisions: u32, objects: u64) -> TaskStatus {
     let objects: Vec<_> = (0..objects).map(object).collect();
     let facts = (1..=revisions).flat_map(|revision| {
         let objects = if revision == revisions { objects.clone() } else { vec![] };
-        let submitted =
-            FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false };
+        let submitted = FactBody::Submitted {
+            command: CommandKind::Apply,
+            files: 1,
+            to: None,
+            actor: None,
+            take_over: false,
+            context: Box::default(),
+        };
         let applied = FactBody::Applied { observed_version: 1, objects, kept: vec![], warnings: vec![] };
         [fact(revision, submitted), fact(revision, applied)]
     });

@@ -85,6 +85,7 @@ impl EntrypointService {
     /// Deletes a tenant with its tokens, and releases its namespaces.
     pub async fn delete_tenant(&self, name: &TenantName, namespaces: &[String]) -> Result<(), HttpError> {
         self.delete_tokens(&self.context.records.list_tokens_of(name).await?).await?;
+        self.context.records.delete_receivers(name).await?;
         self.context.records.delete_tenant(name).await?;
         self.release_namespaces(name, namespaces.iter()).await
     }

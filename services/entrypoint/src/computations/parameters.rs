@@ -5,7 +5,7 @@ use domain::{OnFailure, Options};
 use serde::Deserialize;
 use utoipa::IntoParams;
 
-use crate::parameters::parse_options;
+use crate::parameters::{parse_lifetime, parse_options};
 
 /// Query parameters of `POST /swj`.
 #[derive(Debug, Default, Deserialize, IntoParams)]
@@ -24,6 +24,9 @@ pub struct RunQuery {
     /// Cluster to apply to; the default cluster if missing.
     #[param(value_type = Option<String>, nullable = false, min_length = 1)]
     target: Option<String>,
+    /// Time after which the task is deleted, for example `48h`; at most `8784h`. Files without it end the lifetime.
+    #[param(value_type = Option<String>, nullable = false, pattern = "^([1-9][0-9]{0,6}s|[1-9][0-9]{0,4}m|[1-9][0-9]{0,2}h)$", example = "48h")]
+    delete_after: Option<String>,
 }
 
 /// Query parameters of `PUT /swj/{id}`.
@@ -49,12 +52,16 @@ pub struct RerunQuery {
     /// Allow more than half of the objects to be deleted.
     #[param(value_type = Option<bool>, nullable = false)]
     confirm_prune: bool,
+    /// Time after which the task is deleted, for example `48h`; at most `8784h`. Files without it end the lifetime.
+    #[param(value_type = Option<String>, nullable = false, pattern = "^([1-9][0-9]{0,6}s|[1-9][0-9]{0,4}m|[1-9][0-9]{0,2}h)$", example = "48h")]
+    delete_after: Option<String>,
 }
 
 impl RunQuery {
     /// Returns the options of the revision.
     pub fn revision_options(&self, targets: &[String]) -> Result<Options, HttpError> {
-        parse_options(self.on_failure, self.ready_deadline.as_deref(), self.target.as_deref(), targets)
+        let base = parse_options(self.on_failure, self.ready_deadline.as_deref(), self.target.as_deref(), targets)?;
+        Ok(Options { delete_after_seconds: parse_lifetime(self.delete_after.as_deref())?, ..base })
     }
 }
 
@@ -62,6 +69,12 @@ impl RerunQuery {
     /// Returns the options of the revision.
     pub fn revision_options(&self, targets: &[String]) -> Result<Options, HttpError> {
         let base = parse_options(self.on_failure, self.ready_deadline.as_deref(), self.target.as_deref(), targets)?;
-        Ok(Options { prune_volumes: self.prune_volumes, confirm_prune: self.confirm_prune, ..base })
+        let delete_after_seconds = parse_lifetime(self.delete_after.as_deref())?;
+        Ok(Options {
+            prune_volumes: self.prune_volumes,
+            confirm_prune: self.confirm_prune,
+            delete_after_seconds,
+            ..base
+        })
     }
 }

@@ -192,7 +192,10 @@ async fn only_a_rule_for_platform_makes_administrators_of_all_tenants() {
     await_renewal(&harness).await;
     let (_, sender) = send(harness.get("/sessions/current").bearer_auth(&token)).await;
     let scopes = ["read", "write", "ballots", "contests"];
-    assert_eq!(sender, json!({"person": "user-a (1)", "token_name": null, "tenant": "acme", "scopes": scopes}));
+    assert_eq!(
+        sender,
+        json!({"person": "user-a (1)", "token_name": null, "tenant": "acme", "scopes": scopes, "namespace": "acme"})
+    );
     for path in ["/tenants", "/tokens", "/usage?tenant=bank"] {
         assert_eq!(send(harness.get(path).bearer_auth(&token)).await.0, 403, "{path}");
     }

@@ -1,5 +1,8 @@
 //! Voters of audiences, limits per address, and contests of organizers.
 
+use std::net::SocketAddr;
+
+use bootstrap::CoreContext;
 use domain::{Tenant, access::Scope};
 use ingest::proto::{self, CastRequest, ingest_client::IngestClient, value::Value as Sent};
 use reqwest::{Method, RequestBuilder};
@@ -104,6 +107,36 @@ async fn an_address_has_a_limit_that_wrong_codes_and_forged_headers_do_not_chang
     for expected in [(200, true), (200, true), (429, false)] {
         let page = harness.http.get(format!("{}/vote/phones", harness.url)).send().await.unwrap();
         assert_eq!((page.status().as_u16(), page.headers().contains_key("set-cookie")), expected);
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_direct_address_takes_only_ballots_and_trusts_no_client_as_a_proxy() {
+    let harness = start(None).await;
+    let token = create_token(&harness, "hall", &[Scope::Contests]).await;
+    put_contest(&harness, &token, "hall", "audience: {voters: code}\naccess: {per_address: 2}").await;
+    let codes = list_codes(&harness, &token, "hall").await;
+    let [main, direct] = [(); 2].map(|()| SocketAddr::from(([127, 0, 0, 1], testkit::free_port())));
+    let config = ingest::Config {
+        listen: Some(main),
+        direct_listen: Some(direct),
+        trusted_proxies: vec!["127.0.0.0/8".parse().unwrap()],
+        draw_key: "key".into(),
+        ..ingest::Config::default()
+    };
+    tokio::spawn(ingest::run(CoreContext::clone(&harness.context), config, harness.stop.clone()));
+    let is_ready = || async { harness.http.get(format!("http://{main}/readyz")).send().await?.error_for_status() };
+    testkit::until("the second ingest", TIMEOUT, is_ready).await.unwrap();
+    let attempts = [(direct, 202), (direct, 202), (direct, 429), (main, 202)];
+    for (number, (address, expected)) in attempts.into_iter().enumerate() {
+        let post = harness.http.post(format!("http://{address}/votes/hall")).json(&vote(&codes[number]));
+        let (status, answer) = harness.send(post.header("x-forwarded-for", format!("192.0.2.{number}"))).await;
+        assert_eq!(status, expected, "vote {number}: {answer}");
+    }
+    for path in ["/metrics", "/readyz", "/contests/hall/codes"] {
+        let (status, answer) =
+            harness.send(harness.http.get(format!("http://{direct}{path}")).bearer_auth(&token)).await;
+        assert_eq!((status, answer.to_string().contains("only takes ballots")), (404, true), "{path}: {answer}");
     }
 }
 

@@ -1,7 +1,7 @@
 //! Examples in the help of each command.
 
 /// Commands that have examples.
-pub const COMMANDS: [&str; 36] = [
+pub const COMMANDS: [&str; 39] = [
     "up",
     "apply",
     "run",
@@ -19,6 +19,9 @@ pub const COMMANDS: [&str; 36] = [
     "rerun",
     "approve",
     "promote",
+    "history",
+    "follow",
+    "notify",
     "logs",
     "clean",
     "queue",
@@ -54,6 +57,9 @@ pub fn examples_for(name: &str) -> &'static str {
         "wait" => WAIT,
         "approve" => APPROVE,
         "promote" => PROMOTE,
+        "history" => HISTORY,
+        "follow" => FOLLOW,
+        "notify" => NOTIFY,
         "status" => STATUS,
         "list" => LIST,
         "get" => GET,
@@ -109,7 +115,9 @@ const APPLY: &str = "\
 Examples:
   marea apply -f k8s/ --wait               the task is named `k8s`; apply again for a new revision
   marea apply -f app.yaml --name shop      one file
-  kubectl kustomize . | marea apply -f - --name shop
+  marea apply -f overlays/pro --name shop  a folder with kustomization.yaml
+  marea apply -f chart --name shop --values pro.yaml --set image.tag=1.5 -m 'Fix the cart'
+  marea apply -f chart --name pr-42 --delete-after 48h
   marea apply -f k8s/ --on-failure revert  return to the last healthy revision if this one fails";
 
 const RUN: &str = "\
@@ -173,6 +181,25 @@ Examples:
   marea promote shop-staging shop --only Deployment/web --dry-run
   marea promote shop shop --from-server https://staging.example";
 
+const HISTORY: &str = "\
+Examples:
+  marea history shop                       the newest 20 revisions
+  marea history shop --limit 0 -o json";
+
+const FOLLOW: &str = "\
+Examples:
+  marea follow https://git.example/shop.git --path chart --values pro.yaml --name shop --repair
+  marea follow . --branch fix-cart --path k8s --name fix-cart --delete-after 48h --once --wait";
+
+const NOTIFY: &str = "\
+Examples:
+  marea notify add https://hooks.slack.com/services/… --format slack
+  marea notify add https://pager.example/marea --event revision.failed --event task.unhealthy
+  marea notify test
+
+Events: revision.done, revision.failed, revision.reverted, canary.waiting, task.unhealthy,
+        task.recovered, commit.refused, computation.ended, contest.ended";
+
 const STATUS: &str = "\
 Examples:
   marea status                             the newest 50 tasks
@@ -226,7 +253,7 @@ Examples:
   marea check k8s/                         exit code 0: no errors, 1: errors
   marea check --policy restricted app.yaml
   marea check --diff app.yaml              show the defaults that the server would add
-  helm template . | marea check -o json -";
+  marea check chart --values pro.yaml -o json";
 
 const CONTEST: &str = "\
 Examples:

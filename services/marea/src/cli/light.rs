@@ -3,7 +3,7 @@
 use clap::{Arg, Command};
 
 /// Commands that only the full program has.
-const MISSING_COMMANDS: [&str; 22] = [
+const MISSING_COMMANDS: [&str; 25] = [
     "up",
     "apply",
     "rotate",
@@ -14,6 +14,9 @@ const MISSING_COMMANDS: [&str; 22] = [
     "rerun",
     "approve",
     "promote",
+    "history",
+    "follow",
+    "notify",
     "check",
     "contest",
     "vote",

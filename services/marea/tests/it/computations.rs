@@ -160,7 +160,14 @@ fn check_scaling_rule(dir: &Path) {
 
 /// Starts a server with a task whose newest revision is not applied yet, and whose result is a picture.
 async fn serve_picture(revision: Revision, content: &'static str) -> String {
-    let body = FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false };
+    let body = FactBody::Submitted {
+        command: CommandKind::Apply,
+        files: 1,
+        to: None,
+        actor: None,
+        take_over: false,
+        context: Box::default(),
+    };
     let (tenant, name) = ("local".parse().expect("a label"), "pi".parse().expect("a name"));
     let fact =
         Fact { tenant, task: TaskId::new(), name, revision, time: Timestamp::now(), stamps: Default::default(), body };

@@ -36,6 +36,7 @@ mod start;
 mod stored_names;
 mod survival;
 mod system;
+mod team;
 mod traces;
 mod up;
 mod versions;

@@ -9,6 +9,7 @@ mod kills;
 mod limits;
 mod nodes;
 mod own_files;
+mod pushes;
 mod python_and_tables;
 mod real_programs;
 mod rollouts;

@@ -139,7 +139,14 @@ pub fn fact(key: &TaskKey, revision: Revision, body: FactBody) -> Fact {
 }
 
 pub fn submitted() -> FactBody {
-    FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false }
+    FactBody::Submitted {
+        command: CommandKind::Apply,
+        files: 1,
+        to: None,
+        actor: None,
+        take_over: false,
+        context: Box::default(),
+    }
 }
 
 pub fn applied() -> FactBody {

@@ -74,7 +74,7 @@ async fn find_embedded_queues(bus: &dyn Bus, in_flight: &InFlightTracker) -> Res
 /// postponed, and report. They may never be empty, because the batches of an unreadable contest are postponed again
 /// and again.
 pub(super) async fn have_postponed_batches_returned(bus: &dyn Bus, age: Duration) -> Result<bool, BrokerError> {
-    let delays: &[Delay] = if age < MAX_RETURN_TIME { &Delay::ALL } else { &[] };
+    let delays: &[Delay] = if age < MAX_RETURN_TIME { &Delay::SHORT } else { &[] };
     let mut queues: Vec<String> = Vec::new();
     for group in ballot_groups() {
         // From the longest delay on, as in `Bus::count_waiting`.

@@ -90,8 +90,14 @@ impl Harness {
     }
 
     async fn publish(&self, key: &TaskKey, revision: Revision) {
-        let body =
-            FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false };
+        let body = FactBody::Submitted {
+            command: CommandKind::Apply,
+            files: 1,
+            to: None,
+            actor: None,
+            take_over: false,
+            context: Box::default(),
+        };
         let (tenant, task, name) = (key.tenant.clone(), key.id, TaskName::generated(key.id));
         let fact = Fact { tenant, task, name, revision, time: Timestamp::now(), stamps: Default::default(), body };
         let message = tasks::to_message(&fact).with_traceparent(Some(PARENT));

@@ -4,13 +4,35 @@ use std::path::PathBuf;
 
 use clap::{Args, ValueEnum};
 use cli_base::options::parse_number;
-use cli_runs::options::{RevisionOptions, WaitOptions};
-use domain::{Revision, TaskName, access::Policy};
+use cli_runs::options::{RevisionOptions, WaitOptions, parse_lifetime};
+use domain::{Revision, TaskName, access::Policy, provenance::MAX_PROVENANCE_BYTES};
+
+/// Options that Helm gets for a chart.
+#[derive(Debug, Clone, Args)]
+#[command(next_help_heading = "Charts")]
+pub struct ChartOptions {
+    /// File with values for the chart; may be repeated.
+    #[arg(long, value_name = "FILE")]
+    pub values: Vec<PathBuf>,
+    /// Value for the chart, as for Helm; may be repeated.
+    #[arg(long, value_name = "KEY=VALUE")]
+    pub set: Vec<String>,
+    /// Value of .Release.Namespace. Objects that name no namespace go to the tenant's first one [default: that one].
+    #[arg(long, value_name = "NAME")]
+    pub namespace: Option<String>,
+}
+
+fn parse_message(text: &str) -> Result<String, String> {
+    match text.len() {
+        ..=MAX_PROVENANCE_BYTES => Ok(text.split_whitespace().collect::<Vec<_>>().join(" ")),
+        length => Err(format!("it has {length} bytes; expected at most {MAX_PROVENANCE_BYTES}")),
+    }
+}
 
 /// Options of `apply`.
 #[derive(Debug, Args)]
 pub struct ApplyOptions {
-    /// File, folder, or `-` for stdin; may be repeated.
+    /// File, folder, chart, folder with kustomization.yaml, or `-` for stdin; may be repeated.
     #[arg(long = "filename", short = 'f', required = true, value_name = "DIR|FILE|-")]
     pub files: Vec<PathBuf>,
     /// Include subfolders.
@@ -22,6 +44,12 @@ pub struct ApplyOptions {
     /// Replace only this revision; fail if the task is at another one or does not exist.
     #[arg(long, value_name = "N", value_parser = parse_number::<Revision>)]
     pub if_revision: Option<Revision>,
+    /// Reason for the revision, which `marea history` shows.
+    #[arg(long, short, value_name = "TEXT", value_parser = parse_message)]
+    pub message: Option<String>,
+    /// Delete the task after this time, for example 48h. An apply without this option ends the lifetime.
+    #[arg(long, value_name = "TIME", value_parser = parse_lifetime)]
+    pub delete_after: Option<String>,
     /// Skip the check on this computer; the server checks in any case.
     #[arg(long)]
     pub no_check: bool,
@@ -34,6 +62,9 @@ pub struct ApplyOptions {
     /// Options for waiting.
     #[command(flatten)]
     pub waiting: WaitOptions,
+    /// Options of a chart.
+    #[command(flatten)]
+    pub chart: ChartOptions,
 }
 
 /// Options of `get`.
@@ -55,7 +86,7 @@ pub struct GetOptions {
 /// Options of `diff`.
 #[derive(Debug, Args)]
 pub struct DiffOptions {
-    /// File, folder, or `-` for stdin that would be applied; may be repeated.
+    /// File, folder, chart, overlay, or `-` for stdin that would be applied; may be repeated.
     #[arg(
         long = "filename",
         short = 'f',
@@ -71,7 +102,7 @@ pub struct DiffOptions {
     #[arg(long)]
     pub name: Option<String>,
     /// Compare this revision with the latest one, instead of files.
-    #[arg(long, value_name = "N", requires = "name", conflicts_with = "RevisionOptions", value_parser = parse_number::<Revision>)]
+    #[arg(long, value_name = "N", requires = "name", conflicts_with_all = ["RevisionOptions", "ChartOptions"], value_parser = parse_number::<Revision>)]
     pub revision: Option<Revision>,
     /// Exit with code 1 if there is a difference.
     #[arg(long)]
@@ -79,6 +110,9 @@ pub struct DiffOptions {
     /// Options of the revision.
     #[command(flatten)]
     pub revision_options: RevisionOptions,
+    /// Options of a chart.
+    #[command(flatten)]
+    pub chart: ChartOptions,
 }
 
 /// Options of `revert`.
@@ -89,6 +123,9 @@ pub struct RevertOptions {
     /// Revision to return to [default: the last healthy one that differs from the latest].
     #[arg(long, alias = "revision", value_name = "N", value_parser = parse_number::<Revision>)]
     pub to: Option<Revision>,
+    /// Reason for the revision, which `marea history` shows.
+    #[arg(long, short, value_name = "TEXT", value_parser = parse_message)]
+    pub message: Option<String>,
     /// Show what would change, without changing anything.
     #[arg(long)]
     pub dry_run: bool,
@@ -103,7 +140,7 @@ pub struct RevertOptions {
 /// Options of `check`.
 #[derive(Debug, Args)]
 pub struct CheckOptions {
-    /// Files, folders, or `-` for stdin.
+    /// Files, folders, a chart, overlays, or `-` for stdin.
     #[arg(required = true, value_name = "FILE|DIR|-")]
     pub files: Vec<PathBuf>,
     /// Include subfolders.
@@ -118,6 +155,9 @@ pub struct CheckOptions {
     /// Show the defaults that would be added.
     #[arg(long)]
     pub diff: bool,
+    /// Options of a chart.
+    #[command(flatten)]
+    pub chart: ChartOptions,
 }
 
 /// Security rules for pods, named after the Pod Security Standards.

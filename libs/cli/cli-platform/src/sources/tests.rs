@@ -17,7 +17,7 @@ fn a_folder_gives_its_manifests_in_order_and_its_name() {
     let sources = Sources::read(&[dir.path().to_owned()], false).expect("read");
     let names: Vec<&str> = sources.files.iter().map(|f| f.name.as_str()).collect();
     assert_eq!(names, ["a.yaml", "b.yml"]);
-    let name = sources.name.expect("from the folder").name;
+    let name = DefaultName::from_arguments(&[dir.path().to_owned()]).expect("from the folder").name;
     assert!(name.as_str().starts_with("my-app-") && name.as_str().ends_with("-1"), "{name}");
     let all = Sources::read(&[dir.path().to_owned()], true).expect("read");
     assert!(all.files.iter().any(|f| f.name == "deep/c.yaml"));

@@ -78,6 +78,17 @@ pub struct ComputationOptions {
     /// Options of the revision.
     #[command(flatten, next_help_heading = CLUSTER)]
     pub revision_options: RevisionOptions,
+    /// Delete the task with its results after this time, for example 7d. A later run without this option ends the
+    /// lifetime.
+    #[arg(long, value_name = "TIME", value_parser = super::parse_lifetime, conflicts_with = "export", help_heading = CLUSTER)]
+    pub delete_after: Option<String>,
+}
+
+impl ComputationOptions {
+    /// Returns the options of the revision that runs the computation on a cluster.
+    pub fn to_revision_options(&self) -> client::RevisionOptions {
+        client::RevisionOptions { delete_after: self.delete_after.clone(), ..self.revision_options.clone().into() }
+    }
 }
 
 /// Options that `-h` shows, in this order. Most runs need no others.

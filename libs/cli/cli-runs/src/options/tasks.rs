@@ -44,7 +44,16 @@ impl From<RevisionOptions> for client::RevisionOptions {
             FailureReaction::Keep => OnFailure::Keep,
             FailureReaction::Revert => OnFailure::Revert,
         });
-        Self { on_failure, ready_deadline, stable_for, target, prune_volumes, confirm_prune, take_over }
+        Self {
+            on_failure,
+            ready_deadline,
+            stable_for,
+            target,
+            prune_volumes,
+            confirm_prune,
+            take_over,
+            ..Self::default()
+        }
     }
 }
 
@@ -60,6 +69,16 @@ pub enum FailureReaction {
 /// Returns a duration in seconds, because the server accepts neither days nor numbers without a unit.
 fn parse_deadline(text: &str) -> Result<String, String> {
     parse_duration(text).map(|deadline| format!("{}s", deadline.as_secs()))
+}
+
+/// Parses the value of `--delete-after`.
+pub fn parse_lifetime(text: &str) -> Result<String, String> {
+    let seconds = parse_duration(text)?.as_secs();
+    // `48` must not delete a task after 48 seconds.
+    if text.ends_with(char::is_numeric) || !(1..=domain::limits::MAX_LIFETIME_SECONDS.into()).contains(&seconds) {
+        return Err("expected 1s to 366d, with its unit, for example 48h".into());
+    }
+    parse_deadline(text)
 }
 
 /// Time that a command waits by default.

@@ -19,6 +19,10 @@ fn fact(millis: i64, body: FactBody) -> Fact {
     }
 }
 
+fn submit(command: CommandKind, files: u32, to: Option<RevertDetails>) -> Fact {
+    fact(0, FactBody::Submitted { command, files, to, actor: None, take_over: false, context: Box::default() })
+}
+
 fn object(kind: &str, health: Health, message: &str) -> ObjectStatus {
     let object = ObjectRef { kind: kind.into(), name: "worker".into(), ..ObjectRef::default() };
     ObjectStatus { object, health, reason: String::new(), message: message.into(), since: None }
@@ -40,10 +44,7 @@ fn ui() -> Ui {
 #[test]
 fn every_step_of_a_task_is_reported_once() {
     let mut progress = Progress::new(1, known(5));
-    let mut facts = vec![fact(
-        0,
-        FactBody::Submitted { command: CommandKind::Apply, files: 3, to: None, actor: None, take_over: false },
-    )];
+    let mut facts = vec![submit(CommandKind::Apply, 3, None)];
     assert_eq!(said(&mut progress, &facts), ["0.00 s PENDING: 3 files, 5 objects"]);
     facts.push(fact(10, FactBody::Validated { objects: 6, warnings: vec![], added: vec!["added 1 HPA".into()] }));
     facts.push(fact(20, FactBody::ApplyStarted { objects: 6 }));
@@ -77,8 +78,7 @@ fn a_revert_names_its_revision_and_new_credentials() {
         (true, "0.00 s PENDING: revision 1 with new credentials, 2 objects"),
     ] {
         let to = Some(RevertDetails { revision: 1, rotate_credentials, restart: false, rerun: false });
-        let submitted =
-            fact(0, FactBody::Submitted { command: CommandKind::Revert, files: 0, to, actor: None, take_over: false });
+        let submitted = submit(CommandKind::Revert, 0, to);
         assert_eq!(said(&mut Progress::new(2, known(2)), &[Fact { revision: 2, ..submitted }]), [expected]);
     }
 }
@@ -86,7 +86,7 @@ fn a_revert_names_its_revision_and_new_credentials() {
 #[test]
 fn a_deletion_counts_the_objects_that_the_task_had() {
     let mut facts = vec![
-        fact(0, FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false }),
+        submit(CommandKind::Apply, 1, None),
         fact(10, FactBody::Applied { observed_version: 1, objects: vec![], kept: vec![], warnings: vec![] }),
     ];
     // All objects are gone before the first report. This happens if `marea delete a b` has waited for `a`, and `b` was
@@ -114,8 +114,7 @@ fn long_names_keep_the_descriptions_in_one_column() {
     };
     let objects = vec![named("recommendation-engine"), named("web"), named(&"very-long".repeat(6))];
     let mut progress = Progress::new(1, Some(KnownObjects::of_status(&objects)));
-    let submitted =
-        fact(0, FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false });
+    let submitted = submit(CommandKind::Apply, 1, None);
     let applied = fact(900, FactBody::Applied { observed_version: 1, objects, kept: vec![], warnings: vec![] });
     let ui = ui();
     let mut shown = vec![];
@@ -146,10 +145,7 @@ fn a_reason_is_reported_before_the_failure() {
     let mut bad = object("Pod", Health::Degraded, "");
     bad.reason = "ImagePullBackOff".into();
     let problems = vec![domain::Problem::error("deadline", "not healthy")];
-    let facts = [
-        fact(0, FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false }),
-        fact(900, FactBody::Failed { problems, objects: vec![bad] }),
-    ];
+    let facts = [submit(CommandKind::Apply, 1, None), fact(900, FactBody::Failed { problems, objects: vec![bad] })];
     assert_eq!(
         said(&mut progress, &facts),
         ["0.00 s PENDING: 1 file", "0.9 s Pod/worker: ImagePullBackOff", "0.9 s FAILED: 1 problem"]
@@ -167,7 +163,7 @@ fn objects_with_the_same_name_in_two_namespaces_are_reported_once_each() {
         vec![in_namespace("a", Health::Degraded, "ready 0/1"), in_namespace("b", Health::Healthy, "ready 1/1")];
     let mut progress = Progress::new(1, None);
     let facts = [
-        fact(0, FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false }),
+        submit(CommandKind::Apply, 1, None),
         fact(20, FactBody::ApplyStarted { objects: 2 }),
         fact(900, FactBody::Progress { observed_version: 1, health: Health::Degraded, objects, trial_step: None }),
     ];
@@ -196,20 +192,14 @@ fn a_fact_that_arrives_before_the_first_one_is_reported_after_it() {
     let mut progress = Progress::new(1, known(2));
     let mut facts = vec![fact(10, FactBody::Validated { objects: 2, warnings: vec![], added: vec![] })];
     assert!(said(&mut progress, &facts).is_empty());
-    facts.push(fact(
-        0,
-        FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false },
-    ));
+    facts.push(submit(CommandKind::Apply, 1, None));
     assert_eq!(said(&mut progress, &facts), ["0.00 s PENDING: 1 file, 2 objects"]);
 }
 
 #[test]
 fn a_superseded_revision_names_its_successor() {
     let mut progress = Progress::new(1, known(1));
-    let mut facts = vec![fact(
-        0,
-        FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false },
-    )];
+    let mut facts = vec![submit(CommandKind::Apply, 1, None)];
     facts.push(fact(20, FactBody::ApplyStarted { objects: 1 }));
     assert_eq!(said(&mut progress, &facts), ["0.00 s PENDING: 1 file, 1 object", "0.02 s APPLYING_IN_CLUSTER: "]);
     facts.push(Fact { revision: 2, ..fact(300, FactBody::RollbackRequested { actor: None }) });

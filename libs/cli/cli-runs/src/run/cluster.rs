@@ -100,7 +100,7 @@ pub async fn run(
     let client = client.retry_for(RETRY_TIME);
     run.options.upload = Some(upload_files(&client, &files).await?);
     let id = found.filter(|task| task.state != State::RolledBack).map(|task| task.id.to_string());
-    let revision_options = options.revision_options.clone().into();
+    let revision_options = options.to_revision_options();
     let start = async |run: &CommandRun| {
         client.start_command_run(id.as_deref(), SentRun { run, files: &[], secrets }, &revision_options, None).await
     };

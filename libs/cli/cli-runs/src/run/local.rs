@@ -232,6 +232,7 @@ fn warn_about_cluster_options(options: &ComputationOptions, global: &GlobalOptio
         ("--target", revision.target.is_some()),
         ("--prune-volumes", revision.prune_volumes),
         ("--confirm-prune", revision.confirm_prune),
+        ("--delete-after", options.delete_after.is_some()),
         ("--server", !is_default_server(&global.server)),
     ];
     let given = options.run.list_cluster_options();

@@ -36,7 +36,7 @@ pub async fn run(client: &Client, options: ComputationOptions, ui: &mut Ui) -> C
     let found = find::find_task_by_name(client, name.as_str()).await?;
     let retrying = client.clone().retry_for(RETRY_TIME);
     let id = found.filter(|task| task.state != State::RolledBack).map(|task| task.id.to_string());
-    let accepted = send_computation(&retrying, id.as_deref(), &computation, &options.revision_options.into()).await?;
+    let accepted = send_computation(&retrying, id.as_deref(), &computation, &options.to_revision_options()).await?;
     if !options.wait {
         return wait::print_accepted(&accepted, ui);
     }

@@ -10,6 +10,7 @@ fn the_time_of_a_resumed_deletion_counts_from_its_command() {
         Transition { event: String::new(), state, time, stamps: Default::default() }
     };
     let blocked = RevisionStatus {
+        provenance: Default::default(),
         actor: None,
         revision: 2,
         command: CommandKind::Delete,

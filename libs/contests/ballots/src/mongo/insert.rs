@@ -2,9 +2,12 @@
 
 use std::collections::HashMap;
 
-use contests::{BallotVerdict, Batch, Definition, FieldValue, batch::DecodedBallot};
+use contests::{BallotVerdict, FieldValue};
 use futures::{TryStreamExt, future::BoxFuture};
-use mongodb::bson::{Bson, Document, RawDocumentBuf, doc};
+use mongodb::bson::{
+    Bson, Document, RawDocumentBuf, doc,
+    raw::{CStr, cstr},
+};
 
 use super::{
     MAX_COMMAND_DOCUMENTS, Store,
@@ -36,17 +39,19 @@ pub(super) fn prepare_batches(batches: &[IncomingBatch<'_>]) -> Result<PreparedB
         let mut verdicts = vec![BallotVerdict::Counted; incoming.batch.ballots.len()];
         let limit = VoterLimit::for_batch(incoming.definition, incoming.batch.header.time);
         let mut dead = incoming.dead.iter().peekable();
+        let header = &incoming.batch.header;
+        let names: Result<Vec<&CStr>, _> = header.fields.iter().map(|field| field.name.as_str().try_into()).collect();
+        // A batch whose names BSON cannot hold is no error if all of its ballots are dead.
         for (position, ballot) in incoming.batch.ballots.iter().enumerate() {
             if dead.next_if_eq(&&position).is_some() {
                 verdicts[position] = BallotVerdict::Dead;
                 continue;
             }
-            let header = &incoming.batch.header;
+            let names = names.as_ref().map_err(|e| Error(format!("a ballot cannot be encoded as BSON: {e}")))?;
+            let own_id = ballot.id.to_string();
             // Neither contests nor tenants have a slash in their names.
-            let id = format!("{}/{}/{}", header.contest, ballot.tenant, ballot.id);
-            let row = ballot_document(incoming.batch, position, ballot, incoming.definition, &id);
-            let row = RawDocumentBuf::try_from(&row)
-                .map_err(|e| Error(format!("a ballot cannot be encoded as BSON: {e}")))?;
+            let id = [&header.contest, "/", ballot.tenant, "/", &own_id].concat();
+            let row = ballot_document(incoming, names, position, &id, &own_id);
             let position = BallotPosition { batch: number, ballot: position };
             let claim = limit.zip(ballot.voter).map(|(limit, voter)| Claim::new(header, position, limit, voter, &id));
             prepared.ballots.push(PreparedBallot { position, id, row, claim });
@@ -58,38 +63,38 @@ pub(super) fn prepare_batches(batches: &[IncomingBatch<'_>]) -> Result<PreparedB
 
 /// Builds a ballot's document. Field names are whole words, because people read the log with other tools too.
 fn ballot_document(
-    batch: &Batch<'_>,
+    incoming: &IncomingBatch<'_>,
+    names: &[&CStr],
     position: usize,
-    ballot: &DecodedBallot<'_>,
-    definition: &Definition,
     id: &str,
-) -> Document {
+    own_id: &str,
+) -> RawDocumentBuf {
+    let batch = incoming.batch;
     let header = &batch.header;
-    let mut fields = Document::new();
-    for (field, value) in header.fields.iter().zip(batch.values(ballot)) {
+    let ballot = &batch.ballots[position];
+    let mut fields = RawDocumentBuf::new();
+    for (name, value) in names.iter().zip(batch.values(ballot)) {
         match value {
             FieldValue::Missing => {}
-            FieldValue::Text(text) => drop(fields.insert(&field.name, text.as_ref())),
-            FieldValue::Integer(number) => drop(fields.insert(&field.name, *number)),
+            FieldValue::Text(text) => fields.append(name, text.as_ref()),
+            FieldValue::Integer(number) => fields.append(name, *number),
         }
     }
-    let mut row = doc! {
-        "_id": id,
-        "contest": &header.contest,
-        "caller": ballot.tenant,
-        "id": ballot.id.to_string(),
-        "time": to_date(header.time),
-        "batch": to_binary(header.batch),
-        "position": i64::try_from(position).unwrap_or(i64::MAX),
-        "digest": key::hash_content(batch, ballot),
-        "fields": fields,
-    };
+    let mut row = RawDocumentBuf::new();
+    row.append(cstr!("_id"), id);
+    row.append(cstr!("contest"), header.contest.as_str());
+    row.append(cstr!("caller"), ballot.tenant);
+    row.append(cstr!("id"), own_id);
+    row.append(cstr!("time"), to_date(header.time));
+    row.append(cstr!("batch"), to_binary(header.batch).as_raw_binary());
+    row.append(cstr!("position"), i64::try_from(position).unwrap_or(i64::MAX));
+    row.append(cstr!("digest"), key::hash_content(batch, ballot));
+    row.append(cstr!("fields"), &*fields);
     if let Some(voter) = ballot.voter {
-        row.insert("voter", voter);
+        row.append(cstr!("voter"), voter);
     }
-    let ends = definition.retention.and_then(|kept| header.time.checked_add(kept).ok());
-    if let Some(ends) = ends {
-        row.insert("ends", to_date(ends));
+    if let Some(ends) = incoming.definition.retention.and_then(|kept| header.time.checked_add(kept).ok()) {
+        row.append(cstr!("ends"), to_date(ends));
     }
     row
 }

@@ -49,8 +49,8 @@ impl DelayedMessages {
         let now = Instant::now();
         let fits_step = |due: &Instant| {
             let left = due.saturating_duration_since(now);
-            let shortest = Delay::ALL.into_iter().find(|delay| left <= delay.duration());
-            shortest.unwrap_or(Delay::S15) == delay
+            let shortest = queue.delays().iter().find(|delay| left <= delay.duration());
+            shortest.or(queue.delays().last()) == Some(&delay)
         };
         let waiting = self.waiting.lock();
         waiting.iter().filter(|((due, _), row)| row.queue == queue && fits_step(due)).count() as u64

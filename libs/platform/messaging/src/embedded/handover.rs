@@ -4,7 +4,7 @@ use ::embedded::Database;
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 
 use super::store::{self, MovableMessage};
-use crate::topology::{MAX_UNCONFIRMED_MESSAGES, ballot_groups};
+use crate::topology::{MAX_UNCONFIRMED_MESSAGES, NOTIFICATIONS, ballot_groups};
 use crate::{BrokerError, Bus, PublishError, Route};
 
 /// Error that interrupted a move. The messages that are not moved yet are still in the database.
@@ -29,7 +29,7 @@ pub async fn move_messages(database: &Database, bus: &dyn Bus) -> Result<usize, 
     database.create_tables(store::SCHEMA).await?;
     let messages = database.scan(store::list_movable).await?;
     let count = messages.len();
-    for group in ballot_groups() {
+    for group in ballot_groups().chain([&NOTIFICATIONS]) {
         if messages.iter().any(|message| matches!(message.route, Route::Queue(queue) if queue == group)) {
             bus.declare_queues(group, 1).await?;
         }

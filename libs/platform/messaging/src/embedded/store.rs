@@ -122,8 +122,11 @@ pub(super) fn end_alone(tx: &Transaction<'_>, seq: i64) -> rusqlite::Result<()> 
 pub(super) fn recover(tx: &Transaction<'_>) -> rusqlite::Result<Vec<StoredMessage>> {
     let now = Timestamp::now();
     // A message is due later than this only if the clock was set back. It would wait until the clock has caught up.
-    let latest_due = now + Delay::S15.duration();
-    tx.execute("UPDATE bus_messages SET due = ?1 WHERE due > ?1", [latest_due.as_millisecond()])?;
+    for queue in topology::consumed_queues() {
+        let latest_due = now + queue.delays().last().copied().map(Delay::duration).unwrap_or_default();
+        let sql = "UPDATE bus_messages SET due = ?1 WHERE due > ?1 AND queue = ?2";
+        tx.execute(sql, params![latest_due.as_millisecond(), queue.name])?;
+    }
     count_crashes(tx, now + CRASH_DELAY.duration())?;
     count_deliveries(tx, now)?;
     let sql = "SELECT queue, id, kind, body, headers, seq, due, retries, panics, redeliveries,

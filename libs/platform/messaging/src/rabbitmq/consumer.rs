@@ -3,6 +3,7 @@
 
 mod group;
 
+use std::iter;
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use lapin::options::{BasicAckOptions, BasicCancelOptions, BasicConsumeOptions, B
 use lapin::types::FieldTable;
 use lapin::{Channel, Connection};
 use tokio::task::JoinSet;
-use tokio::time::{MissedTickBehavior, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
 use super::RabbitMqBus;
@@ -126,10 +127,10 @@ impl ConsumerSession<'_> {
         };
         let mut jobs = JoinSet::new();
         // Kept until the channel is closed, because only then does the broker take back unacknowledged deliveries.
-        let progress = self.bus.reads.add_subscription();
+        let progress = self.queue.is_group.then(|| self.bus.reads.add_subscription());
         let end = match super::await_answer(SUBSCRIBE_TIMEOUT, self.subscribe(&channel, name)).await {
             Ok(mut deliveries) => {
-                let end = self.handle_deliveries(&channel, &mut deliveries, &progress, &mut jobs).await;
+                let end = self.handle_deliveries(&channel, &mut deliveries, progress.as_ref(), &mut jobs).await;
                 self.report_unstarted(&mut deliveries);
                 end
             }
@@ -151,13 +152,12 @@ impl ConsumerSession<'_> {
         &self,
         channel: &Channel,
         deliveries: &mut lapin::Consumer,
-        progress: &SubscriptionProgress,
+        progress: Option<&SubscriptionProgress>,
         jobs: &mut JoinSet<HandledDelivery>,
     ) -> SessionEnd {
         let (mut probe, mut answered_probe) = (pin!(read_progress::probe_channel(channel, self.queue.prefetch)), None);
-        let (mut acks, batch) = (PendingAcks::default(), usize::from(self.queue.prefetch / 10).max(1));
-        let mut flush = tokio::time::interval(MAX_ACK_DELAY);
-        flush.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut acks = PendingAcks::default();
+        let mut flush = pin!(sleep(MAX_ACK_DELAY));
         loop {
             tokio::select! {
                 biased;
@@ -167,10 +167,16 @@ impl ConsumerSession<'_> {
                     return self.unsubscribe(channel, deliveries, jobs, acks, end).await;
                 }
                 () = self.processor.outage.wait_for_start() => return self.unsubscribe(channel, deliveries, jobs, acks, SessionEnd::Outage).await,
-                Some(handled) = jobs.join_next() => if let Err(why) = record_handled(&mut acks, handled) {
-                    return self.unsubscribe(channel, deliveries, jobs, acks, SessionEnd::ConnectionUnusable(why)).await;
-                },
-                _ = flush.tick(), if acks.waiting() > 0 => if let Err(why) = send_acks(channel, acks.take()).await {
+                Some(handled) = jobs.join_next() => {
+                    if acks.waiting() == 0 {
+                        flush.as_mut().reset(Instant::now() + MAX_ACK_DELAY);
+                    }
+                    let mut all_handled = iter::once(handled).chain(iter::from_fn(|| jobs.try_join_next()));
+                    if let Err(why) = all_handled.try_for_each(|handled| record_handled(&mut acks, handled)) {
+                        return self.unsubscribe(channel, deliveries, jobs, acks, SessionEnd::ConnectionUnusable(why)).await;
+                    }
+                }
+                () = &mut flush, if acks.waiting() > 0 => if let Err(why) = send_acks(channel, acks.take()).await {
                     return SessionEnd::ConnectionUnusable(why);
                 },
                 delivery = deliveries.next() => match delivery {
@@ -178,18 +184,18 @@ impl ConsumerSession<'_> {
                     Some(Err(error)) => return SessionEnd::ConnectionUnusable(error.to_string()),
                     None => return SessionEnd::ConnectionUnusable("the broker cancelled the subscription".to_owned()),
                 },
-                sent_at = &mut probe, if answered_probe.is_none() => match sent_at {
+                sent_at = &mut probe, if progress.is_some() && answered_probe.is_none() => match sent_at {
                     Ok(sent_at) => answered_probe = Some(sent_at),
                     Err(error) => return SessionEnd::ConnectionUnusable(error.to_string()),
                 },
                 // Last, so that all deliveries before the answer have been started.
-                Some(sent_at) = std::future::ready(answered_probe) => {
+                Some((progress, sent_at)) = std::future::ready(progress.zip(answered_probe)) => {
                     progress.set_read_until(sent_at);
                     answered_probe = None;
                     probe.set(read_progress::probe_channel(channel, self.queue.prefetch));
                 }
             }
-            if acks.waiting() >= batch
+            if acks.waiting() >= self.queue.max_pending_acks()
                 && let Err(why) = send_acks(channel, acks.take()).await
             {
                 return SessionEnd::ConnectionUnusable(why);

@@ -49,20 +49,25 @@ impl<'a> Declarer<'a> {
         // Every version declares this queue first, so it shows whether an older one has set up the broker.
         self.declare_queue(DEAD_LETTER_QUEUE, &[]).await?;
         for queue in TASK_QUEUES {
-            self.declare_queue(queue.name, &[]).await?;
-            for fact in queue.facts {
-                self.bind_queue(queue.name, TASKS_EXCHANGE, fact).await?;
-            }
-            self.declare_helper_queues(queue).await?;
+            self.declare_single(queue).await?;
         }
         Ok(())
+    }
+
+    /// Declares a queue that belongs to no group, with its bindings and its queues for delays and suspects.
+    pub(super) async fn declare_single(&mut self, queue: &QueueSet) -> lapin::Result<()> {
+        self.declare_queue(queue.name, &[]).await?;
+        for fact in queue.facts {
+            self.bind_queue(queue.name, TASKS_EXCHANGE, fact).await?;
+        }
+        self.declare_helper_queues(queue).await
     }
 
     /// Declares the queues for delayed messages and suspects of a queue or group.
     pub(super) async fn declare_helper_queues(&mut self, queue: &QueueSet) -> lapin::Result<()> {
         self.declare_queue(&suspects_queue_name(queue.name), &[]).await?;
         let address = self.broker.names.add_prefix(&queue.first_queue_name());
-        for delay in Delay::ALL {
+        for &delay in queue.delays() {
             self.declare_queue(&delay_queue_name(delay, queue.name), &delay_arguments(delay, &address)).await?;
         }
         Ok(())
@@ -151,7 +156,7 @@ fn reject_publish() -> QueueArgument {
 /// the default strategy may lose messages.
 fn delay_arguments(delay: Delay, queue: &str) -> [QueueArgument; 5] {
     let text = |text: &str| AMQPValue::LongString(text.into());
-    let milliseconds = i64::try_from(delay.duration().as_millis()).expect("the longest delay is 15 s");
+    let milliseconds = i64::try_from(delay.duration().as_millis()).expect("the longest delay is an hour");
     [
         ("x-message-ttl", AMQPValue::LongLongInt(milliseconds)),
         ("x-dead-letter-exchange", text("")),

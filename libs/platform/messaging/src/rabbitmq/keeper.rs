@@ -14,7 +14,7 @@ use super::{RabbitMqBus, await_answer, register};
 use crate::topology::{QueueSet, RESTORE_PAUSE};
 use crate::{BrokerError, Message};
 
-/// Groups of ballot queues that this process restores, by name. Every process restores the task queues.
+/// Queues and groups that this process restores, by name. Every process also restores the task queues.
 #[derive(Default)]
 pub(super) struct KeptGroups(Mutex<BTreeMap<&'static str, KeptGroup>>);
 
@@ -56,6 +56,19 @@ pub(super) async fn restore_regularly(bus: &RabbitMqBus) {
     }
 }
 
+/// Declares a queue that is no task queue and belongs to no group, and restores it from then on.
+pub(super) async fn declare_and_keep(bus: &RabbitMqBus, queue: &'static QueueSet) -> Result<(), BrokerError> {
+    let connection = bus.admin_connection().await?;
+    let declare = async {
+        let mut declarer = Declarer::open(&connection, &bus.broker, Purpose::Create).await?;
+        declarer.declare_single(queue).await?;
+        declarer.close().await
+    };
+    await_answer(DECLARE_TIMEOUT, Box::pin(declare)).await?;
+    bus.kept_groups.add(queue, None);
+    Ok(())
+}
+
 async fn restore_topology(bus: &RabbitMqBus) -> Result<(), BrokerError> {
     let connection = bus.admin_connection().await?;
     await_answer(DECLARE_TIMEOUT, Box::pin(declare_all(bus, &connection))).await
@@ -65,6 +78,10 @@ async fn declare_all(bus: &RabbitMqBus, connection: &Connection) -> lapin::Resul
     let mut declarer = Declarer::open(connection, &bus.broker, Purpose::Restore).await?;
     declarer.declare_topology().await?;
     for KeptGroup { group, members } in bus.kept_groups.list() {
+        if !group.is_group {
+            declarer.declare_single(group).await?;
+            continue;
+        }
         declarer.declare_helper_queues(group).await?;
         let Some(KeptMembers { count, create_probe }) = members else { continue };
         for index in 0..count {

@@ -1,4 +1,4 @@
-//! Tracks the time up to which each subscription has read its deliveries.
+//! Tracks the time up to which each subscription to ballots has read its deliveries.
 //!
 //! A broker reports ready messages, but not messages in transit to consumers. Frames on a channel keep their order
 //! (AMQP 0-9-1, 4.7), so an answer on a subscription's channel arrives after all earlier deliveries. Such an answer

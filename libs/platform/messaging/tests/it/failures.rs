@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use messaging::rabbitmq::Config;
-use messaging::topology::{CONFIRM_TIMEOUT, STATUS_WORKER, YAML_MANAGER};
+use messaging::topology::{CONFIRM_TIMEOUT, STATUS_WORKER, VOTES, YAML_MANAGER};
 use messaging::{Bus, PublishError, Route};
 
 use crate::support::{Consumer, ScriptedHandler, connect_bus, message, wait_until, wait_until_empty};
@@ -88,6 +88,8 @@ async fn publishing_to_a_paused_broker_fails_and_recovers() {
     let consumer = Consumer::start(&bus, &YAML_MANAGER, handler.clone());
     bus.publish(&Route::Queue(&YAML_MANAGER), message("before")).await.unwrap();
     handler.wait_for_deliveries("before", 1).await;
+    let _ballots = Consumer::start(&bus, &VOTES, ScriptedHandler::accepting());
+    wait_until("the subscription to ballots", async || bus.count_subscriptions() > 0).await;
     // All earlier deliveries have been read, because nothing else is in transit.
     let reads = async || {
         let now = tokio::time::Instant::now();

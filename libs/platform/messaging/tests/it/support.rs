@@ -154,7 +154,7 @@ pub(crate) fn expect_confirms(published: impl IntoIterator<Item = Result<(), Pub
 
 /// Waits until all queues are empty, including delays and dead letters.
 pub(crate) async fn wait_until_empty(bus: &Arc<dyn Bus>) {
-    let delays = TASK_QUEUES.into_iter().flat_map(|q| Delay::ALL.map(|delay| delay_queue_name(delay, q.name)));
+    let delays = TASK_QUEUES.into_iter().flat_map(|q| Delay::SHORT.map(|delay| delay_queue_name(delay, q.name)));
     let queues = TASK_QUEUES.into_iter().flat_map(|q| [q.name.to_owned(), suspects_queue_name(q.name)]);
     let names: Vec<String> = queues.chain(delays).collect();
     let groups = ballot_groups().map(|group| group.name.to_owned());

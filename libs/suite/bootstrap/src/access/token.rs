@@ -88,6 +88,16 @@ pub(super) fn configured_token(admin: &Secret) -> Option<Token> {
 
 /// Returns the tenant of the configured administrator. It has no namespace, and therefore no tasks.
 pub(super) fn platform_tenant() -> Tenant {
-    let name = "platform".parse().expect("`platform` is a label");
-    Tenant { name, namespaces: vec![], every_namespace: false, allow: [].into(), ..Tenant::local() }
+    Tenant {
+        name: name_platform_tenant(),
+        namespaces: vec![],
+        every_namespace: false,
+        allow: [].into(),
+        ..Tenant::local()
+    }
+}
+
+/// Returns the name of the configured administrator's tenant.
+pub fn name_platform_tenant() -> TenantName {
+    "platform".parse().expect("`platform` is a label")
 }

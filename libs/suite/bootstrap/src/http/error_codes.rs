@@ -73,6 +73,7 @@ pub const ERROR_CODES: &[ErrorCode] = &[
         "tenant-name-used",
         "A deleted tenant of this name has left tasks. Choose another name, or add `?inherit_tasks=true`.",
     ),
+    code(409, "too-many-receivers", "The tenant has as many receivers of events as it may have. Remove one."),
     code(409, "token-changed", "The token was changed or deleted while ballots were streamed."),
     code(
         409,
@@ -89,6 +90,7 @@ pub const ERROR_CODES: &[ErrorCode] = &[
     code(413, "too-large", "The body is above the limit. `detail` names the limit."),
     code(415, "unsupported-media-type", "The header `Content-Type` names a format that this path does not accept."),
     code(422, "empty-array", "The array holds no ballot."),
+    code(422, "host-not-allowed", "The setting `notify_hosts` lacks the receiver's host. Ask an administrator."),
     code(422, "idempotency-key-reused", "The `Idempotency-Key` was used for another request within 24 hours."),
     code(422, "invalid-ballot", "No ballot was accepted. `errors` gives the reason for each."),
     code(422, "invalid-contest", "The contest cannot be stored. `errors` names line and field of each problem."),

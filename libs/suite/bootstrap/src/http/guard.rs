@@ -144,7 +144,8 @@ fn names_loopback(headers: &HeaderMap) -> bool {
     port.is_some_and(|port| (1..=5).contains(&port.len()) && port.iter().all(u8::is_ascii_digit))
 }
 
-fn is_loopback(host: &str) -> bool {
+/// Returns true if the host of an address names this computer.
+pub fn is_loopback(host: &str) -> bool {
     let address = host.trim_start_matches('[').trim_end_matches(']');
     host.eq_ignore_ascii_case("localhost") || address.parse::<std::net::IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }

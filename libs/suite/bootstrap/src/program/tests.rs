@@ -11,7 +11,7 @@ crate::settings! {
     }
 }
 
-const PROGRAM: Program = Program { name: "sample", about: "A sample", version: "0.1.0" };
+const PROGRAM: Program = Program { name: "sample", about: "A sample", version: "0.1.0", threads: Threads::PerCore };
 
 fn parsed(arguments: &[&str]) -> Result<(Platform, Sample), String> {
     let arguments = std::iter::once("sample").chain(arguments.iter().copied());

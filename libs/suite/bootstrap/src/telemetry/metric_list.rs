@@ -65,6 +65,7 @@ pub const METRICS: &[Metric] = {
         metric("embedded_commit_batch_size", Histogram, &[], "Writes per commit of the embedded database"),
         metric("embedded_commit_seconds", Histogram, &[], "Duration of a commit of the embedded database"),
         metric("entrypoint_confirm_duration_seconds", Histogram, &[], "Time until the broker confirmed a new command"),
+        metric("entrypoint_notifications_total", Counter, &["outcome"], "Attempts to post an event to a receiver"),
         metric("http_request_duration_seconds", Histogram, &["method", "path", "status"], "Time to answer a request"),
         metric("http_requests_total", Counter, &["method", "path", "status"], "Requests over HTTP and gRPC"),
         metric(

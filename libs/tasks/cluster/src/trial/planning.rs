@@ -83,7 +83,7 @@ pub(crate) async fn plan_trial(
     Ok(Some(trial))
 }
 
-fn replaces_pods(workload: &ObjectRef, plan: &DryRunResult) -> bool {
+pub(super) fn replaces_pods(workload: &ObjectRef, plan: &DryRunResult) -> bool {
     let has_new_settings =
         || plan.problems.iter().any(|found| found.code == PODS_RESTART && found.object == workload.to_string());
     let update = plan.changes.iter().find(|change| change.object == *workload && change.change == ChangeKind::Update);

@@ -18,11 +18,44 @@ pub struct DryRunResult<K = ChangeKind> {
     #[serde(default)]
     #[cfg_attr(feature = "openapi", schema(required = true))]
     pub problems: Vec<Problem>,
+    /// Effects on pods and Jobs. Missing for a deletion, and for files that would be rejected.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[cfg_attr(feature = "openapi", schema(nullable = false))]
+    pub summary: Option<PlanSummary>,
+}
+
+/// Effects of a revision on pods and Jobs. Objects are named as `Kind/name`.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+#[serde(default)]
+pub struct PlanSummary {
+    /// True if the revision is an upgrade, and false if it is an installation.
+    pub upgrade: bool,
+    /// Workloads whose pods are replaced.
+    pub replaced_pods: Vec<String>,
+    /// Jobs that run, except checks.
+    pub jobs: Vec<String>,
+    /// Checks that run.
+    pub checks: Vec<String>,
+    /// Deployments that are tried in a copy first.
+    pub trials: Vec<PlannedTrial>,
+}
+
+/// Deployment that is tried in a copy.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(utoipa::ToSchema))]
+pub struct PlannedTrial {
+    /// The Deployment.
+    pub object: String,
+    /// `canary` or `blue-green`.
+    pub rollout: String,
+    /// True if the revision waits until somebody approves it.
+    pub needs_approval: bool,
 }
 
 impl<K> Default for DryRunResult<K> {
     fn default() -> Self {
-        Self { changes: vec![], problems: vec![] }
+        Self { changes: vec![], problems: vec![], summary: None }
     }
 }
 

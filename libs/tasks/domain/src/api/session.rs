@@ -113,6 +113,9 @@ pub struct CurrentSession {
     pub tenant: TenantName,
     /// Permissions of the token.
     pub scopes: BTreeSet<Scope>,
+    /// Namespace of objects that name none.
+    #[serde(default)]
+    pub namespace: String,
 }
 
 impl CurrentSession {

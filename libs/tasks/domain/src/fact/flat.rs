@@ -10,8 +10,10 @@ use serde::{
     de::{Error, SeqAccess, Visitor, value::SeqAccessDeserializer},
 };
 
-use super::{CommandKind, Fact, FactBody, FactStamps, RevertDetails};
-use crate::{Health, ObjectRef, ObjectStatus, Problem, Revision, TaskId, TaskName, TenantName, trial::TrialStep};
+use super::{CommandContext, CommandKind, Fact, FactBody, FactStamps, RevertDetails};
+use crate::{
+    Health, ObjectRef, ObjectStatus, Problem, Provenance, Revision, TaskId, TaskName, TenantName, trial::TrialStep,
+};
 
 /// Union of the fields of all types. The type decides which are present.
 #[derive(Deserialize)]
@@ -33,6 +35,8 @@ pub(super) struct FlatFact {
     restart: Option<bool>,
     rerun: Option<bool>,
     take_over: Option<bool>,
+    provenance: Option<Provenance>,
+    delete_at: Option<Timestamp>,
     observed: Option<u64>,
     health: Option<Health>,
     objects: Option<CountOrObjects>,
@@ -137,7 +141,9 @@ impl FlatFact {
         let rerun = self.rerun.unwrap_or_default();
         let to = self.to.map(|revision| RevertDetails { revision, rotate_credentials, restart, rerun });
         let take_over = self.take_over.unwrap_or_default();
-        Ok(FactBody::Submitted { command, files, to, actor: self.actor.take(), take_over })
+        let context =
+            CommandContext { provenance: self.provenance.take().unwrap_or_default(), delete_at: self.delete_at };
+        Ok(FactBody::Submitted { command, files, to, actor: self.actor.take(), take_over, context: Box::new(context) })
     }
 
     fn read_validated(&mut self) -> Result<FactBody, MissingField> {

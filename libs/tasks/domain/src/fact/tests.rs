@@ -34,13 +34,21 @@ fn every_body() -> Vec<FactBody> {
     let problems = || vec![Problem::error("already_exists", "another task's").at("metadata.name")];
     let kept = || vec![object_statuses()[0].object.clone()];
     vec![
-        FactBody::Submitted { command: CommandKind::Apply, files: 3, to: None, actor: None, take_over: false },
+        FactBody::Submitted {
+            command: CommandKind::Apply,
+            files: 3,
+            to: None,
+            actor: None,
+            take_over: false,
+            context: Box::default(),
+        },
         FactBody::Submitted {
             command: CommandKind::Revert,
             files: 0,
             to: Some(revert_to(2, false)),
             actor: None,
             take_over: false,
+            context: Box::default(),
         },
         FactBody::Submitted {
             command: CommandKind::Revert,
@@ -48,6 +56,7 @@ fn every_body() -> Vec<FactBody> {
             to: Some(revert_to(2, true)),
             actor: None,
             take_over: false,
+            context: Box::default(),
         },
         FactBody::Validated { objects: 6, warnings: problems(), added: vec!["1 HPA".into()] },
         FactBody::Rejected { problems: problems() },
@@ -113,6 +122,7 @@ fn facts_of_earlier_versions_are_accepted() {
         to: Some(revert_to(2, false)),
         actor: None,
         take_over: false,
+        context: Box::default(),
     });
     assert_eq!(parse_fact(revert).unwrap(), expected);
     assert_eq!(serde_json::to_string(&expected).unwrap(), format!("{{{HEAD},{revert}}}"), "earlier versions read it");

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::{RevisionStatus, State, TaskStatus, Transition};
-use crate::{Fact, FactBody, Health, ObjectStatus, Revision, fact::CommandKind};
+use crate::{Fact, FactBody, Health, ObjectStatus, Provenance, Revision, fact::CommandKind};
 
 /// Facts by revision and rank, one of each type.
 type FactSet<'a> = BTreeMap<(Revision, u8), &'a Fact>;
@@ -31,6 +31,10 @@ pub fn compute_status<'a>(facts: impl IntoIterator<Item = &'a Fact>) -> Option<T
         version: u64::try_from(set.len()).unwrap_or(u64::MAX),
         created: first.time,
         updated: set.values().map(|fact| fact.time).max().unwrap_or(first.time),
+        delete_at: set.values().find_map(|fact| match &fact.body {
+            FactBody::Submitted { context, .. } if fact.revision == desired.revision => context.delete_at,
+            _ => None,
+        }),
         revisions,
         objects: vec![],
         kept: vec![],
@@ -102,12 +106,14 @@ impl RevisionStatus {
             added: vec![],
             files: 0,
             actor: None,
+            provenance: Provenance::default(),
         }
     }
 
     fn apply_fact(&mut self, fact: &Fact) {
         let state = match &fact.body {
-            FactBody::Submitted { command, files, to, actor, take_over } => {
+            FactBody::Submitted { command, files, to, actor, take_over, context } => {
+                self.provenance.clone_from(&context.provenance);
                 self.take_over = *take_over;
                 self.rerun = to.is_some_and(|revert| revert.rerun);
                 self.actor.clone_from(actor);

@@ -17,7 +17,14 @@ fn fact(revision: Revision, body: FactBody) -> Fact {
 }
 
 fn submitted() -> FactBody {
-    FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false }
+    FactBody::Submitted {
+        command: CommandKind::Apply,
+        files: 1,
+        to: None,
+        actor: None,
+        take_over: false,
+        context: Box::default(),
+    }
 }
 
 fn applied() -> FactBody {

@@ -18,7 +18,17 @@ fn end_revision(revision: Revision, command: CommandKind, is_healthy: bool) -> [
         true => FactBody::Applied { observed_version: 1, objects: vec![], kept: vec![], warnings: vec![] },
         false => FactBody::Failed { problems: vec![], objects: vec![] },
     };
-    [fact(FactBody::Submitted { command, files: 1, to: None, actor: None, take_over: false }), fact(end)]
+    [
+        fact(FactBody::Submitted {
+            command,
+            files: 1,
+            to: None,
+            actor: None,
+            take_over: false,
+            context: Box::default(),
+        }),
+        fact(end),
+    ]
 }
 
 #[test]
@@ -51,6 +61,7 @@ fn a_restart_is_skipped_and_an_aborted_revision_cannot_be_undone() {
             to: Some(revert),
             actor: None,
             take_over: false,
+            context: Box::default(),
         };
         let earlier =
             [end_revision(1, CommandKind::Apply, true), end_revision(2, CommandKind::Apply, is_second_healthy)];

@@ -29,7 +29,7 @@ fn name_member(name: &TaskName, id: TaskId) -> String {
     format!("{name}/{id}")
 }
 
-pub(super) async fn add_tasks(client: &Client, facts: &[Fact]) -> Result<(), Error> {
+pub(super) async fn add_tasks(client: &Client, facts: &[&Fact]) -> Result<(), Error> {
     let mut by_tenant = BTreeMap::<&TenantName, BTreeSet<(TaskId, &TaskName)>>::new();
     for fact in facts {
         by_tenant.entry(&fact.tenant).or_default().insert((fact.task, &fact.name));

@@ -25,8 +25,9 @@ pub(super) fn hash_key(id: TaskId) -> String {
     format!("marea:{{{id}}}")
 }
 
-/// Adds facts to all their tasks concurrently. Up to 500 facts of a task are added atomically.
-pub(super) async fn add_facts(client: &Client, facts: &[Fact]) -> Result<(), Error> {
+/// Adds facts to all their tasks concurrently. Up to 500 facts of a task are added atomically. Returns one fact
+/// of each task that has no others.
+pub(super) async fn add_facts<'a>(client: &Client, facts: &'a [Fact]) -> Result<Vec<&'a Fact>, Error> {
     let mut by_task = BTreeMap::<TaskId, Vec<&Fact>>::new();
     for fact in facts {
         by_task.entry(fact.task).or_default().push(fact);
@@ -37,19 +38,18 @@ pub(super) async fn add_facts(client: &Client, facts: &[Fact]) -> Result<(), Err
             calls.push(add_task_facts(client, *id, chunk));
         }
     }
-    try_join_all(calls).await?;
-    Ok(())
+    Ok(try_join_all(calls).await?.into_iter().flatten().collect())
 }
 
-/// Adds facts of one task.
-async fn add_task_facts(client: &Client, id: TaskId, facts: &[&Fact]) -> Result<(), Error> {
+/// Adds facts of one task. Returns the first one if the task has no others.
+async fn add_task_facts<'a>(client: &Client, id: TaskId, facts: &[&'a Fact]) -> Result<Option<&'a Fact>, Error> {
     let mut arguments = Vec::with_capacity(2 * facts.len());
     for fact in facts {
         arguments.push(fact.set_member().into_bytes());
         arguments.push(encode_value(fact).into_bytes());
     }
-    scripts::ADD_FACTS.run::<i64>(client, &[hash_key(id)], &arguments).await?;
-    Ok(())
+    let has_no_others: bool = scripts::ADD_FACTS.run(client, &[hash_key(id)], &arguments).await?;
+    Ok(facts.first().copied().filter(|_| has_no_others))
 }
 
 fn encode_value(fact: &Fact) -> String {

@@ -54,7 +54,14 @@ pub async fn adding_facts_again_changes_nothing(store: Store) {
     let task = Task::new();
     let mut other_text = task.submitted();
     let to = Some(RevertDetails { revision: 1, rotate_credentials: false, restart: false, rerun: false });
-    other_text.body = FactBody::Submitted { command: CommandKind::Revert, files: 7, to, actor: None, take_over: false };
+    other_text.body = FactBody::Submitted {
+        command: CommandKind::Revert,
+        files: 7,
+        to,
+        actor: None,
+        take_over: false,
+        context: Box::default(),
+    };
     store.add_facts(&[task.submitted(), task.started()]).await.expect("an answer");
     let before = status(&store, &task).await;
     store.add_facts(&[task.started(), task.submitted(), other_text]).await.expect("an answer");

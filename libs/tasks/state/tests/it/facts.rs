@@ -43,7 +43,14 @@ impl Task {
     pub fn submitted(&self) -> Fact {
         self.fact(
             1,
-            FactBody::Submitted { command: CommandKind::Apply, files: 1, to: None, actor: None, take_over: false },
+            FactBody::Submitted {
+                command: CommandKind::Apply,
+                files: 1,
+                to: None,
+                actor: None,
+                take_over: false,
+                context: Box::default(),
+            },
         )
     }
 

@@ -166,7 +166,7 @@ fn a_long_history_has_pages_of_its_own() {
         task(&shown, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, None).into_string();
     assert_eq!(page.matches("<h3>Revision ").count(), 20, "{page}");
     assert!(page.contains("/history\">All 250 revisions</a>"), "{page}");
-    let history = task_history(&shown, 1, None).into_string();
+    let history = task_history(&shown, &[], 1, None).into_string();
     assert!(history.contains("<h3>Revision 150:") && !history.contains("<h3>Revision 151:"), "{history}");
     assert!(history.contains("rel=\"prev\"") && history.contains("rel=\"next\""), "{history}");
 }
@@ -177,7 +177,7 @@ fn the_history_tells_new_credentials_from_a_revert() {
     shown.revisions[0].command = CommandKind::Revert;
     let mut heading = |to, rotate_credentials| {
         (shown.revisions[0].to, shown.revisions[0].rotate_credentials) = (to, rotate_credentials);
-        let page = task_history(&shown, 1, None).into_string();
+        let page = task_history(&shown, &[], 1, None).into_string();
         let (_, heading) = page.split_once("<h3>Revision 2: ").expect("the newest revision");
         heading.split(" <").next().expect("a text").to_owned()
     };

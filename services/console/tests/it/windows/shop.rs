@@ -173,8 +173,14 @@ fn task() -> TaskStatus {
         message: message.into(),
         since: Some(Timestamp::now()),
     };
-    let submitted =
-        || FactBody::Submitted { command: CommandKind::Apply, files: 2, to: None, actor: None, take_over: false };
+    let submitted = || FactBody::Submitted {
+        command: CommandKind::Apply,
+        files: 2,
+        to: None,
+        actor: None,
+        take_over: false,
+        context: Box::default(),
+    };
     let service = status("Service", Health::Healthy, "", "");
     let applied = vec![status("Deployment", Health::Healthy, "", "ready 2/2"), service.clone()];
     let failed = vec![status("Deployment", Health::Degraded, "ImagePullBackOff", PULL_FAILED), service];

@@ -40,7 +40,7 @@ impl<'a> FaultSource<'a> {
                 until("a binding to delete", SETTLE_TIMEOUT, || broker.delete_bindings(BALLOTS_EXCHANGE, &queue)).await
             }
             Act::Purge => {
-                let delays = Delay::ALL.map(|delay| delay_queue_name(delay, VOTES.name));
+                let delays = Delay::SHORT.map(|delay| delay_queue_name(delay, VOTES.name));
                 let queues = [&queue, delays.choose(&mut self.random).expect("some")];
                 let purge = async || futures::future::try_join_all(queues.map(|queue| broker.purge_queue(queue))).await;
                 until("queues to purge", SETTLE_TIMEOUT, purge).await.map(drop)

@@ -120,7 +120,7 @@ async fn assert_no_copy(user: &User<'_>) {
 }
 
 /// Sends requests at a fixed rate, without retries, and returns the answers in order. The server closes each connection.
-async fn send_requests(url: String, stop: CancellationToken) -> Vec<Result<String, String>> {
+pub(super) async fn send_requests(url: String, stop: CancellationToken) -> Vec<Result<String, String>> {
     let http = testkit::http();
     let mut ticks = tokio::time::interval(REQUEST_INTERVAL);
     let mut requests = vec![];
@@ -131,7 +131,7 @@ async fn send_requests(url: String, stop: CancellationToken) -> Vec<Result<Strin
     futures::future::try_join_all(requests).await.expect("no request panics")
 }
 
-async fn fetch_page(request: reqwest::RequestBuilder) -> Result<String, String> {
+pub(super) async fn fetch_page(request: reqwest::RequestBuilder) -> Result<String, String> {
     let sent = jiff::Timestamp::now();
     let page = async { request.timeout(REQUEST_TIMEOUT).send().await?.error_for_status()?.text().await };
     page.await.map_err(|error| format!("{sent}: {error:?}"))

@@ -16,8 +16,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::{EncodedStandings, StandingsCache, StandingsRequest};
 
-/// Interval of checks for changes.
+/// Shortest interval of checks for changes.
 const CHECK_PAUSE: Duration = Duration::from_millis(25);
+/// Number of checks between two small rounds of counting.
+const CHECKS_PER_WRITE: u32 = 3;
 /// Pause after a change, as a multiple of the time taken to make the standings. A tally with thousands of rows that
 /// changes with every ballot then takes less than a tenth of a core.
 const PAUSE_FACTOR: u32 = 12;
@@ -38,6 +40,8 @@ const MAX_SHARED_BYTES: usize = 32 << 20;
 pub struct SharedStreams {
     cache: Arc<StandingsCache>,
     access: Access,
+    /// Interval of checks for changes.
+    check_pause: Duration,
     /// Ends all streams.
     stopping: CancellationToken,
     by_request: Mutex<HashMap<StandingsRequest, Arc<StandingsSender>>>,
@@ -139,8 +143,21 @@ fn pause_after(took: Duration, parts: u32) -> Duration {
 }
 
 impl SharedStreams {
-    pub(crate) fn new(cache: &Arc<StandingsCache>, access: &Access, stopping: &CancellationToken) -> Self {
-        Self { cache: cache.clone(), access: access.clone(), stopping: stopping.clone(), by_request: Mutex::default() }
+    /// `write_interval` is that of the log, between whose writes the counters do not change.
+    pub(crate) fn new(
+        cache: &Arc<StandingsCache>,
+        access: &Access,
+        write_interval: Duration,
+        stopping: &CancellationToken,
+    ) -> Self {
+        let check_pause = CHECK_PAUSE.max(write_interval / CHECKS_PER_WRITE);
+        Self {
+            cache: cache.clone(),
+            access: access.clone(),
+            check_pause,
+            stopping: stopping.clone(),
+            by_request: Mutex::default(),
+        }
     }
 
     /// Subscribes to a part's standings, and starts the shared task if needed. Returns `None` if too many other parts
@@ -183,7 +200,7 @@ impl SharedStreams {
             tokio::select! {
                 () = self.stopping.cancelled() => break,
                 () = sender.closed() => {}
-                () = sleep(pause) => {}
+                () = sleep(pause.max(self.check_pause)) => {}
             }
             let Some(parts) = self.count_streamed_parts(&request, &sender) else { return };
             match self.cache.encode_standings(&request).await {

@@ -1,0 +1,39 @@
+//! Finds the Git commit of files on this computer, and whether they differ from it.
+
+use std::path::{Path, PathBuf};
+
+use domain::{Provenance, provenance::is_commit_id};
+
+use crate::program::{prepare_program, run_program};
+
+/// Extensions of ignored files that still become part of a revision.
+const INPUT_EXTENSIONS: [&str; 4] = [".yaml", ".yml", ".json", ".env"];
+
+/// Returns the commit of the repository with the first input. Is empty without Git, a repository or a commit.
+pub async fn find_commit(inputs: &[PathBuf]) -> Provenance {
+    let resolved: Vec<_> = inputs.iter().filter_map(|input| input.canonicalize().ok()).collect();
+    let Some(root) = resolved.first().and_then(|first| find_root(first)) else { return Provenance::default() };
+    let is_own = |input: &&PathBuf| find_root(input) == Some(root);
+    let own: Vec<_> = resolved.iter().filter(is_own).filter_map(|input| input.strip_prefix(root).ok()).collect();
+    let mut git = prepare_program("git");
+    git.current_dir(root).args(["--literal-pathspecs", "status", "--porcelain=v2", "-z", "--branch"]);
+    git.args(["--no-ahead-behind", "--no-renames", "--untracked-files=normal", "--ignored=matching", "--"]);
+    git.args(own.iter().map(|input| Path::new(".").join(input)));
+    let status = run_program(&mut git, "read the status").await.unwrap_or_default();
+    let mut entries = status.split_terminator('\0');
+    let commit = entries.clone().find_map(|entry| entry.strip_prefix("# branch.oid ")).filter(|id| is_commit_id(id));
+    let Some(commit) = commit else { return Provenance::default() };
+    let is_change = |entry: &str| match entry.strip_prefix("! ") {
+        Some(ignored) => {
+            INPUT_EXTENSIONS.iter().any(|end| ignored.ends_with(end))
+                || own.iter().any(|input| input.starts_with(ignored))
+        }
+        None => !entry.starts_with('#'),
+    };
+    let uncommitted = own.len() < inputs.len() || entries.any(is_change);
+    Provenance { commit: commit.to_owned(), uncommitted, ..Provenance::default() }
+}
+
+fn find_root(path: &Path) -> Option<&Path> {
+    path.ancestors().find(|folder| folder.join(".git").exists())
+}

@@ -1,0 +1,249 @@
+//! Renders the newest commit of a branch, and sends it if it is new.
+
+use std::{collections::BTreeMap, fs, path::Path};
+
+use cli_base::{
+    failure::{Exit, Failure},
+    ui::Ui,
+};
+use client::{Accepted, Client, RevisionOptions, Upload};
+use domain::{Provenance, Revision, State, TaskId, TaskStatus, provenance::shorten_commit};
+use sha2::{Digest as _, Sha256};
+use walkdir::WalkDir;
+
+use super::{
+    decision::{Decision, Fingerprint, find_fate, judge_commit},
+    repository::{Checkout, Repository},
+};
+use crate::{
+    check,
+    options::{ChartOptions, FollowOptions},
+    rendering::{ManifestInput, build_dependencies},
+    sources::Sources,
+};
+
+/// Relation between the newest commit and the task.
+pub(super) enum HeadState {
+    /// Its objects run as this revision, or are on their way.
+    Current(Accepted),
+    /// It was sent earlier, but does not run.
+    Held,
+    /// It cannot be sent.
+    Refused,
+    /// The repository does not answer.
+    Unreadable,
+    /// Somebody else is changing the task.
+    Contended,
+}
+
+/// Result of one check of the repository.
+pub(super) struct HeadCheck {
+    /// Empty if the repository does not answer. Has an author only if the commit was downloaded.
+    pub commit: Provenance,
+    pub state: HeadState,
+    /// The state in words, on one line.
+    pub detail: String,
+}
+
+impl HeadCheck {
+    pub(super) fn describe(&self) -> String {
+        match self.commit.commit.as_str() {
+            "" => self.detail.clone(),
+            commit => format!("commit {}: {}", shorten_commit(commit), self.detail),
+        }
+    }
+
+    pub(super) fn find_revision(&self) -> Option<&Accepted> {
+        if let HeadState::Current(revision) = &self.state { Some(revision) } else { None }
+    }
+}
+
+/// Follows the newest commit of a branch.
+pub(super) struct HeadFollower<'a> {
+    client: &'a Client,
+    options: &'a FollowOptions,
+    repository: Repository<'a>,
+    /// Last commit that had the same objects as a revision, so that it is not rendered in every round.
+    unchanged: Option<(String, TaskId, Revision)>,
+}
+
+impl<'a> HeadFollower<'a> {
+    pub(super) fn new(client: &'a Client, options: &'a FollowOptions, repository: Repository<'a>) -> Self {
+        Self { client, options, repository, unchanged: None }
+    }
+
+    /// Fails only if the server does not answer.
+    pub(super) async fn follow_head(&mut self, task: Option<&TaskStatus>, ui: &Ui) -> Result<HeadCheck, Failure> {
+        let unreadable = |failure: Failure| HeadCheck {
+            commit: Provenance::default(),
+            state: HeadState::Unreadable,
+            detail: join_lines(failure.message()),
+        };
+        let judge =
+            |commit: &str| task.map_or(Decision::Apply(vec![]), |task| judge_commit(task, commit, &self.options.path));
+        let commit = match self.repository.find_head().await {
+            Ok(commit) => Provenance { commit, ..Provenance::default() },
+            Err(failure) => return Ok(unreadable(failure)),
+        };
+        if let Some((state, detail)) = self.recall_commit(task, &commit.commit, &judge(&commit.commit)) {
+            return Ok(HeadCheck { commit, state, detail });
+        }
+        let checkout = match self.repository.check_out().await {
+            Ok(checkout) => checkout,
+            Err(failure) => return Ok(unreadable(failure)),
+        };
+        // The branch may have moved meanwhile.
+        let commit = checkout.provenance.clone();
+        let decision = judge(&commit.commit);
+        let result = match (self.recall_commit(task, &commit.commit, &decision), decision) {
+            (None, Decision::Apply(earlier)) => Box::pin(self.send_commit(task, &earlier, &checkout, ui)).await,
+            (known, _) => Ok(known.unwrap_or_else(describe_contention)),
+        };
+        let (state, detail) = match result {
+            Err(failure) if matches!(failure.exit(), Some(Exit::Unreachable | Exit::TimedOut)) => return Err(failure),
+            Err(failure) => (HeadState::Refused, join_lines(&checkout.shorten_paths(failure.message()))),
+            Ok(result) => result,
+        };
+        Ok(HeadCheck { commit, state, detail })
+    }
+
+    /// Returns the state of a commit if that is known without rendering it.
+    fn recall_commit(
+        &self,
+        task: Option<&TaskStatus>,
+        commit: &str,
+        decision: &Decision,
+    ) -> Option<(HeadState, String)> {
+        let task = task?;
+        let is_unchanged = |revision: &&Revision| self.unchanged == Some((commit.to_owned(), task.id, **revision));
+        match decision {
+            Decision::Wait => Some(describe_contention()),
+            Decision::Known(revision) => describe_known(task, *revision, commit),
+            Decision::Apply(earlier) => describe_known(task, *earlier.iter().find(is_unchanged)?, commit),
+        }
+    }
+
+    /// Sends a commit, unless one of the `earlier` revisions has its objects.
+    async fn send_commit(
+        &mut self,
+        task: Option<&TaskStatus>,
+        earlier: &[Revision],
+        checkout: &Checkout,
+        ui: &Ui,
+    ) -> Result<(HeadState, String), Failure> {
+        let FollowOptions { name, path, delete_after, revision_options, .. } = self.options;
+        let commit = &checkout.provenance.commit;
+        let mut options = RevisionOptions { delete_after: delete_after.clone(), ..revision_options.clone().into() };
+        let (mut sources, inputs) = self.render_checkout(checkout, &options).await?;
+        let pairs: Vec<_> = options.revision_query().iter().map(|(key, value)| format!("{key}={value}")).collect();
+        let fingerprint = Fingerprint { inputs: &inputs, options: &pairs.join("&") };
+        options.provenance = Provenance {
+            followed_path: path.clone(),
+            fingerprint: fingerprint.encode(),
+            ..checkout.provenance.clone()
+        };
+        let files = std::mem::take(&mut sources.files);
+        let mut upload = Upload { files, name: Some(name.clone()), options, if_match: None };
+        for (task, revision) in task.iter().flat_map(|task| earlier.iter().map(move |revision| (task, *revision))) {
+            let is_same = match fingerprint.compare_with(task, revision) {
+                Some(is_same) => is_same,
+                None => self.client.compare_files(&task.id.to_string(), revision, &upload).await?,
+            };
+            if let Some(known) = describe_known(task, revision, commit).filter(|_| is_same) {
+                self.unchanged = Some((commit.clone(), task.id, revision));
+                return Ok(known);
+            }
+        }
+        let sent = match task.filter(|task| task.state != State::RolledBack) {
+            Some(task) => {
+                upload.if_match = Some(task.desired_revision);
+                self.client.replace_task(&task.id.to_string(), &upload).await
+            }
+            None => self.client.submit_task(&upload).await,
+        };
+        let accepted = match sent {
+            Err(error) if matches!(error.status(), Some(409 | 412)) && !error.has_code("other-target") => {
+                return Ok(describe_contention());
+            }
+            sent => sent?,
+        };
+        sources.warnings.iter_mut().for_each(|warning| warning.file = checkout.shorten_paths(&warning.file));
+        check::print_warnings(&sources, ui);
+        let detail = format!("sent as revision {}", accepted.revision);
+        Ok((HeadState::Current(accepted), detail))
+    }
+
+    /// Returns the manifests, and for a chart the hash of its inputs.
+    async fn render_checkout(
+        &self,
+        checkout: &Checkout,
+        options: &RevisionOptions,
+    ) -> Result<(Sources, String), Failure> {
+        let FollowOptions { name, path, recursive, chart, .. } = self.options;
+        let path = checkout.locate(Path::new(path))?;
+        let values =
+            chart.values.iter().map(|file| if file.is_absolute() { Ok(file.clone()) } else { checkout.locate(file) });
+        let chart = ChartOptions { values: values.collect::<Result<_, _>>()?, ..chart.clone() };
+        build_dependencies(&path).await?;
+        let input = ManifestInput::new(&[path], *recursive, &chart)?;
+        let sources = input.read_for_task(self.client, Some(name.as_str()), options).await?;
+        if let Some(unreadable) = sources.problems.first() {
+            return Err(Failure::failed(sources.locate(unreadable.clone())));
+        }
+        let inputs = input.has_chart().then(|| self.hash_inputs(&input, &chart).ok()).flatten();
+        Ok((sources, inputs.unwrap_or_default()))
+    }
+
+    /// The hash includes the token, so that it confirms no guess of a secret value.
+    fn hash_inputs(&self, input: &ManifestInput<'_>, chart: &ChartOptions) -> std::io::Result<String> {
+        let mut hasher = Sha256::new();
+        let mut add = |bytes: &[u8]| {
+            hasher.update(bytes.len().to_le_bytes());
+            hasher.update(bytes);
+        };
+        add(self.client.token().unwrap_or_default().as_bytes());
+        add(chart.namespace.as_deref().unwrap_or_default().as_bytes());
+        chart.set.iter().for_each(|pair| add(pair.as_bytes()));
+        for path in input.list_paths() {
+            for entry in WalkDir::new(&path).follow_links(true).sort_by_file_name() {
+                let entry = entry?;
+                if entry.file_type().is_file() {
+                    add(entry.path().strip_prefix(&path).unwrap_or(&path).as_os_str().as_encoded_bytes());
+                    add(&fs::read(entry.path())?);
+                }
+            }
+        }
+        Ok(hex::encode(&hasher.finalize()[..16]))
+    }
+}
+
+/// Describes a commit whose objects a revision has.
+fn describe_known(task: &TaskStatus, number: Revision, commit: &str) -> Option<(HeadState, String)> {
+    let revision = task.find_revision(number)?;
+    let relation = if task.find_provenance(revision).commit == commit { "sent as" } else { "same objects as" };
+    Some(match find_fate(task, revision) {
+        Ok(running) => {
+            let state = running.state;
+            let accepted = Accepted {
+                id: task.id,
+                name: task.name.clone(),
+                revision: running.revision,
+                state,
+                links: BTreeMap::new(),
+            };
+            (HeadState::Current(accepted), format!("{relation} revision {number}; the task is {}", state.as_str()))
+        }
+        Err(fate) => (
+            HeadState::Held,
+            format!("{relation} revision {number}, {fate}; waiting for a commit that changes the objects"),
+        ),
+    })
+}
+
+fn describe_contention() -> (HeadState, String) {
+    (HeadState::Contended, "waiting for another command of the task".to_owned())
+}
+
+fn join_lines(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}

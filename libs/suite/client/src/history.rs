@@ -1,0 +1,55 @@
+//! Requests about the history of a task, and about the repository that it follows.
+
+use domain::{
+    Revision,
+    api::{FileComparison, FollowReport, FollowStatus, HistoryPage},
+};
+use reqwest::Method;
+
+use crate::{
+    Accepted, Client, Error, RevisionOptions, Upload,
+    tasks::{new_idempotency_key, present_parameters},
+};
+
+impl Client {
+    /// Returns the newest revisions below `before`.
+    pub async fn get_history(&self, task: &str, before: Option<Revision>, limit: usize) -> Result<HistoryPage, Error> {
+        let before = before.map(|before| before.to_string());
+        let limit = limit.to_string();
+        let query = present_parameters([("before", before.as_deref()), ("limit", Some(&limit))].into_iter());
+        self.get_json(self.build_url(&["yaml", task, "history"], &query)?).await
+    }
+
+    /// Returns true if files have the same objects as those of a revision.
+    pub async fn compare_files(&self, task: &str, revision: Revision, upload: &Upload) -> Result<bool, Error> {
+        let url = self.build_url(&["yaml", task, "comparison"], &[("revision", &revision.to_string())])?;
+        let FileComparison { same } = self.request_json(Method::POST, url, |r| upload.attach_files(r)).await?;
+        Ok(same)
+    }
+
+    /// Returns the last check of a task's repository; `None` if it follows none.
+    pub async fn find_follow(&self, task: &str) -> Result<Option<FollowStatus>, Error> {
+        match self.get_json(self.build_url(&["yaml", task, "follow"], &[])?).await {
+            Err(error) if error.status() == Some(404) => Ok(None),
+            answer => answer.map(Some),
+        }
+    }
+
+    /// Reports a check of a task's repository.
+    pub async fn report_follow(&self, task: &str, report: &FollowReport) -> Result<(), Error> {
+        self.send(&Method::PUT, &self.build_url(&["yaml", task, "follow"], &[])?, |r| r.json(report)).await.map(drop)
+    }
+
+    /// Reverts a task. Fails unless its latest revision is `latest`.
+    pub async fn revert_from(
+        &self,
+        task: &str,
+        to: Revision,
+        latest: Revision,
+        options: &RevisionOptions,
+    ) -> Result<Accepted, Error> {
+        let url = self.revert_url(task, to, options, &[])?;
+        let key = new_idempotency_key();
+        self.request_json(Method::PUT, url, |r| r.header("idempotency-key", &key).header("if-match", latest)).await
+    }
+}

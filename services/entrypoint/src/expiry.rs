@@ -1,0 +1,93 @@
+//! Gives tasks a lifetime, and deletes them at its end.
+//!
+//! Every command names the time at which its task expires, so the last one decides. The deletion names that command as
+//! its predecessor. So it fails after a renewal, and any number of replicas may try it.
+
+use std::{sync::Arc, time::Duration};
+
+use axum::http::StatusCode;
+use bootstrap::{Caller, HttpError};
+use domain::{Action, Command, Options, Tenant};
+use jiff::{SignedDuration, Timestamp};
+use records::Expiry;
+use tasks::History;
+
+use crate::{EntrypointService, command::Origin, next_command::NextCommand};
+
+/// Longest time between two searches. Each one is a list call, for which object storage charges.
+const SEARCH_PAUSE: Duration = Duration::from_secs(10);
+/// Time within which a request that has added an expiry also stores its command.
+const REQUEST_TIME: SignedDuration = SignedDuration::from_mins(10);
+/// Sender of the deletions.
+const ACTOR: &str = "expiry";
+
+impl EntrypointService {
+    /// Sets the time at which the task of a new command expires. Only new files change it.
+    pub async fn set_lifetime(&self, command: &mut Command, last: Option<&Options>) -> Result<(), HttpError> {
+        let has_new_files = matches!(command.action, Action::Apply { .. }) && !command.options.has_earlier_files();
+        if !has_new_files {
+            command.options.delete_at = last.and_then(|last| last.delete_at);
+            return Ok(());
+        }
+        let Some(seconds) = command.options.delete_after_seconds else { return Ok(()) };
+        let time = Timestamp::from_second(command.created.as_second() + 1 + i64::from(seconds));
+        let time = time.expect("the longest lifetime is a year");
+        command.options.delete_at = Some(time);
+        Ok(self.context.records.add_expiry(&Expiry { time, task: command.key(), revision: command.revision }).await?)
+    }
+
+    /// Deletes expired tasks. Never returns.
+    pub async fn expire_regularly(&self) {
+        let mut next = None;
+        loop {
+            let left = next.and_then(|next| Duration::try_from(Timestamp::now().duration_until(next)).ok());
+            tokio::time::sleep(left.map_or(SEARCH_PAUSE, |left| left.min(SEARCH_PAUSE))).await;
+            let due;
+            (due, next) = self.context.records.list_expiries(Timestamp::now()).await.unwrap_or_else(|error| {
+                tracing::debug!(%error, "could not look for expired tasks");
+                Default::default()
+            });
+            for expiry in due {
+                if let Err(error) = Box::pin(self.handle_expiry(&expiry)).await {
+                    let error = error.detail();
+                    tracing::warn!(task.id = %expiry.task.id, error, "expired task not deleted; trying again");
+                }
+            }
+        }
+    }
+
+    async fn handle_expiry(&self, expiry: &Expiry) -> Result<(), HttpError> {
+        let records = &self.context.records;
+        let now = Timestamp::now();
+        match History::read(records, &expiry.task).await?.last_command().await? {
+            Some(last) if last.revision >= expiry.revision => {
+                let has_expired = last.options.delete_at.is_some_and(|time| time <= now);
+                if has_expired && !self.delete_expired(&last).await? {
+                    return Ok(());
+                }
+            }
+            _ if now.duration_since(expiry.time) < REQUEST_TIME => return Ok(()),
+            _ => {}
+        }
+        Ok(records.delete_expiry(expiry).await?)
+    }
+
+    /// Returns false if another command has arrived meanwhile. Publishes a stored deletion again.
+    async fn delete_expired(&self, last: &Command) -> Result<bool, HttpError> {
+        let tenant = Arc::new(Tenant { name: last.tenant.clone(), ..Tenant::local() });
+        let origin =
+            Origin { caller: Caller { tenant, scopes: [].into(), actor: ACTOR.to_owned() }, traceparent: None };
+        let deletion = NextCommand {
+            action: Action::Delete,
+            options: Options { keep_objects: last.options.keep_objects, ..Options::default() },
+            if_match: Some(last.revision),
+            idempotency_key: None,
+            computation_hash: None,
+            secrets: None,
+        };
+        match self.add_command(&origin, &last.key(), deletion).await {
+            Err(error) if error.status() == StatusCode::PRECONDITION_FAILED => Ok(false),
+            deleted => deleted.map(|_| true),
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! `/yaml/{id}/follow`: stores which repository a client follows for a task. No server contacts that repository.
+
+use axum::{Json, extract::State, http::StatusCode};
+use bootstrap::{
+    Caller, HttpError,
+    http::{
+        Json as Body, NoParameters, Path, Query,
+        error_responses::{Denied, Invalid, RefusedBody},
+    },
+    notifications::publish_step,
+};
+use domain::{
+    Action, Command, Provenance,
+    access::Scope,
+    api::{FollowReport, FollowStatus},
+    event::{Event, EventData, EventType, NotificationStep},
+    provenance::{MAX_PROVENANCE_BYTES, is_commit_id},
+};
+use jiff::Timestamp;
+
+use crate::{EntrypointService, error_responses::AmbiguousId};
+
+/// Longest time between two checks. A follower keeps others from the task until it is overdue.
+const MAX_PAUSE_SECONDS: u32 = 24 * 3_600;
+
+/// Get the followed repository
+///
+/// Returns the last report of `marea follow` for a task.
+#[utoipa::path(
+    get, path = "/yaml/{id}/follow", tag = "tasks", operation_id = "read_follow",
+    params(("id" = String, Path, description = "Id or name of the task, or the end of its id.")),
+    responses(
+        (status = 200, description = "The last report.", body = FollowStatus),
+        Invalid,
+        Denied,
+        (status = 404, description = "The task does not exist, or follows no repository."),
+        AmbiguousId,
+    ),
+)]
+pub async fn read_follow(
+    State(service): State<EntrypointService>,
+    caller: Caller,
+    Path(id): Path<String>,
+    Query(NoParameters {}): Query<NoParameters>,
+) -> Result<Json<FollowStatus>, HttpError> {
+    caller.require_scope(Scope::Read)?;
+    let key = service.task_finder(&caller.tenant.name).find(&id).await?;
+    let status = service.context.records.read_follow(&key).await?;
+    status.map(Json).ok_or_else(|| HttpError::not_found("the task follows no repository"))
+}
+
+/// Report a check of a repository
+///
+/// Stores what the task's page shows about its repository. A newly refused commit causes the event
+/// `commit.refused`.
+#[utoipa::path(
+    put, path = "/yaml/{id}/follow", tag = "tasks", operation_id = "report_follow",
+    params(("id" = String, Path, description = "Id or name of the task, or the end of its id.")),
+    request_body(content = FollowReport, description = "Each text has at most 500 bytes, and `every_seconds` is at most a day."),
+    responses(
+        (status = 204, description = "Stored."),
+        Invalid,
+        Denied,
+        RefusedBody,
+        (status = 404, description = "The task does not exist."),
+        (status = 409, description = "The task is deleted."),
+    ),
+)]
+pub async fn report_follow(
+    State(service): State<EntrypointService>,
+    caller: Caller,
+    Path(id): Path<String>,
+    Query(NoParameters {}): Query<NoParameters>,
+    Body(report): Body<FollowReport>,
+) -> Result<StatusCode, HttpError> {
+    caller.require_scope(Scope::Write)?;
+    check_report(&report)?;
+    let context = &service.context;
+    let key = service.task_finder(&caller.tenant.name).find_to_change(&id).await?;
+    let (_, last) = service.read_history(&key).await?;
+    if last.action == Action::Delete {
+        return Err(HttpError::conflict("rolled-back", "the task is deleted or being deleted"));
+    }
+    let refused_commit = context.records.read_follow(&key).await?.map(|known| known.refused_commit).unwrap_or_default();
+    let mut status = FollowStatus { report, checked: Timestamp::now(), refused_commit };
+    let FollowReport { commit, refused, .. } = &status.report;
+    if *refused && !commit.is_empty() && *commit != status.refused_commit {
+        if context.records.has_receivers(Some(&key.tenant)).await? {
+            let step = NotificationStep::Distribute { event: describe_refusal(&last, &status) };
+            let published = publish_step(&*context.bus, &step, None).await;
+            published.map_err(|error| HttpError::unavailable(format!("{error}; try again")))?;
+        }
+        status.refused_commit = commit.clone();
+    }
+    context.records.put_follow(&key, &status).await?;
+    Ok(StatusCode::NO_CONTENT)
+}
+
+fn check_report(report: &FollowReport) -> Result<(), HttpError> {
+    let FollowReport { repository, branch, path, commit, author, problem, refused: _, every_seconds } = report;
+    if *every_seconds > MAX_PAUSE_SECONDS {
+        return Err(HttpError::bad_request("invalid-json", format!("`every_seconds` is at most {MAX_PAUSE_SECONDS}")));
+    }
+    let is_short = [repository, branch, path, author, problem].iter().all(|text| text.len() <= MAX_PROVENANCE_BYTES);
+    if is_short && (commit.is_empty() || is_commit_id(commit)) {
+        return Ok(());
+    }
+    let detail = format!("expected texts of at most {MAX_PROVENANCE_BYTES} bytes, and the full id of a commit");
+    Err(HttpError::bad_request("invalid-json", detail))
+}
+
+fn describe_refusal(last: &Command, status: &FollowStatus) -> Event {
+    let FollowReport { commit, author, problem, .. } = &status.report;
+    let data = EventData {
+        name: last.name.to_string(),
+        task: Some(last.task),
+        provenance: Provenance { commit: commit.clone(), author: author.clone(), ..Provenance::default() },
+        problem: Some(problem.clone()),
+        ..EventData::default()
+    };
+    Event::new(EventType::CommitRefused, last.tenant.clone(), &format!("{}/{commit}", last.task), status.checked, data)
+}

@@ -1,0 +1,136 @@
+//! Posts events over HTTP. No result or log contains more of an address than its host, or any part of a response body.
+
+use std::{
+    collections::HashMap,
+    error::Error as _,
+    sync::{Arc, OnceLock},
+    time::Duration,
+};
+
+use base64::{Engine as _, prelude::BASE64_STANDARD};
+use bootstrap::http::is_loopback;
+use domain::{
+    api::{DeliveryAttempt, Receiver},
+    event::Event,
+};
+use jiff::Timestamp;
+use parking_lot::Mutex;
+use records::{ReceiverSecret, Records};
+use reqwest::{Client, Url, header::CONTENT_TYPE, redirect::Policy};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+use super::{
+    formats::{sign_body, write_body},
+    hosts::HostPattern,
+};
+
+/// Time in which a receiver has to answer.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+/// Maximum number of requests to one receiver per process, so that a silent one cannot occupy the whole consumer.
+const MAX_REQUESTS_PER_RECEIVER: u32 = 4;
+
+/// Posts events to the allowed hosts.
+pub struct Sender {
+    records: Records,
+    hosts: Vec<HostPattern>,
+    /// The second client is for this machine, and uses no proxy.
+    clients: [OnceLock<Result<Client, String>>; 2],
+    /// Limits of the receivers with running requests, by id.
+    limits: Mutex<HashMap<String, Arc<Semaphore>>>,
+}
+
+impl Sender {
+    pub fn new(records: &Records, hosts: &[HostPattern]) -> Self {
+        Self { records: records.clone(), hosts: hosts.to_vec(), clients: Default::default(), limits: Mutex::default() }
+    }
+
+    /// Returns the reason if an address may not be called.
+    pub(super) fn find_refusal(&self, url: &Url) -> Option<String> {
+        let host = url.host_str().unwrap_or_default();
+        let port = url.port().map(|port| format!(":{port}")).unwrap_or_default();
+        (!self.hosts.iter().any(|pattern| pattern.allows(url)))
+            .then(|| format!("the setting `notify_hosts` does not list {host}{port}; ask an administrator to add it"))
+    }
+
+    /// Makes one attempt, and stores its result. Returns `None` if the receiver has too many running requests.
+    pub(super) async fn post_event(
+        &self,
+        receiver: &Receiver,
+        event: &Event,
+    ) -> Result<Option<DeliveryAttempt>, blobs::Error> {
+        let last = self.records.read_last_attempt(&event.tenant, &receiver.id).await?;
+        let is_failing = last.is_some_and(|last| last.problem.is_some());
+        let Some(_turn) = self.take_turn(&receiver.id, is_failing) else { return Ok(None) };
+        let problem = match self.records.read_receiver_secret(&event.tenant, &receiver.id).await? {
+            Some(secret) => self.send_request(receiver, &secret, event).await.err(),
+            None => {
+                Some("its address cannot be decrypted; restore `secrets_key`, or add the receiver again".to_owned())
+            }
+        };
+        let outcome = if problem.is_none() { "delivered" } else { "failed" };
+        metrics::counter!("entrypoint_notifications_total", "outcome" => outcome).increment(1);
+        let attempt = DeliveryAttempt { time: Timestamp::now(), problem };
+        // The event must not be sent again only because this fails.
+        if let Err(error) = self.records.put_last_attempt(&event.tenant, &receiver.id, &attempt).await {
+            tracing::warn!(%error, receiver = receiver.id, "result of a notification not stored");
+        }
+        Ok(Some(attempt))
+    }
+
+    /// A failing receiver gets one request at a time.
+    fn take_turn(&self, receiver: &str, is_failing: bool) -> Option<OwnedSemaphorePermit> {
+        let mut limits = self.limits.lock();
+        limits.retain(|_, limit| Arc::strong_count(limit) > 1);
+        let create = || Arc::new(Semaphore::new(MAX_REQUESTS_PER_RECEIVER as usize));
+        limits
+            .entry(receiver.to_owned())
+            .or_insert_with(create)
+            .clone()
+            .try_acquire_many_owned(if is_failing { MAX_REQUESTS_PER_RECEIVER } else { 1 })
+            .ok()
+    }
+
+    async fn send_request(&self, receiver: &Receiver, secret: &ReceiverSecret, event: &Event) -> Result<(), String> {
+        let damaged = || "its record is damaged; add the receiver again".to_owned();
+        let url = Url::parse(&secret.url).map_err(|_| damaged())?;
+        let key = BASE64_STANDARD.decode(&secret.key).map_err(|_| damaged())?;
+        // The setting may have changed since the receiver was added.
+        self.find_refusal(&url).map_or(Ok(()), Err)?;
+        let (media_type, body) = write_body(receiver, event);
+        let second = Timestamp::now().as_second();
+        let request = self
+            .provide_client(&url)?
+            .post(url)
+            .header(CONTENT_TYPE, media_type)
+            .header("webhook-id", &event.id)
+            .header("webhook-timestamp", second)
+            .header("webhook-signature", sign_body(&key, &event.id, second, &body));
+        match request.body(body).send().await.map_err(describe_failure)?.status() {
+            status if status.is_success() => Ok(()),
+            status if status.is_redirection() => Err(format!("it answered {status}, and redirects are not followed")),
+            status => Err(format!("it answered {status}")),
+        }
+    }
+
+    fn provide_client(&self, url: &Url) -> Result<Client, String> {
+        let is_local = url.host_str().is_some_and(is_loopback);
+        let build = || {
+            tls::install_tls();
+            let builder = Client::builder()
+                .user_agent(concat!("marea/", env!("CARGO_PKG_VERSION")))
+                .redirect(Policy::none())
+                .timeout(ANSWER_TIMEOUT);
+            (if is_local { builder.no_proxy() } else { builder }).build().map_err(describe_failure)
+        };
+        self.clients[usize::from(is_local)].get_or_init(build).clone()
+    }
+}
+
+fn describe_failure(error: reqwest::Error) -> String {
+    if error.is_timeout() {
+        return format!("it did not answer within {} s", ANSWER_TIMEOUT.as_secs());
+    }
+    let error = error.without_url();
+    let cause = std::iter::successors(error.source(), |cause| (*cause).source()).last();
+    format!("it cannot be reached: {}", cause.map_or_else(|| error.to_string(), ToString::to_string))
+}

@@ -1,0 +1,165 @@
+//! Finds the events that follow from the facts of a task.
+//!
+//! One fact ends a revision, and gives one event. Health and a waiting canary are lasting states that many facts repeat.
+//! A record has those that were announced, so only a change gives an event.
+
+use domain::{
+    Health, Revision, State, TaskKey, TaskStatus,
+    event::{Event, EventData, EventType},
+    provenance::shorten_text,
+    status::RevisionStatus,
+    trial::{TRIAL_NOTE, TrialStep},
+};
+use jiff::{SignedDuration, Timestamp};
+use manifests::annotations::COMPUTATION;
+use messaging::HandlerError;
+use records::AnnouncedStates;
+use serde::Deserialize;
+
+use super::Notifier;
+use crate::history::read_status;
+
+/// Part of the note about a trial.
+#[derive(Deserialize)]
+struct NotedTrial {
+    /// `None` if the canary serves until somebody approves it.
+    canary_time: Option<SignedDuration>,
+}
+
+impl Notifier {
+    /// Distributes the events of a fact that the state store has.
+    pub(super) async fn announce_fact(
+        &self,
+        key: &TaskKey,
+        revision: Revision,
+        fact: &str,
+    ) -> Result<(), HandlerError> {
+        if fact != "task.progress" {
+            let has_fact = |status: &TaskStatus| {
+                // A status that is being rebuilt may lack the command.
+                status.find_revision(revision).is_some_and(|own| {
+                    own.find_fact_time(fact).is_some() && own.find_fact_time("task.submitted").is_some()
+                })
+            };
+            let Some(status) = read_status(&self.context, key, has_fact).await? else { return Ok(()) };
+            let rendered = self.context.records.read_rendered(key, revision).await?.unwrap_or_default();
+            let mut manifests = rendered.objects.iter().map(|object| &object.manifest);
+            let is_computation = manifests.any(|manifest| manifest["metadata"]["annotations"][COMPUTATION].is_string());
+            if let Some(event) = describe_ending(&status, revision, fact, is_computation) {
+                self.distribute_event(&self.name_sender(event).await?).await?;
+            }
+        }
+        let _turn = self.task_turns[usize::from(key.id.uuid().as_bytes()[15]) % self.task_turns.len()].lock().await;
+        // Another replica may have compared a newer status with the older record meanwhile.
+        while self.announce_change(key).await? {}
+        Ok(())
+    }
+
+    /// Distributes the last change of a lasting state, and records the next one. Returns false if there is none.
+    async fn announce_change(&self, key: &TaskKey) -> Result<bool, HandlerError> {
+        let records = &self.context.records;
+        let mut announced = records.read_announced_states(key).await?;
+        // The record comes first. Otherwise, a crash in between could leave a receiver with a state that has ended.
+        if let Some(event) = announced.pending.take() {
+            self.distribute_event(&event).await?;
+            records.put_announced_states(key, &announced).await?;
+        }
+        let Some(status) = self.context.states.read_status(key).await? else { return Ok(false) };
+        let mut change = describe_health_change(&status, &announced);
+        if let Some(canary) = find_canary(&status).filter(|canary| canary.revision > announced.canary) {
+            let trial = records.read_note(key, canary.revision, TRIAL_NOTE).await?;
+            if let Some(NotedTrial { canary_time: None }) = trial {
+                let event = create_event(EventType::CanaryWaiting, &status, canary, status.updated);
+                change = Some((event, AnnouncedStates { canary: canary.revision, ..announced }));
+            }
+        }
+        let Some((event, announced)) = change else { return Ok(false) };
+        let pending = Some(self.name_sender(event).await?);
+        records.put_announced_states(key, &AnnouncedStates { pending, ..announced }).await?;
+        Ok(true)
+    }
+
+    /// Replaces the id of a token by its note.
+    async fn name_sender(&self, mut event: Event) -> Result<Event, blobs::Error> {
+        if let Some(actor) = &mut event.data.actor
+            && let Some(note) = self.context.records.read_token_note(actor).await?
+        {
+            *actor = shorten_text(&note);
+        }
+        Ok(event)
+    }
+}
+
+/// Returns the event of a fact that ends a revision.
+pub(super) fn describe_ending(
+    status: &TaskStatus,
+    number: Revision,
+    fact: &str,
+    is_computation: bool,
+) -> Option<Event> {
+    let revision = status.find_revision(number)?;
+    let kind = match fact {
+        "task.applied" if revision.goes_back() => EventType::RevisionReverted,
+        "task.applied" | "task.failed" if is_computation && revision.to.is_none() => EventType::ComputationEnded,
+        "task.applied" => EventType::RevisionDone,
+        "task.failed" | "task.rejected" => EventType::RevisionFailed,
+        "task.reverted" => EventType::RevisionReverted,
+        _ => return None,
+    };
+    let mut event = create_event(kind, status, revision, revision.find_fact_time(fact)?);
+    if kind == EventType::RevisionReverted {
+        event.data.reverted_to = status.find_automatic_revert(revision).or(revision.to);
+    } else {
+        let cause = revision.problems.iter().find(|problem| problem.is_error());
+        event.data.problem = cause.map(|problem| shorten_text(&problem.to_string()));
+    }
+    Some(event)
+}
+
+/// Returns the event and the new record, if the health of the running revision is not the announced one. The failure
+/// of a revision is an event of its own, and no change of health.
+pub(super) fn describe_health_change(
+    status: &TaskStatus,
+    announced: &AnnouncedStates,
+) -> Option<(Event, AnnouncedStates)> {
+    let newest = status.revisions.iter().find(|revision| revision.state != State::Rejected)?;
+    // Between the two facts of an automatic revert, the status has the health of the failed revision.
+    let is_reverted = ["task.failed", "task.reverted"].iter().all(|fact| newest.find_fact_time(fact).is_some());
+    let was_healthy = announced.health_changes.is_multiple_of(2);
+    let kind = match status.health {
+        _ if newest.state != State::Done && !is_reverted => return None,
+        Health::Degraded if was_healthy => EventType::TaskUnhealthy,
+        Health::Healthy if !was_healthy => EventType::TaskRecovered,
+        _ => return None,
+    };
+    let degraded = status.objects.iter().find(|object| object.health == Health::Degraded);
+    let data = EventData {
+        name: status.name.to_string(),
+        task: Some(status.id),
+        revision: status.live_revision,
+        problem: degraded.map(|found| shorten_text(&format!("{}: {} {}", found.object, found.reason, found.message))),
+        ..EventData::default()
+    };
+    let health_changes = announced.health_changes + 1;
+    let event =
+        Event::new(kind, status.tenant.clone(), &format!("{}/{health_changes}", status.id), status.updated, data);
+    Some((event, AnnouncedStates { health_changes, ..announced.clone() }))
+}
+
+fn find_canary(status: &TaskStatus) -> Option<&RevisionStatus> {
+    let applying = status.revisions.iter().find(|revision| revision.state == State::ApplyingInCluster);
+    applying.filter(|_| status.trial_step == Some(TrialStep::Canary))
+}
+
+fn create_event(kind: EventType, status: &TaskStatus, revision: &RevisionStatus, time: Timestamp) -> Event {
+    let data = EventData {
+        name: status.name.to_string(),
+        task: Some(status.id),
+        revision: Some(revision.revision),
+        state: Some(revision.state),
+        actor: revision.actor.clone(),
+        provenance: status.find_provenance(revision),
+        ..EventData::default()
+    };
+    Event::new(kind, status.tenant.clone(), &format!("{}/{}", status.id, revision.revision), time, data)
+}

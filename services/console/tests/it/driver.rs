@@ -136,6 +136,13 @@ impl Browser {
 
     /// Sends a command and returns its result.
     pub async fn call(&mut self, method: &str, parameters: Value) -> Value {
+        let answer = self.send(method, parameters).await;
+        assert!(answer["error"].is_null(), "{method}: {answer}");
+        answer["result"].clone()
+    }
+
+    /// Sends a command and returns the answer, which may be an error.
+    async fn send(&mut self, method: &str, parameters: Value) -> Value {
         self.sent += 1;
         let mut message = json!({ "id": self.sent, "method": method, "params": parameters });
         if let Some(session) = &self.session {
@@ -145,8 +152,7 @@ impl Browser {
         loop {
             let answer = self.message().await;
             if answer["id"] == self.sent {
-                assert!(answer["error"].is_null(), "{method}: {answer}");
-                return answer["result"].clone();
+                return answer;
             }
             self.note(&answer);
         }
@@ -182,7 +188,9 @@ impl Browser {
     /// Waits until an expression is true in the page, even if the page changes.
     pub async fn await_true(&mut self, expression: &str) {
         let end = Instant::now() + STEP_TIMEOUT;
-        while self.value(expression).await != true {
+        let asked = json!({ "expression": expression, "returnByValue": true });
+        // The answer is an error if another page replaces this one meanwhile.
+        while self.send("Runtime.evaluate", asked.clone()).await["result"]["result"]["value"] != true {
             if Instant::now() >= end {
                 let page = self.value("document.documentElement.outerHTML").await;
                 panic!("never true: {expression}\n{page}");

@@ -1,6 +1,6 @@
 //! Publishes the event that a contest has ended. It says nothing about the standings.
 
-use std::{collections::HashMap, sync::Arc};
+use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use bootstrap::{
     CoreContext,
@@ -12,22 +12,31 @@ use domain::{
 };
 use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
+use records::ContestEnd;
+use tokio::sync::Notify;
 
-use crate::{
-    contest_close::ContestClose,
-    definitions::{CurrentContest, DefinitionCache},
-};
+use crate::definitions::DefinitionCache;
 
 /// Time after a close from which a contest counts as having ended with that close, and not just now.
 const MAX_CLOSING_TIME: SignedDuration = SignedDuration::from_hours(1);
+/// Pause after a store or the broker has failed.
+const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
-/// Announces each close of a contest once, after its standings have become final.
+/// Announces each end of a contest once, as soon as anybody finds its standings final.
 pub(crate) struct EndAnnouncer {
     context: CoreContext,
     definitions: Arc<DefinitionCache>,
     subscribed: SubscribedTenants,
-    /// Time of the close that is known to be announced, by log name.
-    announced: Mutex<HashMap<String, Timestamp>>,
+    /// Last end of each round, by log name.
+    ends: Mutex<HashMap<String, NotedEnd>>,
+    has_news: Notify,
+}
+
+#[derive(Clone)]
+struct NotedEnd {
+    contest: String,
+    end: ContestEnd,
+    is_handled: bool,
 }
 
 impl EndAnnouncer {
@@ -36,39 +45,68 @@ impl EndAnnouncer {
             context: context.clone(),
             definitions: definitions.clone(),
             subscribed: SubscribedTenants::new(&context.records),
-            announced: Mutex::default(),
+            ends: Mutex::default(),
+            has_news: Notify::new(),
         }
     }
 
-    /// Announces the end of a final round, unless a later round has begun.
-    pub(crate) async fn announce_end(&self, contest: &CurrentContest) -> anyhow::Result<()> {
-        let CurrentContest { definition, gate } = contest;
-        let log_name = contest.log_name();
-        let current = self.definitions.read_current(&definition.name).await?;
+    /// Notes that the standings of a round are final.
+    pub(crate) fn note_end(&self, contest: &str, log_name: &str, end: ContestEnd) {
+        let mut ends = self.ends.lock();
+        if ends.get(log_name).is_none_or(|known| known.end != end) {
+            ends.insert(log_name.to_owned(), NotedEnd { contest: contest.to_owned(), end, is_handled: false });
+            self.has_news.notify_one();
+        }
+    }
+
+    /// Announces the noted ends. Never returns.
+    pub(crate) async fn announce_ends(&self) {
+        loop {
+            self.has_news.notified().await;
+            let mut news = self.ends.lock().clone();
+            news.retain(|_, noted| !noted.is_handled);
+            let mut has_failed = false;
+            for (log_name, NotedEnd { contest, end, .. }) in news {
+                if let Err(error) = self.announce_end(&contest, &log_name, end).await {
+                    tracing::warn!(%error, contest, "end of a contest not announced; trying again");
+                    has_failed = true;
+                } else if let Some(noted) = self.ends.lock().get_mut(&log_name).filter(|noted| noted.end == end) {
+                    noted.is_handled = true;
+                }
+            }
+            if has_failed {
+                tokio::time::sleep(RETRY_PAUSE).await;
+                self.has_news.notify_one();
+            }
+        }
+    }
+
+    /// Skips earlier rounds, because clearing the votes of an open contest also makes one final.
+    async fn announce_end(&self, contest: &String, log_name: &str, end: ContestEnd) -> anyhow::Result<()> {
+        let current = self.definitions.read_current(contest).await?;
         if current.is_none_or(|current| current.log_name() != log_name) {
             return Ok(());
         }
-        let Some(close) = ContestClose::find(&self.definitions, definition, gate, Timestamp::now()).await else {
-            return Ok(());
-        };
-        if self.announced.lock().get(&log_name) == Some(&close.at) {
+        let tenants = self.find_subscribed_owners(contest).await?;
+        if tenants.is_empty() {
             return Ok(());
         }
         let records = &self.context.records;
-        let tenants = self.find_subscribed_owners(&definition.name).await?;
-        if !tenants.is_empty() && records.read_announced_close(&log_name).await? != Some(close.at) {
+        let known = records.read_announced_end(log_name).await?;
+        if known.is_none_or(|known| is_further_end(known, end)) {
             // Receivers get only events since their creation, which keeps old contests away from new ones.
             let now = Timestamp::now();
-            let time = if now.duration_since(close.at) < MAX_CLOSING_TIME { now } else { close.at };
+            let time = if now.duration_since(end.closed) < MAX_CLOSING_TIME { now } else { end.closed };
             for tenant in tenants {
-                let data = EventData { name: definition.name.clone(), ..EventData::default() };
-                let event =
-                    Event::new(EventType::ContestEnded, tenant, &format!("{log_name}/{}", close.at), time, data);
+                let data = EventData { name: contest.clone(), ..EventData::default() };
+                let cause = format!("{log_name}/{}", end.batches);
+                let event = Event::new(EventType::ContestEnded, tenant, &cause, time, data);
                 publish_step(&*self.context.bus, &NotificationStep::Distribute { event }, None).await?;
             }
-            records.put_announced_close(&log_name, close.at).await?;
         }
-        self.announced.lock().insert(log_name, close.at);
+        if known != Some(end) {
+            records.put_announced_end(log_name, end).await?;
+        }
         Ok(())
     }
 
@@ -86,4 +124,9 @@ impl EndAnnouncer {
         }
         Ok(subscribed)
     }
+}
+
+/// A command for a closed contest moves only the time, and a correction changes only the batches.
+fn is_further_end(known: ContestEnd, end: ContestEnd) -> bool {
+    known.closed != end.closed && known.batches != end.batches
 }

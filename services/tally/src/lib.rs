@@ -158,6 +158,7 @@ impl TallyService {
             definitions: definitions.clone(),
             counter_cache: counter_cache.clone(),
             auditor: auditor.clone(),
+            announcer: EndAnnouncer::new(context, &definitions),
         });
         let standings_cache = Arc::new(StandingsCache::new(&definitions, &standings, &histories));
 
@@ -185,7 +186,6 @@ impl TallyService {
                 definitions: definitions.clone(),
                 auditor: auditor.clone(),
                 standings: standings.clone(),
-                announcer: EndAnnouncer::new(context, &definitions),
                 due: Notify::new(),
             },
             shared_streams: Arc::new(SharedStreams::new(

@@ -14,7 +14,6 @@ use tokio_util::sync::CancellationToken;
 
 use crate::{
     StoreError,
-    announcer::EndAnnouncer,
     audit::{Auditor, TimedAudit},
     definitions::{CurrentContest, DefinitionCache},
     standings::StandingsReader,
@@ -34,13 +33,12 @@ pub struct RegularAudits {
     pub(crate) definitions: Arc<DefinitionCache>,
     pub(crate) auditor: Arc<Auditor>,
     pub(crate) standings: Arc<StandingsReader>,
-    pub(crate) announcer: EndAnnouncer,
     /// Starts the next audits at once.
     pub(crate) due: Notify,
 }
 
 impl RegularAudits {
-    /// Audits all contests regularly until `shutdown`.
+    /// Audits all contests regularly, and announces their ends, until `shutdown`.
     pub(crate) async fn audit_regularly(&self, shutdown: CancellationToken) {
         let audits = async {
             loop {
@@ -52,7 +50,7 @@ impl RegularAudits {
                 let _elapsed = tokio::time::timeout(pause, self.due.notified()).await;
             }
         };
-        shutdown.run_until_cancelled(audits).await;
+        shutdown.run_until_cancelled(futures::future::join(audits, self.standings.announcer.announce_ends())).await;
     }
 
     /// Audits all contests with accepted ballots in sequence. The audits share a `DeliveryProof` where it suffices. Also
@@ -99,26 +97,19 @@ impl RegularAudits {
     /// Finds out whether a closed contest is final, so that lists show it even if nobody reads its standings. Reuses an
     /// audit that was asked for at `asked` or later.
     async fn check_final(&self, contest: &str, asked: Instant) {
-        let Ok(Some(round)) = self.definitions.read_round(contest).await else { return };
-        let CurrentContest { definition, gate } = &round;
+        let Ok(Some(CurrentContest { definition, gate })) = self.definitions.read_round(contest).await else {
+            return;
+        };
         if gate.closed_since(&definition.open, Timestamp::now()).is_none() {
             return;
         }
         // Reading the standings of a final contest also records that it is final. This needs a recent audit.
         let checked = match self.auditor.audit_since(contest, Some(asked)).await {
-            Ok(_) => self.standings.read_standings_data(definition.clone(), gate).await,
+            Ok(_) => self.standings.read_standings_data(definition, &gate).await.map(drop),
             Err(error) => Err(error),
         };
-        match checked {
-            Ok(standings) if standings.is_final => {
-                if let Err(error) = self.announcer.announce_end(&round).await {
-                    tracing::warn!(%error, contest, "end of a contest not announced; trying again in a minute");
-                }
-            }
-            Ok(_) => {}
-            Err(error) => {
-                tracing::debug!(target: LOG_TARGET, %error, contest, "could not find out whether the contest is final");
-            }
+        if let Err(error) = checked {
+            tracing::debug!(target: LOG_TARGET, %error, contest, "could not find out whether the contest is final");
         }
     }
 }

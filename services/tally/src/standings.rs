@@ -10,9 +10,11 @@ use contests::{
     standings::{Counts, StandingsFilter, StandingsHistory, StandingsStatus},
 };
 use jiff::Timestamp;
+use records::ContestEnd;
 
 use crate::{
     StoreError,
+    announcer::EndAnnouncer,
     audit::{Auditor, TimedAudit},
     contest_close::ContestClose,
     counter_cache::{CounterCache, CountsSum},
@@ -69,6 +71,7 @@ pub struct StandingsReader {
     pub(crate) definitions: Arc<DefinitionCache>,
     pub(crate) counter_cache: Arc<CounterCache>,
     pub(crate) auditor: Arc<Auditor>,
+    pub(crate) announcer: EndAnnouncer,
 }
 
 impl StandingsReader {
@@ -87,6 +90,9 @@ impl StandingsReader {
         let finality = self.find_finality(&log_name, batches, close, audited.as_deref(), now);
         let audit = self.auditor.find_latest_audit(&log_name);
         let (settled, is_final) = (finality != Finality::Provisional, finality == Finality::Final);
+        if let Some(close) = close.filter(|_| is_final) {
+            self.announcer.note_end(&definition.name, &log_name, ContestEnd { closed: close.at, batches });
+        }
         let status = StandingsStatus {
             state: gate.state_at(&definition.open, now),
             settled,

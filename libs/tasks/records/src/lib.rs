@@ -44,7 +44,7 @@ pub use claims::{IdempotencyClaim, NameClaim};
 pub use expiries::Expiry;
 pub use logins::{Login, Membership};
 pub use namespaces::{CLAIM_TAKEOVER_AGE, NamespaceClaim};
-pub use receivers::{AnnouncedStates, ReceiverSecret};
+pub use receivers::{AnnouncedStates, ContestEnd, ReceiverSecret};
 pub use scaling::RecordingBlock;
 pub use secrets::SealedSecrets;
 pub use sweep::{IDEMPOTENCY_KEY_LIFETIME, SweepReport};

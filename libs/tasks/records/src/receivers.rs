@@ -39,6 +39,15 @@ pub struct AnnouncedStates {
     pub canary: Revision,
 }
 
+/// State in which the standings of a contest's round were final.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ContestEnd {
+    /// Time of the close.
+    pub closed: Timestamp,
+    /// Number of counted batches.
+    pub batches: u64,
+}
+
 /// Returns `None` for a text that cannot be an id, such as one with a slash.
 fn receiver_key(prefix: &str, tenant: &TenantName, id: &str) -> Option<String> {
     let is_id = (1..=32).contains(&id.len()) && id.bytes().all(|digit| digit.is_ascii_hexdigit());
@@ -138,13 +147,13 @@ impl Records {
         self.blobs.put_json(&announced_key(task), states).await
     }
 
-    /// Returns the time of the last close of a contest's round whose end was published.
-    pub async fn read_announced_close(&self, log_name: &str) -> Result<Option<Timestamp>, Error> {
+    /// Returns the last end of a contest's round that needs no further event.
+    pub async fn read_announced_end(&self, log_name: &str) -> Result<Option<ContestEnd>, Error> {
         Ok(skip_invalid(self.blobs.read_json(&format!("{ANNOUNCED_CONTESTS}{log_name}")).await)?.flatten())
     }
 
-    /// Replaces that time.
-    pub async fn put_announced_close(&self, log_name: &str, closed: Timestamp) -> Result<(), Error> {
-        self.blobs.put_json(&format!("{ANNOUNCED_CONTESTS}{log_name}"), &closed).await
+    /// Replaces that end.
+    pub async fn put_announced_end(&self, log_name: &str, end: ContestEnd) -> Result<(), Error> {
+        self.blobs.put_json(&format!("{ANNOUNCED_CONTESTS}{log_name}"), &end).await
     }
 }

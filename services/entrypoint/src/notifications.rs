@@ -111,27 +111,35 @@ impl Notifier {
         &self,
         event: Event,
         id: String,
-        mut failures: u32,
+        failures: u32,
         since: Timestamp,
     ) -> Result<(), HandlerError> {
         let records = &self.context.records;
         let Some(receiver) = records.read_receiver(&event.tenant, &id).await? else { return Ok(()) };
-        let attempt = match self.sender.post_event(&receiver, &event).await? {
+        let age = Timestamp::now().duration_since(since);
+        let (last, delay, failures) = match self.sender.post_event(&receiver, &event).await? {
             Some(DeliveryAttempt { problem: None, .. }) => return Ok(()),
-            Some(failed) => Some(failed),
-            // The receiver is busy. If it fails, too, the event waits as if it had been tried.
-            None => records.read_last_attempt(&event.tenant, &id).await?.filter(|last| last.problem.is_some()),
+            Some(failed) => (Some(failed), choose_delay(failures), failures + 1),
+            None => (records.read_last_attempt(&event.tenant, &id).await?, choose_busy_delay(age), failures),
         };
-        let delay = attempt.as_ref().map_or(Delay::S1, |_| choose_delay(failures));
-        failures += u32::from(attempt.is_some());
-        if Timestamp::now().duration_since(since) >= DELIVERY_TIME {
+        if let Some(problem) = last.and_then(|last| last.problem).filter(|_| age >= DELIVERY_TIME) {
             metrics::counter!("entrypoint_notifications_total", "outcome" => "dropped").increment(1);
-            let problem = attempt.and_then(|attempt| attempt.problem);
             tracing::warn!(tenant = %event.tenant, receiver = id, event.id, problem, "event dropped after a day");
             return Ok(());
         }
         let step = NotificationStep::Deliver { event, receiver: id, failures, since };
         Ok(publish_step(&*self.context.bus, &step, Some(delay)).await?)
+    }
+}
+
+/// Returns the pause of an event whose receiver is busy with others. It grows with the age of the event, so that the
+/// backlog of a silent receiver costs little.
+fn choose_busy_delay(age: SignedDuration) -> Delay {
+    match age.as_secs() {
+        ..15 => Delay::S1,
+        15..120 => Delay::S5,
+        120..600 => Delay::S15,
+        _ => Delay::M1,
     }
 }
 

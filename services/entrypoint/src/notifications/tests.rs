@@ -46,6 +46,13 @@ fn pauses_grow_and_cover_a_day_with_few_attempts() {
 }
 
 #[test]
+fn an_event_that_was_not_tried_waits_at_most_a_minute() {
+    let delays = [-1, 20, 200, 86_400].map(|seconds| choose_busy_delay(SignedDuration::from_secs(seconds)));
+    assert_eq!(delays.map(|delay| delay.duration().as_secs()), [1, 5, 15, 60]);
+    assert!(delays.iter().all(|delay| NOTIFICATIONS.delays().contains(delay)));
+}
+
+#[test]
 fn a_message_stays_text_in_a_chat_and_mentions_nobody() {
     let message = "<!channel> @here `*a*`\n<https://other.example|b> & c".to_owned();
     let provenance = Provenance { message, author: "<@U1>".into(), ..Provenance::default() };

@@ -70,6 +70,29 @@ async fn release_with_receivers(team: &Team) {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn a_contest_ends_once_for_each_time_that_it_took_votes() {
+    let team = Team::start(&[]);
+    let receiver = Receiver::start().await;
+    ok(team.run(&format!("notify add {}/all", receiver.url)));
+    ok(team.run("contest create songs --title Songs --choice Siempre --choice Nunca --voters anyone"));
+    let url = format!("{}/contests/songs/standings", team.up.server);
+    let is_final = async || {
+        let standings: Value = testkit::http().get(&url).send().await.expect("answered").json().await.expect("JSON");
+        (standings["final"] == true).then_some(()).ok_or("provisional")
+    };
+    // Each end is over long before the next regular audit.
+    for has_votes in [true, false, true] {
+        if has_votes {
+            ok(team.run("vote songs choice=Siempre"));
+        }
+        ok(team.run("contest close songs"));
+        until("the standings are final", PATIENCE, is_final).await.expect("in time");
+        ok(team.run("contest open songs"));
+    }
+    receiver.await_events("/all", &["songs contest.ended null"; 2], PATIENCE).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn no_host_is_allowed_by_default_and_no_address_is_stored_in_plain_text() {
     let receiver = Receiver::start().await;
     let folder = tempfile::tempdir().expect("a folder");

@@ -10,7 +10,7 @@ mod repository;
 #[cfg(test)]
 mod tests;
 
-use std::time::Duration;
+use std::{cmp::Reverse, time::Duration};
 
 use cli_base::{
     CommandResult,
@@ -36,14 +36,14 @@ use tokio::{
 };
 
 use self::{
-    head::{HeadCheck, HeadFollower, HeadState},
+    head::{HeadCheck, HeadFollower, HeadState, join_lines},
     repository::Repository,
 };
-use crate::options::FollowOptions;
+use crate::{options::FollowOptions, rendering::list_outside_values};
 
 /// Pause after a round in which somebody else has changed the task.
 const CONTENTION_PAUSE: Duration = Duration::from_secs(1);
-/// Shorter values of `--set`, such as `true` or `3`, are no secrets, and would be masked in the wrong places.
+/// Shorter values of a chart, such as `true` or `3`, are no secrets, and would be masked in the wrong places.
 const MIN_SECRET_LENGTH: usize = 6;
 
 /// Runs the command `follow`.
@@ -198,9 +198,9 @@ impl Follower<'_> {
             HeadState::Held | HeadState::Refused | HeadState::Unreadable => check.detail.clone(),
         };
         // Helm may quote them, and the report is stored and sent to receivers.
-        let pairs = self.options.chart.set.iter().flat_map(|pairs| pairs.split(','));
-        let values = pairs.map(|pair| pair.split_once('=').map_or(pair, |(_, value)| value));
-        for value in values.filter(|value| value.len() >= MIN_SECRET_LENGTH) {
+        let mut values: Vec<_> = list_outside_values(&self.options.chart).iter().map(|text| join_lines(text)).collect();
+        values.sort_by_key(|value| Reverse(value.len()));
+        for value in values.iter().filter(|value| value.len() >= MIN_SECRET_LENGTH) {
             problem = problem.replace(value, "***");
         }
         FollowReport {

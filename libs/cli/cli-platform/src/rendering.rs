@@ -12,7 +12,7 @@ use domain::{SourceFile, State, Tenant, limits::MAX_FILES};
 use serde_json::Value;
 
 use self::chart::Release;
-pub use self::chart::build_dependencies;
+pub use self::chart::{build_dependencies, list_local_dependencies, list_outside_values, varies};
 use crate::{
     options::ChartOptions,
     sources::{DefaultName, Sources},
@@ -168,7 +168,7 @@ fn parse_documents(text: &str) -> Vec<Value> {
     manifests::parse_objects(&SourceFile { name: "rendered.yaml".to_owned(), content: text.to_owned() }).objects
 }
 
-/// Returns the content of `Chart.yaml` or `kustomization.yaml`; null if it cannot be read.
+/// Returns the first document of a file, such as `Chart.yaml`; null if it cannot be read.
 fn read_main_file(path: &Path) -> Value {
     let bytes = std::fs::read(path).unwrap_or_default();
     let text = domain::encoding::decode_text(&bytes).unwrap_or_default();

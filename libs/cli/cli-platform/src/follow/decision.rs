@@ -30,11 +30,13 @@ pub(super) fn judge_commit(task: &TaskStatus, commit: &str, path: &str) -> Decis
         is_committed(revision) && own.commit == commit && [path, ""].contains(&own.followed_path.as_str())
     };
     let is_unwanted = |revision: &&RevisionStatus| has_failed(revision) || is_taken_back(task, revision);
-    if let Some(unwanted) = task.revisions.iter().filter(has_commit).find(is_unwanted) {
-        // A person may have applied it again.
-        return Decision::Known(task.revisions.iter().find(has_commit).unwrap_or(unwanted).revision);
+    // A person may have applied other files of the commit, or other values, so only the objects can show a repetition.
+    let (tried_by_hand, unwanted): (Vec<_>, Vec<_>) =
+        task.revisions.iter().filter(has_commit).filter(is_unwanted).partition(|own| is_by_hand(own));
+    if let Some(unwanted) = unwanted.first() {
+        return Decision::Known(unwanted.revision);
     }
-    let last_followed = task.revisions.iter().find(|revision| !revision.provenance.followed_path.is_empty());
+    let last_followed = task.revisions.iter().find(|revision| !is_by_hand(revision));
     if let Some(known) = last_followed.filter(has_commit) {
         return Decision::Known(known.revision);
     }
@@ -42,7 +44,22 @@ pub(super) fn judge_commit(task: &TaskStatus, commit: &str, path: &str) -> Decis
     let by_hand = task.revisions.iter().find(is_committed).filter(|newest| {
         last_followed.is_none_or(|followed| has_failed(followed) && followed.revision < newest.revision)
     });
-    Decision::Apply(by_hand.into_iter().chain(last_followed).map(|earlier| earlier.revision).collect())
+    let earlier = tried_by_hand.into_iter().chain(by_hand).chain(last_followed);
+    let mut earlier: Vec<_> = earlier.map(|earlier| earlier.revision).collect();
+    earlier.dedup();
+    Decision::Apply(earlier)
+}
+
+/// Returns the revision whose files run or are on their way.
+pub(super) fn find_running(task: &TaskStatus) -> Option<Revision> {
+    let files = task.find_files_revision(find_newest(task)?);
+    find_fate(task, files).is_ok().then_some(files.revision)
+}
+
+/// Returns true if a person has sent a revision from a clean checkout of this commit.
+pub(super) fn is_sent_from(task: &TaskStatus, number: Revision, commit: &str) -> bool {
+    let has_commit = |own: &RevisionStatus| own.provenance.commit == commit && !own.provenance.uncommitted;
+    task.find_revision(number).is_some_and(|own| is_by_hand(own) && has_commit(own))
 }
 
 /// What a commit was rendered from, and how it was sent.
@@ -75,7 +92,7 @@ impl Fingerprint<'_> {
 
 /// Returns the revision as which the files of a revision run or are on their way, or else says why they do not.
 pub(super) fn find_fate<'a>(task: &'a TaskStatus, revision: &RevisionStatus) -> Result<&'a RevisionStatus, String> {
-    let newest = task.revisions.iter().find(|other| other.state != State::Rejected && !other.is_reverted());
+    let newest = find_newest(task);
     let has_files = |other: &RevisionStatus| task.find_files_revision(other).revision == revision.revision;
     Err(match (newest, revision.state) {
         _ if task.state.is_deletion() => "but the task was deleted".to_owned(),
@@ -88,6 +105,14 @@ pub(super) fn find_fate<'a>(task: &'a TaskStatus, revision: &RevisionStatus) -> 
             format!("which revision {} has replaced", other.map_or(task.desired_revision, |other| other.revision))
         }
     })
+}
+
+fn find_newest(task: &TaskStatus) -> Option<&RevisionStatus> {
+    task.revisions.iter().find(|revision| revision.state != State::Rejected && !revision.is_reverted())
+}
+
+fn is_by_hand(revision: &RevisionStatus) -> bool {
+    revision.provenance.followed_path.is_empty()
 }
 
 fn has_failed(revision: &RevisionStatus) -> bool {

@@ -1,6 +1,10 @@
 //! Renders the newest commit of a branch, and sends it if it is new.
 
-use std::{collections::BTreeMap, fs, path::Path};
+use std::{
+    collections::BTreeMap,
+    fs,
+    path::{Path, PathBuf},
+};
 
 use cli_base::{
     failure::{Exit, Failure},
@@ -12,13 +16,13 @@ use sha2::{Digest as _, Sha256};
 use walkdir::WalkDir;
 
 use super::{
-    decision::{Decision, Fingerprint, find_fate, judge_commit},
+    decision::{Decision, Fingerprint, find_fate, find_running, is_sent_from, judge_commit},
     repository::{Checkout, Repository},
 };
 use crate::{
     check,
     options::{ChartOptions, FollowOptions},
-    rendering::{ManifestInput, build_dependencies},
+    rendering::{ManifestInput, build_dependencies, list_local_dependencies, varies},
     sources::Sources,
 };
 
@@ -65,15 +69,47 @@ pub(super) struct HeadFollower<'a> {
     repository: Repository<'a>,
     /// Last commit that had the same objects as a revision, so that it is not rendered in every round.
     unchanged: Option<(String, TaskId, Revision)>,
+    /// Last held commit that was compared with the running revision, and whether their objects are the same.
+    compared: Option<((String, TaskId, Revision), bool)>,
 }
 
 impl<'a> HeadFollower<'a> {
     pub(super) fn new(client: &'a Client, options: &'a FollowOptions, repository: Repository<'a>) -> Self {
-        Self { client, options, repository, unchanged: None }
+        Self { client, options, repository, unchanged: None, compared: None }
     }
 
     /// Fails only if the server does not answer.
     pub(super) async fn follow_head(&mut self, task: Option<&TaskStatus>, ui: &Ui) -> Result<HeadCheck, Failure> {
+        let mut check = Box::pin(self.send_head(task, ui)).await?;
+        let commit = &check.commit.commit;
+        if let (HeadState::Held, Some(task)) = (&check.state, task)
+            && let Some(running) = find_running(task)
+            && matches!(Box::pin(self.runs_as(task, running, commit)).await, Ok(true))
+            && let Some(known) = describe_known(task, running, commit)
+        {
+            (check.state, check.detail) = known;
+        }
+        Ok(check)
+    }
+
+    /// Returns true if a revision has the objects of a commit, for example because a person has applied them.
+    async fn runs_as(&mut self, task: &TaskStatus, revision: Revision, commit: &str) -> Result<bool, Failure> {
+        let key = (commit.to_owned(), task.id, revision);
+        if let Some((_, is_same)) = self.compared.as_ref().filter(|(known, _)| *known == key) {
+            return Ok(*is_same);
+        }
+        let checkout = self.repository.check_out().await?;
+        if checkout.provenance.commit != commit {
+            return Ok(false);
+        }
+        let (sources, _) = self.render_checkout(&checkout, &self.options.revision_options.clone().into()).await?;
+        let upload = Upload { files: sources.files, ..Upload::default() };
+        let is_same = self.client.compare_files(&task.id.to_string(), revision, &upload).await?;
+        self.compared = Some((key, is_same));
+        Ok(is_same)
+    }
+
+    async fn send_head(&mut self, task: Option<&TaskStatus>, ui: &Ui) -> Result<HeadCheck, Failure> {
         let unreadable = |failure: Failure| HeadCheck {
             commit: Provenance::default(),
             state: HeadState::Unreadable,
@@ -145,7 +181,15 @@ impl<'a> HeadFollower<'a> {
         let files = std::mem::take(&mut sources.files);
         let mut upload = Upload { files, name: Some(name.clone()), options, if_match: None };
         for (task, revision) in task.iter().flat_map(|task| earlier.iter().map(move |revision| (task, *revision))) {
-            let is_same = match fingerprint.compare_with(task, revision) {
+            // The options and values of a person's revision are unknown.
+            let is_tried = is_sent_from(task, revision, commit)
+                && task.find_revision(revision).is_some_and(|own| find_fate(task, own).is_err());
+            let known = if is_tried {
+                varies(&sources.warnings).then_some(true)
+            } else {
+                fingerprint.compare_with(task, revision)
+            };
+            let is_same = match known {
                 Some(is_same) => is_same,
                 None => self.client.compare_files(&task.id.to_string(), revision, &upload).await?,
             };
@@ -184,18 +228,26 @@ impl<'a> HeadFollower<'a> {
         let values =
             chart.values.iter().map(|file| if file.is_absolute() { Ok(file.clone()) } else { checkout.locate(file) });
         let chart = ChartOptions { values: values.collect::<Result<_, _>>()?, ..chart.clone() };
+        let input = ManifestInput::new(std::slice::from_ref(&path), *recursive, &chart)?;
+        // What Helm writes for the dependencies contains the current time.
+        let paths = [input.list_paths(), list_local_dependencies(&path)].concat();
+        let hasher = input.has_chart().then(|| self.hash_inputs(&paths, &chart).ok()).flatten();
         build_dependencies(&path).await?;
-        let input = ManifestInput::new(&[path], *recursive, &chart)?;
         let sources = input.read_for_task(self.client, Some(name.as_str()), options).await?;
         if let Some(unreadable) = sources.problems.first() {
             return Err(Failure::failed(sources.locate(unreadable.clone())));
         }
-        let inputs = input.has_chart().then(|| self.hash_inputs(&input, &chart).ok()).flatten();
+        let inputs = hasher.map(|mut hasher| {
+            // The names of the archives have the versions that Helm has chosen.
+            let archives = WalkDir::new(path.join("charts")).max_depth(1).sort_by_file_name().into_iter().flatten();
+            archives.for_each(|archive| hasher.update(archive.file_name().as_encoded_bytes()));
+            hex::encode(&hasher.finalize()[..16])
+        });
         Ok((sources, inputs.unwrap_or_default()))
     }
 
     /// The hash includes the token, so that it confirms no guess of a secret value.
-    fn hash_inputs(&self, input: &ManifestInput<'_>, chart: &ChartOptions) -> std::io::Result<String> {
+    fn hash_inputs(&self, paths: &[PathBuf], chart: &ChartOptions) -> std::io::Result<Sha256> {
         let mut hasher = Sha256::new();
         let mut add = |bytes: &[u8]| {
             hasher.update(bytes.len().to_le_bytes());
@@ -204,16 +256,16 @@ impl<'a> HeadFollower<'a> {
         add(self.client.token().unwrap_or_default().as_bytes());
         add(chart.namespace.as_deref().unwrap_or_default().as_bytes());
         chart.set.iter().for_each(|pair| add(pair.as_bytes()));
-        for path in input.list_paths() {
-            for entry in WalkDir::new(&path).follow_links(true).sort_by_file_name() {
+        for path in paths {
+            for entry in WalkDir::new(path).follow_links(true).sort_by_file_name() {
                 let entry = entry?;
                 if entry.file_type().is_file() {
-                    add(entry.path().strip_prefix(&path).unwrap_or(&path).as_os_str().as_encoded_bytes());
+                    add(entry.path().strip_prefix(path).unwrap_or(path).as_os_str().as_encoded_bytes());
                     add(&fs::read(entry.path())?);
                 }
             }
         }
-        Ok(hex::encode(&hasher.finalize()[..16]))
+        Ok(hasher)
     }
 }
 
@@ -244,6 +296,6 @@ fn describe_contention() -> (HeadState, String) {
     (HeadState::Contended, "waiting for another command of the task".to_owned())
 }
 
-fn join_lines(text: &str) -> String {
+pub(super) fn join_lines(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }

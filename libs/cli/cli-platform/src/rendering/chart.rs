@@ -1,6 +1,9 @@
 //! Renders a chart with `helm template`.
 
-use std::{fs, path::Path};
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
 
 use cli_base::{CommandResult, failure::Failure};
 use domain::Problem;
@@ -20,6 +23,9 @@ const SOURCE_MARK: &str = "\n---\n# Source: ";
 /// Beginnings of the names of all template functions whose results vary.
 const VARYING_FUNCTIONS: [&str; 12] =
     ["rand", "gen", "uuid", "now", "ago", "date", "shuffle", "htpasswd", "bcrypt", "encryptAES", "keys", "getHost"];
+/// Codes of the warnings about a Secret, and about another object, that differs between two renderings.
+const SECRET_VARIES: &str = "secret_varies";
+const OBJECT_VARIES: &str = "object_varies";
 
 /// Values of `.Release`.
 #[derive(Clone, Copy)]
@@ -47,6 +53,37 @@ pub async fn build_dependencies(folder: &Path) -> CommandResult {
     run_program(helm.args(["dependency", "build", "--"]).arg(folder), "get the dependencies of the chart")
         .await
         .map(drop)
+}
+
+/// Returns the charts on this computer that [`build_dependencies`] would pack.
+pub fn list_local_dependencies(folder: &Path) -> Vec<PathBuf> {
+    let main_file = read_main_file(&folder.join(FILE_NAME));
+    let dependencies = main_file["dependencies"].as_array().into_iter().flatten();
+    let paths = dependencies.filter_map(|dependency| dependency["repository"].as_str()?.strip_prefix("file://"));
+    paths.map(|path| folder.join(path)).filter(|path| is_chart(path)).collect()
+}
+
+/// Returns the values of `--set`, and those in files with an absolute path.
+pub fn list_outside_values(options: &ChartOptions) -> Vec<String> {
+    let pairs = options.set.iter().flat_map(|pairs| pairs.split(','));
+    let mut values: Vec<_> =
+        pairs.map(|pair| pair.split_once('=').map_or(pair, |(_, value)| value).to_owned()).collect();
+    let files = options.values.iter().filter(|file| file.is_absolute() && file.is_file());
+    let mut open: Vec<_> = files.map(|file| read_main_file(file)).collect();
+    while let Some(value) = open.pop() {
+        match value {
+            Value::Object(fields) => open.extend(fields.into_values()),
+            Value::Array(items) => open.extend(items),
+            Value::String(text) => values.push(text),
+            other => values.push(other.to_string()),
+        }
+    }
+    values
+}
+
+/// Returns true if the warnings of a rendering say that the next one gives other objects.
+pub fn varies(warnings: &[Problem]) -> bool {
+    warnings.iter().any(|warning| [SECRET_VARIES, OBJECT_VARIES].contains(&warning.code.as_str()))
 }
 
 /// Returns the objects of a chart by template.
@@ -144,12 +181,12 @@ fn describe_varying_object((template, object): (&Path, Value)) -> Problem {
     let [kind, name] = [&object["kind"], &object["metadata"]["name"]].map(|text| text.as_str().unwrap_or_default());
     let problem = match kind {
         "Secret" => Problem::warning(
-            "secret_varies",
+            SECRET_VARIES,
             "its values differ between two renderings, so every revision would change them; to keep the first ones, add \
              the annotation `marea.dev/update: never`, or set them with --values",
         ),
         _ => Problem::warning(
-            "object_varies",
+            OBJECT_VARIES,
             "it differs between two renderings, so every revision would change it; remove random values and times from \
              the template, because Marea replaces pods by itself when their settings change",
         ),

@@ -24,6 +24,7 @@ fn charts_and_overlays_are_rendered_and_their_problems_name_the_source() {
     check_chart(&team);
     check_overlay(&team);
     check_varying_chart(&team);
+    check_follow_after_people(&team);
     team.path = team.locate("").display().to_string();
     for (folder, program) in [("charts/shop", "helm"), ("overlays/pro", "kubectl")] {
         assert_says(
@@ -72,6 +73,12 @@ fn check_varying_chart(team: &Team) {
         team.run(&format!("follow . --path charts/shop --values a,b.yaml --name live --once --wait{more}"))
     };
     team.write("charts/shop/templates/settings.yaml", &SETTINGS.replace(".Values.size", "randAlpha 9"));
+    team.write("charts/common/Chart.yaml", "{apiVersion: v2, name: common, version: 1.0.0, type: library}");
+    let dependency = "{name: common, version: 1.0.0, repository: 'file://../common'}";
+    team.write(
+        "charts/shop/Chart.yaml",
+        &format!("{{apiVersion: v2, name: shop, version: 1.0.0, dependencies: [{dependency}]}}"),
+    );
     for color in ["red", "green"] {
         team.write("a,b.yaml", &format!("color: {color}"));
         team.commit(color);
@@ -82,6 +89,39 @@ fn check_varying_chart(team: &Team) {
     team.commit("Add a README");
     assert_says(&follow("").err, &["same objects as revision 2, which somebody has reverted"]);
     assert_says(&follow(" --set color=blue").err, &["sent as revision 4"]);
+    team.write("charts/common/values.yaml", "size: 2");
+    team.commit("Change the dependency");
+    assert_says(&follow(" --set color=blue").err, &["sent as revision 5"]);
+}
+
+fn check_follow_after_people(team: &Team) {
+    let follow = |more: &str| team.run(&format!("follow . --path menu --name menu --once --wait{more}"));
+    team.write("menu/Chart.yaml", "{apiVersion: v2, name: menu, version: 1.0.0}");
+    let template = "{apiVersion: v1, kind: ConfigMap, metadata: {name: menu}, data: {dish: '{{ .Values.dish }}'}}";
+    team.write("menu/templates/menu.yaml", &format!("---\n{template}"));
+    let push = |dish: &str| {
+        team.write("menu/values.yaml", &format!("dish: {dish}"));
+        team.commit(dish);
+    };
+    push("soup");
+    ok(follow(""));
+    ok(team.run("apply -f menu --wait"));
+    assert_says(&ok(follow("")), &["revision 2; the task is DONE"]);
+    for (dish, options, answer) in
+        [("rice", " --set dish=other", "sent as revision 5"), ("fish", "", "revision 6, which somebody has reverted")]
+    {
+        push(dish);
+        ok(team.run(&format!("apply -f menu --wait{options}")));
+        ok(team.run("revert menu --wait"));
+        assert_says(&follow("").err, &[answer]);
+    }
+
+    let outside = team.folder.path().join("outside.yaml");
+    std::fs::write(&outside, "login: {password: swordfish}").expect("written");
+    team.write("menu/templates/menu.yaml", "{{ range .Values.login.password }}{{ end }}");
+    team.commit("Quote the password in an error");
+    assert_says(&follow(&format!(" --values {}", outside.display())).err, &["iterate over swordfish"]);
+    assert_says(&ok(team.run("status menu")), &["iterate over ***"]);
 }
 
 fn check_overlay(team: &Team) {

@@ -56,9 +56,14 @@ async fn each_commit_that_changes_objects_is_applied_once_and_no_fault_deletes_a
     assert_says(&team.run(&FOLLOW.replace("follow .", "follow missing")).err, &["git cannot read missing"]);
     receiver.await_events("/all", &["shop commit.refused null"; 2], PATIENCE).await;
     assert_eq!((count_revisions(), receiver.list_requests("/all").len()), (4.into(), 2));
-    let page = testkit::http().get(format!("{}/tasks/shop", team.up.server)).send().await.expect("answered");
-    let page = page.text().await.expect("text");
-    assert_says(&page, &["leads to no file", "Repository checked", "Change the password", "Deployment/web"]);
+    // The page leaves out what a busy server does not send in time.
+    let is_whole = async || {
+        let page = testkit::http().get(format!("{}/tasks/shop", team.up.server)).send().await.expect("answered");
+        let page = page.text().await.expect("text");
+        let parts = ["leads to no file", "Repository checked", "Change the password", "Deployment/web"];
+        parts.into_iter().find(|part| !page.contains(part)).map_or(Ok(()), Err)
+    };
+    testkit::until("the page has all parts", PATIENCE, is_whole).await.expect("in time");
 
     fs::remove_file(team.locate("shop/link.yaml")).expect("removed");
     team.write("shop/web.yaml", &(write_deployment("shop:2", "") + "---\n" + &write_secret("three")));

@@ -1,5 +1,5 @@
 # Accepts ballots over HTTP and gRPC. The memory limit includes 32 MiB of batches, 16 MiB of incomplete requests and up
-# to 15,000 connections. A pod is ready when it has read its contests, and then as long as RabbitMQ answers.
+# to 22,500 connections. A pod is ready when it has read its contests, and then as long as RabbitMQ answers.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -35,7 +35,7 @@ spec:
             - {name: direct, containerPort: 8089}
           resources:
             requests: {cpu: 200m, memory: 64Mi}
-            limits: {memory: 384Mi}
+            limits: {memory: 576Mi}
           envFrom:
             - configMapRef: {name: ingest, optional: true}
           env:

@@ -1290,7 +1290,7 @@ spec:
           timeoutSeconds: 3
         resources:
           limits:
-            memory: 384Mi
+            memory: 576Mi
           requests:
             cpu: 200m
             memory: 64Mi

@@ -11,7 +11,7 @@ bootstrap::settings! {
         /// Address for HTTP and gRPC.
         listen: Option<SocketAddr> = Some(SocketAddr::from(([0, 0, 0, 0], 8084))),
         /// Second address, for clients that connect without a proxy. It only takes ballots, ignores `X-Forwarded-For`,
-        /// and gets half of `connections`.
+        /// and allows half as many `connections` in addition.
         direct_listen: Option<SocketAddr> = None,
         /// Folder with one file per contest. Changes are picked up while running.
         contests: String = String::new(),
@@ -46,11 +46,6 @@ pub(crate) const DRAIN_TIMEOUT: Duration = Duration::from_secs(10);
 const MAX_STREAMS: u32 = 32;
 
 impl Config {
-    /// Returns the share of `connections` that each address gets.
-    pub(crate) fn count_connections_per_address(&self) -> usize {
-        if self.direct_listen.is_some() { self.connections.div_ceil(2) } else { self.connections }
-    }
-
     /// Returns the limits of this service's server.
     pub fn limits(&self) -> Limits {
         Limits {

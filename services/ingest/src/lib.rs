@@ -53,9 +53,9 @@ pub async fn run(context: CoreContext, config: Config, shutdown: CancellationTok
     let serving = async {
         let _ended = requests_ended.drop_guard_ref();
         let front = FrontService::new(ingest.clone(), app(&context, routes(&ingest)));
-        let limits = Limits { connections: config.count_connections_per_address(), ..config.limits() };
+        let limits = Limits { connections: config.connections.div_ceil(2), ..config.limits() };
         let direct = serve(config.direct_listen, FrontService::for_direct_ballots(ingest.clone()), limits);
-        tokio::try_join!(serve(config.listen, front, limits), direct).map(drop)
+        tokio::try_join!(serve(config.listen, front, config.limits()), direct).map(drop)
     };
     let maintaining = async {
         ingest.maintain(&shutdown).await;

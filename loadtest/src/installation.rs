@@ -75,8 +75,8 @@ pub async fn measure(seconds: u32, rounds: usize) -> Result<Vec<Row>> {
         ours: format!("{} MiB", ours.memory),
         bare: format!("{BASELINE}: {} MiB", baseline.memory),
         ratio: format!("{:.2}", ours.memory as f64 / baseline.memory as f64),
-        goal: NO_GOAL,
-        met: true,
+        goal: "≤ 1",
+        met: ours.memory <= baseline.memory,
     };
     Ok(vec![Row { goal: "≥ 1.6", ..compare("votes", &ours.direct) }, compare("front", &ours.through_front), memory])
 }

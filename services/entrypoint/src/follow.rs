@@ -14,14 +14,12 @@ use domain::{
     access::Scope,
     api::{FollowReport, FollowStatus},
     event::{Event, EventData, EventType, NotificationStep},
+    limits::MAX_FOLLOW_PAUSE_SECONDS,
     provenance::{MAX_PROVENANCE_BYTES, is_commit_id},
 };
 use jiff::Timestamp;
 
 use crate::{EntrypointService, error_responses::AmbiguousId};
-
-/// Longest time between two checks. A follower keeps others from the task until it is overdue.
-const MAX_PAUSE_SECONDS: u32 = 24 * 3_600;
 
 /// Get the followed repository
 ///
@@ -98,8 +96,11 @@ pub async fn report_follow(
 
 fn check_report(report: &FollowReport) -> Result<(), HttpError> {
     let FollowReport { repository, branch, path, commit, author, problem, refused: _, every_seconds } = report;
-    if *every_seconds > MAX_PAUSE_SECONDS {
-        return Err(HttpError::bad_request("invalid-json", format!("`every_seconds` is at most {MAX_PAUSE_SECONDS}")));
+    if *every_seconds > MAX_FOLLOW_PAUSE_SECONDS {
+        return Err(HttpError::bad_request(
+            "invalid-json",
+            format!("`every_seconds` is at most {MAX_FOLLOW_PAUSE_SECONDS}"),
+        ));
     }
     let is_short = [repository, branch, path, author, problem].iter().all(|text| text.len() <= MAX_PROVENANCE_BYTES);
     if is_short && (commit.is_empty() || is_commit_id(commit)) {

@@ -120,6 +120,7 @@ impl Notifier {
         let (last, delay, failures) = match self.sender.post_event(&receiver, &event).await? {
             Some(DeliveryAttempt { problem: None, .. }) => return Ok(()),
             Some(failed) => (Some(failed), choose_delay(failures), failures + 1),
+            None if age < DELIVERY_TIME => (None, choose_busy_delay(age), failures),
             None => (records.read_last_attempt(&event.tenant, &id).await?, choose_busy_delay(age), failures),
         };
         if let Some(problem) = last.and_then(|last| last.problem).filter(|_| age >= DELIVERY_TIME) {

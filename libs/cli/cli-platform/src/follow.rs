@@ -27,6 +27,7 @@ use domain::{
     TaskStatus,
     api::{FollowReport, FollowStatus},
     provenance::shorten_text,
+    text::join_lines,
 };
 use jiff::Timestamp;
 use serde_json::json;
@@ -36,7 +37,7 @@ use tokio::{
 };
 
 use self::{
-    head::{HeadCheck, HeadFollower, HeadState, join_lines},
+    head::{HeadCheck, HeadFollower, HeadState},
     repository::Repository,
 };
 use crate::{options::FollowOptions, rendering::list_outside_values};
@@ -193,16 +194,10 @@ impl Follower<'_> {
     }
 
     fn create_report(&self, check: &HeadCheck) -> FollowReport {
-        let mut problem = match check.state {
+        let problem = match check.state {
             HeadState::Current(_) | HeadState::Contended => String::new(),
-            HeadState::Held | HeadState::Refused | HeadState::Unreadable => check.detail.clone(),
+            HeadState::Held | HeadState::Refused | HeadState::Unreadable => self.mask_values(&check.detail),
         };
-        // Helm may quote them, and the report is stored and sent to receivers.
-        let mut values: Vec<_> = list_outside_values(&self.options.chart).iter().map(|text| join_lines(text)).collect();
-        values.sort_by_key(|value| Reverse(value.len()));
-        for value in values.iter().filter(|value| value.len() >= MIN_SECRET_LENGTH) {
-            problem = problem.replace(value, "***");
-        }
         FollowReport {
             commit: check.commit.commit.clone(),
             author: check.commit.author.clone(),
@@ -210,6 +205,14 @@ impl Follower<'_> {
             refused: matches!(check.state, HeadState::Refused),
             ..self.source.clone()
         }
+    }
+
+    /// Hides values from outside the repository. Helm may quote them, and a report is stored and sent to receivers.
+    fn mask_values(&self, problem: &str) -> String {
+        let mut values: Vec<_> = list_outside_values(&self.options.chart).iter().map(|text| join_lines(text)).collect();
+        values.retain(|value| value.len() >= MIN_SECRET_LENGTH);
+        values.sort_by_key(|value| Reverse(value.len()));
+        values.iter().fold(problem.to_owned(), |masked, value| masked.replace(value, "***"))
     }
 }
 

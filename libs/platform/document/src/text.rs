@@ -41,6 +41,11 @@ pub fn is_disruptive(c: char) -> bool {
         || matches!(c, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{206f}' | '\u{feff}' | '\u{fff9}'..='\u{fffb}')
 }
 
+/// Returns a text on one line, with single spaces between its words.
+pub fn join_lines(text: &str) -> String {
+    text.split_whitespace().collect::<Vec<_>>().join(" ")
+}
+
 /// Returns the first character that could disguise a name, such as that of a file.
 pub fn find_disguise(name: &str) -> Option<char> {
     let is_disguise = select_disguises(name);

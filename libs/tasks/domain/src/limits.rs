@@ -27,6 +27,9 @@ pub const MAX_YAML_NODES: usize = 500_000;
 pub const MAX_IDEMPOTENCY_KEY_BYTES: usize = 255;
 /// Lifetime of a task, in seconds: a leap year.
 pub const MAX_LIFETIME_SECONDS: u32 = 366 * 24 * 3_600;
+/// Time between two checks of a followed repository, in seconds. A follower keeps others from its task until it is
+/// overdue.
+pub const MAX_FOLLOW_PAUSE_SECONDS: u32 = 24 * 3_600;
 /// Size of the last lines of a crashed container in a status.
 pub const MAX_LOG_EXCERPT_BYTES: usize = 4 << 10;
 /// Crashed containers whose last lines a status contains.

@@ -11,7 +11,7 @@ use cli_base::{
     ui::Ui,
 };
 use client::{Accepted, Client, RevisionOptions, Upload};
-use domain::{Provenance, Revision, State, TaskId, TaskStatus, provenance::shorten_commit};
+use domain::{Provenance, Revision, State, TaskId, TaskStatus, provenance::shorten_commit, text::join_lines};
 use sha2::{Digest as _, Sha256};
 use walkdir::WalkDir;
 
@@ -294,8 +294,4 @@ fn describe_known(task: &TaskStatus, number: Revision, commit: &str) -> Option<(
 
 fn describe_contention() -> (HeadState, String) {
     (HeadState::Contended, "waiting for another command of the task".to_owned())
-}
-
-pub(super) fn join_lines(text: &str) -> String {
-    text.split_whitespace().collect::<Vec<_>>().join(" ")
 }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use cli_base::options::parse_number;
 use cli_runs::options::{RevisionOptions, WaitOptions, parse_lifetime};
-use domain::{Revision, TaskName, access::Policy, provenance::MAX_PROVENANCE_BYTES};
+use domain::{Revision, TaskName, access::Policy, provenance::MAX_PROVENANCE_BYTES, text::join_lines};
 
 /// Options that Helm gets for a chart.
 #[derive(Debug, Clone, Args)]
@@ -24,7 +24,7 @@ pub struct ChartOptions {
 
 fn parse_message(text: &str) -> Result<String, String> {
     match text.len() {
-        ..=MAX_PROVENANCE_BYTES => Ok(text.split_whitespace().collect::<Vec<_>>().join(" ")),
+        ..=MAX_PROVENANCE_BYTES => Ok(join_lines(text)),
         length => Err(format!("it has {length} bytes; expected at most {MAX_PROVENANCE_BYTES}")),
     }
 }

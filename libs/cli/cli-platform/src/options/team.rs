@@ -8,12 +8,11 @@ use std::{
 use clap::{Args, Subcommand, ValueEnum};
 use cli_base::{options::parse_number, time::parse_duration};
 use cli_runs::options::{RevisionOptions, parse_lifetime};
-use domain::{TaskName, api::EventFormat, event::EventType, provenance::MAX_PROVENANCE_BYTES};
+use domain::{
+    TaskName, api::EventFormat, event::EventType, limits::MAX_FOLLOW_PAUSE_SECONDS, provenance::MAX_PROVENANCE_BYTES,
+};
 
 use super::ChartOptions;
-
-/// Longest time between two checks of a repository.
-const MAX_PAUSE: Duration = Duration::from_hours(24);
 
 /// Options of `history`.
 #[derive(Debug, Args)]
@@ -81,7 +80,11 @@ fn parse_inner_path(text: &str) -> Result<String, String> {
 
 fn parse_pause(text: &str) -> Result<Duration, String> {
     let pause = parse_duration(text)?;
-    if pause.is_zero() || pause > MAX_PAUSE { Err("expected 1s to 24h".to_owned()) } else { Ok(pause) }
+    if pause.is_zero() || pause > Duration::from_secs(MAX_FOLLOW_PAUSE_SECONDS.into()) {
+        Err("expected 1s to 24h".to_owned())
+    } else {
+        Ok(pause)
+    }
 }
 
 /// Subcommands of `notify`.

@@ -44,7 +44,8 @@ packages_missing() {
 }
 
 # This API server needs etcd 3.5. Debian releases before trixie have an older one.
-etcd_fits() { has etcd && etcd --version 2>/dev/null | grep -Eq '^etcd Version: (3\.([5-9]|[1-9][0-9])|[4-9])'; }
+# Under pipefail, `grep -q` would fail by chance: it exits while the program still writes.
+etcd_fits() { has etcd && etcd --version 2>/dev/null | grep -E '^etcd Version: (3\.([5-9]|[1-9][0-9])|[4-9])' >/dev/null; }
 
 debian_codename() { (. /etc/os-release && echo "${VERSION_CODENAME:-}"); }
 
@@ -105,7 +106,7 @@ unpack_newer() {
   local root=$1 mirror package
   # The mirror that this machine uses; debootstrap chooses one if it is empty.
   # shellcheck disable=SC2016 # apt-get replaces the name
-  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Origin: Debian' 'Label: Debian' | head -n 1)
+  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Origin: Debian' 'Label: Debian' | sed -n 1p)
   debootstrap --variant=minbase --include=rabbitmq-server,valkey-server --download-only "$newer" "$root.packages" \
     ${mirror:+"$mirror"} >"$root.log" 2>&1 || { cat "$root.log" >&2; return 1; }
   mkdir -p "$root"
@@ -147,7 +148,7 @@ install_newer() {
 
 # --- MongoDB ------------------------------------------------------------------------------------
 # The sharding tests set parameters that not every older version knows.
-mongodb_fits() { has mongod && has mongos && mongod --version 2>/dev/null | grep -Eq '^db version v(8\.[3-9]|9|[1-9][0-9])'; }
+mongodb_fits() { has mongod && has mongos && mongod --version 2>/dev/null | grep -E '^db version v(8\.[3-9]|9|[1-9][0-9])' >/dev/null; }
 
 install_mongodb() {
   local folder=$cache/mongodb-$mongodb program
@@ -278,7 +279,7 @@ install_go() {
   local stamp=$cache/bin/.$1-$3
   [[ -x $cache/bin/$1 && -e $stamp ]] && return
   needs_go "$1" || return 0
-  if ! { [[ -x $cache/bin/$1 ]] && go version -m "$cache/bin/$1" | grep -Eq "mod.*$3"; }; then
+  if ! { [[ -x $cache/bin/$1 ]] && go version -m "$cache/bin/$1" | grep -E "mod.*$3" >/dev/null; }; then
     say "building $1 $3 (minutes, once)"
     mkdir -p "$cache/bin/.new"
     GOBIN=$cache/bin/.new go_static install -ldflags '-s -w' "$2@$3"
@@ -356,7 +357,7 @@ install_notebook() {
 # For the test of the benchmarks' peers. .ci/test puts the folder `links` on PATH.
 install_nodejs() {
   local folder=$cache/nodejs
-  { has npm && node --version 2>/dev/null | grep -Eq '^v[2-9][0-9]\.'; } && return
+  { has npm && node --version 2>/dev/null | grep -E '^v[2-9][0-9]\.' >/dev/null; } && return
   [[ -e $folder/links/npm ]] && return
   has micromamba || { missing+=("Node 20 or newer with npm, or micromamba, which installs them from conda-forge"); return; }
   say "installing Node $nodejs"

@@ -12,19 +12,21 @@ use crate::{
 };
 
 const CALLBACK: &str = "https://marea.example.org/login/callback";
+const RULES: [&str; 4] = ["gone=deleted:read", "team-a=acme:read", "team-b=bank:read", "leads=acme:write"];
 
+/// No login is renewed or expires during the test, whatever the provider answers later.
 async fn start() -> (Harness, Provider) {
-    start_with(
-        json!({"oidc_groups": ["gone=deleted:read", "team-a=acme:read", "team-b=bank:read", "leads=acme:write"]}),
-    )
-    .await
+    start_with(json!({"oidc_groups": RULES, "oidc_check_seconds": 3_600})).await
+}
+
+async fn start_with_renewals() -> (Harness, Provider) {
+    start_with(json!({"oidc_groups": RULES, "oidc_check_seconds": 4})).await
 }
 
 async fn start_with(mut config: Value) -> (Harness, Provider) {
     let provider = Provider::start().await;
     config["oidc_issuer"] = json!(provider.issuer());
     config["oidc_device_url"] = json!(format!("{}/device", provider.issuer()));
-    config["oidc_check_seconds"] = json!(4);
     let config = serde_json::from_value(config).expect("valid");
     let harness = Harness::start(HarnessOptions { tokens: true, config, ..HarnessOptions::default() }).await;
     for name in ["acme", "bank"] {
@@ -127,7 +129,7 @@ async fn only_the_browser_that_has_begun_a_login_completes_it() {
 
 #[tokio::test]
 async fn a_login_lasts_while_the_provider_confirms_it_and_tokens_do_not_need_the_provider() {
-    let (harness, provider) = start().await;
+    let (harness, provider) = start_with_renewals().await;
     let (_, plain) = harness.create_tenant("shop", &[Scope::Read]).await;
     let token = get_token(&harness).await;
     let ended = get_token(&harness).await;
@@ -138,7 +140,7 @@ async fn a_login_lasts_while_the_provider_confirms_it_and_tokens_do_not_need_the
     assert_eq!(send(harness.delete("/sessions/current").bearer_auth(&ended)).await.0, 204);
     provider.0.lock().error = None;
     await_status(&harness, &token, 200).await;
-    assert_eq!(harness.context.records.list_logins().await.expect("listed").len(), 1, "a logout lasts");
+    await_logins(&harness, 1).await;
 
     // A new key that is published late.
     provider.0.lock().signing_key = 1;
@@ -185,7 +187,8 @@ async fn await_renewal(harness: &Harness) {
 #[tokio::test]
 async fn only_a_rule_for_platform_makes_administrators_of_all_tenants() {
     let (harness, provider) =
-        start_with(json!({"oidc_groups": ["leads=acme:admin", "/operators=platform:admin"]})).await;
+        start_with(json!({"oidc_groups": ["leads=acme:admin", "/operators=platform:admin"], "oidc_check_seconds": 4}))
+            .await;
     harness.create_tenant("platform", &[]).await;
     provider.0.lock().claims = json!({"groups": ["leads", "/physics/operators"]});
     let token = get_token(&harness).await;
@@ -230,7 +233,7 @@ async fn a_separate_client_begins_completes_and_renews_a_login_on_a_device() {
     let (harness, provider) = start_with(json!({
         "oidc_groups": ["team-a=acme:read"], "oidc_client_secret": "of-page", "oidc_secret_in_body": true,
         "oidc_device_client_id": "terminal", "oidc_device_client_secret": "of-terminal",
-        "oidc_parameters": {"access_type": "offline"}, "oidc_audiences": ["project"],
+        "oidc_parameters": {"access_type": "offline"}, "oidc_audiences": ["project"], "oidc_check_seconds": 4,
     }))
     .await;
     let (_, begun) = post(&harness, "/sessions/redirect", json!({"redirect_uri": CALLBACK})).await;
@@ -257,8 +260,10 @@ async fn a_separate_client_begins_completes_and_renews_a_login_on_a_device() {
 
 #[tokio::test]
 async fn the_secret_of_the_page_is_not_sent_for_a_public_device_client() {
-    let config =
-        json!({"oidc_groups": ["team-a=acme:read"], "oidc_client_secret": "s", "oidc_device_client_id": "marea"});
+    let config = json!({
+        "oidc_groups": ["team-a=acme:read"], "oidc_client_secret": "s", "oidc_device_client_id": "marea",
+        "oidc_check_seconds": 4,
+    });
     let (harness, provider) = start_with(config).await;
     get_token(&harness).await;
     await_renewal(&harness).await;
@@ -268,7 +273,7 @@ async fn the_secret_of_the_page_is_not_sent_for_a_public_device_client() {
 
 #[tokio::test]
 async fn groups_come_from_the_user_info_if_the_id_token_lacks_them() {
-    let (harness, provider) = start().await;
+    let (harness, provider) = start_with_renewals().await;
     provider.0.lock().claims = json!({"groups": null, "_claim_names": {"groups": "src1"}});
     assert!(log_in(&harness, None).await.1["detail"].to_string().contains("has too many groups"));
     provider.0.lock().claims = json!({"groups": null});
@@ -287,7 +292,7 @@ async fn groups_come_from_the_user_info_if_the_id_token_lacks_them() {
 
 #[tokio::test]
 async fn a_removed_rule_takes_effect_also_if_a_refresh_brings_no_id_token() {
-    let (harness, provider) = start().await;
+    let (harness, provider) = start_with_renewals().await;
     provider.0.lock().omits_id_token = true;
     let secret = get_token(&harness).await;
     // A rule that is gone has given the token a further scope.
@@ -304,7 +309,7 @@ async fn a_removed_rule_takes_effect_also_if_a_refresh_brings_no_id_token() {
 
 #[tokio::test]
 async fn a_refresh_token_that_dex_has_dropped_ends_the_login_but_a_wrong_secret_does_not() {
-    let (harness, provider) = start().await;
+    let (harness, provider) = start_with_renewals().await;
     let token = get_token(&harness).await;
     provider.0.lock().error = Some((401, "invalid_client"));
     await_status(&harness, &token, 401).await;

@@ -29,15 +29,7 @@ impl Page {
 
     /// Waits until the cell of `checkout` fits, however long that takes.
     pub async fn await_cell(&mut self, environment: &str, fits: impl Fn(&Value) -> bool) -> Value {
-        self.await_until(environment, Instant::now() + SOON, fits).await
-    }
-
-    /// Waits until the cell of `checkout` fits, and fails if the user would wait for more than two seconds.
-    pub async fn await_cell_at_once(&mut self, environment: &str, fits: impl Fn(&Value) -> bool) -> Value {
-        self.await_until(environment, Instant::now() + MAX_DELAY, fits).await
-    }
-
-    async fn await_until(&mut self, environment: &str, deadline: Instant, fits: impl Fn(&Value) -> bool) -> Value {
+        let deadline = Instant::now() + SOON;
         loop {
             let cell = self.rows.get("checkout").map(|row| row["cells"][environment].clone()).unwrap_or_default();
             if fits(&cell) {
@@ -46,6 +38,14 @@ impl Page {
             let event = timeout_at(deadline, self.read_event()).await;
             event.unwrap_or_else(|_| panic!("the page still shows {cell}"));
         }
+    }
+
+    /// Waits until the cell of `checkout` fits, and compares the time with [`MAX_DELAY`].
+    pub async fn await_cell_at_once(&mut self, environment: &str, fits: impl Fn(&Value) -> bool) -> Value {
+        let began = Instant::now();
+        let cell = self.await_cell(environment, fits).await;
+        testkit::compare_speed("a change reaches the board", began.elapsed(), MAX_DELAY);
+        cell
     }
 
     async fn read_event(&mut self) {

@@ -28,12 +28,19 @@ impl WebPage {
     }
 
     /// Waits until an event has this text.
-    async fn await_text(&mut self, text: &str, deadline: Instant) {
+    async fn await_text(&mut self, text: &str) {
+        let deadline = Instant::now() + SOON;
         let mut shown = String::new();
         while !shown.contains(text) {
             let event = timeout_at(deadline, self.read_event()).await;
             shown = event.unwrap_or_else(|_| panic!("`{text}` is missing: {shown}"));
         }
+    }
+
+    async fn await_text_at_once(&mut self, text: &str) {
+        let began = Instant::now();
+        self.await_text(text).await;
+        testkit::compare_speed("a change reaches the web page", began.elapsed(), MAX_DELAY);
     }
 
     async fn read_event(&mut self) -> String {
@@ -58,12 +65,12 @@ async fn a_rollout_a_broken_image_and_a_change_by_hand_are_on_the_web_page_withi
         world.deploy(environment, "1").await;
     }
     let mut page = WebPage::open(&world, &replica).await;
-    page.await_text("data-environment=\\\"PRO\\\"", Instant::now() + SOON).await;
+    page.await_text("data-environment=\\\"PRO\\\"").await;
     world.set_image(0, "1.7-rollout", None).await;
-    page.await_text("1.7-rollout", Instant::now() + MAX_DELAY).await;
+    page.await_text_at_once("1.7-rollout").await;
     world.set_image(1, "1.8-broken", Some("ImagePullBackOff")).await;
     world.await_broken_pod(1).await;
-    page.await_text("the image cannot be pulled", Instant::now() + MAX_DELAY).await;
+    page.await_text_at_once("the image cannot be pulled").await;
     world.set_image(2, "2", None).await;
-    page.await_text("2 instead of 1", Instant::now() + MAX_DELAY).await;
+    page.await_text_at_once("2 instead of 1").await;
 }

@@ -1,5 +1,6 @@
 //! How a run was started, for people who ask later.
 
+use document::text::shorten_to_bytes;
 use serde::{Deserialize, Serialize};
 
 /// The command line and the state of the project at a start.
@@ -22,10 +23,7 @@ impl Origin {
     /// Cuts the texts to their maximum length.
     #[must_use]
     pub fn shorten(self) -> Self {
-        let cut = |text: String| match text.len() > Self::MAX_BYTES {
-            true => format!("{}…", &text[..text.floor_char_boundary(Self::MAX_BYTES - '…'.len_utf8())]),
-            false => text,
-        };
+        let cut = |text: String| shorten_to_bytes(&text, Self::MAX_BYTES);
         Self { command_line: cut(self.command_line), commit: self.commit.map(cut) }
     }
 }

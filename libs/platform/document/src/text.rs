@@ -46,6 +46,15 @@ pub fn join_lines(text: &str) -> String {
     text.split_whitespace().collect::<Vec<_>>().join(" ")
 }
 
+/// Cuts a text to `max_bytes`, including the ellipsis that marks the cut.
+pub fn shorten_to_bytes(text: &str, max_bytes: usize) -> String {
+    const ELLIPSIS: char = '…';
+    if text.len() <= max_bytes {
+        return text.to_owned();
+    }
+    format!("{}{ELLIPSIS}", &text[..text.floor_char_boundary(max_bytes.saturating_sub(ELLIPSIS.len_utf8()))])
+}
+
 /// Returns the first character that could disguise a name, such as that of a file.
 pub fn find_disguise(name: &str) -> Option<char> {
     let is_disguise = select_disguises(name);

@@ -1,5 +1,6 @@
 //! Where the files of a revision come from, and why it was sent.
 
+use document::text::shorten_to_bytes;
 use serde::{Deserialize, Serialize};
 
 /// Size of each text of a [`Provenance`], in bytes. Every status of the task repeats them.
@@ -59,9 +60,5 @@ pub fn shorten_commit(commit: &str) -> &str {
 
 /// Cuts a text to [`MAX_PROVENANCE_BYTES`].
 pub fn shorten_text(text: &str) -> String {
-    const ELLIPSIS: char = '…';
-    if text.len() <= MAX_PROVENANCE_BYTES {
-        return text.to_owned();
-    }
-    format!("{}{ELLIPSIS}", &text[..text.floor_char_boundary(MAX_PROVENANCE_BYTES - ELLIPSIS.len_utf8())])
+    shorten_to_bytes(text, MAX_PROVENANCE_BYTES)
 }

@@ -63,6 +63,9 @@ func evaluateQuery(response []byte, rootSelector string, columns []column) (rows
 				cells = append(cells, cell.Float())
 			case one.Type == "string" && cell.Type != gjson.Null && cell.Type != gjson.JSON:
 				cells = append(cells, cell.String())
+			case one.Type == "number" && !cell.Exists():
+				// A row may lack its place or a value.
+				cells = append(cells, nil)
 			default:
 				return nil, fmt.Errorf("column %q finds no %s in %s", one.Selector, one.Type, element.Raw)
 			}

@@ -13,15 +13,19 @@ type standings struct {
 	State   string
 	Totals  struct{ Counted float64 }
 	Tallies map[string]struct {
-		Rows []struct {
-			Key   []any
-			Value float64
-		}
+		Rows         []row
+		WithoutValue []row `json:"without_value"`
 	}
 }
 
+type row struct {
+	Key   []any
+	Value any
+	Then  []struct{ Value any }
+}
+
 // compareWithStandings fails unless each row has the expected values. If the path has the parameter `tally`, these are
-// the key and value of each row of this tally. Otherwise, one row has the number of ballots and the contest's state.
+// the key and the values of each row of this tally. Otherwise, one row has the number of ballots and the contest's state.
 func compareWithStandings(rows [][]any, path string, response []byte) error {
 	var actual standings
 	if err := json.Unmarshal(response, &actual); err != nil {
@@ -35,8 +39,17 @@ func compareWithStandings(rows [][]any, path string, response []byte) error {
 	isEmpty := actual.Totals.Counted == 0
 	if tally := address.Query().Get("tally"); tally != "" {
 		expected = nil
-		for _, row := range actual.Tallies[tally].Rows {
-			expected = append(expected, append(row.Key, row.Value))
+		all := actual.Tallies[tally].Rows
+		// Only tables list rows without a value.
+		if len(rows) > len(all) {
+			all = append(all, actual.Tallies[tally].WithoutValue...)
+		}
+		for _, one := range all {
+			cells := append(one.Key, one.Value)
+			for _, later := range one.Then {
+				cells = append(cells, later.Value)
+			}
+			expected = append(expected, cells)
 		}
 		isEmpty = len(expected) == 0
 	}

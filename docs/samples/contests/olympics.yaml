@@ -16,10 +16,10 @@ fields:
     renamed: {"1": swimming, "2": athletics, "3": boxing}
   outcome:    {type: string, values: [winner, loser], draw: true}   # drawn at random if missing
 tallies:
-  medals:       {by: [faculty, discipline], where: {outcome: winner}}
-  faculties:    {by: [faculty], where: {outcome: winner}}
-  losers:       {title: Lost matches, by: [faculty], where: {outcome: loser}}
-  participants: {by: [faculty]}
+  medals:       {title: Medals by discipline, by: [faculty, discipline], where: {outcome: winner}}
+  faculties:    {title: Matches won, by: [faculty], where: {outcome: winner}}
+  losers:       {title: Matches lost, by: [faculty], where: {outcome: loser}}
+  participants: {title: Matches played, by: [faculty]}
 board: faculties
 # Winners and losers have separate routing keys and queues: scores.olympics.<discipline>.<outcome>
 routes:

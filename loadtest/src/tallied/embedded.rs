@@ -79,7 +79,7 @@ async fn open_parts(folder: &std::path::Path) -> Result<(Context, Stores)> {
 
 async fn wait_until_counted(tally: &TallyService, definition: &Definition, total: u64) -> Result<()> {
     let (definition, gate) = (Arc::new(definition.clone()), Gate::default());
-    while tally.read_standings_data(definition.clone(), &gate).await?.counts.totals.counted < total {
+    while tally.read_standings_data(definition.clone(), &gate).await?.counts().totals.counted < total {
         tokio::time::sleep(CHECK_INTERVAL).await;
     }
     Ok(())

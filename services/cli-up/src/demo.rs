@@ -1,6 +1,7 @@
 //! Demo: renders a fractal on this computer. Applies the sample task, casts ballots in the sample contests and deploys
 //! versions of a sample service, through the public interface.
 
+mod audience;
 mod casting;
 mod fractal;
 mod live;
@@ -37,7 +38,13 @@ impl DemoState {
 
 /// Runs until it is dropped. Reports failed requests, and continues. Returns an error only if the client cannot be
 /// created or the output cannot be written.
-pub async fn run(settings: &Settings, address: SocketAddr, state: &DemoState, ui: &mut Ui) -> CommandResult {
+pub async fn run(
+    settings: &Settings,
+    address: SocketAddr,
+    is_shared: bool,
+    state: &DemoState,
+    ui: &mut Ui,
+) -> CommandResult {
     let client = Client::new(&format!("http://{}", own_address(address)), std::env::var("MAREA_TOKEN").ok())?;
     // In a real cluster, the repeated deployments would use resources of others.
     let rollouts = async {
@@ -46,7 +53,7 @@ pub async fn run(settings: &Settings, address: SocketAddr, state: &DemoState, ui
         }
     };
     let (_, (), shown) =
-        tokio::join!(casting::run(&client), rollouts, show_progress(settings, &client, address, state, ui));
+        tokio::join!(casting::run(&client), rollouts, show_progress(settings, &client, address, is_shared, state, ui));
     shown
 }
 
@@ -54,6 +61,7 @@ async fn show_progress(
     settings: &Settings,
     client: &Client,
     address: SocketAddr,
+    is_shared: bool,
     state: &DemoState,
     ui: &mut Ui,
 ) -> CommandResult {
@@ -68,6 +76,7 @@ async fn show_progress(
     }
     let program = ui.program.clone();
     let load_hint = if banner::is_checkout() { ": make load" } else { "." };
+    let invitation = audience::create_contest(client, address, is_shared).await;
     let below = [
         format!("The demo casts these made-up ballots itself. More of them add replicas{load_hint}"),
         banner::vote_hint(address),
@@ -75,7 +84,7 @@ async fn show_progress(
         format!("      {program} versions   {program} contest standings bands --watch"),
         format!("      {}   Ctrl-C stops", banner::manual_hint(&program)),
     ];
-    live::show(client, &below, ui).await
+    live::show(client, &invitation.into_iter().chain(below).collect::<Vec<_>>(), ui).await
 }
 
 async fn show_fractal(address: SocketAddr, state: &DemoState, ui: &mut Ui) -> CommandResult {

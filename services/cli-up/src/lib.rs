@@ -187,7 +187,7 @@ async fn show_next_steps(
     ui: &mut Ui,
 ) -> CommandResult {
     if options.demo {
-        demo::run(settings, address, state, ui).await
+        demo::run(settings, address, options.share.is_some(), state, ui).await
     } else {
         banner::print_next_steps(settings, address, ui)
     }

@@ -12,19 +12,24 @@ use axum::{
     response::{IntoResponse as _, Response},
     routing::get,
 };
+use contests::chart::format_color_classes;
 
 /// Style sheet of every page.
-pub static PAGE_STYLES: LazyLock<Asset> =
-    LazyLock::new(|| Asset::new("page.css", "text/css; charset=utf-8", include_str!("assets/page.css")));
+pub static PAGE_STYLES: LazyLock<Asset> = LazyLock::new(|| {
+    let styles = [include_str!("assets/page.css"), include_str!("assets/chart.css"), &format_color_classes()].concat();
+    Asset::new("page.css", "text/css; charset=utf-8", styles.leak())
+});
 /// Further style sheet of the pages about contests.
 pub static CONTEST_STYLES: LazyLock<Asset> =
     LazyLock::new(|| Asset::new("contests.css", "text/css; charset=utf-8", include_str!("assets/contests.css")));
 /// Further style sheet of the page `/system`.
 pub static SYSTEM_STYLES: LazyLock<Asset> =
     LazyLock::new(|| Asset::new("system.css", "text/css; charset=utf-8", include_str!("assets/system.css")));
-/// Script that keeps pages up to date.
-pub static LIVE_SCRIPT: LazyLock<Asset> =
-    LazyLock::new(|| Asset::new("live.js", "text/javascript; charset=utf-8", include_str!("assets/live.js")));
+/// Script that keeps pages up to date, and shows the values of charts.
+pub static LIVE_SCRIPT: LazyLock<Asset> = LazyLock::new(|| {
+    let script = concat!(include_str!("assets/live.js"), include_str!("assets/chart.js"));
+    Asset::new("live.js", "text/javascript; charset=utf-8", script)
+});
 
 /// Icon for browsers that ask for it without a link, for example while they show a file.
 const ICON: &str = r##"<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 32 32"><path d="M4 13q6-7 12 0t12 0M4 22q6-7 12 0t12 0" fill="none" stroke="#2b84bd" stroke-width="4" stroke-linecap="round"/></svg>"##;

@@ -3,11 +3,14 @@
 
 mod audit;
 mod ballots;
+mod chart;
 mod confirm;
 mod contest;
 mod contest_content;
 mod contests;
 mod costs;
+mod dashboard;
+mod embedded;
 mod frame;
 mod login;
 mod logs;
@@ -17,7 +20,6 @@ mod message;
 mod objects;
 pub mod organize;
 mod overview;
-mod plot;
 mod pods;
 mod reason;
 mod releases;
@@ -29,24 +31,23 @@ mod rule;
 mod rules;
 mod run;
 mod run_form;
-mod screen;
 mod standings;
-mod standings_history;
 pub mod system;
 mod table_page;
+mod tally;
 mod task;
 mod task_list;
 mod task_way;
 #[cfg(test)]
 mod tests;
-mod titles;
 mod upload;
 mod vote;
 
 pub use audit::{audit, audit_live};
 pub use ballots::{BallotLog, FILTERS, ballots, is_reserved, render_secret_log};
+pub use chart::{Period, PeriodQuery};
 pub use confirm::{confirm_delete, confirm_revert};
-pub use contest::{ROWS_PER_PAGE, announce_contest, contest, contest_live, tally};
+pub use contest::{announce_contest, contest, contest_live};
 pub use contest_content::{ContestLayout, ContestPage};
 pub use contests::{CONTESTS_PER_PAGE, ContestList, ListedContest, contests, contests_live};
 pub use costs::render_costs;
@@ -59,13 +60,14 @@ pub use manifests::{RevisionManifests, manifests};
 use maud::{Markup, html};
 pub use objects::{ObjectChoice, lists_pods};
 pub use overview::{
-    MAX_OPEN_CONTESTS, OpenContest, Overview, Part, PartError, ScalingSteps, announce_overview, overview, overview_live,
+    MAX_LEADING_ROWS, MAX_OPEN_CONTESTS, OpenContest, Overview, Part, PartError, ScalingSteps, announce_overview,
+    overview, overview_live,
 };
 pub use releases::{BoardPage, ServiceDetails, announce_releases, releases, releases_live, service, service_live};
 pub use result::{PreviewContent, ResultPreview};
 pub use revision_diff::{RevisionPair, revision_diff};
 pub use revisions::{HISTORY_PAGE_SIZE, MAX_REVISIONS, task_history};
-pub use rule::{Period, RuleDetails, rule, rule_live};
+pub use rule::{RuleDetails, rule, rule_live};
 pub use rules::{rule_path, rules, rules_live};
 pub use run::{ListedRun, RunView, find_picture_type, local_run, piece_table, run_live};
 pub use run_form::{
@@ -75,6 +77,7 @@ pub use run_form::{
     render_run_form, runs_computation,
 };
 pub use table_page::TablePage;
+pub use tally::{ROWS_PER_PAGE, tally};
 pub use task::{TaskDetails, task, task_live};
 pub use task_list::{TaskList, task_list, task_list_live};
 pub use upload::{UploadForm, upload};

@@ -21,6 +21,11 @@ pub fn render_time_left(then: Timestamp, now: Timestamp) -> Markup {
     html! { time datetime=(then) title=(exact) { "in " (format_length(then.duration_since(now))) } }
 }
 
+/// Renders a time that the script shows in the reader's zone.
+pub fn render_local_time(time: Timestamp) -> Markup {
+    html! { time datetime=(time) data-time=(time.as_second()) data-precision="zone" { (format_exact(time)) } }
+}
+
 /// Formats a time to the second, in UTC.
 pub fn format_exact(then: Timestamp) -> String {
     then.to_zoned(TimeZone::UTC).strftime("%Y-%m-%d %H:%M:%S UTC").to_string()

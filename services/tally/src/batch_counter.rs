@@ -5,12 +5,13 @@
 //! batch, because a [`CountError`] concerns only one.
 
 mod checked_batch;
+mod rulings;
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ballots::{IncomingBatch, StoredEntry};
 use bytes::Bytes;
-use contests::{BallotVerdict, Batch, LedgerEntry, round::strip_round};
+use contests::{BallotVerdict, Batch, LedgerEntry, round::strip_round, strike::BatchRuling};
 use counters::EntryOutcome;
 use futures::future::try_join_all;
 use jiff::Timestamp;
@@ -18,8 +19,8 @@ use messaging::{Bus, PublishError, topology::QueueSet};
 
 use self::checked_batch::CheckedBatch;
 use crate::{
-    StoreError, Stores, counting_deadline, definitions::DefinitionCache, key_limits::KeyLimits,
-    ledger_contests::LedgerContestCache,
+    StoreError, Stores, counter_cache::CounterCache, counting_deadline, definitions::DefinitionCache,
+    key_limits::KeyLimits, ledger_contests::LedgerContestCache,
 };
 
 /// A delivered batch.
@@ -61,6 +62,9 @@ pub enum RoundError {
     /// The broker.
     #[error(transparent)]
     Broker(#[from] PublishError),
+    /// A store from which a ruling reads.
+    #[error(transparent)]
+    Ruling(#[from] StoreError),
 }
 
 /// Ledger entry of a batch whose ballots were logged, or the reason why there is none.
@@ -75,6 +79,7 @@ pub struct BatchCounter {
     pub(crate) definitions: Arc<DefinitionCache>,
     pub(crate) ledger_contests: Arc<LedgerContestCache>,
     pub(crate) key_limits: Arc<KeyLimits>,
+    pub(crate) counter_cache: Arc<CounterCache>,
     /// The setting `settle_seconds`.
     pub(crate) settle_time: Duration,
 }
@@ -161,7 +166,10 @@ impl BatchCounter {
         verdicts: Vec<Vec<BallotVerdict>>,
     ) -> Result<Vec<EntryResult>, RoundError> {
         let (mut verdicts, mut entries) = (verdicts.into_iter(), Vec::with_capacity(batches.len()));
+        // Rulings with the positions of their entries.
+        let mut ruled = Vec::new();
         for checked in batches {
+            let position = entries.len();
             entries.push(match checked {
                 Err(malformed) => Err(malformed),
                 Ok(CheckedBatch { batch, definition: None, .. }) => Ok(LedgerEntry::all_dead(&batch)),
@@ -170,12 +178,25 @@ impl BatchCounter {
                     match LedgerEntry::from_verdicts(&definition, &batch, &verdicts) {
                         Ok(mut entry) => {
                             self.key_limits.limit_keys(&definition, &mut entry).await?;
+                            let rulings = BatchRuling::list(&batch, &verdicts);
+                            if !rulings.is_empty() && !definition.voters.corrections {
+                                ruled.push((position, entry.clone(), rulings));
+                            }
                             Ok(entry)
                         }
                         Err(mismatch) => Err(CountError::Fail(mismatch.to_string())),
                     }
                 }
             });
+        }
+        // Last, because a ruling may concern a ballot of any other batch.
+        for (position, mut entry, rulings) in ruled {
+            match Box::pin(self.apply_rulings(&rulings, &mut entry, &entries)).await {
+                Err(RoundError::Records(unreadable @ blobs::Error::Corrupt { .. })) => {
+                    entries[position] = Err(CountError::UnreadableContest(unreadable.to_string()));
+                }
+                applied => entries[position] = Ok(applied.map(|()| entry)?),
+            }
         }
         Ok(entries)
     }

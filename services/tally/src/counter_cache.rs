@@ -7,13 +7,16 @@ use std::{
     time::{Duration, Instant},
 };
 
-use contests::standings::Counts;
-use counters::CounterStore;
+use contests::{
+    Definition,
+    standings::{Counts, Rankings},
+};
 use futures::future::try_join_all;
 use parking_lot::Mutex;
 
 use crate::{
-    StoreError,
+    StoreError, Stores,
+    best_values::LedgerSearch,
     ledger_contests::{LedgerContestCache, counter_slot, read_batch_count},
 };
 
@@ -21,7 +24,7 @@ const MAX_COUNTER_AGE: Duration = Duration::from_millis(25);
 
 /// Cached counters of all contests.
 pub struct CounterCache {
-    store: Arc<dyn CounterStore>,
+    stores: Stores,
     ledger_contests: Arc<LedgerContestCache>,
     by_contest: Mutex<HashMap<String, Arc<tokio::sync::Mutex<ContestCounters>>>>,
 }
@@ -31,20 +34,36 @@ struct ContestCounters {
     checked: Option<Instant>,
     generation: u32,
     slots: HashMap<u16, Counts>,
+    /// Time at which `slots` began to change, if `sum` lacks that change.
+    changed: Option<Instant>,
+    search: LedgerSearch,
     sum: CountsSum,
 }
 
-/// Sum of a contest's counters.
+/// Rankings that all requests share until the counters or the definition change.
+pub(crate) type SharedRankings = Rankings<Arc<Definition>, Arc<Counts>>;
+
+/// Sum of a contest's counters, without struck ballots.
 #[derive(Clone, Default)]
 pub(crate) struct CountsSum {
     pub(crate) counts: Arc<Counts>,
     /// Time taken to read and add up the last change.
     pub(crate) took: Duration,
+    rankings: Arc<Mutex<Option<Arc<SharedRankings>>>>,
+}
+
+impl CountsSum {
+    /// Returns the rankings of these counts.
+    pub(crate) fn rank(&self, definition: &Arc<Definition>) -> Arc<SharedRankings> {
+        let mut rankings = self.rankings.lock();
+        rankings.take_if(|known| known.definition().revision() != definition.revision());
+        rankings.get_or_insert_with(|| Arc::new(Rankings::new(definition.clone(), self.counts.clone()))).clone()
+    }
 }
 
 impl CounterCache {
-    pub(crate) fn new(store: &Arc<dyn CounterStore>, ledger_contests: &Arc<LedgerContestCache>) -> Self {
-        Self { store: store.clone(), ledger_contests: ledger_contests.clone(), by_contest: Mutex::default() }
+    pub(crate) fn new(stores: &Stores, ledger_contests: &Arc<LedgerContestCache>) -> Self {
+        Self { stores: stores.clone(), ledger_contests: ledger_contests.clone(), by_contest: Mutex::default() }
     }
 
     /// Returns the sum of a contest's counters, at most 25 ms old.
@@ -64,7 +83,7 @@ impl CounterCache {
         if known.generation != counters.generation || counters.slots.keys().any(|slot| !known.slots.contains(slot)) {
             *counters = ContestCounters { generation: known.generation, ..ContestCounters::default() };
         }
-        let batches = known.slots.iter().map(|slot| read_batch_count(&*self.store, &known, *slot));
+        let batches = known.slots.iter().map(|slot| read_batch_count(&*self.stores.counters, &known, *slot));
         let batches = try_join_all(batches).await?;
         let mut changed = Vec::new();
         for (slot, batches) in known.slots.iter().zip(batches) {
@@ -74,13 +93,19 @@ impl CounterCache {
         }
         if !changed.is_empty() {
             let began = Instant::now();
-            let read = try_join_all(changed.iter().map(|slot| self.store.read_counts(slot))).await?;
+            let read = try_join_all(changed.iter().map(|slot| self.stores.counters.read_counts(slot))).await?;
             counters.slots.extend(changed.iter().map(|slot| slot.slot).zip(read));
+            counters.changed = Some(began);
+        }
+        if let Some(began) = counters.changed {
             let mut sum = Counts::default();
             for counts in counters.slots.values() {
                 sum.merge(counts);
             }
-            counters.sum = CountsSum { counts: Arc::new(sum), took: began.elapsed() };
+            let search = counters.search.catch_up(&*self.stores.ballots, contest, &sum).await?;
+            sum.deduct_struck(Some(search));
+            counters.sum = CountsSum { counts: Arc::new(sum), took: began.elapsed(), rankings: Arc::default() };
+            counters.changed = None;
         }
         counters.checked = Some(Instant::now());
         Ok(())

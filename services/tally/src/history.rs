@@ -3,14 +3,15 @@
 mod due_contests;
 
 use std::{
-    collections::HashMap,
+    borrow::Cow,
+    collections::{HashMap, HashSet},
     sync::Arc,
     time::{Duration, Instant},
 };
 
-use ballots::{BallotLog, LedgerContest};
+use ballots::{BallotLog, LedgerContest, StoredEntry};
 use contests::{
-    Definition, Standings,
+    ContestRevision, Definition, Standings,
     gate::ContestState,
     standings::{Counts, HistoryRecorder, MAX_HISTORY_ROWS, StandingsFilter, StandingsHistory, StandingsStatus},
 };
@@ -31,6 +32,10 @@ use crate::{
 const SAMPLE_PAUSE: Duration = Duration::from_secs(5);
 /// Maximum number of ledger entries from which a history is made when the process starts. They take about a second.
 const MAX_REPLAYED_ENTRIES: u64 = 20_000;
+/// Number of equal parts of the ledger after which a replay takes a sample, because each one ranks the board.
+const REPLAYED_PARTS: u64 = 200;
+/// A replay also shows a pause that is longer than this part of the time so far.
+const SHOWN_PAUSES: i32 = 20;
 
 /// Records and keeps the histories of all contests.
 pub struct Histories {
@@ -38,7 +43,10 @@ pub struct Histories {
     definitions: Arc<DefinitionCache>,
     counter_cache: Arc<CounterCache>,
     processes: Arc<CountingProcesses>,
-    by_contest: Mutex<HashMap<String, Arc<StandingsHistory>>>,
+    /// Each with the revision whose rows it shows.
+    by_contest: Mutex<HashMap<String, (ContestRevision, Arc<StandingsHistory>)>>,
+    /// Contests that were redefined since their last sample.
+    redefined: Mutex<HashSet<String>>,
 }
 
 /// Recorder of one contest.
@@ -48,6 +56,7 @@ struct RecordedContest {
     counts: Arc<Counts>,
     /// Tally that the samples show.
     board: String,
+    revision: ContestRevision,
     /// Time until which `counts` is complete.
     sampled: Instant,
     per_second: f64,
@@ -85,12 +94,22 @@ impl Histories {
             counter_cache: counter_cache.clone(),
             processes: processes.clone(),
             by_contest: Mutex::default(),
+            redefined: Mutex::default(),
         }
     }
 
     /// Returns the history of a contest. `None` if it has not counted a ballot, or the process has just started.
-    pub(crate) fn find_history(&self, contest: &str) -> Option<Arc<StandingsHistory>> {
-        self.by_contest.lock().get(contest).cloned()
+    pub(crate) fn find_history(&self, contest: &str, definition: &Definition) -> Option<Arc<StandingsHistory>> {
+        let mut by_contest = self.by_contest.lock();
+        let (revision, history) = by_contest.get_mut(contest)?;
+        if std::mem::replace(revision, definition.revision()) != definition.revision() {
+            // A removed text must disappear at once, not with the next sample.
+            let mut edited = StandingsHistory::clone(history);
+            edited.drop_edited_rows(definition);
+            *history = Arc::new(edited);
+            self.redefined.lock().insert(contest.to_owned());
+        }
+        Some(history.clone())
     }
 
     /// Reads only the contests that are due, because there may be thousands.
@@ -103,7 +122,7 @@ impl Histories {
         let began = Instant::now();
         due.start_sample(&self.processes.read_reports().await.unwrap_or_default());
         for LedgerContest { name, .. } in known {
-            if !due.is_due(&name) {
+            if !due.is_due(&name) && !self.redefined.lock().contains(&name) {
                 // Nothing was counted until now, so the next rate is the average since this sample.
                 if let Some(quiet) = contests.get_mut(&name) {
                     quiet.sampled = began;
@@ -130,7 +149,8 @@ impl Histories {
         contests: &mut HashMap<String, RecordedContest>,
     ) -> Result<bool, StoreError> {
         let counts = self.counter_cache.read_counts(name).await?.counts;
-        if let Some(same) = contests.get_mut(name).filter(|last| Arc::ptr_eq(&last.counts, &counts)) {
+        let is_redefined = self.redefined.lock().contains(name);
+        if let Some(same) = contests.get_mut(name).filter(|last| Arc::ptr_eq(&last.counts, &counts) && !is_redefined) {
             same.sampled = Instant::now();
             if std::mem::take(&mut same.per_second) > 0.0 {
                 self.publish_history(name, same);
@@ -141,7 +161,11 @@ impl Histories {
         let Ok(current) = self.definitions.read_round(name).await else { return Ok(true) };
         let Some(CurrentContest { definition, .. }) = current else { return Ok(false) };
         let board = definition.tallies.get(definition.board).map(|tally| tally.name.clone()).unwrap_or_default();
-        let contest = match contests.remove(name).filter(|last| last.board == board) {
+        self.redefined.lock().remove(name);
+        // A replay shows earlier samples with today's names.
+        let can_replay = counts.totals.batches <= MAX_REPLAYED_ENTRIES;
+        let is_current = |last: &RecordedContest| last.revision == definition.revision() || !can_replay;
+        let contest = match contests.remove(name).filter(|last| last.board == board && is_current(last)) {
             Some(last) => last.add_sample(&definition, counts),
             None => self.start_history(name, board, &definition, counts).await?,
         };
@@ -153,7 +177,7 @@ impl Histories {
 
     fn publish_history(&self, name: &str, contest: &RecordedContest) {
         if let Some(history) = contest.recorder.history(contest.per_second) {
-            self.by_contest.lock().insert(name.to_owned(), Arc::new(history));
+            self.by_contest.lock().insert(name.to_owned(), (contest.revision, Arc::new(history)));
         }
     }
 
@@ -169,9 +193,10 @@ impl Histories {
         if counts.totals.batches > MAX_REPLAYED_ENTRIES {
             add_board(&mut recorder, Timestamp::now(), definition, &counts);
         } else {
-            self.replay_ledger(&mut recorder, log_name, definition).await?;
+            self.replay_ledger(&mut recorder, log_name, definition, &counts).await?;
         }
-        Ok(RecordedContest { recorder, counts, board, sampled: Instant::now(), per_second: 0.0 })
+        let revision = definition.revision();
+        Ok(RecordedContest { recorder, counts, board, revision, sampled: Instant::now(), per_second: 0.0 })
     }
 
     async fn replay_ledger(
@@ -179,23 +204,40 @@ impl Histories {
         recorder: &mut HistoryRecorder,
         log_name: &str,
         definition: &Definition,
+        current: &Counts,
     ) -> Result<(), StoreError> {
-        let (mut sum, mut latest) = (Counts::default(), Timestamp::MIN);
+        let mut sum = Counts::default();
+        let mut sampled_batches = 0;
+        // Times of the first and the latest entry.
+        let mut span = None;
         let mut entries = self.ballots.stream_entries(log_name, None);
-        while let Some(stored) = entries.try_next().await? {
-            // An entry may have an earlier time than the previous one, because the clocks of ingest processes differ.
-            latest = latest.max(stored.entry.time);
-            if sum.totals.batches == 0 {
+        while let Some(StoredEntry { entry, .. }) = entries.try_next().await? {
+            let (first, latest) = span.get_or_insert_with(|| {
                 // Charts need two samples, so the first ballots rise from an empty board.
-                recorder.add(latest - SAMPLE_PAUSE, 0, &[]);
+                recorder.add(entry.time - SAMPLE_PAUSE, 0, definition, &[]);
+                (entry.time, entry.time)
+            });
+            // An entry may have an earlier time than the previous one, because the clocks of ingest processes differ.
+            let time = entry.time.max(*latest);
+            let gap = time.duration_since(*latest);
+            let is_pause = gap.unsigned_abs() > 2 * SAMPLE_PAUSE && gap * SHOWN_PAUSES > latest.duration_since(*first);
+            let is_next_part = (sum.totals.batches - sampled_batches) * REPLAYED_PARTS >= current.totals.batches.max(1);
+            if is_pause || (is_next_part && recorder.is_due(*latest)) {
+                let mut counts = Cow::Borrowed(&sum);
+                if sum.count_rulings() > 0 {
+                    counts.to_mut().deduct_struck(None);
+                }
+                add_board(recorder, *latest, definition, &counts);
+                sampled_batches = sum.totals.batches;
             }
-            sum.add_entry(&stored.entry);
-            if recorder.is_due(latest) {
-                add_board(recorder, latest, definition, &sum);
+            if is_pause {
+                recorder.end_pause(time);
             }
+            sum.add_entry(&entry);
+            *latest = time;
         }
-        if sum.totals.batches > 0 {
-            add_board(recorder, latest, definition, &sum);
+        if let Some((_, latest)) = span {
+            add_board(recorder, latest, definition, current);
         }
         Ok(())
     }
@@ -205,9 +247,10 @@ impl RecordedContest {
     fn add_sample(mut self, definition: &Definition, counts: Arc<Counts>) -> Self {
         let added = counts.totals.counted.saturating_sub(self.counts.totals.counted);
         let seconds = self.sampled.elapsed().as_secs_f64().max(1.0);
+        self.recorder.end_pause(Timestamp::now());
         add_board(&mut self.recorder, Timestamp::now(), definition, &counts);
         let per_second = f64::from(u32::try_from(added).unwrap_or(u32::MAX)) / seconds;
-        Self { counts, sampled: Instant::now(), per_second, ..self }
+        Self { counts, revision: definition.revision(), sampled: Instant::now(), per_second, ..self }
     }
 }
 
@@ -216,8 +259,8 @@ fn add_board(recorder: &mut HistoryRecorder, time: Timestamp, definition: &Defin
     let board = definition.tallies.get(definition.board).map(|tally| tally.name.as_str());
     // A sample shows neither state nor version.
     let status = StandingsStatus::new(ContestState::Open);
-    let filter = StandingsFilter { tally: board, top: Some(MAX_HISTORY_ROWS) };
+    let filter = StandingsFilter { tally: board, top: Some(MAX_HISTORY_ROWS), ..StandingsFilter::default() };
     let standings = Standings::rank(definition, counts, status, filter);
     let rows = standings.tallies.get(&standings.board).map(|ranking| ranking.rows.as_slice()).unwrap_or_default();
-    recorder.add(time, standings.totals.counted, rows);
+    recorder.add(time, standings.totals.counted, definition, rows);
 }

@@ -8,6 +8,7 @@ pub mod organizers;
 mod public_contest;
 pub mod receipts;
 pub mod standings;
+pub mod strikes;
 
 use ::contests::Round;
 use bootstrap::HttpError;

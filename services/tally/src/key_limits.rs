@@ -12,7 +12,7 @@
 //! again.
 
 use std::{
-    collections::{HashMap, HashSet},
+    collections::{BTreeSet, HashMap, HashSet},
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -102,22 +102,42 @@ impl KeyLimits {
 
     /// `max_keys` is `None` if the tally cannot become full.
     async fn limit_tally(&self, tally: &str, max_keys: Option<usize>, entry: &mut LedgerEntry) -> Result<(), Error> {
-        let registered = self.by_tally.lock().entry((entry.contest.clone(), tally.to_owned())).or_default().clone();
-        let mut registered = registered.lock().await;
-        let increments = entry.increments.iter().filter(|increment| increment.tally == tally);
-        let texts = increments.map(|increment| increment.key.as_str());
         let Some(max_keys) = max_keys else {
-            let new: Vec<Key<'_>> = texts.filter(|text| !registered.texts.contains(*text)).map(Key::new).collect();
+            let registered = self.find_registered(&entry.contest, tally);
+            let mut registered = registered.lock().await;
+            let new = entry.list_keys(tally).filter(|text| !registered.texts.contains(*text));
+            let new: Vec<Key<'_>> = new.collect::<BTreeSet<_>>().into_iter().map(Key::new).collect();
             self.register_keys(&entry.contest, tally, usize::MAX, &new, &mut registered).await?;
             registered.texts.extend(new.iter().map(|key| key.text.to_owned()));
             return Ok(());
         };
-        let keys: Vec<Key<'_>> = texts.map(Key::new).collect();
-        self.register_keys(&entry.contest, tally, max_keys, &keys, &mut registered).await?;
-        let has_counter: Vec<bool> = keys.iter().map(|key| registered.contains(key)).collect();
-        let mut has_counter = has_counter.into_iter();
-        entry.merge_excess_keys(tally, |_| has_counter.next().unwrap_or_default());
+        let mut keys: Vec<&str> = entry.list_keys(tally).collect();
+        keys.sort();
+        keys.dedup();
+        let excess = self.find_excess_keys(&entry.contest, tally, max_keys, &keys).await?;
+        if !excess.is_empty() {
+            entry.merge_excess_keys(tally, |key| !excess.contains(key));
+        }
         Ok(())
+    }
+
+    /// Registers different keys until a name of counters has `max_keys`. Returns those that do not fit.
+    pub(crate) async fn find_excess_keys(
+        &self,
+        contest: &str,
+        tally: &str,
+        max_keys: usize,
+        keys: &[&str],
+    ) -> Result<HashSet<String>, Error> {
+        let registered = self.find_registered(contest, tally);
+        let mut registered = registered.lock().await;
+        let keys: Vec<Key<'_>> = keys.iter().copied().map(Key::new).collect();
+        self.register_keys(contest, tally, max_keys, &keys, &mut registered).await?;
+        Ok(keys.iter().filter(|key| !registered.contains(key)).map(|key| key.text.to_owned()).collect())
+    }
+
+    fn find_registered(&self, contest: &str, tally: &str) -> SharedKeys {
+        self.by_tally.lock().entry((contest.to_owned(), tally.to_owned())).or_default().clone()
     }
 
     /// Registers those of `keys` that are new, until the tally has `max_keys`.

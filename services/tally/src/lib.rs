@@ -16,6 +16,7 @@ mod announcer;
 mod audit;
 mod batch_counter;
 mod batch_handler;
+mod best_values;
 mod completeness;
 mod contest_close;
 mod counter_cache;
@@ -33,6 +34,7 @@ mod stores;
 mod sweep;
 #[cfg(test)]
 mod tests;
+mod verdicts;
 mod verify;
 
 use std::{
@@ -77,6 +79,7 @@ use crate::{
     regular_audits::RegularAudits,
     standings::{StandingsData, StandingsReader},
     sweep::{SweepResult, Sweeper},
+    verdicts::VerdictReader,
     verify::ContestVerifier,
 };
 
@@ -127,6 +130,7 @@ struct ServiceParts {
     sweeper: Sweeper,
     rebuilder: Arc<Rebuilder>,
     verifier: ContestVerifier,
+    verdicts: VerdictReader,
     auditor: Arc<Auditor>,
     regular_audits: RegularAudits,
     standings: Arc<StandingsReader>,
@@ -145,7 +149,7 @@ impl TallyService {
 
         let definitions = Arc::new(DefinitionCache::new(&context.contest_records()));
         let ledger_contests = Arc::new(LedgerContestCache::new(ballots));
-        let counter_cache = Arc::new(CounterCache::new(&stores.counters, &ledger_contests));
+        let counter_cache = Arc::new(CounterCache::new(&stores, &ledger_contests));
         let rebuilder = Arc::new(Rebuilder::new(&stores, settle_time));
 
         let in_flight = Arc::new(InFlightTracker::default());
@@ -176,6 +180,7 @@ impl TallyService {
                 definitions: definitions.clone(),
                 ledger_contests: ledger_contests.clone(),
                 key_limits: Arc::new(KeyLimits::new(ballots)),
+                counter_cache: counter_cache.clone(),
                 settle_time,
             },
             sweeper: Sweeper::new(&stores, &definitions, &rebuilder, settle_time),
@@ -195,6 +200,7 @@ impl TallyService {
                 &context.stopping,
             )),
             shared_address: OnceLock::new(),
+            verdicts: VerdictReader::new(ballots, &counter_cache),
             stores,
             counter_cache,
             in_flight,
@@ -307,6 +313,7 @@ pub fn routes(tally: &TallyService) -> OpenApiRouter {
         .routes(routes!(http::log::list_ballots))
         .routes(routes!(http::contests::audit_contest))
         .routes(routes!(http::organizers::show_jury))
+        .routes(routes!(http::strikes::show_strike_state))
         .routes(routes!(http::organizers::put_reveal))
         .routes(routes!(http::organizers::put_loss))
         .routes(routes!(http::admin::verify_contest))

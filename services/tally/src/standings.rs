@@ -7,7 +7,7 @@ use std::{sync::Arc, time::Duration};
 
 use contests::{
     Definition, Gate, Standings,
-    standings::{Counts, StandingsFilter, StandingsHistory, StandingsStatus},
+    standings::{StandingsFilter, StandingsHistory, StandingsStatus},
 };
 use jiff::Timestamp;
 use records::ContestEnd;
@@ -17,7 +17,7 @@ use crate::{
     announcer::EndAnnouncer,
     audit::{Auditor, TimedAudit},
     contest_close::ContestClose,
-    counter_cache::{CounterCache, CountsSum},
+    counter_cache::{CounterCache, SharedRankings},
     definitions::DefinitionCache,
 };
 
@@ -37,8 +37,8 @@ enum Finality {
 pub struct StandingsData {
     /// Current definition.
     pub definition: Arc<Definition>,
-    /// Sum over all slots.
-    pub counts: Arc<Counts>,
+    /// Rankings of the sum over all slots.
+    rankings: Arc<SharedRankings>,
     /// State of the contest, whether it is settled, and the number of batches as `version`.
     pub status: StandingsStatus,
     /// True if the standings are final: settled long enough after the close.
@@ -50,18 +50,22 @@ pub struct StandingsData {
 }
 
 impl StandingsData {
-    /// Ranks the counts.
+    /// Returns the sum over all slots.
+    pub fn counts(&self) -> &contests::standings::Counts {
+        self.rankings.counts()
+    }
+
+    /// Returns a part of the standings.
     pub(crate) fn rank(&self, filter: StandingsFilter<'_>) -> Standings {
-        let ranked = Standings::rank(&self.definition, &self.counts, self.status, filter);
-        // `rank` takes every closed and settled contest for final, but a late ballot may still arrive.
+        let ranked = self.rankings.select(self.status, filter);
+        // `select` takes every closed and settled contest for final, but a late ballot may still arrive.
         Standings { r#final: ranked.r#final && self.is_final, ..ranked }
     }
 
     /// Returns true if both lead to the same standings.
     pub(crate) fn is_same(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.counts, &other.counts)
+        Arc::ptr_eq(&self.rankings, &other.rankings)
             && (self.status, self.is_final) == (other.status, other.is_final)
-            && self.definition.revision() == other.definition.revision()
             && self.history.as_ref().map(Arc::as_ptr) == other.history.as_ref().map(Arc::as_ptr)
     }
 }
@@ -82,8 +86,9 @@ impl StandingsReader {
         gate: &Gate,
     ) -> Result<StandingsData, StoreError> {
         let log_name = gate.round.name_log(&definition.name);
-        let CountsSum { counts, took } = self.counter_cache.read_counts(&log_name).await?;
-        let (batches, now) = (counts.totals.batches, Timestamp::now());
+        let sum = self.counter_cache.read_counts(&log_name).await?;
+        let batches = sum.counts.totals.batches;
+        let now = Timestamp::now();
         let close = ContestClose::find(&self.definitions, &definition, gate, now).await;
         let is_closing = close.is_some() && !self.is_known_final(&log_name, batches, close);
         let audited = self.auditor.read_last_audit(&log_name, batches, is_closing).await;
@@ -102,7 +107,8 @@ impl StandingsReader {
             round: gate.round,
             revealed_from: gate.revealed_from,
         };
-        Ok(StandingsData { definition, counts, status, is_final, took, history: None })
+        let rankings = sum.rank(&definition);
+        Ok(StandingsData { definition, rankings, status, is_final, took: sum.took, history: None })
     }
 
     fn is_known_final(&self, contest: &str, batches: u64, close: Option<ContestClose>) -> bool {

@@ -1,6 +1,7 @@
 //! `contest`: commands for contest files on this computer, and for contests on a server.
 
 mod addresses;
+mod choices;
 mod codes;
 mod counters;
 mod csv;
@@ -32,9 +33,9 @@ pub async fn run(command: ContestCommand, global: &GlobalOptions, ui: &mut Ui) -
     match command {
         ContestCommand::Create(options) => organize::create(&create_client(global)?, &options, ui).await,
         ContestCommand::Apply(options) => organize::apply(&create_client(global)?, &options, ui).await,
-        ContestCommand::Rename(options) => organize::rename(&create_client(global)?, &options, ui).await,
-        ContestCommand::AddChoice(options) => organize::add_choice(&create_client(global)?, &options, ui).await,
-        ContestCommand::RemoveChoice(options) => organize::remove_choice(&create_client(global)?, &options, ui).await,
+        ContestCommand::Rename(options) => choices::rename(&create_client(global)?, &options, ui).await,
+        ContestCommand::AddChoice(options) => choices::add_choice(&create_client(global)?, &options, ui).await,
+        ContestCommand::RemoveChoice(options) => choices::remove_choice(&create_client(global)?, &options, ui).await,
         ContestCommand::Copy(options) => organize::copy(&create_client(global)?, &options, ui).await,
         ContestCommand::Clear(options) => evening::clear(&create_client(global)?, &options, ui).await,
         ContestCommand::Jury { contest } => evening::show_jury(&create_client(global)?, &contest, ui).await,

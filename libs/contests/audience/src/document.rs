@@ -7,6 +7,7 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
+use contests::chart::format_color_classes;
 use maud::{DOCTYPE, Markup, PreEscaped, html};
 use sha2::{Digest as _, Sha256};
 
@@ -15,15 +16,17 @@ use crate::Texts;
 /// Colours and fonts of all pages.
 const BASE_STYLES: &str = include_str!("assets/base.css");
 pub(crate) static PHONE_STYLES: LazyLock<String> = LazyLock::new(|| join_styles(include_str!("assets/phone.css")));
-pub(crate) static SCREEN_STYLES: LazyLock<String> = LazyLock::new(|| join_styles(include_str!("assets/screen.css")));
+pub(crate) static SCREEN_STYLES: LazyLock<String> =
+    LazyLock::new(|| join_styles(include_str!("assets/screen.css")) + &format_color_classes());
 pub(crate) const RECEIPT_SCRIPT: &str = include_str!("assets/receipt.js");
 pub(crate) const SHEET_SCRIPT: &str = include_str!("assets/sheet.js");
+pub(crate) const SCHEDULE_SCRIPT: &str = include_str!("assets/schedule.js");
 pub(crate) const SCREEN_SCRIPT: &str = include_str!("assets/screen.js");
 
 /// Allows these scripts, and nothing from other sites. Bars have their lengths in attributes.
 static POLICY: LazyLock<HeaderValue> = LazyLock::new(|| {
     let allow = |script| format!("'sha256-{}'", BASE64_STANDARD.encode(Sha256::digest(script)));
-    let scripts = [RECEIPT_SCRIPT, SCREEN_SCRIPT, SHEET_SCRIPT].map(allow).join(" ");
+    let scripts = [RECEIPT_SCRIPT, SCHEDULE_SCRIPT, SCREEN_SCRIPT, SHEET_SCRIPT].map(allow).join(" ");
     let policy = format!(
         "default-src 'none'; style-src 'unsafe-inline'; script-src {scripts}; \
          connect-src 'self'; img-src data:; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"

@@ -6,9 +6,10 @@ use contests::{
     decimal,
     definition::{BallotField, CHOICE_SEPARATOR, FieldType, JUDGE_FIELD, MAX_INTEGER, VoterProof},
 };
+use jiff::Timestamp;
 use maud::{Markup, html};
 
-use crate::{Page, Texts, document::PHONE_STYLES, vote_path};
+use crate::{Page, Texts, document::PHONE_STYLES, schedule::render_schedule, vote_path};
 
 #[cfg(test)]
 mod tests;
@@ -17,8 +18,6 @@ mod tests;
 const NONCE: &str = "_n";
 /// Name of the round in which the form was opened.
 const ROUND: &str = "_r";
-/// Highest `max` of an integer field from 1 that is shown as stars.
-const MAX_STARS: i64 = 10;
 
 /// What a person has entered.
 #[derive(Debug, Clone, Default)]
@@ -148,12 +147,14 @@ pub struct Form<'a> {
     pub round: Round,
     /// Choices that the voter has rated, and cannot rate again.
     pub rated: &'a [&'a str],
+    /// Time at which the contest closes by itself.
+    pub closes: Option<Timestamp>,
 }
 
 impl<'a> Form<'a> {
     /// Returns a form of the first round without any message.
     pub fn new(definition: &'a Definition, answers: &'a Answers) -> Self {
-        Self { definition, answers, notice: None, wrong_fields: &[], round: Round::FIRST, rated: &[] }
+        Self { definition, answers, notice: None, wrong_fields: &[], round: Round::FIRST, rated: &[], closes: None }
     }
 
     /// Returns the page. Choices have the order of the file, which says nothing about the standings.
@@ -162,6 +163,7 @@ impl<'a> Form<'a> {
         let body = html! {
             main {
                 h1 dir="auto" { (definition.title) }
+                (render_schedule(&texts.closes_at, self.closes))
                 @if let Some(notice) = notice { (notice.render(texts)) }
                 form method="post" action=(vote_path(&definition.name)) autocomplete="off" {
                     (answers.render_hidden(self.round))
@@ -200,7 +202,7 @@ impl<'a> Form<'a> {
         let is_chosen = |value: &str| self.answers.list(name).any(|answer| answer == value);
         let heading = html! {
             @if let Some(title) = find_title(self.definition, texts, field) { b dir="auto" { (title) } }
-            small { (if is_rated { texts.pick_to_rate.clone() } else if has_stars(field) { String::new() } else { describe_limits(texts, field) }) @if !is_required { " (" (texts.optional) ")" } }
+            small { (if is_rated { texts.pick_to_rate.clone() } else if field.has_stars() { String::new() } else { describe_limits(texts, field) }) @if !is_required { " (" (texts.optional) ")" } }
             (self.render_fault(texts, name))
         };
         match &field.field_type {
@@ -219,7 +221,7 @@ impl<'a> Form<'a> {
                     }
                 }
             },
-            FieldType::Integer { max, .. } if has_stars(field) => html! {
+            FieldType::Integer { max, .. } if field.has_stars() => html! {
                 fieldset.stars { legend { (heading) }
                     @for stars in (1..=*max).map(|stars| stars.to_string()) {
                         label { input type="radio" name=(name) value=(stars) checked[is_chosen(&stars)] required[is_required] aria-label=(stars); "★" }
@@ -269,10 +271,6 @@ pub(crate) fn format_value(texts: &Texts, field: &BallotField, value: &FieldValu
         FieldValue::Text(text) => field.rename_choices(text),
         FieldValue::Integer(units) => texts.localize(&decimal::format(*units, field.decimals)),
     }
-}
-
-fn has_stars(field: &BallotField) -> bool {
-    field.decimals == 0 && matches!(field.field_type, FieldType::Integer { min: 1, max: 2..=MAX_STARS })
 }
 
 pub(crate) fn describe_limits(texts: &Texts, field: &BallotField) -> String {

@@ -10,6 +10,7 @@ mod form;
 mod proof;
 mod qr;
 mod receipt;
+mod schedule;
 mod screen;
 mod sheet;
 mod status;
@@ -24,7 +25,7 @@ pub use qr::{draw_qr_code, print_qr_code};
 pub use receipt::{Receipt, ReceiptLink};
 pub use screen::Screen;
 pub use sheet::{SHEET_COOKIE, Sheet, has_sheet, show_code_entry, show_sheet_link};
-pub use status::{Outcome, show_choice_of_contests, show_late_form, show_message, show_outcome};
+pub use status::{Outcome, show_choice_of_contests, show_late_form, show_message, show_outcome, show_state};
 pub use texts::Texts;
 pub use voted::{SentBallots, VOTED_COOKIE};
 

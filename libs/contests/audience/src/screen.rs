@@ -9,7 +9,7 @@ use std::time::Duration;
 use axum::http::StatusCode;
 use contests::{
     ContestKind, Definition, Standings,
-    definition::{Audience, Visibility, VoterProof},
+    definition::{Audience, MAX_VALUES, Visibility, VoterProof},
     gate::ContestState,
 };
 use maud::{Markup, PreEscaped, html};
@@ -18,7 +18,7 @@ use self::rows::{Board, Row};
 use crate::{
     Page, Texts,
     document::{SCREEN_SCRIPT, SCREEN_STYLES},
-    draw_qr_code, is_local_url, screen_path, shorten_address, vote_path,
+    draw_qr_code, is_local_url, shorten_address, vote_path,
 };
 
 /// Number of rows in one column. More rows get further columns.
@@ -39,11 +39,21 @@ pub struct Screen<'a> {
     pub next_change: Option<Duration>,
     /// Address at which phones reach Marea.
     pub base_url: &'a str,
+    /// Path that returns [`Screen::render_live`].
+    pub live_path: &'a str,
     /// True if the start page at that address leads to the contest.
     pub is_shared: bool,
 }
 
 impl Screen<'_> {
+    /// Number of rows that the standings should have: as many as a field can list.
+    pub const MAX_ROWS: usize = MAX_VALUES;
+
+    /// Returns true if the screen invites people to vote. Only the organizer invites judges.
+    fn has_invitation(&self) -> bool {
+        self.definition.audience.is_some() && !self.definition.voters.is_jury
+    }
+
     /// Returns the whole page.
     pub fn render(&self, texts: &Texts) -> Page {
         let definition = self.definition;
@@ -52,8 +62,7 @@ impl Screen<'_> {
         let head = html! { noscript { meta http-equiv="refresh" content="3"; } };
         let body = html! {
             h1 dir="auto" style=(count_letters(&definition.title)) { (definition.title) }
-            // Only the organizer invites judges.
-            @if !definition.voters.is_jury {
+            @if self.has_invitation() {
                 aside {
                     h2 { (texts.scan) }
                     (draw_qr_code(&url))
@@ -64,7 +73,7 @@ impl Screen<'_> {
             }
             (self.render_live(texts).markup)
             p #offline.warning hidden { (texts.offline) }
-            script data-live={ (screen_path(&definition.name)) "/live" } { (PreEscaped(SCREEN_SCRIPT)) }
+            script data-live=(self.live_path) { (PreEscaped(SCREEN_SCRIPT)) }
         };
         Page::new(texts, &definition.title, &SCREEN_STYLES, &head, &body)
     }
@@ -72,19 +81,20 @@ impl Screen<'_> {
     /// Returns the part that changes. If `data-frame` changes, the script loads the whole page again.
     pub fn render_live(&self, texts: &Texts) -> Page {
         let standings = self.standings;
-        let Board { rows, omitted } = Board::new(self.definition, standings, texts);
+        let Board { rows, omitted, notes } = Board::new(self.definition, standings, texts);
         let columns = rows.len().div_ceil(COLUMN_ROWS).clamp(1, 4);
         let height = rows.len().div_ceil(columns).max(1);
         let has_ended = matches!(standings.state, ContestState::Closed | ContestState::Withdrawn);
         let ballots = if standings.kind == ContestKind::Scores { &texts.scores } else { &texts.ballots };
         let markup = html! {
-            main.ended[has_ended].wide[self.definition.voters.is_jury] data-frame={ (self.base_url) " " (self.definition.title) } {
+            main.ended[has_ended].wide[!self.has_invitation()] data-frame={ (self.base_url) " " (self.definition.title) } {
                 div #headline { (self.render_headline(texts, &rows)) }
                 ol style=(format!("--rows:{height};--columns:{columns}")) {
                     @for (position, row) in rows.iter().enumerate() { (self.render_row(row, position)) }
                 }
                 footer {
-                    span { (ballots) " " b { (standings.totals.counted) } }
+                    span { (ballots) " " b #counted { (standings.totals.counted) } }
+                    @for note in &notes { span { bdi { (note) } } }
                     @if standings.lost > 0 { span.warning { (texts.lost_ballots.replace("{count}", &standings.lost.to_string())) } }
                     @if omitted > 0 { span { (texts.more_rows.replace("{count}", &omitted.to_string())) } }
                     @if let Some(time) = self.next_change.filter(|time| !has_ended && *time < MAX_SHOWN_TIME) {
@@ -102,12 +112,15 @@ impl Screen<'_> {
         let Some(label) = &row.label else { return html! { li.covered data-key={ " " (position) } { "?" } } };
         let is_winner = row.place == Some(1) && self.standings.r#final && self.standings.totals.counted > 0;
         html! {
-            li.first[is_winner] data-key=(label) style=(format!("--share:{:.3};{}", row.share, count_letters(label))) {
+            @let [left, right] = row.bar;
+            @let style = format!("--from:{left:.3};--share:{:.3};{}", right - left, count_letters(label));
+            li.first[is_winner].negative[row.is_negative].{ "k" (row.color) } data-key=(label) style=(style) {
                 @if let Some(place) = row.place { span.place { (place) "." } " " }
                 span.name { bdi { (label) } }
                 @if !row.value.is_empty() {
                     " " span.value { b { (row.value) } @if !row.detail.is_empty() { " " small { (row.detail) } } }
                 }
+                @for (title, value) in &row.then { " " span.value { b { (value) } " " small { (title) } } }
             }
         }
     }

@@ -8,12 +8,14 @@ use contests::{
     corrections::BallotVersion,
     definition::{BallotField, FieldType, JUDGE_FIELD, VoterProof},
 };
+use jiff::Timestamp;
 use maud::{Markup, PreEscaped, html};
 
 use crate::{
     Answers, Notice, Page, Texts,
     document::{PHONE_STYLES, SHEET_SCRIPT},
     form::{choose_input, describe_limits, find_title, format_value},
+    schedule::render_schedule,
     vote_path,
 };
 
@@ -71,6 +73,8 @@ pub struct Sheet<'a> {
     pub voter: &'a str,
     /// Current values of the inputs.
     pub answers: &'a Answers,
+    /// Time at which the contest closes by itself.
+    pub closes: Option<Timestamp>,
 }
 
 impl Sheet<'_> {
@@ -173,6 +177,7 @@ impl Sheet<'_> {
         let body = html! {
             main {
                 h1 dir="auto" { (definition.title) }
+                (render_schedule(&texts.closes_at, self.closes))
                 @if let Some(notice) = notice { (notice.render(texts)) }
                 form.sheet method="post" action=(vote_path(&definition.name)) autocomplete="off"
                     hidden[notice == Some(Notice::JudgeStruck)] {

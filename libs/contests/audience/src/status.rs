@@ -1,13 +1,15 @@
 //! Pages with one message: what became of a ballot, or why nobody can vote.
 
 use axum::http::StatusCode;
-use contests::{Definition, FieldValue, gate::ContestState};
+use contests::{Definition, FieldValue, definition::BallotField, gate::ContestState};
+use jiff::Timestamp;
 use maud::{Markup, PreEscaped, html};
 
 use crate::{
     Page, ReceiptLink, Texts,
     document::{PHONE_STYLES, RECEIPT_SCRIPT, SHEET_SCRIPT},
     form::{find_title, format_value},
+    schedule::render_schedule,
     screen_path,
     sheet::{has_sheet, name_draft},
     vote_path,
@@ -75,7 +77,7 @@ pub fn show_outcome(
             p.question dir="auto" { (definition.title) }
             div.mark.(class) aria-hidden="true" { (mark) }
             h1 { (heading) }
-            @for (field, value) in definition.fields.iter().zip(values).filter(|(_, value)| **value != FieldValue::Missing) {
+            @for (field, value) in definition.fields.iter().zip(values).filter(|(field, value)| is_shown(field, value)) {
                 p.answer {
                     @if let Some(title) = find_title(definition, texts, field) { small { (title) ": " } }
                     bdi { (format_value(texts, field, value)) }
@@ -99,29 +101,40 @@ pub fn show_outcome(
     Page::new(texts, heading, &PHONE_STYLES, &head, &body).with_status(status)
 }
 
+fn is_shown(field: &BallotField, value: &FieldValue<'_>) -> bool {
+    match value {
+        FieldValue::Missing => false,
+        FieldValue::Text(text) => !(field.is_typed() && field.is_removed(text)),
+        FieldValue::Integer(_) => true,
+    }
+}
+
 /// Returns true if the big screen shows results, or will when the organizer reveals them.
 fn has_results(definition: &Definition, state: ContestState) -> bool {
     !definition.hides_standings(state, Some(1))
 }
 
-/// Returns the page for a contest that takes no ballots in its state. Without a contest, the status says why: 404 if
-/// there is none, and any other if Marea cannot answer now.
-pub fn show_message(texts: &Texts, contest: Option<(&Definition, ContestState)>, status: StatusCode) -> Page {
-    let (heading, reloads) = match contest {
-        Some((_, ContestState::Upcoming)) => (&texts.upcoming, true),
-        Some(_) => (&texts.closed, true),
-        None if status == StatusCode::NOT_FOUND => (&texts.unknown, false),
-        None => (&texts.unavailable, true),
-    };
-    let head = html! { @if reloads { meta http-equiv="refresh" content=(RELOAD_SECONDS); } };
+/// Returns the page for a status without a contest: 404 if there is none, and any other if Marea cannot answer now.
+pub fn show_message(texts: &Texts, status: StatusCode) -> Page {
+    let is_unknown = status == StatusCode::NOT_FOUND;
+    let heading = if is_unknown { &texts.unknown } else { &texts.unavailable };
+    let head = html! { @if !is_unknown { meta http-equiv="refresh" content=(RELOAD_SECONDS); } };
+    Page::new(texts, heading, &PHONE_STYLES, &head, &html! { main.message { h1 { (heading) } } }).with_status(status)
+}
+
+/// Returns the page for a contest that takes no ballots in its state. `opens` is the time at which it will.
+pub fn show_state(texts: &Texts, definition: &Definition, state: ContestState, opens: Option<Timestamp>) -> Page {
+    let heading = if state == ContestState::Upcoming { &texts.upcoming } else { &texts.closed };
+    let head = html! { meta http-equiv="refresh" content=(RELOAD_SECONDS); };
     let body = html! {
         main.message {
-            @if let Some((definition, _)) = contest { p.question dir="auto" { (definition.title) } }
+            p.question dir="auto" { (definition.title) }
             h1 { (heading) }
-            @if let Some((definition, ContestState::Closed)) = contest { (render_close(texts, definition, false)) }
+            (render_schedule(&texts.opens_at, opens))
+            @if state == ContestState::Closed { (render_close(texts, definition, false)) }
         }
     };
-    Page::new(texts, heading, &PHONE_STYLES, &head, &body).with_status(status)
+    Page::new(texts, heading, &PHONE_STYLES, &head, &body)
 }
 
 /// Returns the page for a form that has arrived while its contest was not open. It does not reload, so that it is read.

@@ -165,6 +165,12 @@ impl BallotLog for EmbeddedBallots {
         self.write("places", move |tx| tally_keys::register_keys(tx, &contest, &tally, from, &keys)).await
     }
 
+    async fn has_keys(&self, contest: &str, tally: &str) -> Result<bool, Error> {
+        let contest = contest.to_owned();
+        let tally = tally.to_owned();
+        self.scan("places", move |db| tally_keys::has_keys(db, &contest, &tally)).await
+    }
+
     async fn write_entries(&self, entries: &[LedgerEntry]) -> Result<Vec<StoredEntry>, Error> {
         let rows: Vec<_> = entries.iter().map(ledger::EntryRow::new).collect();
         self.write("freeze", move |tx| rows.into_iter().map(|row| ledger::write_entry(tx, row)).collect()).await

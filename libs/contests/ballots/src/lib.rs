@@ -95,6 +95,9 @@ pub trait BallotLog: Send + Sync + 'static {
         keys: &[KeyDigest],
     ) -> Result<Vec<KeyDigest>, Error>;
 
+    /// Returns true if any key of a tally is registered.
+    async fn has_keys(&self, contest: &str, tally: &str) -> Result<bool, Error>;
+
     /// Writes entries for batches that have none, and returns the stored entry of each batch, in order. Also registers
     /// their contests and slots.
     async fn write_entries(&self, entries: &[LedgerEntry]) -> Result<Vec<StoredEntry>, Error>;

@@ -154,6 +154,10 @@ impl BallotLog for MongoBallots {
         self.run_operation("places", tally_keys::register_keys(&self.0, contest, tally, from, keys)).await
     }
 
+    async fn has_keys(&self, contest: &str, tally: &str) -> Result<bool, Error> {
+        self.run_operation("places", tally_keys::has_keys(&self.0, contest, tally)).await
+    }
+
     async fn write_entries(&self, entries: &[LedgerEntry]) -> Result<Vec<StoredEntry>, Error> {
         self.run_operation("freeze", ledger::write_entries(&self.0, entries)).await
     }

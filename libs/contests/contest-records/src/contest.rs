@@ -126,6 +126,14 @@ impl ContestRecords {
 
     /// Fails if an earlier revision has a tally with the same name and another meaning.
     async fn refuse_redefined_tallies(&self, definition: &Definition) -> Result<(), Error> {
+        // An organizer who removes texts makes a revision with each one. The current revision has passed this check.
+        if let Ok(Some(current)) = self.read_current_revision(&definition.name).await
+            && let Ok(Some(current)) = self.read_definition(&definition.name, current).await
+            && definition.tallies.iter().all(|tally| current.find_tally(&tally.name).is_some())
+            && definition.find_redefined_tally(&current).is_none()
+        {
+            return Ok(());
+        }
         let prefix = contest_key(check_name(&definition.name)?, "");
         for entry in self.blobs.list(&prefix, None, usize::MAX).await? {
             let Some(revision) = entry.key.strip_prefix(&prefix).and_then(|part| part.parse().ok()) else { continue };

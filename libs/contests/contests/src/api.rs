@@ -43,6 +43,13 @@ pub struct BallotRow {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     pub voter: Option<String>,
+    /// Id of the ballot that an organizer's entry strikes or restores, if it names one.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub ballot: Option<String>,
+    /// Fields whose typed text the organizer has removed; absent if there are none. `fields` lacks them.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub removed: Vec<String>,
     /// Values by field.
     #[schema(value_type = Object)]
     pub fields: BTreeMap<String, serde_json::Value>,

@@ -80,7 +80,7 @@ pub struct BallotFault {
 }
 
 impl BallotFault {
-    fn new(field: &str, code: &'static str, message: impl Into<String>) -> Self {
+    pub(crate) fn new(field: &str, code: &'static str, message: impl Into<String>) -> Self {
         Self { field: field.to_owned(), code, message: message.into() }
     }
 }

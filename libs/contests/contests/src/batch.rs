@@ -12,6 +12,7 @@ use uuid::Uuid;
 use crate::{
     ballot::{BallotId, FieldValue},
     definition::{ContestKind, ContestRevision},
+    strike::Ruling,
 };
 
 mod check;
@@ -98,6 +99,13 @@ pub struct Batch<'a> {
     /// Ballots in the order of the body.
     pub ballots: Vec<DecodedBallot<'a>>,
     values: Vec<FieldValue<'a>>,
+}
+
+impl<'a> DecodedBallot<'a> {
+    /// Returns the voter whose limit the ballot uses up. An organizer's entry only names one.
+    pub fn find_limited_voter(&self) -> Option<&'a str> {
+        self.voter.filter(|_| Ruling::of_tenant(self.tenant).is_none())
+    }
 }
 
 impl<'a> Batch<'a> {

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 pub use crate::ledger::versions::BallotVersion;
 use crate::{
     Definition,
-    ledger::{KEY_SEPARATOR, OTHERS_KEY, RULINGS, VERSIONS, count_tally},
+    ledger::{OTHERS_KEY, RULINGS, VERSIONS, count_tally, list_counters},
     spelling::normalized,
-    strike::Ruling,
+    strike::{Ruling, StrikeTarget},
 };
 
 #[cfg(test)]
@@ -23,7 +23,7 @@ pub enum LogVerdict {
     OverLimit,
     /// A later ballot of its voter counts instead.
     Replaced,
-    /// The organizer has struck the score, or its judge.
+    /// The organizer has struck the ballot, or its voter.
     Struck,
     /// The entry is no ballot, but the organizer's.
     Ruling(Ruling),
@@ -75,20 +75,28 @@ impl<'c> Corrections<'c> {
         let mut verdicts = HashMap::new();
         let mut last_ids = HashMap::new();
         let mut struck_voters = BTreeSet::new();
+        let mut tenants = BTreeSet::new();
         for version in &versions {
             let place = (version.voter, version.find_text(definition.voters.per));
-            let Some(ruling) = Ruling::of_tenant(version.id.0) else {
+            let Some((ruling, target)) = Ruling::read_entry(version.id.0, version.voter) else {
+                tenants.insert(version.id.0);
                 verdicts.insert(version.id, LogVerdict::Counted);
                 verdicts.extend(last_ids.insert(place, version.id).map(|earlier| (earlier, LogVerdict::Replaced)));
                 continue;
             };
             verdicts.insert(version.id, LogVerdict::Ruling(ruling));
-            match (ruling, place.1) {
-                (Ruling::Strike, None) => _ = struck_voters.insert(version.voter),
-                (Ruling::Restore, None) => _ = struck_voters.remove(version.voter),
-                (Ruling::Strike, Some(_)) => verdicts.extend(last_ids.get(&place).map(|id| (*id, LogVerdict::Struck))),
-                (Ruling::Restore, Some(_)) => {
-                    verdicts.extend(last_ids.get(&place).map(|id| (*id, LogVerdict::Counted)))
+            let verdict = if ruling == Ruling::Strike { LogVerdict::Struck } else { LogVerdict::Counted };
+            match (target, place.1) {
+                (StrikeTarget::Voter(voter), None) if ruling == Ruling::Strike => _ = struck_voters.insert(voter),
+                (StrikeTarget::Voter(voter), None) => _ = struck_voters.remove(voter),
+                (StrikeTarget::Voter(_), Some(_)) => verdicts.extend(last_ids.get(&place).map(|id| (*id, verdict))),
+                (StrikeTarget::Ballot(id), _) => {
+                    for tenant in &tenants {
+                        if let Some(own @ (LogVerdict::Counted | LogVerdict::Struck)) = verdicts.get_mut(&(*tenant, id))
+                        {
+                            *own = verdict;
+                        }
+                    }
                 }
             }
         }
@@ -125,14 +133,11 @@ fn read_versions<'c>(definition: &Definition, counters: &'c BTreeMap<String, i64
     // Keys begin with the time, so these are the oldest copy of each ballot, and the number of its counted copies.
     let mut by_id: HashMap<(&str, &str), (BallotVersion<'c>, i64)> = HashMap::new();
     let mut excess = 0;
-    for prefix in [VERSIONS, RULINGS].map(|name| format!("{name}{KEY_SEPARATOR}")) {
-        let own = counters.range(prefix.clone()..);
-        for (key, amount) in own.map_while(|(counter, amount)| Some((counter.strip_prefix(&prefix)?, *amount))) {
-            if key == OTHERS_KEY {
-                excess += amount.unsigned_abs();
-            } else if let Some(version) = BallotVersion::parse(definition, key) {
-                by_id.entry(version.id).or_insert((version, 0)).1 += amount;
-            }
+    for (key, amount) in [VERSIONS, RULINGS].into_iter().flat_map(|name| list_counters(counters, name)) {
+        if key == OTHERS_KEY {
+            excess += amount.unsigned_abs();
+        } else if let Some(version) = BallotVersion::parse(definition, key) {
+            by_id.entry(version.id).or_insert((version, 0)).1 += amount;
         }
     }
     let logged = by_id.into_values().filter(|(_, counted)| *counted > 0);

@@ -8,17 +8,21 @@ use utoipa::ToSchema;
 
 mod audience;
 mod canonical;
+mod captions;
 mod choices;
 mod names;
 mod parse;
 mod revision;
 #[cfg(test)]
 mod tests;
+mod typed_texts;
 
 pub use audience::{Audience, DEFAULT_PER_ADDRESS, Visibility, VoterProof};
 pub use choices::CHOICE_SEPARATOR;
 pub use names::{COMMON_FIELDS, FieldLabel, find_label};
 pub use revision::{ContestRevision, InvalidRevision};
+pub use typed_texts::MAX_EDITED_TEXTS;
+use typed_texts::TypedTexts;
 
 /// Name that no new contest may have, because messages for audits use it ([`Signal`](crate::audit::Signal)). A stored
 /// definition may have it, so [`is_contest_name`] accepts it.
@@ -145,10 +149,13 @@ pub struct BallotField {
     pub decimals: u8,
     /// Highest number of listed values in one ballot; `None` if a ballot has one.
     pub max_choices: Option<usize>,
-    /// Earlier names of listed values, oldest first, each with the current name.
+    /// Earlier names of listed values or typed texts, oldest first, each with the current name.
     pub renamed: Vec<(String, String)>,
-    /// Values that were listed, and that rankings now leave out.
+    /// Values that rankings leave out. A typed text may be listed as its digest.
     pub removed: Vec<String>,
+    /// True if texts that differ only in letter case or spacing are the same.
+    pub ignores_case: bool,
+    typed: TypedTexts,
 }
 
 impl BallotField {
@@ -225,6 +232,8 @@ pub struct Tally {
     pub measure: Measure,
     /// Which value comes first.
     pub order: Order,
+    /// Indexes of the tallies that break ties, in order. They have the same `by`.
+    pub then: Vec<usize>,
     /// True if an average of three or more values leaves out the highest and the lowest one.
     pub drops_extremes: bool,
     /// Conditions that a ballot must meet to be included.
@@ -344,6 +353,16 @@ impl Definition {
     /// Returns the tally with this name.
     pub fn find_tally(&self, name: &str) -> Option<&Tally> {
         self.tallies.iter().find(|t| t.name == name)
+    }
+
+    /// Returns the fields that form the key of a tally.
+    pub fn list_key_fields(&self, tally: &Tally) -> Vec<&BallotField> {
+        tally.by.iter().map(|field| &self.fields[*field]).collect()
+    }
+
+    /// Returns the tallies that break the ties of a tally, in order.
+    pub fn list_tie_breakers<'a>(&'a self, tally: &'a Tally) -> impl Iterator<Item = &'a Tally> {
+        tally.then.iter().map(|other| &self.tallies[*other])
     }
 
     /// Returns the first tally whose meaning differs from the same-named one in `other`. Their counts must not be added

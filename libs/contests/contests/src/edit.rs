@@ -1,15 +1,26 @@
-//! Changes that organizers make without a file: rename, add and remove choices, and copy a contest.
+//! Changes that organizers make without a file: rename, add and remove choices and typed texts, and copy a contest.
 
 use document::Problem;
 
 use crate::{
-    definition::{CHOICE_SEPARATOR, Definition, FieldType, OpenPeriod},
+    definition::{BallotField, CHOICE_SEPARATOR, Definition, FieldType, MAX_TEXT_LENGTH, OpenPeriod},
     spelling::is_same_text,
     templates::name_answer,
 };
 
 fn refuse(message: &str) -> Vec<Problem> {
     vec![Problem::error("not_a_value", message).at("choices")]
+}
+
+/// Trims a text that a ballot could have.
+fn check_typed(text: &str) -> Result<&str, Vec<Problem>> {
+    let is_possible =
+        (1..=MAX_TEXT_LENGTH).contains(&text.trim().chars().count()) && !text.trim().contains(char::is_control);
+    if is_possible {
+        Ok(text.trim())
+    } else {
+        Err(refuse(&format!("expected 1 to {MAX_TEXT_LENGTH} characters on one line")))
+    }
 }
 
 impl Definition {
@@ -51,13 +62,81 @@ impl Definition {
         changed.check_edit()
     }
 
-    /// Returns this contest without one value of a field. Its ballots stay in the log, but rankings leave it out.
+    /// Returns this contest with another name for a typed text. If that name has a row, the two become one. Renaming a
+    /// text to itself takes an earlier rename back.
     ///
     /// # Errors
-    /// If the field does not list the value or no other one, or the result is no valid contest.
+    /// If the field lists its values, one of the texts is removed, or the result is no valid contest.
+    pub fn rename_text(&self, field: &str, old: &str, new: &str) -> Result<Self, Vec<Problem>> {
+        let [old, new] = [check_typed(old)?, check_typed(new)?];
+        self.edit_typed_field(field, |before, changed| {
+            if before.is_removed(old) || before.is_removed(new) {
+                return Err(refuse("a removed text cannot be renamed, or be a new name; restore it first"));
+            }
+            let is_same = |one: &str, other: &str| before.to_comparable(one) == before.to_comparable(other);
+            if old == new {
+                changed.renamed.retain(|(earlier, _)| !is_same(earlier, old));
+                return Ok(());
+            }
+            // Both rows get the new name, with all their earlier names.
+            let merged = [old, new].map(|name| before.find_current_name(name).unwrap_or(name));
+            for (_, current) in changed.renamed.iter_mut().filter(|(_, current)| merged.contains(&current.as_str())) {
+                new.clone_into(current);
+            }
+            for name in merged.into_iter().filter(|name| *name != new) {
+                if changed.renamed.iter().all(|(earlier, _)| !is_same(earlier, name)) {
+                    changed.renamed.push((name.to_owned(), new.to_owned()));
+                }
+            }
+            Ok(())
+        })
+    }
+
+    /// Returns this contest with a typed text that was removed; without a text, the one that was removed last.
+    ///
+    /// # Errors
+    /// If the field lists its values.
+    pub fn restore_text(&self, field: &str, text: Option<&str>) -> Result<Self, Vec<Problem>> {
+        self.edit_typed_field(field, |before, changed| {
+            let Some(text) = text.map(str::trim) else {
+                changed.removed.pop();
+                return Ok(());
+            };
+            let names = [text, before.find_current_name(text).unwrap_or(text)];
+            changed.removed.retain(|item| !names.iter().any(|name| before.hides_text(item, name)));
+            Ok(())
+        })
+    }
+
+    /// Changes a field without `values`. `edit` gets the field as it was, and the one to change.
+    fn edit_typed_field(
+        &self,
+        field: &str,
+        edit: impl FnOnce(&BallotField, &mut BallotField) -> Result<(), Vec<Problem>>,
+    ) -> Result<Self, Vec<Problem>> {
+        let position = self.field_position(field).filter(|position| self.fields[*position].is_typed());
+        let position = position.ok_or_else(|| refuse("the contest has no such field for typed texts"))?;
+        let mut changed = self.clone();
+        edit(&self.fields[position], &mut changed.fields[position])?;
+        changed.check_edit()
+    }
+
+    /// Returns this contest without one listed value or typed text of a field. Its ballots stay in the log, but rankings
+    /// leave it out. The definition keeps only the digest of a typed text.
+    ///
+    /// # Errors
+    /// If the field lists values but not this one or no other one, or the result is no valid contest.
     pub fn remove_choice(&self, field: &str, choice: &str) -> Result<Self, Vec<Problem>> {
         let mut changed = self.clone();
         let position = self.field_position(field).ok_or_else(|| refuse("the contest has no such field"))?;
+        if self.fields[position].is_typed() {
+            let text = check_typed(choice)?;
+            return self.edit_typed_field(field, |before, changed| {
+                let item = before.hash_removed_text(before.find_current_name(text).unwrap_or(text));
+                changed.removed.extend((!before.is_removed(text)).then_some(item));
+                Ok(())
+            });
+        }
         let listed = self.fields[position].find_choice(choice);
         let listed = listed.ok_or_else(|| refuse(&format!("`{choice}` is not a choice")))?;
         let field = &mut changed.fields[position];

@@ -5,7 +5,10 @@ use std::{collections::BTreeMap, iter};
 use document::csv::{csv_line, escape_formula};
 use serde_json::{Map, Value};
 
-use crate::{Definition, standings::Ranking};
+use crate::{
+    Definition,
+    standings::{Ranking, RowValue},
+};
 
 #[cfg(test)]
 mod tests;
@@ -32,17 +35,19 @@ impl CsvWriter {
         if self.escapes_formulas { escaped.into_owned() } else { text.to_owned() }
     }
 
-    /// Returns a ranking with a heading: the rank, the fields of the key, the value, and the number of scores of an
-    /// average. Choices without ballots come last.
+    /// Returns a ranking with a heading: the place, the fields of the key, the value, the number of scores of an average,
+    /// and the values that break ties. A missing place or value is empty.
     pub fn format_ranking(&mut self, ranking: &Ranking) -> String {
-        let heading = iter::once("place").chain(ranking.by.iter().map(String::as_str)).chain([ranking.measure_name()]);
-        let mut table = csv_line(heading.chain(ranking.average.as_ref().map(|_| "scores"))) + "\n";
-        for row in ranking.list_all_rows() {
-            let mut cells = vec![row.format_rank()];
+        let has_scores = ranking.kind.has_score_counts();
+        let heading = iter::once("place").chain(ranking.by.iter().map(String::as_str)).chain([ranking.kind.as_str()]);
+        let heading = heading.chain(has_scores.then_some("scores")).chain(ranking.then.iter().map(String::as_str));
+        let mut table = csv_line(heading) + "\n";
+        for row in &ranking.rows {
+            let mut cells = vec![row.format_place()];
             cells.extend(row.key.iter().map(|text| self.format_text(text)));
             cells.push(row.format_value());
-            cells
-                .extend(ranking.average.as_ref().map(|_| row.count.map(|count| count.to_string()).unwrap_or_default()));
+            cells.extend(has_scores.then(|| row.count_scores().to_string()));
+            cells.extend(row.then.iter().map(|value| value.as_ref().map(RowValue::format).unwrap_or_default()));
             table += &join_cells(&cells);
         }
         table

@@ -154,6 +154,17 @@ impl Gate {
         self.all_steps(period).iter().find(can_change).map(|step| step.at)
     }
 
+    /// Returns when the contest closes if it is open, or opens if it is upcoming. `None` if that is up to its organizer.
+    pub fn find_planned_change(&self, period: &OpenPeriod, now: Timestamp) -> Option<Timestamp> {
+        let opens = match self.state_at(period, now) {
+            ContestState::Open => false,
+            ContestState::Upcoming => true,
+            ContestState::Closed | ContestState::Withdrawn => return None,
+        };
+        let next = self.all_steps(period).into_iter().find(|step| step.open == opens && step.at > now);
+        next.filter(|step| !step.is_postponement(now)).map(|step| step.at)
+    }
+
     /// Returns the next time after `time` at which the schedule or a command opens the contest.
     pub fn next_opening(&self, period: &OpenPeriod, time: Timestamp) -> Option<Timestamp> {
         self.all_steps(period).iter().find(|step| step.open && step.at > time).map(|step| step.at)

@@ -73,7 +73,8 @@ impl Jury {
             let voter = version.voter;
             let new = || Judge { name: name_judge(voter, None), voter: voter.to_owned(), missing: choices.to_vec() };
             let judge = by_voter.entry(voter).or_insert_with(new);
-            if let Some(typed) = version.find_text(name_field) {
+            let is_shown = |typed: &&str| name_field.is_some_and(|field| !definition.fields[field].is_removed(typed));
+            if let Some(typed) = version.find_text(name_field).filter(is_shown) {
                 judge.name = name_judge(voter, Some(typed));
             }
             if counts && measured.is_none_or(|field| version.values[field] != FieldValue::Missing) {
@@ -99,7 +100,8 @@ impl Jury {
 
     /// Returns true if the command has taken effect, or would change nothing.
     pub fn reflects(&self, command: &StrikeCommand) -> bool {
-        let is_named = |struck: &StruckScores| struck.voter == command.voter && struck.choice == command.choice;
+        let is_named =
+            |struck: &StruckScores| Some(&struck.voter) == command.voter.as_ref() && struck.choice == command.choice;
         self.struck.iter().any(is_named) != command.undo
     }
 

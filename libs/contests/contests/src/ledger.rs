@@ -1,6 +1,6 @@
 //! Ledger entries: the verdicts of a batch and its effect on the counters.
 
-use std::collections::HashSet;
+use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -25,12 +25,17 @@ pub const KEY_SEPARATOR: char = '\u{1f}';
 pub const OTHERS_KEY: &str = "\u{1e}";
 
 /// Begins the names of the counters with the sums of a tally's averages. Its own counters have the numbers of values.
-const SUM_PREFIX: char = '+';
+pub(crate) const SUM_PREFIX: char = '+';
 /// Begins the names of the counters with a tally's best values. Such a counter keeps the highest amount instead of the
 /// sum, so a lowest value is stored negated.
 pub const MAXIMUM_PREFIX: char = '^';
 /// Follows [`MAXIMUM_PREFIX`] in the names of the counters with the lowest value of an average.
 const LOWEST_PREFIX: char = '-';
+/// Begins the names of the counters of ballots that lack a tally's value. Their rows are listed without a place.
+pub(crate) const MISSING_PREFIX: char = '?';
+/// Begins the names of the counters of ballots that add 0 or less to a sum. After a strike, they show whether a sum of
+/// 0 has any ballot left. Most contests have no such ballots, and so need no second counter.
+pub(crate) const NON_POSITIVE_PREFIX: char = '#';
 
 /// Highest number of [`ValueCounter`]s of a tally.
 const MAX_VALUE_COUNTERS: usize = 3;
@@ -55,6 +60,16 @@ pub(crate) fn list_value_counters(tally: &Tally) -> Vec<ValueCounter> {
         }
         Measure::Average(_) => vec![counter(&sum, 1)],
     }
+}
+
+/// Returns the keys and amounts of the counters with this name, by key.
+pub(crate) fn list_counters<'c>(
+    counters: &'c BTreeMap<String, i64>,
+    name: &str,
+) -> impl Iterator<Item = (&'c str, i64)> + use<'c> {
+    let prefix = format!("{name}{KEY_SEPARATOR}");
+    let own = counters.range(prefix.clone()..);
+    own.map_while(move |(counter, amount)| Some((counter.strip_prefix(&prefix)?, *amount)))
 }
 
 /// Returns the value of the counter with this name after another amount.
@@ -136,24 +151,20 @@ impl Increment {
 }
 
 impl LedgerEntry {
-    /// Merges the amounts of excess keys into the tally's counter [`OTHERS_KEY`]. Calls `has_counter` once per key, in
-    /// order; it returns false for keys above the tally's `max_keys`.
-    pub fn merge_excess_keys(&mut self, tally: &str, mut has_counter: impl FnMut(&str) -> bool) {
-        let (mut others, mut excess) = (0, HashSet::new());
-        self.increments.retain(|increment| {
-            let stays = increment.tally != tally || has_counter(&increment.key);
-            if !stays {
-                others += increment.amount;
-                excess.insert(increment.key.clone());
-            }
-            stays
-        });
-        if !excess.is_empty() {
-            let is_value = |name: &str| {
-                name != tally && name.trim_start_matches([SUM_PREFIX, MAXIMUM_PREFIX, LOWEST_PREFIX]) == tally
-            };
-            self.increments.retain(|increment| !(is_value(&increment.tally) && excess.contains(&increment.key)));
-            self.increments.push(Increment { tally: tally.to_owned(), key: OTHERS_KEY.to_owned(), amount: others });
+    /// Returns the keys of a tally's rows. One that has ballots with and without a value occurs twice.
+    pub fn list_keys<'e>(&'e self, tally: &'e str) -> impl Iterator<Item = &'e str> {
+        let own = self.increments.iter().filter(move |one| one.tally.trim_start_matches(MISSING_PREFIX) == tally);
+        own.map(|increment| increment.key.as_str())
+    }
+
+    /// Merges the amounts of excess keys into the tally's counter [`OTHERS_KEY`]. `has_counter` returns false for keys
+    /// above the tally's `max_keys`.
+    pub fn merge_excess_keys(&mut self, tally: &str, has_counter: impl Fn(&str) -> bool) {
+        let prefixes = [SUM_PREFIX, MAXIMUM_PREFIX, LOWEST_PREFIX, MISSING_PREFIX, NON_POSITIVE_PREFIX];
+        let is_excess = |one: &mut Increment| one.tally.trim_start_matches(prefixes) == tally && !has_counter(&one.key);
+        let excess = self.increments.extract_if(.., is_excess).filter(|increment| increment.tally == tally);
+        if let Some(amount) = excess.map(|increment| increment.amount).reduce(|sum, amount| sum + amount) {
+            self.increments.push(Increment { tally: tally.to_owned(), key: OTHERS_KEY.to_owned(), amount });
             self.increments.sort();
         }
     }

@@ -12,6 +12,7 @@ pub mod api;
 pub mod audit;
 pub mod ballot;
 pub mod batch;
+pub mod chart;
 pub mod corrections;
 pub mod decimal;
 pub mod definition;

@@ -39,6 +39,24 @@ pub fn fold_case(text: &str) -> String {
     folded.chars().take(MAX_VOTER_LENGTH).collect()
 }
 
+/// Returns the text that a typed one shares with all that differ in letter case or spacing. Only between two digits
+/// does a space matter, because `1 2` is not `12`.
+pub fn fold_typed(text: &str) -> String {
+    let mut folded = String::with_capacity(text.len());
+    let is_digit = |character: char| character.is_ascii_digit();
+    for word in text.split_whitespace() {
+        if folded.ends_with(is_digit) && word.starts_with(is_digit) {
+            folded.push(' ');
+        }
+        folded.push_str(word);
+    }
+    if folded.is_ascii() {
+        folded.make_ascii_lowercase();
+        return folded;
+    }
+    fold_letters(&folded).nfc().collect()
+}
+
 /// Returns the characters of a text in lower case, with accents after their letters. Lazy, so that comparing two
 /// different texts ends early.
 pub(crate) fn fold_letters(text: &str) -> impl Iterator<Item = char> {

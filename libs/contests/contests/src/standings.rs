@@ -1,28 +1,40 @@
 //! Standings: ranked counters.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashSet};
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::{
-    Round, decimal,
-    definition::{ContestKind, ContestRevision, Order},
+    Round,
+    definition::{ContestKind, ContestRevision},
     gate::ContestState,
 };
 
 mod history;
 mod rank;
+mod ranking;
+mod ranking_json;
+#[cfg(test)]
+mod recount_tests;
 mod rows;
+mod sorted;
+mod spellings;
 #[cfg(test)]
 mod tests;
+mod totals;
 
 pub use history::{HistoryRecorder, MAX_HISTORY_ROWS, RowHistory, StandingsHistory, StandingsWithHistory};
-pub use rank::{StandingsFilter, StandingsStatus};
+pub use rank::{Rankings, StandingsFilter, StandingsStatus, Surroundings};
+pub use ranking::{FoundRow, Ranking, RankingKind, RankingRow, RowValue};
+use ranking_json::RankingJson;
+pub use rows::AVERAGE_DECIMALS;
 
 /// Maximum value of the query parameter `top` of `GET /contests/{contest}/standings`. Without this parameter, the
 /// server returns all rows.
 pub const MAX_REQUESTED_ROWS: usize = 10_000;
+/// Number of rows on each side of a requested key, unless the request names one.
+pub const DEFAULT_NEIGHBORS: usize = 2;
 
 /// Counters and totals of one or several slots, summed from ledger entries.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -51,10 +63,10 @@ pub struct Totals {
     /// Ballots that a later one of the same voter has replaced; absent if there are none.
     #[serde(default, skip_serializing_if = "crate::api::is_zero")]
     pub replaced: u64,
-    /// Scores that the organizer has struck; absent if there are none.
+    /// Ballots that the organizer has struck; absent if there are none.
     #[serde(default, skip_serializing_if = "crate::api::is_zero")]
     pub struck: u64,
-    /// Entries by which the organizer has struck or restored scores; absent if there are none.
+    /// Entries by which the organizer has struck or restored ballots; absent if there are none.
     #[serde(default, skip_serializing_if = "crate::api::is_zero")]
     pub rulings: u64,
 }
@@ -90,6 +102,7 @@ pub struct Standings {
     /// Name of the tally to show first.
     pub board: String,
     /// Tallies by name.
+    #[schema(value_type = BTreeMap<String, RankingJson>)]
     pub tallies: BTreeMap<String, Ranking>,
     /// Round whose ballots these are; absent for the first.
     #[serde(default, skip_serializing_if = "Round::is_first")]
@@ -103,6 +116,17 @@ pub struct Standings {
     pub reveal: Option<Reveal>,
 }
 
+impl Standings {
+    /// Returns the texts that the rankings have for a field, each once, beginning with those of the board.
+    pub fn list_texts(&self, field: &str) -> Vec<&str> {
+        let rankings = self.tallies.get(&self.board).into_iter().chain(self.tallies.values());
+        let parts = rankings.filter_map(|ranking| Some((ranking, ranking.by.iter().position(|own| own == field)?)));
+        let texts = parts.flat_map(|(ranking, part)| ranking.rows.iter().filter_map(move |row| row.key.get(part)));
+        let mut seen = HashSet::new();
+        texts.map(String::as_str).filter(|text| !text.is_empty() && seen.insert(*text)).collect()
+    }
+}
+
 /// Progress of a reveal, which goes from the last place of the board to the first.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 pub struct Reveal {
@@ -110,137 +134,4 @@ pub struct Reveal {
     pub shown_from: Option<u64>,
     /// Place of the next step; null after the winner.
     pub next: Option<u64>,
-}
-
-/// A ranked tally, best value first. Equal values share a rank (1, 2, 2, 4) and are sorted by key.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
-pub struct Ranking {
-    /// Fields whose values form a row's key.
-    pub by: Vec<String>,
-    /// Field whose average is the value, if any.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub average: Option<String>,
-    /// Field whose best value is the value, if any.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub best: Option<String>,
-    /// `ascending` if the lowest value is first; absent otherwise.
-    #[serde(default, skip_serializing_if = "Order::is_descending")]
-    pub order: Order,
-    /// Field that is summed, if any. Without `sum`, `average` and `best`, ballots are counted.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub sum: Option<String>,
-    /// Number of the ballots whose key exceeded the tally's limit of keys; absent if there are none. With `sum`, their
-    /// sum, in units of the field's last decimal.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub others: Option<i64>,
-    /// Total number of rows; `rows` may hold only the first.
-    pub size: usize,
-    /// Rows by rank.
-    #[schema(value_type = Vec<RowJson>)]
-    pub rows: Vec<RankingRow>,
-    /// Listed values that have no ballot, and therefore no row. They follow the last row, as far as `top` allows.
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub without_ballots: Vec<String>,
-    /// True if averages of three or more values leave out the highest and the lowest one; absent otherwise.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-    pub drop_extremes: bool,
-}
-
-impl Ranking {
-    /// Returns the word for the values: `count`, `sum`, `average` or `best`.
-    pub fn measure_name(&self) -> &'static str {
-        let measures = [("sum", &self.sum), ("average", &self.average), ("best", &self.best)];
-        measures.into_iter().find(|(_, field)| field.is_some()).map_or("count", |(name, _)| name)
-    }
-
-    /// Returns rows for the values without ballots. Only in a count do they have a rank: the last one.
-    pub fn list_empty_rows(&self) -> impl Iterator<Item = RankingRow> {
-        let has_value = self.average.is_none() && self.best.is_none();
-        let empty = RankingRow {
-            decimals: self.rows.first().map_or(0, |row| row.decimals),
-            rank: if has_value && self.sum.is_none() { self.size as u64 + 1 } else { 0 },
-            count: self.average.as_ref().map(|_| 0),
-            text: (!has_value).then(String::new),
-            ..RankingRow::default()
-        };
-        self.without_ballots.iter().map(move |value| RankingRow { key: vec![value.clone()], ..empty.clone() })
-    }
-
-    /// Returns the rows, and then those for the values without ballots.
-    pub fn list_all_rows(&self) -> Vec<RankingRow> {
-        self.rows.iter().cloned().chain(self.list_empty_rows()).collect()
-    }
-}
-
-/// One row of a ranking.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(into = "RowJson", try_from = "RowJson")]
-pub struct RankingRow {
-    /// Values of the tally's `by` fields; a missing value is empty.
-    pub key: Vec<String>,
-    /// Count, sum, average or best value, in [units](decimal) of its last decimal.
-    pub value: i64,
-    /// Number of decimals of the value.
-    pub decimals: u8,
-    /// Rank, from 1; equal values share one. 0 in a row without a value.
-    pub rank: u64,
-    /// Number of values of an average, including dropped ones.
-    pub count: Option<u64>,
-    /// An average as people should see it.
-    pub text: Option<String>,
-}
-
-impl RankingRow {
-    /// Returns the value for people, such as `4.50`; empty if the row has none.
-    pub fn format_value(&self) -> String {
-        self.text.clone().unwrap_or_else(|| decimal::format(self.value, self.decimals))
-    }
-
-    /// Returns the rank; empty if the row has none.
-    pub fn format_rank(&self) -> String {
-        if self.rank == 0 { String::new() } else { self.rank.to_string() }
-    }
-}
-
-/// One row of a ranking.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[schema(as = Row)]
-struct RowJson {
-    /// Values of the tally's `by` fields; a missing value is empty.
-    key: Vec<String>,
-    /// Count, sum, average or best value. A whole number unless the row has `decimals`.
-    #[schema(value_type = f64)]
-    value: serde_json::Number,
-    /// Number of decimals with which to show the value; absent for whole numbers. An average is rounded to two more
-    /// decimals than its field has.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    decimals: Option<u8>,
-    /// Rank, from 1; equal values share one. Averages are compared before they are rounded.
-    rank: u64,
-    /// Number of values of an average, including dropped ones.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    count: Option<u64>,
-    /// An average for people: with two decimals, or with more if different ranks would look equal.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    text: Option<String>,
-}
-
-impl From<RankingRow> for RowJson {
-    fn from(RankingRow { key, value, decimals, rank, count, text }: RankingRow) -> Self {
-        let value = if decimals == 0 { value.into() } else { decimal::to_json(value, decimals) };
-        Self { key, value, decimals: Some(decimals).filter(|decimals| *decimals > 0), rank, count, text }
-    }
-}
-
-impl TryFrom<RowJson> for RankingRow {
-    type Error = &'static str;
-
-    fn try_from(RowJson { key, value, decimals, rank, count, text }: RowJson) -> Result<Self, Self::Error> {
-        let units = match decimals {
-            None => value.as_i64(),
-            Some(decimals) => value.as_f64().and_then(|number| decimal::from_float(number, decimals)),
-        };
-        let value = units.ok_or("the value of a row does not have the stated decimals")?;
-        Ok(Self { key, value, decimals: decimals.unwrap_or(0), rank, count, text })
-    }
 }

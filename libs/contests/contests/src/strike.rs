@@ -1,35 +1,64 @@
-//! An organizer's entries in the log of a jury. They travel as ballots of a tenant that no token can have, so they are
-//! stored, counted once and audited like scores.
+//! An organizer's entries in the log, which strike ballots or restore them. They travel as ballots of a tenant that no
+//! token can have, so they are stored, counted once and audited like ballots.
+//!
+//! With [corrections](crate::corrections), readers apply them to the ballots in the counters. Other contests need the
+//! counters of the module `effects`.
+
+mod deduction;
+mod effects;
+
+use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+pub use self::{
+    deduction::BestValueSearch,
+    effects::{BatchRuling, CountedBatch, MARKS, MAX_STRUCK_BALLOTS, RULING_COUNT, name_ballot},
+};
 use crate::{
-    Ballot, BallotFault, Definition, FieldValue, Round,
-    ballot::{missing_fault, parse_voter},
+    Ballot, BallotFault, Definition, FieldValue, Gate, Round,
+    ballot::{is_ballot_id, parse_voter},
+    gate::ContestState,
+    spelling::fold_case,
 };
 
 /// What an entry of the organizer does.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Ruling {
-    /// Keeps a judge's current score for a choice from counting. Without a choice, also applies to later scores.
+    /// Keeps ballots from counting.
     Strike,
-    /// Takes back the strike of the same judge and choice.
+    /// Takes back such a strike.
     Restore,
 }
 
-impl Ruling {
-    /// Returns the tenant of such entries.
-    pub fn tenant(self) -> &'static str {
-        match self {
-            Self::Strike => "!strike",
-            Self::Restore => "!restore",
-        }
-    }
+/// Ballots that a ruling concerns. Its entry has the name or the id as its voter.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum StrikeTarget<'a> {
+    /// Those of a voter. With corrections, also later ones, unless the entry names a choice.
+    Voter(&'a str),
+    /// The one with this id.
+    Ballot(&'a str),
+}
 
+/// Tenants of the entries, with what they do and whether they name a ballot.
+const TENANTS: [(&str, Ruling, bool); 4] = [
+    ("!strike", Ruling::Strike, false),
+    ("!restore", Ruling::Restore, false),
+    ("!strike-ballot", Ruling::Strike, true),
+    ("!restore-ballot", Ruling::Restore, true),
+];
+
+impl Ruling {
     /// Returns what an entry with this tenant does; `None` for a ballot.
     pub fn of_tenant(tenant: &str) -> Option<Self> {
-        [Self::Strike, Self::Restore].into_iter().find(|ruling| ruling.tenant() == tenant)
+        Self::read_entry(tenant, "").map(|(ruling, _)| ruling)
+    }
+
+    /// Returns what an entry with this tenant and voter does to which ballots; `None` for a ballot.
+    pub fn read_entry<'a>(tenant: &str, voter: &'a str) -> Option<(Self, StrikeTarget<'a>)> {
+        let (_, ruling, names_ballot) = TENANTS.into_iter().find(|(own, ..)| *own == tenant)?;
+        Some((ruling, if names_ballot { StrikeTarget::Ballot(voter) } else { StrikeTarget::Voter(voter) }))
     }
 }
 
@@ -38,13 +67,19 @@ pub fn describe_scores(choice: Option<&str>, judge: &str) -> String {
     choice.map_or_else(|| format!("all scores of {judge}"), |choice| format!("the score of {judge} for {choice}"))
 }
 
-/// Command to strike a judge, or one of their scores.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+/// Command to strike the ballots of a voter, or one ballot. It has either `voter` or `ballot`.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct StrikeCommand {
-    /// The judge's `voter`, exactly as in the jury or the log.
-    pub voter: String,
-    /// Strike only the score for this choice. The judge may then send another one.
+    /// The voter; for a judge, exactly as in the jury or the log. Not in a secret contest.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub voter: Option<String>,
+    /// Id of the ballot.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub ballot: Option<String>,
+    /// In a jury, strike only the judge's score for this choice. The judge may then send another one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub choice: Option<String>,
     /// True to take back such a strike.
@@ -55,28 +90,106 @@ pub struct StrikeCommand {
     pub round: Option<Round>,
 }
 
-impl StrikeCommand {
-    /// Returns what the command does.
-    pub fn ruling(&self) -> Ruling {
-        if self.undo { Ruling::Restore } else { Ruling::Strike }
+/// Logged ballots that a strike would concern.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
+pub struct StrikeState {
+    /// Those that count.
+    pub counted: u64,
+    /// Those that are struck.
+    pub struck: u64,
+    /// Those that are over their voter's limit, or replaced.
+    pub not_counted: u64,
+}
+
+impl StrikeState {
+    /// Returns the number of ballots that a command would change.
+    pub fn count_changes(self, command: &StrikeCommand) -> u64 {
+        if command.undo { self.struck } else { self.counted }
     }
 
-    /// Returns the entry for the log of a jury.
+    /// Returns why a command makes no sense, if it concerns no ballot that it could have changed.
+    pub fn find_refusal(self, command: &StrikeCommand, definition: &Definition) -> Option<String> {
+        let subject = command.describe_subject(definition);
+        if self == Self::default() {
+            let missing = match &command.ballot {
+                Some(id) => format!("the log has no ballot with the id `{id}`"),
+                None => format!("the log has no ballot of `{}`", command.voter.as_deref().unwrap_or_default()),
+            };
+            let expired = definition.retention.map(|_| "; ballots that `retention` has removed cannot be changed");
+            return Some(missing + expired.unwrap_or_default());
+        }
+        match (command.undo, self.counted, self.struck) {
+            (true, _, 0) => Some(format!("nobody has struck {subject}")),
+            (false, 0, 0) => {
+                Some(format!("cannot strike {subject}: over the voter's limit or replaced, so not counted"))
+            }
+            _ => None,
+        }
+    }
+}
+
+/// Returns true if people may have seen a contest's result, so that a strike needs a confirmation.
+pub fn has_shown_result(definition: &Definition, gate: &Gate, state: ContestState) -> bool {
+    if definition.has_reveal() { gate.revealed_from.is_some() } else { state == ContestState::Closed }
+}
+
+impl StrikeCommand {
+    /// Returns the tenant of the command's entry.
+    pub fn tenant(&self) -> &'static str {
+        let wanted = (if self.undo { Ruling::Restore } else { Ruling::Strike }, self.ballot.is_some());
+        TENANTS.into_iter().find(|(_, ruling, names_ballot)| (*ruling, *names_ballot) == wanted).expect("listed").0
+    }
+
+    /// Returns true if the jury shows the command's effect. Otherwise a [`StrikeState`] does.
+    pub fn concerns_judge(&self, definition: &Definition) -> bool {
+        definition.voters.is_jury && self.ballot.is_none()
+    }
+
+    /// Names the ballots that the command is about.
+    pub fn describe_subject(&self, definition: &Definition) -> String {
+        let voter = self.voter.as_deref().unwrap_or_default();
+        match &self.ballot {
+            Some(id) => format!("the ballot {id}"),
+            None if definition.voters.is_jury => describe_scores(self.choice.as_deref(), voter),
+            None => format!("the ballots of {voter}"),
+        }
+    }
+
+    /// Returns the entry for the log.
     ///
     /// # Errors
-    /// If the voter or the choice is not valid.
+    /// If the command does not fit the contest.
     pub fn to_entry(&self, definition: &Definition) -> Result<Ballot<'_>, BallotFault> {
-        let voter = parse_voter(&self.voter)?.ok_or_else(|| missing_fault("voter"))?;
         let mut values = vec![FieldValue::Missing; definition.fields.len()];
-        if let Some((per, choice)) = definition.voters.per.zip(self.choice.as_deref()) {
-            let field = &definition.fields[per];
-            let choice = field.rename_choices(choice.trim());
-            if !field.field_type.values().contains(&choice) {
-                let message = "expected one of the contest's choices".to_owned();
-                return Err(BallotFault { field: "choice".to_owned(), code: "not_a_value", message });
-            }
-            values[per] = FieldValue::Text(choice.into());
+        if let Some(choice) = &self.choice {
+            let per = definition.voters.per.filter(|_| self.concerns_judge(definition));
+            let per = per.ok_or_else(|| BallotFault::new("choice", "contradiction", "only for a judge of a jury"))?;
+            let listed = definition.fields[per].find_choice(choice.trim());
+            let unknown = || BallotFault::new("choice", "not_a_value", "expected one of the contest's choices");
+            values[per] = FieldValue::Text(listed.ok_or_else(unknown)?.to_owned().into());
         }
-        Ok(Ballot { id: None, voter: Some(voter.into()), values })
+        Ok(Ballot { id: None, voter: Some(self.name_target(definition)?), values })
+    }
+
+    /// Returns the id, or the voter as the log has it.
+    fn name_target(&self, definition: &Definition) -> Result<Cow<'_, str>, BallotFault> {
+        let voter = self.voter.as_deref().map(parse_voter).transpose()?.flatten();
+        match (voter, self.ballot.as_deref().map(str::trim)) {
+            (None, Some(id)) if is_ballot_id(id) => Ok(id.into()),
+            (None, Some(_)) => Err(BallotFault::new(
+                "ballot",
+                "not_an_id",
+                "expected 1 to 64 printable ASCII characters without spaces",
+            )),
+            (Some(_), None) if definition.is_secret() => {
+                let message = "this vote is secret, and a strike would show the voter's choice; name a ballot's id";
+                Err(BallotFault::new("voter", "secret", message))
+            }
+            (Some(voter), None) if definition.voters.ignores_case && !definition.voters.is_jury => {
+                Ok(fold_case(voter).into())
+            }
+            (Some(voter), None) => Ok(voter.into()),
+            _ => Err(BallotFault::new("voter", "missing", "expected either a voter or the id of a ballot")),
+        }
     }
 }

@@ -12,6 +12,8 @@ mod tests;
 
 /// Name of the field with the choices, in every template.
 pub const CHOICE_FIELD: &str = "choice";
+/// Maximum number of characters of a typed answer, so that it fits on the big screen.
+const MAX_ANSWER_LENGTH: usize = 80;
 
 /// Kind of question.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize, ToSchema)]
@@ -22,6 +24,8 @@ pub enum Template {
     OneChoice,
     /// Each voter ticks several choices. Most votes win.
     SeveralChoices,
+    /// Each voter types an answer. Answers that differ only in letter case or spacing are one. Most votes win.
+    OpenAnswer,
     /// Each voter gives each choice 1 to 5 stars. The best average wins.
     Stars,
     /// Each judge gives each choice a score from 0 to 10, with one decimal, and may correct it. The best average wins.
@@ -36,7 +40,8 @@ pub struct TemplateAnswers {
     pub template: Template,
     /// The question, up to 200 characters.
     pub title: String,
-    /// 1 to 256 choices.
+    /// 1 to 256 choices; none for `open-answer`.
+    #[serde(default)]
     pub choices: Vec<String>,
     /// Highest number of choices per ballot, for `several-choices`. By default, all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -59,6 +64,9 @@ pub struct TemplateAnswers {
     /// For `judges` and `stars`: true to leave out the highest and the lowest score of each choice.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub drop_extremes: bool,
+    /// True for the contest that the same answers made before 0.6.0: without `ignore_case` and a distribution of stars.
+    #[serde(skip)]
+    pub is_first_edition: bool,
 }
 
 impl TemplateAnswers {
@@ -69,6 +77,7 @@ impl TemplateAnswers {
     pub fn to_definition(&self, name: &str) -> Result<Definition, Vec<Problem>> {
         let has_average = matches!(self.template, Template::Stars | Template::Judges);
         let misplaced = [
+            ("choices", !self.choices.is_empty() && self.template == Template::OpenAnswer, "the other templates"),
             ("max_choices", self.max_choices.is_some() && self.template != Template::SeveralChoices, "several choices"),
             ("judges", self.judges.is_some() && !self.has_jury(), "the template `judges` with devices or codes"),
             ("jury", self.jury == Some(true) && !self.has_jury(), "the template `judges` with devices or codes"),
@@ -84,6 +93,9 @@ impl TemplateAnswers {
     pub fn keep_rules_of(&mut self, existing: &Definition) {
         self.reveal = self.reveal.or(Some(existing.has_reveal()));
         let was_secret_rating = existing.voters.per.is_some() && !existing.voters.is_jury;
+        let choice = existing.field_position(CHOICE_FIELD).map(|position| &existing.fields[position]);
+        self.is_first_edition =
+            choice.is_some_and(|field| !field.ignores_case) && self.template != Template::OpenAnswer;
         self.jury = self.jury.or(was_secret_rating.then_some(false));
     }
 
@@ -94,17 +106,19 @@ impl TemplateAnswers {
     /// Returns the contest's file. Users' texts are JSON, so they stay texts.
     pub fn to_file(&self, name: &str) -> String {
         let choices: Vec<&str> = self.choices.iter().map(|choice| choice.trim()).collect();
-        let several = match self.template {
-            Template::SeveralChoices => format!(", max_choices: {}", self.max_choices.unwrap_or(choices.len().max(1))),
-            _ => String::new(),
+        let limits = match (self.template, self.max_choices.unwrap_or(choices.len().max(1))) {
+            (Template::OpenAnswer, _) => format!("max_length: {MAX_ANSWER_LENGTH}"),
+            (Template::SeveralChoices, max) => format!("values: {}, max_choices: {max}", json!(choices)),
+            (Template::OneChoice | Template::Stars | Template::Judges, _) => format!("values: {}", json!(choices)),
         };
+        let ignore_case = if self.is_first_edition { "" } else { ", ignore_case: true" };
         let kind = if self.template == Template::Judges { "scores" } else { "votes" };
         let mut lines = vec![
             format!("name: {}\ntitle: {}\nkind: {kind}\nfields:", json!(name), json!(self.title)),
-            format!("  {CHOICE_FIELD}: {{type: string, values: {}{several}}}", json!(choices)),
+            format!("  {CHOICE_FIELD}: {{type: string, {limits}{ignore_case}}}"),
         ];
         let rating = match self.template {
-            Template::OneChoice | Template::SeveralChoices => None,
+            Template::OneChoice | Template::SeveralChoices | Template::OpenAnswer => None,
             Template::Stars => Some(("stars", "{type: integer, min: 1, max: 5}")),
             Template::Judges => Some(("score", "{type: decimal, decimals: 1, min: 0, max: 10}")),
         };
@@ -123,6 +137,9 @@ impl TemplateAnswers {
             Some((field, _)) => format!("tallies:\n  average: {{by: [choice], average: {field}{drop_extremes}}}"),
             None => "tallies:\n  votes: {by: [choice]}".to_owned(),
         });
+        if self.template == Template::Stars && !self.is_first_edition {
+            lines.push("  stars: {title: Stars given, by: [stars]}".to_owned());
+        }
         let reveal = if self.reveal == Some(false) { "" } else { ", reveal: true" };
         lines.push(format!("voters: {{{voters}}}"));
         lines.push(format!(

@@ -1,8 +1,6 @@
 //! Requests about contests: ballots, standings, log, audit, and commands of administrators.
 
-use std::collections::BTreeMap;
-
-use std::time::Duration;
+use std::{collections::BTreeMap, time::Duration};
 
 use contests::{
     Audit, ContestKind, Definition, Gate, Round, Standings,
@@ -11,7 +9,6 @@ use contests::{
     gate,
     jury::Jury,
     standings::{Reveal, StandingsWithHistory},
-    strike::StrikeCommand,
     templates::TemplateAnswers,
 };
 use jiff::Timestamp;
@@ -21,10 +18,10 @@ use serde_json::{Map, Value, value::RawValue};
 
 use crate::{CastAnswer, Client, Codes, Error, GateChange, Lines, LogPage, StoredContest, VerifyResult};
 
-/// Longest wait until a strike is counted.
-const STRIKE_TIMEOUT: Duration = Duration::from_secs(10);
-/// Pause between two looks meanwhile.
-const STRIKE_PAUSE: Duration = Duration::from_millis(100);
+/// Number of times that an edit is tried, if others keep changing the contest.
+const EDIT_ATTEMPTS: u32 = 20;
+/// Pause between two of them.
+const EDIT_PAUSE: Duration = Duration::from_millis(250);
 
 /// A contest, from a list or alone. Only the fields that every server sends have types; the others are passed on.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -148,6 +145,34 @@ impl Client {
         .await
     }
 
+    /// Changes the definition of a contest. If somebody else changes it meanwhile, `edit` runs again, so that neither
+    /// change is lost. The inner error is that of `edit`.
+    pub async fn edit_contest<E>(
+        &self,
+        name: &str,
+        edit: impl Fn(&Definition) -> Result<Definition, E>,
+    ) -> Result<Result<StoredContest, E>, Error> {
+        let mut attempts = 0;
+        loop {
+            let (_, current) = self.contest_defined(name).await?;
+            let changed = match edit(&current) {
+                Ok(changed) => changed,
+                Err(refusal) => return Ok(Err(refusal)),
+            };
+            let stored = self.request_json(Method::PUT, self.build_url(&["contests", name], &[])?, |request| {
+                let request = request.header(header::IF_MATCH, format!("\"{}\"", current.revision()));
+                request.header(header::CONTENT_TYPE, "application/yaml").body(changed.canonical_json().to_owned())
+            });
+            attempts += 1;
+            match stored.await {
+                Err(error) if error.has_code("contest-changed") && attempts < EDIT_ATTEMPTS => {
+                    tokio::time::sleep(EDIT_PAUSE).await;
+                }
+                stored => return stored.map(Ok),
+            }
+        }
+    }
+
     /// Withdraws a contest that was created through the API. Its ballots and standings stay.
     pub async fn withdraw_contest(&self, name: &str) -> Result<(), Error> {
         self.send(&Method::DELETE, &self.build_url(&["contests", name], &[])?, |request| request).await.map(drop)
@@ -269,18 +294,6 @@ impl Client {
     pub async fn start_round(&self, contest: &str, round: Round) -> Result<GateChange, Error> {
         let url = self.build_url(&["contests", contest, "round"], &[])?;
         self.request_json(Method::PUT, url, |r| r.json(&RoundCommand { round })).await
-    }
-
-    /// Strikes a judge or a score, or takes that back. Returns true if the jury shows it within some seconds.
-    pub async fn strike(&self, contest: &str, command: &StrikeCommand) -> Result<bool, Error> {
-        let url = self.build_url(&["contests", contest, "strikes"], &[])?;
-        self.send(&Method::POST, &url, |r| r.json(command)).await?;
-        let counted = async {
-            while !self.jury(contest).await.is_ok_and(|jury| jury.reflects(command)) {
-                tokio::time::sleep(STRIKE_PAUSE).await;
-            }
-        };
-        Ok(tokio::time::timeout(STRIKE_TIMEOUT, counted).await.is_ok())
     }
 
     /// Reveals a place and all worse ones.

@@ -19,6 +19,7 @@ mod runs;
 mod scaling_rules;
 mod send;
 mod sessions;
+mod strike;
 #[cfg(feature = "platform")]
 mod system;
 mod tasks;

@@ -68,7 +68,7 @@ impl Board {
         let sums_at = sums_at.min(columns.saturating_sub(sums.len() + 1));
         let rows = standings.tallies.get(self.tally).map(|ranking| ranking.rows.as_slice()).unwrap_or_default();
         let mut text = format!("{:<9} ", self.contest);
-        for row in rows {
+        for row in rows.iter().filter(|row| !row.is_only_listed) {
             let row = escape_controls(&(self.row)(row));
             if text.width() + row.width() + GAP > sums_at {
                 break;
@@ -91,8 +91,8 @@ impl Board {
 }
 
 fn boards() -> [Board; 2] {
-    let ranked = |row: &RankingRow| format!("{} {} {}", row.rank, row.key.join(", "), row.value);
-    let medals = |row: &RankingRow| format!("{} {} medals", row.key.join(", "), row.value);
+    let ranked = |row: &RankingRow| format!("{} {} {}", row.format_place(), row.key.join(", "), row.format_value());
+    let medals = |row: &RankingRow| format!("{} {} medals", row.key.join(", "), row.format_value());
     [Board::new("bands", "bands", ranked), Board::new("olympics", "faculties", medals)]
 }
 

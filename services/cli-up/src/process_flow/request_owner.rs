@@ -33,9 +33,9 @@ pub fn find_owner(method: &str, route: &str) -> Option<&'static str> {
     match first {
         "livez" | "readyz" | "metrics" | "internal" => None,
         "contests" => match (method, route.split('/').nth(3)) {
-            ("POST", Some("ballots"))
+            ("POST", Some("ballots" | "strikes"))
             | ("PUT" | "DELETE", None)
-            | (_, Some("gate" | "round" | "codes" | "strikes")) => Some("ingest"),
+            | (_, Some("gate" | "round" | "codes")) => Some("ingest"),
             _ => Some("tally"),
         },
         "system" if ["/system/flow", "/system/ballots"].contains(&route) => Some("autoscaler"),

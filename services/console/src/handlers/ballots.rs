@@ -45,7 +45,8 @@ pub async fn show_page(
         answer = reader.client.ballots(&name, &further).await;
     }
     let (status, found) = explain_refusal(answer)?;
-    let log = BallotLog { definition, state: contest.state, asked, cursor, found };
+    let log =
+        BallotLog { definition, state: contest.state, is_manageable: contest.is_manageable(), asked, cursor, found };
     Ok((status, page::ballots(&log, reader.signed_in())).into_response())
 }
 

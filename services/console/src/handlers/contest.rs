@@ -2,13 +2,15 @@
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
+use audience::{Screen, Texts};
 use axum::{
     extract::{Path, Query, State},
     http::{HeaderMap, HeaderValue, header},
     response::{IntoResponse as _, Redirect, Response},
 };
 use client::{Client, Error, Lines};
-use contests::standings::{MAX_REQUESTED_ROWS, StandingsWithHistory};
+use contests::{Standings, standings::StandingsWithHistory};
+use jiff::Timestamp;
 use maud::Markup;
 use serde::Deserialize;
 
@@ -16,18 +18,21 @@ use super::{TableQuery, system::count_waiting_ballots};
 use crate::{
     ConsoleService,
     error::PageError,
-    page::{self, ContestLayout, ContestPage},
+    page::{self, ContestLayout, ContestPage, Period, ROWS_PER_PAGE},
     session::PageReader,
 };
 
 /// Query parameter: the number of rows per tally that the page and its stream request. It is more than the page shows,
-/// because a medal table needs all rows of its tally: 25 faculties in 12 disciplines have up to 300 rows.
-const TOP_ROWS: (&str, &str) = ("top", "300");
+/// because stacks and distributions need all rows of their tally, such as five per choice for stars.
+const TOP_ROWS: (&str, &str) = ("top", "600");
+/// Query parameter: the number of rows before and after one that the reader has searched for.
+const NEIGHBORS: (&str, &str) = ("neighbors", "5");
 
 /// Query of the page, its changes and its stream.
 #[derive(Debug, Deserialize)]
 pub struct ContestQuery {
     view: Option<String>,
+    pub(super) since: Option<Period>,
     /// Version of the live part that the browser has.
     pub(super) after: Option<String>,
 }
@@ -73,10 +78,17 @@ impl ConsoleService {
     }
 }
 
-async fn read_page(client: &Client, name: &str, layout: ContestLayout) -> Result<ContestPage, Error> {
+async fn read_page(client: &Client, name: &str, asked: &ContestQuery) -> Result<ContestPage, Error> {
     let (defined, read) = tokio::try_join!(client.contest_defined(name), read_standings(client, name))?;
     let (_, definition) = defined;
-    let mut page = ContestPage { definition, standings: read.standings, history: read.history, waiting: None, layout };
+    let mut page = ContestPage {
+        definition,
+        standings: read.standings,
+        history: read.history,
+        waiting: None,
+        layout: asked.layout(),
+        period: asked.since,
+    };
     if page.shows_waiting() {
         page.waiting = count_waiting_ballots(client).await;
     }
@@ -88,11 +100,16 @@ pub async fn show_page(
     reader: PageReader,
     Path(name): Path<String>,
     Query(asked): Query<ContestQuery>,
+    headers: HeaderMap,
 ) -> Result<Response, PageError> {
-    let shown = read_page(&service.choose_client(&reader, asked.layout()), &name, asked.layout()).await?;
-    if shown.layout == ContestLayout::Screen && shown.definition.audience.is_some() {
-        return Ok(Redirect::to(&audience::screen_path(&shown.definition.name)).into_response());
+    if asked.layout() == ContestLayout::Screen {
+        let render = |screen: Screen<'_>, texts: &Texts| match screen.definition.audience {
+            Some(_) => Redirect::to(&audience::screen_path(&screen.definition.name)).into_response(),
+            None => screen.render(texts).into_response(),
+        };
+        return show_screen(&reader.client, &name, &headers, render).await;
     }
+    let shown = read_page(&service.choose_client(&reader, asked.layout()), &name, &asked).await?;
     // Only this layout has no forms and no links that change anything, so other sites may embed it.
     let policy =
         (shown.layout == ContestLayout::Embedded).then_some((header::CONTENT_SECURITY_POLICY, service.frame_policy));
@@ -106,30 +123,101 @@ pub async fn show_changes(
     reader: PageReader,
     Path(name): Path<String>,
     Query(asked): Query<ContestQuery>,
-) -> Result<(HeaderMap, Markup), PageError> {
-    let shown = read_page(&service.choose_client(&reader, asked.layout()), &name, asked.layout()).await?;
+    headers: HeaderMap,
+) -> Result<Response, PageError> {
+    if asked.layout() == ContestLayout::Screen {
+        let render = |screen: Screen<'_>, texts: &Texts| screen.render_live(texts).into_response();
+        return show_screen(&reader.client, &name, &headers, render).await;
+    }
+    let shown = read_page(&service.choose_client(&reader, asked.layout()), &name, &asked).await?;
     let live = page::contest_live(&shown);
     let headers = HeaderMap::from_iter([
         (super::PAUSE_HEADER, HeaderValue::from_static("2000")),
         (super::VERSION_HEADER, super::escape_header(&hash_live_part(&live))),
         (super::ANNOUNCEMENT_HEADER, super::escape_header(&page::announce_contest(&shown))),
     ]);
-    Ok((headers, live))
+    Ok((headers, live).into_response())
 }
 
-/// Shows a page of one tally.
+/// Shows the big screen of a contest. `render` chooses the whole page or its live part.
+async fn show_screen(
+    client: &Client,
+    name: &str,
+    headers: &HeaderMap,
+    render: impl FnOnce(Screen<'_>, &Texts) -> Response,
+) -> Result<Response, PageError> {
+    let (contest, definition) = client.contest_defined(name).await?;
+    let top = Screen::MAX_ROWS.to_string();
+    let mut standings =
+        client.standings(name, &[("tally", &definition.tallies[definition.board].name), ("top", &top)]).await?;
+    // An older server does not say that they are hidden.
+    standings.hidden |= definition.hides_standings(standings.state, Some(1));
+    let now = Timestamp::now();
+    let screen = Screen {
+        definition: &definition,
+        standings: &standings,
+        next_change: contest
+            .gate()
+            .find_planned_change(&definition.open, now)
+            .map(|at| at.duration_since(now).unsigned_abs()),
+        base_url: "",
+        live_path: &format!("/standings/{}/changes?view=screen", definition.name),
+        is_shared: false,
+    };
+    Ok(render(screen, Texts::for_request(headers)))
+}
+
+/// Shows a page of one tally, or the rows around the one with a key.
 pub async fn show_tally(
     reader: PageReader,
     Path((name, tally)): Path<(String, String)>,
     Query(asked): Query<TableQuery>,
     Query(view): Query<ContestQuery>,
+    Query(pairs): Query<Vec<(String, String)>>,
 ) -> Result<Response, PageError> {
-    let top = asked.page.saturating_add(1).saturating_mul(page::ROWS_PER_PAGE).min(MAX_REQUESTED_ROWS).to_string();
-    let query = [("tally", tally.as_str()), ("top", top.as_str())];
-    let (defined, standings) =
-        tokio::try_join!(reader.client.contest_defined(&name), reader.client.standings(&name, &query))?;
-    if standings.hidden && defined.1.has_reveal() && view.layout() != ContestLayout::Private {
-        return Ok(Redirect::to(&format!("/standings/{}", standings.contest)).into_response());
+    let mut key: Vec<String> =
+        pairs.into_iter().filter(|(name, _)| name == "key").map(|(_, value)| value.trim().to_owned()).collect();
+    if key.iter().all(String::is_empty) {
+        key.clear();
     }
-    Ok(page::tally(&defined.1, &standings, &tally, asked.page, reader.signed_in()).into_response())
+    let ((_, definition), standings) = tokio::try_join!(
+        reader.client.contest_defined(&name),
+        read_rows(&reader.client, &name, &tally, &key, asked.page)
+    )?;
+    let is_hidden = standings.hidden && definition.has_reveal() && view.layout() != ContestLayout::Private;
+    Ok(match definition.find_tally(&tally).filter(|_| !is_hidden) {
+        Some(rules) => page::tally(&definition, &standings, rules, &key, reader.signed_in()).into_response(),
+        None => Redirect::to(&format!("/standings/{}", standings.contest)).into_response(),
+    })
+}
+
+/// Reads the rows around a key. Without such a row, reads the page with this number, or else the last one.
+async fn read_rows(
+    client: &Client,
+    name: &str,
+    tally: &str,
+    key: &[String],
+    mut number: usize,
+) -> Result<Standings, Error> {
+    if !key.is_empty() {
+        let query: Vec<_> =
+            [("tally", tally), NEIGHBORS].into_iter().chain(key.iter().map(|value| ("key", &**value))).collect();
+        match client.standings(name, &query).await {
+            Err(error) if error.has_code("no-row") => {}
+            found => return found,
+        }
+    }
+    let top = ROWS_PER_PAGE.to_string();
+    loop {
+        let offset = number.saturating_mul(ROWS_PER_PAGE).min(u32::MAX as usize).to_string();
+        // Older servers refuse an offset.
+        let query: Vec<_> =
+            [("tally", tally), ("top", &top)].into_iter().chain((number > 0).then_some(("offset", &*offset))).collect();
+        let standings = client.standings(name, &query).await?;
+        let last = standings.tallies.get(tally).map_or(0, |ranking| ranking.total.saturating_sub(1) / ROWS_PER_PAGE);
+        if number <= last {
+            return Ok(standings);
+        }
+        number = last;
+    }
 }

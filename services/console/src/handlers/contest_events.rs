@@ -22,7 +22,7 @@ use super::{
 use crate::{
     ConsoleService,
     error::PageError,
-    page::{self, ContestLayout, ContestPage},
+    page::{self, ContestLayout, ContestPage, Period},
     session::PageReader,
 };
 
@@ -36,6 +36,7 @@ struct StandingsStream {
     stopping: CancellationToken,
     definition: Definition,
     layout: ContestLayout,
+    period: Option<Period>,
     /// Version of the live part that the browser has.
     known: Option<String>,
     /// Earliest time of the next event.
@@ -72,6 +73,7 @@ pub async fn stream_changes(
         stopping: service.stopping,
         definition,
         layout: asked.layout(),
+        period: asked.since,
         known: last.or(asked.after),
         next_event_at: Instant::now(),
         latest: None,
@@ -116,6 +118,7 @@ impl StandingsStream {
             history,
             waiting: None,
             layout: self.layout,
+            period: self.period,
         })
     }
 

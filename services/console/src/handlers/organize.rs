@@ -8,6 +8,8 @@ mod evening;
 mod file;
 mod manage;
 mod short_name;
+mod strike;
+mod texts;
 
 use axum::{
     Router,
@@ -31,7 +33,8 @@ pub fn routes() -> Router<ConsoleService> {
         .route("/organize/contests/{contest}/changes", get(manage::show_changes))
         .route("/organize/contests/{contest}/gate", post(manage::set_gate))
         .route("/organize/contests/{contest}/clear", get(evening::show_clear_form).post(evening::clear_votes))
-        .route("/organize/contests/{contest}/strike", get(evening::show_strike_form).post(evening::strike_scores))
+        .route("/organize/contests/{contest}/strike", get(strike::show_form).post(strike::apply_strike))
+        .route("/organize/contests/{contest}/texts", get(texts::show_page).post(texts::change_text))
         .route("/organize/contests/{contest}/copy", post(evening::copy_contest))
         .route("/organize/contests/{contest}/reveal", post(evening::reveal_place))
         .route("/organize/contests/{contest}/withdraw", post(manage::withdraw_contest))

@@ -84,7 +84,7 @@ async fn read_overview(
 ) -> Result<Overview, PageError> {
     let everything = BoardSelection::default();
     let (flow, tasks, contests, scaling, versions, unresponsive_servers, own_workloads) = tokio::try_join!(
-        read_part("system", client.get_flow(false)),
+        read_part("system", client.get_flow(true)),
         read_part("tasks", read_tasks(client, &service.older_tasks, max_age)),
         read_part("contests", read_open_contests(client)),
         read_part("scaling", read_steps(client)),
@@ -145,8 +145,11 @@ async fn read_open_contests(client: &Client) -> Result<Vec<OpenContest>, Error> 
     let contests = client.contests().await?.into_iter().filter(|contest| contest.state == ContestState::Open);
     let read = |contest: Contest| async move {
         // A contest is listed even if its standings cannot be read.
-        let standings = client.standings(&contest.name, &[("top", "2")]).await.ok();
-        OpenContest { contest, standings }
+        let top = page::MAX_LEADING_ROWS.to_string();
+        let query = [("top", top.as_str())];
+        let (defined, standings) =
+            tokio::join!(client.contest_defined(&contest.name), client.standings(&contest.name, &query));
+        OpenContest { contest, definition: defined.ok().map(|(_, definition)| definition), standings: standings.ok() }
     };
     Ok(stream::iter(contests.take(page::MAX_OPEN_CONTESTS)).map(read).buffered(MAX_CONCURRENT_REQUESTS).collect().await)
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use axum::{
-    extract::Path,
+    extract::{Path, Query},
     http::{HeaderMap, HeaderValue, StatusCode},
 };
 use client::Client;
@@ -11,7 +11,11 @@ use flow::api::FlowOrigin;
 use maud::Markup;
 
 use super::{ANNOUNCEMENT_HEADER, PAUSE_HEADER, escape_header};
-use crate::{error::PageError, page, session::PageReader};
+use crate::{
+    error::PageError,
+    page::{self, PeriodQuery},
+    session::PageReader,
+};
 
 /// Longest time that the pages of a contest wait for the number of waiting ballots.
 const BALLOTS_TIMEOUT: Duration = Duration::from_millis(700);
@@ -20,19 +24,26 @@ const PROCESS_PAUSE_MILLIS: u32 = 900;
 /// Pause between two updates on a cluster: half the time between two sets of queries.
 const PROMETHEUS_PAUSE_MILLIS: u32 = 2_500;
 
-pub async fn show_page(reader: PageReader) -> Result<Markup, PageError> {
-    Ok(page::system::render_page(&reader.client.get_flow(true).await?, reader.signed_in()))
+pub async fn show_page(reader: PageReader, Query(asked): Query<PeriodQuery>) -> Result<Markup, PageError> {
+    Ok(page::system::render_page(
+        &reader.client.get_flow(true).await?,
+        asked.since.unwrap_or(page::system::LONGEST_PERIOD),
+        reader.signed_in(),
+    ))
 }
 
 /// Returns the live part of the page as a response to the script.
-pub async fn show_changes(reader: PageReader) -> Result<(HeaderMap, Markup), PageError> {
+pub async fn show_changes(
+    reader: PageReader,
+    Query(asked): Query<PeriodQuery>,
+) -> Result<(HeaderMap, Markup), PageError> {
     let flow = reader.client.get_flow(true).await?;
     let pause = if flow.source == FlowOrigin::Process { PROCESS_PAUSE_MILLIS } else { PROMETHEUS_PAUSE_MILLIS };
     let headers = HeaderMap::from_iter([
         (PAUSE_HEADER, HeaderValue::from(pause)),
         (ANNOUNCEMENT_HEADER, escape_header(&page::system::announce_flow(&flow))),
     ]);
-    Ok((headers, page::system::render_live(&flow)))
+    Ok((headers, page::system::render_live(&flow, asked.since.unwrap_or(page::system::LONGEST_PERIOD))))
 }
 
 /// Shows a runbook. They are part of the public manual, so this needs no token.

@@ -11,7 +11,7 @@ use axum::{
     response::{IntoResponse as _, Redirect, Response},
 };
 use client::{Client, Contest, Error};
-use contests::{Definition, ballot::is_ballot_id, definition::BallotField, gate};
+use contests::{Definition, ballot::is_ballot_id, definition::BallotField};
 use jiff::Timestamp;
 use own_ballot::{Acceptance, OwnBallot};
 use serde::Deserialize;
@@ -66,8 +66,7 @@ pub async fn show_page(
     let ballot = own.unwrap_or_else(OwnBallot::new);
     let cookie = ballot.cookie(&definition.name, service.secure_cookie);
     let choices = read_choices(&reader.client, &definition).await;
-    let form =
-        VoteForm { without_cookie: asked.sent.is_some(), choices, ..new_form(contest.state, definition, ballot.id) };
+    let form = VoteForm { without_cookie: asked.sent.is_some(), choices, ..new_form(&contest, definition, ballot.id) };
     Ok(([(header::SET_COOKIE, cookie)], page::vote(&form, reader.signed_in())).into_response())
 }
 
@@ -95,6 +94,7 @@ async fn find_outcome(client: &Client, definition: &Definition, ballot: &OwnBall
     match verdict.as_deref() {
         Some("counted") => BallotState::Counted,
         Some("replaced") => BallotState::Replaced,
+        Some("struck") => BallotState::Struck,
         Some(_) => BallotState::OverLimit,
         None if definition.retention.is_some_and(|kept| age >= kept) => BallotState::NotShown,
         None => BallotState::Waiting,
@@ -108,9 +108,20 @@ async fn read_verdict(client: &Client, contest: &str, id: &str) -> Result<Option
     Ok(verdict.map(str::to_owned))
 }
 
-fn new_form(state: gate::ContestState, definition: Definition, id: String) -> VoteForm {
+fn new_form(contest: &Contest, definition: Definition, id: String) -> VoteForm {
     let (typed, faults, choices) = Default::default();
-    VoteForm { definition, state, id, typed, choices, faults, trouble: None, without_cookie: false }
+    let next_change = contest.gate().find_planned_change(&definition.open, Timestamp::now());
+    VoteForm {
+        definition,
+        state: contest.state,
+        next_change,
+        id,
+        typed,
+        choices,
+        faults,
+        trouble: None,
+        without_cookie: false,
+    }
 }
 
 /// Returns values to choose from. The form also works without them, for example if the reader may only vote.
@@ -156,7 +167,7 @@ pub async fn cast_ballot(
         // This browser's cookie names another ballot, or is missing.
         None => matches!(read_verdict(&reader.client, &definition.name, &id).await, Ok(Some(_))),
     };
-    let form = VoteForm { typed, ..new_form(contest.state, definition.clone(), id) };
+    let form = VoteForm { typed, ..new_form(&contest, definition.clone(), id) };
     match reader.client.clone().retry_for(RETRY_TIME).cast(&form.definition.name, ballot_json(&form)).await {
         Ok(_) => {
             let sent = Some(Acceptance { is_repeat, at: Timestamp::now() });
@@ -196,7 +207,7 @@ async fn reject_missing_id(
     let ballot = OwnBallot::new();
     let cookie = ballot.cookie(&definition.name, service.secure_cookie);
     let trouble = Some("The ballot was not cast, because the form had no ballot id. Please send it again.".to_owned());
-    let form = VoteForm { typed, trouble, ..new_form(contest.state, definition, ballot.id) };
+    let form = VoteForm { typed, trouble, ..new_form(&contest, definition, ballot.id) };
     let shown = show_form_again(form, StatusCode::UNPROCESSABLE_ENTITY, reader).await;
     ([(header::SET_COOKIE, cookie)], shown).into_response()
 }

@@ -16,7 +16,6 @@ use super::{
     frame::{Frame, NavigationItem},
     message::render_message,
     organize::manage_path,
-    titles::field_title,
 };
 use crate::time::format_exact;
 
@@ -30,6 +29,8 @@ pub struct BallotLog {
     pub definition: Definition,
     /// State of the contest.
     pub state: ContestState,
+    /// True if the reader may strike ballots.
+    pub is_manageable: bool,
     /// Filters by parameter name, without hidden fields.
     pub asked: Vec<(String, String)>,
     /// Cursor of this page.
@@ -109,9 +110,7 @@ fn render_search(log: &BallotLog) -> Markup {
             div {
                 label for="q-verdict" { "Verdict" }
                 @let other = if log.definition.voters.corrections { ("replaced", "replaced") } else { ("over_limit", "over limit") };
-                @let struck = log.definition.voters.is_jury.then_some(("struck", "struck"));
-                @let verdicts: Vec<_> = [("counted", "counted"), other].into_iter().chain(struck).collect();
-                (render_select("verdict", &verdicts, log.filter_value("verdict")))
+                (render_select("verdict", &[("counted", "counted"), other, ("struck", "struck")], log.filter_value("verdict")))
             }
             (render_time_filter(log, "since", "Since (UTC)"))
             (render_time_filter(log, "until", "Until (UTC)"))
@@ -132,7 +131,7 @@ fn is_integer(field: &BallotField) -> bool {
 
 fn render_filter(log: &BallotLog, field: &BallotField) -> Markup {
     let (name, value) = (field.name.as_str(), log.filter_value(&field.name));
-    let title = field_title(&log.definition, name);
+    let title = log.definition.caption_field(name);
     let values = field.field_type.values().iter().map(|v| (v.as_str(), v.as_str())).collect::<Vec<_>>();
     html! {
         @if !values.is_empty() && field.max_choices.is_none() {
@@ -201,7 +200,7 @@ fn render_table(log: &BallotLog, page: &LogPage) -> Markup {
                     tr role="row" {
                         th scope="col" role="columnheader" { "Cast" }
                         @for field in log.visible_fields() {
-                            th.number[is_integer(field)] scope="col" role="columnheader" { (field_title(&log.definition, &field.name)) }
+                            th.number[is_integer(field)] scope="col" role="columnheader" { (log.definition.caption_field(&field.name)) }
                         }
                         @if log.shows_voters() { th scope="col" role="columnheader" { "Voter" } }
                         th scope="col" role="columnheader" { "Verdict" }
@@ -218,19 +217,31 @@ fn render_row(log: &BallotLog, ballot: &Map<String, Value>) -> Markup {
     let text = |name: &str| ballot.get(name).and_then(Value::as_str).unwrap_or_default();
     let field = |field: &BallotField| {
         let value = ballot.get("fields").and_then(|fields| fields.get(&field.name));
-        value.map_or(String::new(), |value| format_value(field, value))
+        let removed = ballot.get("removed").and_then(Value::as_array);
+        let is_removed = removed.is_some_and(|names| names.iter().any(|name| *name == field.name));
+        html! { @if is_removed { i.soft { "removed" } } @else if let Some(value) = value { (format_value(field, value)) } }
+    };
+    let action = match text("verdict") {
+        "counted" => Some("Strike…"),
+        "struck" if !log.definition.voters.is_jury => Some("Restore…"),
+        _ => None,
     };
     let cast = text("time").parse::<Timestamp>().ok();
     html! {
         tr role="row" {
             td role="cell" data-label="Cast" { @if let Some(at) = cast { time datetime=(at) { (format_exact(at)) } } }
             @for shown in log.visible_fields() {
-                td.number[is_integer(shown)].message[!is_integer(shown)] role="cell" data-label=(field_title(&log.definition, &shown.name)) {
+                td.number[is_integer(shown)].message[!is_integer(shown)] role="cell" data-label=(log.definition.caption_field(&shown.name)) {
                     (field(shown))
                 }
             }
             @if log.shows_voters() { td.message role="cell" data-label="Voter" { (text("voter")) } }
-            td role="cell" { @if text("verdict") == "counted" { span.good { "counted" } } @else { span.busy { (text("verdict").replace('_', " ")) } } }
+            td role="cell" { @if text("verdict") == "counted" { span.good { "counted" } } @else { span.busy { (text("verdict").replace('_', " ")) } }
+                @if !text("ballot").is_empty() { " " code { (text("ballot")) } }
+                @if let Some(action) = action.filter(|_| log.is_manageable) {
+                    " " a href={ (manage_path(&log.definition.name)) "/strike?ballot=" (utf8_percent_encode(text("id"), NON_ALPHANUMERIC)) } { (action) }
+                }
+            }
             td role="cell" data-label="Ballot" { code { (text("id")) } }
         }
     }

@@ -2,10 +2,11 @@
 
 use contests::{
     Definition, Standings,
+    definition::Tally,
     standings::{Ranking, StandingsHistory},
 };
 
-use super::standings::TitledTally;
+use super::{Period, standings::TitledTally};
 
 /// Layout of a contest's standings.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -61,6 +62,8 @@ pub struct ContestPage {
     pub waiting: Option<u64>,
     /// Layout.
     pub layout: ContestLayout,
+    /// Period of the charts over time; `None` for the whole contest.
+    pub period: Option<Period>,
 }
 
 impl ContestPage {
@@ -78,23 +81,20 @@ impl ContestPage {
         may_be_public && (self.standings.hidden || self.definition.hides_standings(self.standings.state, Some(1)))
     }
 
-    fn find_tally<'a>(&'a self, name: &'a str) -> Option<TitledTally<'a>> {
-        if self.hides_standings() {
-            return None;
-        }
-        let ranking = self.standings.tallies.get(name).filter(|ranking: &&Ranking| !ranking.rows.is_empty())?;
-        Some(TitledTally { definition: &self.definition, name, ranking })
+    fn find_tally<'a>(&'a self, rules: &'a Tally) -> Option<TitledTally<'a>> {
+        let has_ballots = |ranking: &&Ranking| ranking.rows.iter().any(|row| !row.is_only_listed);
+        let ranking =
+            self.standings.tallies.get(&rules.name).filter(|_| !self.hides_standings()).filter(has_ballots)?;
+        Some(TitledTally { definition: &self.definition, rules, ranking })
     }
 
     /// Returns the tally to show first; `None` before the first ballot, and while the standings are hidden.
     pub(super) fn board(&self) -> Option<TitledTally<'_>> {
-        self.find_tally(&self.standings.board)
+        self.find_tally(&self.definition.tallies[self.definition.board])
     }
 
-    /// Returns all tallies with rows: the board, then the others in the order of the contest's file.
+    /// Returns the tallies that have ballots and a chart of their own, beginning with the board.
     pub(super) fn tallies(&self) -> impl Iterator<Item = TitledTally<'_>> {
-        let board = self.standings.board.as_str();
-        let others = self.definition.tallies.iter().map(|tally| tally.name.as_str()).filter(move |name| *name != board);
-        std::iter::once(board).chain(others).filter_map(move |name| self.find_tally(name))
+        self.definition.list_charted_tallies().into_iter().filter_map(|rules| self.find_tally(rules))
     }
 }

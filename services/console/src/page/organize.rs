@@ -9,6 +9,8 @@ mod gate;
 mod jury;
 mod manage;
 mod new_form;
+mod strike;
+mod texts;
 
 pub use code_sheet::{CodeSheet, MAX_EXPORTED_CODES, MAX_PRINTED_CODES, render_code_sheet};
 pub use confirm::{confirm_clear, confirm_close};
@@ -20,6 +22,8 @@ pub use manage::render_manage_page;
 use maud::{Markup, html};
 pub use new_form::{NewContestForm, render_new_form};
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+pub use strike::confirm_ballots;
+pub use texts::{MAX_MANAGED_TEXTS, list_typed_fields, render_texts_page};
 
 use super::frame::{Frame, NavigationItem};
 use crate::assets::CONTEST_STYLES;

@@ -5,7 +5,7 @@ mod tasks;
 mod versions;
 
 use client::{Contest, RuleCondition, RuleStatus, ServiceWorkload, TaskPage};
-use contests::Standings;
+use contests::{Definition, Standings};
 use flow::api::Flow;
 use jiff::Timestamp;
 use maud::{Markup, html};
@@ -13,21 +13,24 @@ use releases::VersionBoard;
 use scaling::RecordedDecision;
 
 use super::{
+    dashboard::render_ranking,
     format_count, format_number,
     frame::{Frame, NavigationItem},
     message::render_message,
-    organize::render_new_button,
+    organize::NEW_PATH,
     rules::{condition_badge, rule_path},
     run::{ListedRun, render_local_runs},
-    standings::find_leader,
-    system::render_summary,
+    standings::TitledTally,
+    system::{render_rate_chart, render_summary},
 };
 use crate::time::render_age;
 
 /// Seconds after which the page reloads without script.
 const REFRESH: u32 = 15;
 /// Maximum number of contests on the page.
-pub const MAX_OPEN_CONTESTS: usize = 8;
+pub const MAX_OPEN_CONTESTS: usize = 7;
+/// Number of rows of each.
+pub const MAX_LEADING_ROWS: usize = 4;
 
 /// Reason why a part of the page cannot be shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,6 +51,8 @@ pub type Part<T> = Result<T, PartError>;
 pub struct OpenContest {
     /// The contest.
     pub contest: Contest,
+    /// Its definition; `None` if it could not be read.
+    pub definition: Option<Definition>,
     /// Standings; `None` if they could not be read.
     pub standings: Option<Standings>,
 }
@@ -114,11 +119,11 @@ pub fn overview_live(overview: &Overview) -> Markup {
         @if !matches!(overview.flow, Err(PartError::NotPermitted)) {
             (render_section("system", "/system", "System", &overview.flow, render_summary))
         }
+        (render_section("contests", "/standings", "Open contests", &overview.contests, |all| render_contests(all, overview.flow.as_ref().ok())))
         (tasks::render_search())
         @if !overview.local_runs.is_empty() { (render_local_runs(&overview.local_runs, now)) }
         (render_section("tasks", "/tasks", "Tasks", &overview.tasks, |page| tasks::render_tasks(page, now)))
         div.parts {
-            (render_section("contests", "/standings", "Open contests", &overview.contests, |all| render_contests(all)))
             (render_section("scaling", "/autoscaling", "Scaling", &overview.scaling, |all| render_scaling(all, overview.is_simulated, now)))
             (render_section("versions", "/releases", "Versions", &overview.versions, versions::render_versions))
             (services::render_services(overview))
@@ -142,30 +147,45 @@ fn render_section<T>(id: &str, path: &str, title: &str, part: &Part<T>, render: 
     }
 }
 
-fn render_contests(contests: &[OpenContest]) -> Markup {
+fn render_contests(contests: &[OpenContest], flow: Option<&Flow>) -> Markup {
     html! {
         @if contests.is_empty() { p.soft { "No contest is open." } }
-        ul.lines {
-            @for OpenContest { contest, standings } in contests {
-                li data-key=(contest.name) {
-                    a href={ "/standings/" (contest.name) } { (contest.title) }
-                    @if let Some(standings) = standings {
-                        div {
-                            @match find_leader(standings) {
-                                Some(leader) => {
-                                    strong { (leader.name) } (if leader.is_tied { " shares the lead" } else { " leads" })
-                                    span.soft { " · " (format_number(standings.totals.counted)) " counted" }
-                                }
-                                None if standings.hidden => span.soft { (format_number(standings.totals.counted)) " counted" },
-                                None => span.soft { "No ballots yet" },
-                            }
-                        }
-                    }
-                }
+        @else {
+            div.lead {
+                @for open in contests { (render_contest(open)) }
+                @if let Some(flow) = flow { (render_rate_chart(flow)) }
             }
-            @if contests.len() >= MAX_OPEN_CONTESTS { li { a href="/standings" { "All contests" } } }
         }
-        (render_new_button())
+        p.actions {
+            a.button href=(NEW_PATH) { "New contest" }
+            @if contests.len() >= MAX_OPEN_CONTESTS { a.button href="/standings" { "All contests" } }
+        }
+    }
+}
+
+fn render_contest(OpenContest { contest, definition, standings }: &OpenContest) -> Markup {
+    let counted = standings.as_ref().map(|standings| standings.totals.counted);
+    let board = definition.as_ref().zip(standings.as_ref().filter(|standings| !standings.hidden && counted > Some(0)));
+    let board = board.and_then(|(definition, standings)| {
+        let rules = &definition.tallies[definition.board];
+        Some(TitledTally { definition, rules, ranking: standings.tallies.get(&rules.name)? })
+    });
+    html! {
+        figure.chart data-key=(contest.name) {
+            figcaption {
+                strong { a href={ "/standings/" (contest.name) } { (contest.title) } }
+                @if let Some(counted @ 1..) = counted { " " span.soft { (format_number(counted)) " counted" } }
+            }
+            @match board {
+                Some(board) => (render_ranking(board, &board.ranking.rows)),
+                None if counted == Some(0) => p.soft { "No ballots yet" },
+                None if standings.as_ref().is_some_and(|standings| standings.hidden) => p.soft { "The standings are hidden" },
+                None => {},
+            }
+            @if definition.as_ref().is_some_and(|definition| definition.audience.is_some()) {
+                p.hint { a href=(audience::screen_path(&contest.name)) { "Big screen" } }
+            }
+        }
     }
 }
 

@@ -5,12 +5,12 @@ mod chart;
 mod tests;
 
 use client::{MeasurementSeries, RuleStatus};
-use jiff::{SignedDuration, Timestamp};
+use jiff::Timestamp;
 use maud::{Markup, html};
 use scaling::{ManualReplicas, Mode, RecordedDecision};
-use serde::Deserialize;
 
 use super::{
+    chart::{Period, render_periods},
     frame::{Frame, NavigationItem},
     message::render_message,
     rules::{condition_badge, rule_path},
@@ -25,46 +25,9 @@ const MAX_DECISIONS: usize = 50;
 const PAUSES: [(u32, &str); 4] =
     [(0, "until somebody resumes it"), (1, "for 1 hour"), (8, "for 8 hours"), (24, "for 24 hours")];
 
-/// Period that the page shows.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Deserialize)]
-pub enum Period {
-    /// The last hour.
-    #[default]
-    #[serde(rename = "1h")]
-    Hour,
-    /// The last six hours.
-    #[serde(rename = "6h")]
-    SixHours,
-    /// The last 24 hours.
-    #[serde(rename = "24h")]
-    Day,
-    /// The last seven days.
-    #[serde(rename = "7d")]
-    Week,
-}
-
-impl Period {
-    const ALL: [Self; 4] = [Self::Hour, Self::SixHours, Self::Day, Self::Week];
-
-    /// Returns the period as the API and the page's query spell it.
-    pub fn as_str(self) -> &'static str {
-        match self {
-            Self::Hour => "1h",
-            Self::SixHours => "6h",
-            Self::Day => "24h",
-            Self::Week => "7d",
-        }
-    }
-
-    fn length(self) -> SignedDuration {
-        SignedDuration::from_hours(match self {
-            Self::Hour => 1,
-            Self::SixHours => 6,
-            Self::Day => 24,
-            Self::Week => 7 * 24,
-        })
-    }
-}
+/// Periods to choose from.
+const PERIODS: [Option<Period>; 4] =
+    [Some(Period::Hour), Some(Period::SixHours), Some(Period::Day), Some(Period::Week)];
 
 /// Rule with everything that its page shows.
 #[derive(Debug, Clone)]
@@ -86,15 +49,8 @@ pub fn rule(details: &RuleDetails, is_simulated: bool, signed_in: Option<&str>) 
     let RuleDetails { rule, period, .. } = details;
     let path = rule_path(&rule.name);
     let content = html! {
-        h1 { (rule.name) }
+        div.heading { h1 { (rule.name) } (render_periods(&format!("{path}?"), &PERIODS, Some(*period))) }
         (super::render_simulation_note(is_simulated))
-        nav.actions aria-label="Period" {
-            @for one in Period::ALL {
-                a.button href={ (path) "?since=" (one.as_str()) } aria-current=[(one == *period).then_some("page")] {
-                    (one.as_str())
-                }
-            }
-        }
         div #live data-changes={ (path) "/changes?since=" (period.as_str()) } { (rule_live(details)) }
         (render_forms(rule, &path, signed_in))
         p { a href="/autoscaling" { "All scaling rules" } }

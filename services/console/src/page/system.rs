@@ -10,9 +10,11 @@ mod summary;
 use flow::api::{Flow, FlowOrigin};
 use maud::{Markup, html};
 pub use runbook::render_runbook;
-pub use summary::render_summary;
+pub use summary::{render_rate_chart, render_summary};
 
 use super::{
+    Period,
+    chart::render_periods,
     frame::{Frame, NavigationItem, format_sentence},
     message::render_message,
 };
@@ -20,26 +22,30 @@ use crate::{assets::SYSTEM_STYLES, time::format_exact};
 
 /// Seconds after which the page reloads without script.
 const REFRESH: u32 = 5;
+/// Period that the API's history covers.
+pub const LONGEST_PERIOD: Period = Period::QuarterHour;
+/// Periods to choose from.
+const PERIODS: [Option<Period>; 3] = [Some(Period::Minute), Some(Period::FiveMinutes), Some(LONGEST_PERIOD)];
 
 /// Renders the page.
-pub fn render_page(flow: &Flow, signed_in: Option<&str>) -> Markup {
+pub fn render_page(flow: &Flow, period: Period, signed_in: Option<&str>) -> Markup {
     let content = html! {
-        h1 { "System" }
-        div #live data-changes="/changes/system" { (render_live(flow)) }
+        div.heading { h1 { "System" } (render_periods("/system?", &PERIODS, Some(period))) }
+        div #live data-changes={ "/changes/system?since=" (period.as_str()) } { (render_live(flow, period)) }
     };
     let frame = Frame::new("System", NavigationItem::System, signed_in);
     Frame { refresh: Some(REFRESH), more_styles: Some(&SYSTEM_STYLES), ..frame }.around(&content)
 }
 
 /// Renders the live part of the page.
-pub fn render_live(flow: &Flow) -> Markup {
+pub fn render_live(flow: &Flow, period: Period) -> Markup {
     html! {
         (render_findings(flow))
         (pipelines::render_tasks(flow))
-        (pipelines::render_contests(flow))
-        (charts::render_rules(flow))
+        (pipelines::render_contests(flow, period))
+        (charts::render_rules(flow, period))
         (pipelines::render_stores(flow))
-        (charts::render_services(flow))
+        (charts::render_services(flow, period))
         (pipelines::render_queue_table(flow))
         p.hint #origin {
             @match flow.source {

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 
 use client::Rejected;
 use contests::{ContestKind, Definition, ballot::MAX_VOTER_LENGTH, definition::VoterRules, gate::ContestState};
+use jiff::Timestamp;
 use maud::{Markup, html};
 
 use super::{
@@ -18,9 +19,11 @@ use super::{
     format_count,
     frame::{Frame, NavigationItem},
     message::render_message,
-    titles,
 };
-use crate::{assets::CONTEST_STYLES, time::format_period};
+use crate::{
+    assets::CONTEST_STYLES,
+    time::{format_period, render_local_time},
+};
 
 pub use choices::collect_choices;
 use inputs::{description_ids, render_field, render_labeled};
@@ -36,6 +39,8 @@ pub struct VoteForm {
     pub definition: Definition,
     /// State of the contest. The form is shown only while it is open.
     pub state: ContestState,
+    /// Time at which it opens or closes, if that is planned.
+    pub next_change: Option<Timestamp>,
     /// Id of the ballot that this form casts. It counts once, even if the form is sent twice.
     pub id: String,
     /// Input by field name.
@@ -79,6 +84,11 @@ pub fn vote(form: &VoteForm, signed_in: Option<&str>) -> Markup {
         (section_links(&form.definition.name, form.state, Section::Vote))
         @if form.without_cookie { (render_cookie_note(&form.definition.name)) }
         (render_refusals(form))
+        @match (form.state, form.next_change) {
+            (ContestState::Open, Some(time)) => p #schedule { "Closes " b { (render_local_time(time)) } },
+            (ContestState::Upcoming, Some(time)) => p #schedule { "Opens " b { (render_local_time(time)) } },
+            _ => {},
+        }
         @match form.state {
             ContestState::Open => (render_fields(form)),
             ContestState::Upcoming => div.note { p { "This contest is not open yet." } },
@@ -117,7 +127,7 @@ fn render_refusals(form: &VoteForm) -> Markup {
                 ul.problems {
                     @for fault in &form.faults {
                         li.error {
-                            @if form.has_field(&fault.field) { a href={ "#f-" (fault.field) } { (titles::field_title(&form.definition, &fault.field)) } ": " }
+                            @if form.has_field(&fault.field) { a href={ "#f-" (fault.field) } { (form.definition.caption_field(&fault.field)) } ": " }
                             @else if !fault.field.is_empty() { (fault.field) ": " }
                             (render_message(problem_text(fault)))
                         }

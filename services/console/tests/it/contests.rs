@@ -1,6 +1,8 @@
 //! Contests: the page with ingest and tally in one process, on embedded stores.
 
 mod browser;
+mod corrections;
+mod dashboard;
 mod evening;
 mod hall;
 mod hidden;

@@ -141,11 +141,13 @@ fn contest(number: usize) -> Value {
 
 async fn respond_with_standings(Query(asked): QueryMap) -> Json<Standings> {
     let votes = |number| (format!("bands\u{1f}{}", random_text(number, 40)), 1);
-    let counts = Counts { totals: Totals::default(), counters: (0..10_000).map(votes).collect() };
+    let counts =
+        Counts { totals: Totals { counted: 10_000, ..Totals::default() }, counters: (0..10_000).map(votes).collect() };
     let status = StandingsStatus { settled: true, version: 1, ..StandingsStatus::new(ContestState::Open) };
     let top = asked.get("top").and_then(|top| top.parse().ok());
+    let offset = asked.get("offset").map_or(0, |offset| offset.parse().expect("a number"));
     let definition = Definition::parse(&definition().to_string()).expect("a contest");
-    Json(Standings::rank(&definition, &counts, status, StandingsFilter { tally: None, top }))
+    Json(Standings::rank(&definition, &counts, status, StandingsFilter { top, offset, ..StandingsFilter::default() }))
 }
 
 fn audit() -> Audit {

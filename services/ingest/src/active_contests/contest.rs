@@ -127,6 +127,11 @@ impl ActiveContest {
         state
     }
 
+    /// Returns when the contest opens or closes by itself.
+    pub fn find_planned_change(&self) -> Option<Timestamp> {
+        self.gate.load().numbered.gate.find_planned_change(&self.definition.open, Timestamp::now())
+    }
+
     /// Applies a change of the gate, unless a later one is known.
     pub fn set_gate(&self, changed: &NumberedGate) {
         self.gate.rcu(|known| {

@@ -26,6 +26,8 @@ pub(crate) struct ContestChange<'a> {
     pub(crate) is_dry_run: bool,
     /// True to refuse a contest that exists.
     pub(crate) must_be_new: bool,
+    /// Revision that the change is based on, if it must not overwrite a later one.
+    pub(crate) expected_revision: Option<&'a str>,
 }
 
 /// A definition that should be in force, and the tenant that owns it unless a file does.
@@ -116,6 +118,16 @@ impl ActiveContests {
             self.records.follow_organized(&mut known).await?;
             let is_new = !known.by_name.contains_key(name);
             let tenant = self.check_owner(&known, name, definition.is_some(), change).await?;
+            let current = known.by_name.get(name).and_then(|contest| contest.revision);
+            // A repeated request finds its own revision.
+            if current != definition.map(Definition::revision)
+                && change
+                    .expected_revision
+                    .is_some_and(|expected| current.is_some_and(|own| own.to_string() != expected))
+            {
+                let detail = format!("`{name}` was changed in the meantime; read it again");
+                return Err(HttpError::new(StatusCode::PRECONDITION_FAILED, "contest-changed", detail));
+            }
             if let Some(definition) = definition {
                 self.check_and_store(definition, change.is_dry_run).await?;
             }

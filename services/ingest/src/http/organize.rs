@@ -3,7 +3,7 @@
 use axum::{
     Json,
     extract::{Request, State},
-    http::StatusCode,
+    http::{StatusCode, header},
 };
 use bootstrap::{
     Caller, HttpError,
@@ -57,7 +57,7 @@ pub struct PutOptions {
 /// files.
 #[utoipa::path(
     put, path = "/contests/{contest}", tag = "contests", operation_id = "put_contest",
-    params(("contest" = String, Path, description = "Name of the contest."), PutOptions),
+    params(("contest" = String, Path, description = "Name of the contest."), PutOptions, ("If-Match" = Option<String>, Header, description = "Revision that the contest must still have, in quotes.", nullable = false)),
     request_body(
         description = "The answers for a template, or a contest file of at most 64 KiB.",
         content((TemplateAnswers = "application/json"), (String = "application/yaml")),
@@ -69,6 +69,7 @@ pub struct PutOptions {
         Absent,
         RefusedBody,
         NameTaken,
+        (status = 412, description = "The contest has another revision than `If-Match` names."),
         (status = 422, description = "The contest is invalid; `errors` lists all problems."),
     ),
 )]
@@ -80,8 +81,12 @@ pub(super) async fn put_contest(
     request: Request,
 ) -> Result<Json<StoredContest>, HttpError> {
     caller.require_organizer()?;
+    let expected =
+        request.headers().get(header::IF_MATCH).map(|tag| String::from_utf8_lossy(tag.as_bytes()).into_owned());
+    let expected_revision = expected.as_deref().map(|tag| tag.trim_matches('"')).filter(|tag| *tag != "*");
     let (definition, warnings) = read_definition(&ingest, &name, options.create, request).await?;
-    let change = ContestChange { caller: &caller, is_dry_run: options.dry_run, must_be_new: options.create };
+    let change =
+        ContestChange { caller: &caller, is_dry_run: options.dry_run, must_be_new: options.create, expected_revision };
     let created = Box::pin(ingest.0.contests.organize(&name, Some(&definition), change)).await?;
     if !options.dry_run {
         let action = if created { "contest.created" } else { "contest.changed" };
@@ -151,7 +156,7 @@ pub(super) async fn withdraw_contest(
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<StatusCode, HttpError> {
     caller.require_organizer()?;
-    let change = ContestChange { caller: &caller, is_dry_run: false, must_be_new: false };
+    let change = ContestChange { caller: &caller, is_dry_run: false, must_be_new: false, expected_revision: None };
     Box::pin(ingest.0.contests.organize(&name, None, change)).await?;
     caller.record_change(&ingest.0.context.records, "contest.withdrawn", &name, "").await;
     tokio::time::sleep(PROPAGATION_TIME).await;

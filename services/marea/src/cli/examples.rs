@@ -388,6 +388,7 @@ const CONTEST_EXAMPLES: [(&str, &str); 27] = [
     (
         "create",
         "  marea contest create lunch --title 'Where do we eat?' --choice Tacos --choice Pizza
+  marea contest create band --template open-answer --title 'Your favorite band?'
   marea contest create gala --template judges --title Gala --choice Ana --choice Luis --voters code",
     ),
     ("apply", "  marea contest apply songs.yaml --dry-run\n  marea contest apply songs.yaml"),
@@ -397,13 +398,15 @@ const CONTEST_EXAMPLES: [(&str, &str); 27] = [
         "  marea contest codes gala --count 200 > codes.csv\n  marea contest codes gala --count 50 --from 201 -o json",
     ),
     ("add-choice", "  marea contest add-choice lunch Soup"),
-    ("remove-choice", "  marea contest remove-choice lunch Tacos"),
+    ("remove-choice", "  marea contest remove-choice lunch Tacos\n  marea contest remove-choice band 'a rude answer'"),
     ("copy", "  marea contest copy gala final --title 'The final'"),
     ("clear", "  marea contest clear gala --yes"),
     ("jury", "  marea contest jury gala"),
     (
         "strike",
-        "  marea contest strike gala 4                the judge with code 4
+        "  marea contest strike meet trial            the ballots of the voter trial
+  marea contest strike meet --ballot b7      one ballot
+  marea contest strike gala 4                in a jury, the judge with code 4
   marea contest strike gala 2 --choice Luna  one score
   marea contest strike gala 4 --undo",
     ),
@@ -433,6 +436,7 @@ const CONTEST_EXAMPLES: [(&str, &str); 27] = [
     (
         "standings",
         "  marea contest standings bands --watch\n  marea contest standings bands --tally albums --top 5
+  marea contest standings bands --key 'Alux Nahual'
   marea contest standings bands -o csv --escape-formulas > ranking.csv",
     ),
     ("dashboard", "  marea contest dashboard bands > bands.json"),

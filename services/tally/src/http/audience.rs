@@ -16,9 +16,6 @@ use super::{
 };
 use crate::{TallyService, definitions::CurrentContest};
 
-/// Number of rows that are ranked for the big screen: as many as a field can list.
-const MAX_SCREEN_ROWS: usize = 256;
-
 /// Returns the public routes.
 pub fn audience_routes(tally: &TallyService) -> Router {
     Router::new()
@@ -38,14 +35,18 @@ async fn render_screen(
     let texts = Texts::for_request(headers);
     let CurrentContest { definition, gate } = find_public_contest(&tally.0.definitions, name, texts).await?;
     let data = tally.read_standings_data(definition.clone(), &gate).await.map_err(|_| show_outage(texts))?;
-    let filter =
-        StandingsFilter { tally: Some(&definition.tallies[definition.board].name), top: Some(MAX_SCREEN_ROWS) };
+    let filter = StandingsFilter {
+        tally: Some(&definition.tallies[definition.board].name),
+        top: Some(Screen::MAX_ROWS),
+        ..StandingsFilter::default()
+    };
     let now = Timestamp::now();
     let screen = Screen {
         definition: &definition,
         standings: &data.rank(filter),
-        next_change: gate.next_change(&definition.open, now).map(|at| at.duration_since(now).unsigned_abs()),
+        next_change: gate.find_planned_change(&definition.open, now).map(|at| at.duration_since(now).unsigned_abs()),
         base_url: &find_base_url(&tally.find_public_url().unwrap_or_default(), headers, uri),
+        live_path: &format!("{}/live", audience::screen_path(&definition.name)),
         is_shared: tally.find_shared_address().is_some(),
     };
     Ok(render(screen, texts))

@@ -183,14 +183,16 @@ pub async fn audit_contest(
     Ok(Json(read_audit(&tally, &contest).await?))
 }
 
-/// Audits a round, with the corrections of a jury.
+/// Audits a round, with its corrections and strikes.
 pub(super) async fn read_audit(tally: &TallyService, contest: &CurrentContest) -> Result<Audit, HttpError> {
     let mut audit = tally.audit(&contest.log_name()).await.map_err(store_unavailable)?;
-    if contest.definition.voters.corrections {
-        let counts = tally.0.counter_cache.read_counts(&contest.log_name()).await.map_err(store_unavailable)?.counts;
-        // Otherwise a ballot that is replaced already may be among the counted ones.
+    if let Some(counts) = tally.0.verdicts.read_counts(contest).await.map_err(store_unavailable)? {
+        // Otherwise a ballot that is replaced or struck already may be among the counted ones.
         audit.settled &= counts.totals.batches == audit.totals.batches;
-        audit.totals.apply_corrections(&Corrections::read(&contest.definition, &counts.counters));
+        match contest.definition.voters.corrections {
+            true => audit.totals.apply_corrections(&Corrections::read(&contest.definition, &counts.counters)),
+            false => audit.totals.set_aside(counts.totals.struck, counts.totals.rulings),
+        }
     }
     Ok(audit)
 }

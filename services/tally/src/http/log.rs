@@ -1,7 +1,5 @@
 //! `GET /contests/{contest}/ballots`: the ballot log, newest first.
 
-use std::sync::Arc;
-
 use axum::{Json, extract::State};
 use bootstrap::{
     Caller, HttpError,
@@ -13,16 +11,16 @@ use bootstrap::{
 use contests::{
     Definition, FieldValue, Round,
     api::{BallotRow, LogPage},
-    corrections::{Corrections, LogVerdict},
+    corrections::LogVerdict,
     decimal,
     definition::{ExpectedValue, FieldType},
     spelling::{fold_case, normalized},
-    strike::Ruling,
+    strike::{Ruling, StrikeTarget},
 };
 use jiff::Timestamp;
 
 use super::{find_round, store_unavailable};
-use crate::TallyService;
+use crate::{TallyService, verdicts::judge_by};
 
 const DEFAULT_LIMIT: usize = 50;
 const MAX_LIMIT: usize = 1_000;
@@ -66,31 +64,29 @@ pub async fn list_ballots(
     let LogRequest { query, round, verdict } = parse_query(&current.definition, parameters)?;
     let contest = find_round(&tally.0.definitions, &name, round).await?;
     let definition = &contest.definition;
-    let page = tally.0.stores.ballots.query_log(&contest.log_name(), &query).await.map_err(|error| {
-        if error.is_invalid_cursor() {
-            return HttpError::invalid_parameter("cursor", "expected the value of `next` from the previous page");
-        }
-        if error.is_busy() {
-            return HttpError::unavailable("too many ballot searches are running; try again in a moment");
-        }
-        tracing::warn!(%error, contest = definition.name, "search of the ballot log failed");
-        // Fields have no index, so a filter without matches reads the whole log.
-        HttpError::unavailable(
-            "the ballot log did not answer in time; try again, or limit the search with `since` and `until`",
-        )
-    })?;
-    let counts = match definition.voters.corrections {
-        true => tally.0.counter_cache.read_counts(&contest.log_name()).await.map_err(store_unavailable)?.counts,
-        false => Arc::default(),
-    };
-    let corrections = Corrections::read(definition, &counts.counters);
-    let judge = |row: ballots::LoggedBallot| {
-        let logged = if row.counted { LogVerdict::Counted } else { LogVerdict::OverLimit };
-        let logged = Ruling::of_tenant(&row.tenant).map_or(logged, LogVerdict::Ruling);
-        let found = corrections.find_verdict(&row.tenant, &row.id).unwrap_or(logged);
+    let page = tally.0.stores.ballots.query_log(&contest.log_name(), &query).await;
+    let page = page.map_err(|error| explain_search_failure(&name, &error))?;
+    let counts = tally.0.verdicts.read_counts(&contest).await.map_err(store_unavailable)?.unwrap_or_default();
+    let judge = judge_by(definition, &counts);
+    let select = |row: ballots::LoggedBallot| {
+        let found = judge(&row);
         verdict.is_none_or(|wanted| wanted == found).then(|| show_ballot(definition, row, found))
     };
-    Ok(Json(LogPage { ballots: page.rows.into_iter().filter_map(judge).collect(), next: page.next }))
+    Ok(Json(LogPage { ballots: page.rows.into_iter().filter_map(select).collect(), next: page.next }))
+}
+
+pub(super) fn explain_search_failure(contest: &str, error: &ballots::Error) -> HttpError {
+    if error.is_invalid_cursor() {
+        return HttpError::invalid_parameter("cursor", "expected the value of `next` from the previous page");
+    }
+    if error.is_busy() {
+        return HttpError::unavailable("too many ballot searches are running; try again in a moment");
+    }
+    tracing::warn!(%error, contest, "search of the ballot log failed");
+    // Fields have no index, so a filter without matches reads the whole log.
+    HttpError::unavailable(
+        "the ballot log did not answer in time; try again, or limit the search with `since` and `until`",
+    )
 }
 
 /// Parameters of a request.
@@ -128,7 +124,7 @@ fn parse_query(definition: &Definition, parameters: Vec<(String, String)>) -> Re
         }
     }
     // With corrections, only the counters know the verdicts.
-    query.counted = verdict.filter(|_| !definition.voters.corrections).map(|verdict| verdict == LogVerdict::Counted);
+    query.counted = verdict.filter(|_| !definition.voters.corrections).map(|verdict| verdict != LogVerdict::OverLimit);
     Ok(LogRequest { query, round, verdict })
 }
 
@@ -183,7 +179,16 @@ fn show_ballot(definition: &Definition, row: ballots::LoggedBallot, verdict: Log
     // Rows keep the fields of their own revision. A field that the contest no longer has may have been hidden, so it is
     // not shown.
     let visible = row.values.into_iter().filter(|(name, _)| definition.shows_field(name));
-    let fields = visible.map(|(name, value)| {
+    let is_removed = |(name, value): &(String, FieldValue<'_>)| {
+        let field = definition.field_position(name).map(|position| &definition.fields[position]);
+        matches!((field, value), (Some(field), FieldValue::Text(text)) if field.is_typed() && field.is_removed(text))
+    };
+    let (removed, visible): (Vec<_>, Vec<_>) = visible.partition(is_removed);
+    let (voter, ballot) = match Ruling::read_entry(&row.tenant, "") {
+        Some((_, StrikeTarget::Ballot(_))) => (None, row.voter),
+        _ => (row.voter.filter(|_| !definition.is_hidden("voter")), None),
+    };
+    let fields = visible.into_iter().map(|(name, value)| {
         let value = match value {
             FieldValue::Missing => serde_json::Value::Null,
             FieldValue::Text(text) => normalized(&text).into(),
@@ -198,7 +203,9 @@ fn show_ballot(definition: &Definition, row: ballots::LoggedBallot, verdict: Log
         id: row.id,
         time: row.time,
         verdict: verdict.as_str(),
-        voter: row.voter.filter(|_| !definition.is_hidden("voter")).map(|voter| normalized(&voter).into_owned()),
+        voter: voter.map(|voter| normalized(&voter).into_owned()),
+        ballot,
+        removed: removed.into_iter().map(|(name, _)| name).collect(),
         fields: fields.collect(),
     }
 }

@@ -158,7 +158,7 @@ pub async fn put_loss(
     Ok(Json(read_audit(&tally, &contest).await?))
 }
 
-async fn require_manager(tally: &TallyService, caller: &Caller, name: &String) -> Result<(), HttpError> {
+pub(super) async fn require_manager(tally: &TallyService, caller: &Caller, name: &String) -> Result<(), HttpError> {
     let owners = tally.0.definitions.read_owners(&[name]).await?;
     if caller.may_manage(owners.by_name.get(name).map(|contest| &contest.tenant)) {
         return Ok(());

@@ -7,7 +7,7 @@ use crate::definitions::{CurrentContest, DefinitionCache};
 
 /// Returns the page for a store that does not answer.
 pub(super) fn show_outage(texts: &Texts) -> Page {
-    show_message(texts, None, StatusCode::SERVICE_UNAVAILABLE)
+    show_message(texts, StatusCode::SERVICE_UNAVAILABLE)
 }
 
 /// Treats a contest without an audience as missing, so that its name stays private.
@@ -18,5 +18,5 @@ pub(super) async fn find_public_contest(
 ) -> Result<CurrentContest, Page> {
     let found = definitions.read_current(name).await.map_err(|_| show_outage(texts))?;
     let public = found.filter(|contest| contest.definition.audience.is_some());
-    public.ok_or_else(|| show_message(texts, None, StatusCode::NOT_FOUND))
+    public.ok_or_else(|| show_message(texts, StatusCode::NOT_FOUND))
 }

@@ -2,7 +2,7 @@
 
 use audience::{
     Notice, Outcome, Page, Receipt, ReceiptLink, SHEET_COOKIE, Sheet, SheetKey, Texts, has_sheet, list_cookies,
-    show_message, show_outcome, show_sheet_link,
+    show_message, show_outcome, show_sheet_link, show_state,
 };
 use axum::{
     extract::{Path, Query, State, rejection::QueryRejection},
@@ -17,7 +17,7 @@ use jiff::Timestamp;
 use serde::Deserialize;
 
 use super::public_contest::find_public_contest;
-use crate::{TallyService, definitions::CurrentContest};
+use crate::{TallyService, definitions::CurrentContest, verdicts::order_values};
 
 /// Highest number of ballots from one sheet.
 const MAX_SCORES: u16 = 256;
@@ -34,6 +34,10 @@ fn find_state(contest: &CurrentContest) -> ContestState {
     contest.gate.state_at(&contest.definition.open, Timestamp::now())
 }
 
+fn find_planned_change(contest: &CurrentContest) -> Option<Timestamp> {
+    contest.gate.find_planned_change(&contest.definition.open, Timestamp::now())
+}
+
 /// Says whether the ballots of a form count. For those of a sheet, shows the sheet once they do.
 pub async fn show_receipt(
     State(tally): State<TallyService>,
@@ -45,7 +49,7 @@ pub async fn show_receipt(
     let contest = find_public_contest(&tally.0.definitions, &name, texts).await?;
     let query = query.ok().filter(|query| query.scores <= MAX_SCORES);
     let Some((receipt, Query(ReceiptQuery { round, scores }))) = Receipt::parse(&receipt).zip(query) else {
-        return Err(show_message(texts, None, StatusCode::NOT_FOUND));
+        return Err(show_message(texts, StatusCode::NOT_FOUND));
     };
     let link = ReceiptLink { receipt, round, scores };
     let definition = &contest.definition;
@@ -59,11 +63,8 @@ pub async fn show_receipt(
     if !definition.voters.corrections {
         let found = tally.0.stores.ballots.find_decided(&contest.log_name(), &receipt.ballot_id()).await;
         return Ok(match found.ok().flatten() {
-            Some(row) if row.counted => {
-                let find = |name: &str| row.values.iter().find(|(own, _)| own == name).map(|(_, value)| value.clone());
-                let values = definition.fields.iter().map(|field| find(&field.name).unwrap_or(FieldValue::Missing));
-                show(Outcome::Counted, &values.collect::<Vec<_>>())
-            }
+            Some(row) if row.counted && tally.0.verdicts.is_struck(&contest, &row).await => show(Outcome::Struck, &[]),
+            Some(row) if row.counted => show(Outcome::Counted, &order_values(definition, &row)),
             Some(_) => show(Outcome::AlreadyVoted, &[]),
             None => show(Outcome::Undecided(link), &[]),
         });
@@ -96,10 +97,10 @@ pub async fn show_sheet(
     let texts = Texts::for_request(&headers);
     let contest = find_public_contest(&tally.0.definitions, &name, texts).await?;
     if !has_sheet(&contest.definition) {
-        return Err(show_message(texts, None, StatusCode::NOT_FOUND));
+        return Err(show_message(texts, StatusCode::NOT_FOUND));
     }
     if find_state(&contest) != ContestState::Open {
-        return Ok(show_message(texts, Some((&contest.definition, find_state(&contest))), StatusCode::OK));
+        return Ok(show_state(texts, &contest.definition, find_state(&contest), find_planned_change(&contest)));
     }
     let read = tally.0.counter_cache.read_counts(&contest.log_name()).await;
     let notice = read.is_err().then_some(Notice::SheetUnavailable);
@@ -125,5 +126,6 @@ fn render_sheet(
     };
     let answers =
         Sheet::fill_in(definition, texts, corrections.current.iter().filter(|version| version.voter == voter));
-    Sheet { definition, round: contest.gate.round, voter: &voter, answers: &answers }.render(texts, notice, &[])
+    let closes = find_planned_change(contest);
+    Sheet { definition, round: contest.gate.round, voter: &voter, answers: &answers, closes }.render(texts, notice, &[])
 }

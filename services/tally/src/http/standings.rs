@@ -1,5 +1,6 @@
 //! `GET /contests/{contest}/standings`, as JSON or as a stream of events.
 
+mod query;
 mod stream;
 
 use std::{
@@ -16,21 +17,17 @@ use axum::{
 use bootstrap::{
     Caller, HttpError,
     http::{
-        Path, Query, accepts, client_has_tag,
+        Path, accepts, client_has_tag,
         error_responses::{Denied, Invalid},
     },
 };
 use bytes::Bytes;
-use contests::{
-    Round,
-    standings::{MAX_REQUESTED_ROWS, StandingsFilter, StandingsWithHistory},
-};
+use contests::standings::{StandingsFilter, StandingsWithHistory};
 use parking_lot::Mutex;
-use serde::Deserialize;
+use query::StandingsQuery;
 use sha2::{Digest, Sha256};
 pub use stream::SharedStreams;
 use stream::stream_standings;
-use utoipa::IntoParams;
 
 use super::{find_round, store_unavailable};
 use crate::{
@@ -52,38 +49,20 @@ struct StandingsRequest {
     part: StandingsQuery,
 }
 
-/// Requested part of the standings.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Hash, Deserialize, IntoParams)]
-#[serde(default, deny_unknown_fields)]
-#[into_params(parameter_in = Query)]
-pub struct StandingsQuery {
-    /// Only this tally.
-    #[param(value_type = Option<String>, nullable = false)]
-    tally: Option<String>,
-    /// Only the first rows of each tally.
-    // `utoipa` accepts only a literal as `maximum`. It must equal `MAX_REQUESTED_ROWS`.
-    #[param(value_type = Option<usize>, nullable = false, minimum = 1, maximum = 10_000)]
-    top: Option<usize>,
-    /// True to include how the first rows of the board changed over time.
-    #[param(value_type = Option<bool>, nullable = false)]
-    history: bool,
-    /// Number of a round, from 1. Default: the current one.
-    #[param(value_type = Option<u32>, nullable = false, minimum = 1)]
-    round: Option<Round>,
-}
-
 /// Show standings
 ///
-/// Ranks the rows of each tally by value, highest first unless the tally has `order: ascending`. Equal values share a rank (1, 2, 2, 4) and are ordered by key.
+/// Ranks the rows of each tally by value, highest first unless the tally has `order: ascending`. Equal values share a rank (1, 2, 2, 4) and are ordered by key,
+/// unless the tallies in `then` break the tie. `offset` and `top` select a page, and `key` one row with its neighbors.
 /// Clients that accept `text/event-stream` get server-sent events: one event `standings` per change.
 ///
-/// The history has up to 120 samples, at least 5 seconds apart, that cover the whole contest. Each server process takes
-/// its own samples. After a restart, the history of a contest with more than 20,000 batches begins again.
+/// The history has up to 120 samples, at least 5 seconds apart, that cover the whole contest; recent ones are closer.
+/// Each server process takes its own samples. After a restart, the history of a contest with more than 20,000 batches begins again.
 #[utoipa::path(
     get, path = "/contests/{contest}/standings", tag = "contests", operation_id = "standings",
     params(
         ("contest" = String, Path, description = "Name of the contest."),
         StandingsQuery,
+        ("key" = Option<Vec<String>>, Query, description = "Only the row with this key and its neighbors, in `tally` or else in the board. Repeat it for each field of the key. `found` has the row's rank.", nullable = false),
         ("If-None-Match" = Option<String>, Header, description = "ETag of the client's copy.", nullable = false),
     ),
     responses(
@@ -91,14 +70,14 @@ pub struct StandingsQuery {
         (status = 304, description = "The client's copy is current."),
         Invalid,
         Denied,
-        (status = 404, description = "The contest, the round or the tally does not exist."),
+        (status = 404, description = "The contest, the round, the tally or the key does not exist."),
     ),
 )]
 pub async fn show_standings(
     State(tally): State<TallyService>,
     caller: Caller,
     Path(name): Path<String>,
-    Query(part): Query<StandingsQuery>,
+    part: StandingsQuery,
     headers: HeaderMap,
 ) -> Result<Response, HttpError> {
     caller.require_contest_reader()?;
@@ -133,7 +112,7 @@ pub struct EncodedStandings {
     took: Duration,
 }
 
-/// Cached standings, so that each change is ranked once for all callers.
+/// Cached standings, so that each change is encoded once for all callers.
 pub struct StandingsCache {
     definitions: Arc<DefinitionCache>,
     reader: Arc<StandingsReader>,
@@ -145,17 +124,6 @@ struct CachedStandings {
     /// Data that they were made from.
     data: StandingsData,
     body: Arc<EncodedStandings>,
-}
-
-impl StandingsQuery {
-    fn check_limits(&self) -> Result<(), HttpError> {
-        match self.top {
-            Some(top) if !(1..=MAX_REQUESTED_ROWS).contains(&top) => {
-                Err(HttpError::invalid_parameter("top", format!("expected 1 to {MAX_REQUESTED_ROWS}")))
-            }
-            _ => Ok(()),
-        }
-    }
 }
 
 impl StandingsCache {
@@ -175,18 +143,17 @@ impl StandingsCache {
     async fn encode_standings(&self, request: &StandingsRequest) -> Result<Arc<EncodedStandings>, HttpError> {
         let StandingsRequest { contest, part } = request;
         let CurrentContest { definition, gate } = find_round(&self.definitions, contest, part.round).await?;
-        if let Some(tally) = part.tally.as_deref().filter(|tally| definition.find_tally(tally).is_none()) {
-            return Err(HttpError::not_found(format!("the contest has no tally `{tally}`")));
-        }
-        let mut data = self.reader.read_standings_data(definition, &gate).await.map_err(store_unavailable)?;
-        data.history = if part.history { self.histories.find_history(&gate.round.name_log(contest)) } else { None };
+        let filter = part.to_filter(&definition)?;
+        let mut data = self.reader.read_standings_data(definition.clone(), &gate).await.map_err(store_unavailable)?;
+        let find_history = || self.histories.find_history(&gate.round.name_log(contest), &definition);
+        data.history = part.history.then(find_history).flatten();
         let cache = &self.by_request;
         if let Some(cached) = cache.lock().get(request)
             && cached.data.is_same(&data)
         {
             return Ok(cached.body.clone());
         }
-        let body = Arc::new(EncodedStandings::new(&data, part));
+        let body = Arc::new(EncodedStandings::new(&data, filter)?);
         let mut cache = cache.lock();
         cache.remove(request);
         let bytes: usize = cache.values().map(|cached| cached.body.json.len()).sum();
@@ -199,15 +166,17 @@ impl StandingsCache {
 }
 
 impl EncodedStandings {
-    fn new(data: &StandingsData, part: &StandingsQuery) -> Self {
+    fn new(data: &StandingsData, filter: StandingsFilter<'_>) -> Result<Self, HttpError> {
         let began = Instant::now();
-        let filter = StandingsFilter { tally: part.tally.as_deref(), top: part.top };
-        let standings =
-            StandingsWithHistory { standings: data.rank(filter), history: data.history.as_deref().cloned() };
+        let standings = data.rank(filter);
+        if filter.around.is_some() && standings.tallies.values().all(|ranking| ranking.found.is_none()) {
+            return Err(HttpError::new(StatusCode::NOT_FOUND, "no-row", "the tally has no row with this key"));
+        }
+        let standings = StandingsWithHistory { standings, history: data.history.as_deref().cloned() };
         let json = serde_json::to_vec(&standings).expect("standings have string keys only");
         let tag = hex::encode(&Sha256::digest(&json)[..12]);
         // serde_json writes UTF-8 on one line, as events need it.
         let event = [b"event: standings\nid: ", tag.as_bytes(), b"\nretry: 1000\ndata: ", &json, b"\n\n"].concat();
-        Self { json: json.into(), event: event.into(), tag, took: data.took + began.elapsed() }
+        Ok(Self { json: json.into(), event: event.into(), tag, took: data.took + began.elapsed() })
     }
 }

@@ -22,8 +22,13 @@ async fn a_late_batch_stays_in_its_round_and_its_voter_votes_again(harness: Harn
     for batch in [real, late] {
         expect_counted(&harness.new_counter().count_batches(&[batch]).await);
     }
-    let counts =
-        harness.tally.read_standings_data(Arc::new(harness.contest.clone()), &gate).await.expect("an answer").counts;
+    let counts = harness
+        .tally
+        .read_standings_data(Arc::new(harness.contest.clone()), &gate)
+        .await
+        .expect("an answer")
+        .counts()
+        .clone();
     assert_eq!((counts.totals.counted, counts.counters.get("names\u{1f}real")), (1, Some(&1)));
     assert!(!counts.counters.contains_key("names\u{1f}rehearsal"));
     assert_eq!((harness.count_votes("rehearsal").await, harness.count_votes("real").await), (1, 0));

@@ -90,6 +90,10 @@ impl BallotLog for FlakyLog {
         self.inner.register_keys(contest, tally, from, keys).await
     }
 
+    async fn has_keys(&self, contest: &str, tally: &str) -> Result<bool, Error> {
+        self.inner.has_keys(contest, tally).await
+    }
+
     async fn write_entries(&self, entries: &[LedgerEntry]) -> Result<Vec<StoredEntry>, Error> {
         self.blocked.subscribe().wait_for(|blocked| *blocked != Some("write_entries")).await.expect("the sender lives");
         self.inner.write_entries(entries).await

@@ -156,7 +156,7 @@ impl Harness {
             let uncached = TallyService::new(&self.context, self.stores.clone(), &self.config);
             uncached.read_standings_data(Arc::new(self.contest.clone()), &gate).await
         });
-        (*state.await.expect("standings").counts).clone()
+        state.await.expect("standings").counts().clone()
     }
 
     pub async fn count_votes(&self, name: &str) -> i64 {

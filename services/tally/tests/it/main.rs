@@ -18,5 +18,6 @@ mod rounds;
 mod settled;
 mod several_processes;
 mod spelling;
+mod strikes;
 mod sweeps;
 mod unreadable_contests;

@@ -94,7 +94,7 @@ async fn standings_are_not_settled_while_the_counters_lag_behind_the_ledger(harn
     let standing = async || {
         let definition = Arc::new(harness.contest.clone());
         let state = harness.tally.read_standings_data(definition, &Gate::default()).await.expect("standings");
-        (state.status, state.counts.totals.counted)
+        (state.status, state.counts().totals.counted)
     };
     // Simulates a crash between ledger and counters.
     let (StandingsStatus { settled, .. }, counted) = standing().await;
@@ -182,7 +182,7 @@ async fn standings_are_served_while_the_log_does_not_answer() {
     })
     .await
     .expect("standings are served");
-    assert_eq!(standing().await.expect("standings").counts.totals.counted, 1);
+    assert_eq!(standing().await.expect("standings").counts().totals.counted, 1);
     log.answer_again();
     testkit::until("it is settled again", LONG, async || {
         let state = standing().await.expect("standings");

@@ -63,6 +63,10 @@ async fn both_spellings_count_towards_the_row_of_an_earlier_version(harness: Har
         },
         StandingsFilter::default(),
     );
-    let rows: Vec<_> = standings.tallies["names"].rows.iter().map(|row| (row.key.concat(), row.value)).collect();
+    let rows: Vec<_> = standings.tallies["names"]
+        .rows
+        .iter()
+        .map(|row| (row.key.concat(), row.value.as_ref().unwrap().units))
+        .collect();
     assert_eq!(rows, [(COMPOSED.to_owned(), 4), ("Ana".to_owned(), 1)]);
 }

@@ -5,7 +5,9 @@ use cli_base::{CommandResult, ui::Ui};
 use client::Client;
 use contests::{
     Definition,
+    chart::COLORS,
     definition::{Measure, Tally},
+    standings::AVERAGE_DECIMALS,
 };
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
@@ -25,8 +27,8 @@ const GRID_WIDTH: usize = 24;
 const SUMMARY_HEIGHT: usize = 4;
 /// Height of the panel of a tally, in cells of the grid.
 const TALLY_HEIGHT: usize = 14;
-/// Number of decimals that an average has in the standings, beyond those of its field.
-const AVERAGE_DECIMALS: u8 = 2;
+/// Stands for a missing place or value.
+const NO_VALUE: &str = "–";
 
 /// Column of a panel.
 struct PanelColumn {
@@ -38,11 +40,13 @@ struct PanelColumn {
     value_type: &'static str,
     /// Number of decimals to show.
     decimals: u8,
+    /// Texts or colors by value.
+    mappings: Option<Value>,
 }
 
 impl PanelColumn {
     fn new(selector: &str, heading: &str, value_type: &'static str) -> Self {
-        Self { selector: selector.to_owned(), heading: heading.to_owned(), value_type, decimals: 0 }
+        Self { selector: selector.to_owned(), heading: heading.to_owned(), value_type, decimals: 0, mappings: None }
     }
 }
 
@@ -55,10 +59,9 @@ pub async fn run(client: &Client, name: &str, ui: &mut Ui) -> CommandResult {
 
 /// Returns a dashboard with the contest's state at the top, then its board, and then its other tallies in pairs.
 fn build_dashboard(definition: &Definition) -> Value {
-    let mut tallies: Vec<(usize, &Tally)> = definition.tallies.iter().enumerate().collect();
-    tallies.sort_by_key(|(position, _)| *position != definition.board);
     let mut panels = vec![build_summary_panel(definition)];
-    for (index, (position, tally)) in tallies.into_iter().enumerate() {
+    for (index, tally) in definition.list_charted_tallies().into_iter().enumerate() {
+        let position = definition.tallies.iter().take_while(|other| other.name != tally.name).count();
         let mut panel = build_tally_panel(definition, tally);
         // Links to a panel contain its id, so it does not depend on the board. The summary has the id 1.
         panel["id"] = json!(position + 2);
@@ -96,9 +99,9 @@ fn place_tally(index: usize) -> Value {
 
 fn build_summary_panel(definition: &Definition) -> Value {
     let columns = [
-        PanelColumn::new("totals.counted", &format!("counted {}", definition.kind), "number"),
-        PanelColumn::new("state", "state", "string"),
-        PanelColumn::new("final", "final", "string"),
+        PanelColumn::new("totals.counted", &format!("Counted {}", definition.kind), "number"),
+        PanelColumn::new("state", "State", "string"),
+        PanelColumn::new("final", "Final", "string"),
     ];
     let mut panel = build_panel(&format!("/contests/{}/standings?top=1", definition.name), "", &columns);
     panel["id"] = json!(1);
@@ -114,59 +117,78 @@ fn build_summary_panel(definition: &Definition) -> Value {
     panel
 }
 
-/// Returns a bar chart if the tally's key is one field. Otherwise returns a table, because a bar has only one label.
+/// Returns a bar chart if the longest bar is the winner's, and has one label. Otherwise returns a table with places.
 fn build_tally_panel(definition: &Definition, tally: &Tally) -> Value {
-    let is_chart = tally.by.len() == 1;
-    let mut columns = if is_chart { vec![] } else { vec![PanelColumn::new("rank", "place", "number")] };
-    for (part, field) in tally.by.iter().enumerate() {
-        columns.push(PanelColumn::new(&format!("key.{part}"), find_field_title(definition, *field), "string"));
+    let is_chart = tally.by.len() == 1 && tally.then.is_empty() && tally.order.is_descending();
+    let mut columns = Vec::new();
+    if !is_chart {
+        // The ballots without any key have the rank 0.
+        let mappings = json!({ "0": { "text": NO_VALUE } });
+        columns.push(PanelColumn { mappings: Some(mappings), ..PanelColumn::new("rank", "Place", "number") });
     }
-    columns.push(build_value_column(definition, tally));
+    for (part, field) in tally.by.iter().enumerate() {
+        let column = PanelColumn::new(&format!("key.{part}"), &definition.fields[*field].caption(), "string");
+        columns.push(PanelColumn { mappings: map_colors(definition, *field).filter(|_| is_chart), ..column });
+    }
+    columns.push(build_value_column(definition, tally, "value", &definition.caption_values(tally)));
+    for (position, later) in definition.list_tie_breakers(tally).into_iter().enumerate() {
+        columns.push(build_value_column(definition, later, &format!("then.{position}.value"), &later.caption()));
+    }
     let url = format!("/contests/{}/standings?tally={}&top={MAX_PANEL_ROWS}", definition.name, tally.name);
-    // The plugin tries GJSON before JSONata, so only a plain path is safe.
-    let mut panel = build_panel(&url, &format!("tallies.{}.rows", tally.name), &columns);
-    panel["title"] = json!(tally.title.as_ref().unwrap_or(&tally.name));
+    // The plugin tries GJSON before JSONata, so only GJSON is safe.
+    let rows = match is_chart {
+        true => format!("tallies.{}.rows", tally.name),
+        false => format!("tallies.{}.[rows,without_value].@flatten", tally.name),
+    };
+    let mut panel = build_panel(&url, &rows, &columns);
+    let explanation = definition.explain_tally(tally);
+    let title = if explanation.is_empty() { tally.caption() } else { format!("{} · {explanation}", tally.caption()) };
+    panel["title"] = json!(title);
     panel["type"] = json!(if is_chart { "barchart" } else { "table" });
     if is_chart {
         panel["options"] =
             json!({ "orientation": "horizontal", "showValue": "always", "legend": { "showLegend": false } });
+        if columns[0].mappings.is_some() {
+            panel["options"]["colorByField"] = json!(name_column(0));
+        }
     }
     panel
 }
 
-fn build_value_column(definition: &Definition, tally: &Tally) -> PanelColumn {
-    let title = |field| find_field_title(definition, field);
-    let (heading, more_decimals) = match tally.measure {
-        Measure::Count => (definition.kind.to_string(), 0),
-        Measure::Sum(field) => (format!("sum of {}", title(field)), 0),
-        Measure::Average(field) => (format!("average of {}", title(field)), AVERAGE_DECIMALS),
-        Measure::Best(field) => (format!("best of {}", title(field)), 0),
-    };
-    let order = if tally.order.is_descending() { "" } else { " (lowest wins)" };
-    let field = tally.measure.field().and_then(|field| definition.fields.get(field));
-    let decimals = field.map_or(0, |field| field.decimals) + more_decimals;
-    PanelColumn { decimals, ..PanelColumn::new("value", &format!("{heading}{order}"), "number") }
+/// Returns the colors that the listed values of a field have on Marea's own pages.
+fn map_colors(definition: &Definition, field: usize) -> Option<Value> {
+    let values = definition.fields[field].field_type.values();
+    let color = |value: &String| (value.clone(), json!({ "color": COLORS[definition.choose_color(field, value)] }));
+    (!values.is_empty()).then(|| Value::Object(values.iter().map(color).collect()))
 }
 
-fn find_field_title(definition: &Definition, position: usize) -> &str {
-    definition.fields.get(position).map_or("", |field| field.title.as_deref().unwrap_or(&field.name))
+fn build_value_column(definition: &Definition, tally: &Tally, selector: &str, heading: &str) -> PanelColumn {
+    let more_decimals = if matches!(tally.measure, Measure::Average(_)) { AVERAGE_DECIMALS } else { 0 };
+    let decimals = tally.measure.field().map_or(0, |field| definition.fields[field].decimals) + more_decimals;
+    PanelColumn { decimals, ..PanelColumn::new(selector, heading, "number") }
+}
+
+/// The plugin sorts columns by name and merges those with equal names. A panel has at most ten.
+fn name_column(index: usize) -> String {
+    format!("column {index}")
 }
 
 /// Returns the query of a panel, and the headings of its columns.
 fn build_panel(url: &str, root_selector: &str, columns: &[PanelColumn]) -> Value {
     let (mut selectors, mut overrides) = (Vec::new(), Vec::new());
     for (index, column) in columns.iter().enumerate() {
-        // The plugin sorts columns by name and merges those with equal names. A panel has fewer than ten.
-        let name = format!("column {index}");
+        let name = name_column(index);
         selectors.push(json!({ "selector": column.selector, "text": name, "type": column.value_type }));
         let mut properties = vec![json!({ "id": "displayName", "value": column.heading })];
         properties.extend((column.decimals > 0).then(|| json!({ "id": "decimals", "value": column.decimals })));
+        let mappings = column.mappings.as_ref().map(|options| json!([{ "type": "value", "options": options }]));
+        properties.extend(mappings.map(|mappings| json!({ "id": "mappings", "value": mappings })));
         overrides.push(json!({ "matcher": { "id": "byName", "options": name }, "properties": properties }));
     }
     let datasource = json!({ "type": "yesoreyeram-infinity-datasource", "uid": "marea" });
     json!({
         "datasource": datasource,
-        "fieldConfig": { "defaults": { "unit": "none", "decimals": 0 }, "overrides": overrides },
+        "fieldConfig": { "defaults": { "unit": "none", "decimals": 0, "noValue": NO_VALUE }, "overrides": overrides },
         "targets": [{
             "refId": "A",
             "datasource": datasource,

@@ -131,12 +131,12 @@ pub async fn reveal(client: &Client, options: &RevealOptions, ui: &mut Ui) -> Co
 
 /// Names the best rows that are shown from a place on.
 fn describe_place(standings: &Standings, shown_from: u64) -> String {
-    let rows = standings.tallies.get(&standings.board).map(|board| board.list_all_rows()).unwrap_or_default();
-    let place = rows.iter().map(|row| row.rank).find(|rank| *rank >= shown_from).unwrap_or(0);
-    let names: Vec<String> = rows.iter().filter(|row| row.rank == place).map(|row| row.key.join(" ")).collect();
+    let rows = standings.tallies.get(&standings.board).map_or(&[][..], |board| &board.rows);
+    let place = rows.iter().filter_map(|row| row.place).find(|place| *place >= shown_from);
+    let names: Vec<String> = rows.iter().filter(|row| row.place == place).map(|row| row.key.join(" ")).collect();
     match place {
         _ if standings.totals.counted == 0 => "nobody voted".to_owned(),
-        0 => escape_controls(&format!("without a ballot: {}", names.join(", "))),
-        place => escape_controls(&format!("place {place}: {}", names.join(", "))),
+        None => escape_controls(&format!("without a place: {}", names.join(", "))),
+        Some(place) => escape_controls(&format!("place {place}: {}", names.join(", "))),
     }
 }

@@ -1,4 +1,4 @@
-//! `contest create`, `apply`, `copy`, `rename`, `withdraw` and the commands for choices: change contests on a server.
+//! `contest create`, `apply`, `copy` and `withdraw`: change contests on a server.
 
 use std::slice;
 
@@ -11,19 +11,14 @@ use cli_base::{
 };
 use cli_platform::{check::print_verdict, sources::Sources};
 use cli_runs::problems::format_problem;
-use client::{Client, Contest, ContestSource, Error, PutContestOptions, StoredContest};
-use contests::{
-    Definition,
-    definition::{BallotField, VoterProof},
-    spelling::is_same_text,
-    templates::Template,
-};
+use client::{Client, ContestSource, Error, PutContestOptions, StoredContest};
+use contests::{Definition, definition::VoterProof, templates::Template};
 use domain::Problem;
 use serde::Serialize;
 use serde_json::json;
 
 use super::{addresses::PublicPages, check_answer, contest_failure};
-use crate::options::{ApplyContestOptions, ChoiceOptions, CopyOptions, CreateContestOptions, RenameOptions};
+use crate::options::{ApplyContestOptions, CopyOptions, CreateContestOptions};
 
 /// Result of storing a contest, as JSON and YAML show it.
 #[derive(Serialize)]
@@ -131,59 +126,6 @@ async fn print_stored(
     Ok(ui.print_result(&StoreReport { stored, dry_run, pages }, name, lines.join("\n"))?)
 }
 
-pub async fn rename(client: &Client, options: &RenameOptions, ui: &mut Ui) -> CommandResult {
-    let RenameOptions { contest: name, old, new, .. } = options;
-    let (contest, definition) = check_answer(client, name, client.contest_defined(name).await).await?;
-    let field = find_field(&definition, old, options.field.as_ref())?;
-    refuse_file_contest(&contest, "change the choice in `values`, and add `renamed: {OLD: NEW}` to its field")?;
-    let replace = |value: &String| if is_same_text(value, old) { new.clone() } else { value.clone() };
-    let names: Vec<String> = field.field_type.values().iter().map(replace).collect();
-    let renamed = definition.rename(&definition.title, &field.name, &names);
-    store_change(client, name, renamed).await?;
-    let report = json!({ "contest": name, "field": field.name, "old": old, "new": new });
-    Ok(ui.print_result(&report, name, format_args!("renamed `{old}` to `{new}` in {name}; it keeps its votes"))?)
-}
-
-pub async fn add_choice(client: &Client, options: &ChoiceOptions, ui: &mut Ui) -> CommandResult {
-    let ChoiceOptions { contest: name, choice, field: wanted } = options;
-    let (contest, definition) = check_answer(client, name, client.contest_defined(name).await).await?;
-    let listing = definition.fields.iter().filter(|field| !field.field_type.values().is_empty());
-    let fields: Vec<_> = listing.filter(|field| wanted.as_ref().is_none_or(|wanted| *wanted == field.name)).collect();
-    let [field] = fields[..] else {
-        return Err(Failure::usage(format!("expected one field of {name} that has choices; name it with --field")));
-    };
-    refuse_file_contest(&contest, "add the choice to `values`")?;
-    if field.field_type.values().iter().any(|value| is_same_text(value, choice)) {
-        return Err(Failure::failed(format!("`{choice}` is already a choice of {name}")));
-    }
-    let names = [field.field_type.values(), std::slice::from_ref(choice)].concat();
-    let changed = definition.rename(&definition.title, &field.name, &names);
-    store_change(client, name, changed).await?;
-    let report = json!({ "contest": name, "field": field.name, "added": choice });
-    Ok(ui.print_result(&report, name, format_args!("added `{choice}` to {name}"))?)
-}
-
-pub async fn remove_choice(client: &Client, options: &ChoiceOptions, ui: &mut Ui) -> CommandResult {
-    let ChoiceOptions { contest: name, choice, .. } = options;
-    let (contest, definition) = check_answer(client, name, client.contest_defined(name).await).await?;
-    let field = find_field(&definition, choice, options.field.as_ref())?;
-    refuse_file_contest(&contest, "move the choice from `values` to a list `removed` of its field")?;
-    let changed = definition.remove_choice(&field.name, choice);
-    store_change(client, name, changed).await?;
-    let report = json!({ "contest": name, "field": field.name, "removed": choice });
-    let text =
-        format!("removed `{choice}` from {name}; `{} contest add-choice` restores it with its votes", ui.program);
-    Ok(ui.print_result(&report, name, text)?)
-}
-
-/// Stores a changed definition, or fails with the problems of the change.
-async fn store_change(client: &Client, name: &str, changed: Result<Definition, Vec<Problem>>) -> CommandResult {
-    let changed = changed.map_err(|problems| Failure::failed(describe_problems(&problems)))?;
-    let source = ContestSource::File(changed.canonical_json());
-    check_answer(client, name, client.put_contest(name, source, PutContestOptions::default()).await).await?;
-    Ok(())
-}
-
 pub async fn copy(client: &Client, options: &CopyOptions, ui: &mut Ui) -> CommandResult {
     let CopyOptions { contest, name, title } = options;
     let (_, original) = check_answer(client, contest, client.contest_defined(contest).await).await?;
@@ -197,36 +139,6 @@ pub async fn copy(client: &Client, options: &CopyOptions, ui: &mut Ui) -> Comman
     }
 }
 
-/// Fails if a file on the server owns the contest. `change` says what to do in that file.
-fn refuse_file_contest(contest: &Contest, change: &str) -> CommandResult {
-    if contest.owner().is_some() {
-        return Ok(());
-    }
-    let message = format!("`{}` comes from a file on the server, and can only be changed there", contest.name);
-    Err(Failure::failed(message).hint(format_args!("in that file, {change}")))
-}
-
-/// Returns the only field that lists a choice, among all fields or the `named` one.
-fn find_field<'d>(definition: &'d Definition, old: &str, named: Option<&String>) -> Result<&'d BallotField, Failure> {
-    let contest = &definition.name;
-    let fields = definition.fields.iter().filter(|field| named.is_none_or(|name| *name == field.name));
-    let found: Vec<&BallotField> =
-        fields.filter(|field| field.field_type.values().iter().any(|value| is_same_text(value, old))).collect();
-    match found.as_slice() {
-        [field] => Ok(*field),
-        [] => {
-            let place = named.map(|name| format!(" in a field `{name}`")).unwrap_or_default();
-            Err(Failure::failed(format!("`{contest}` has no choice `{old}`{place}"))
-                .hint(format_args!("list its choices with `{{marea}} contest show {contest}`")))
-        }
-        several => {
-            let names = several.iter().map(|field| field.name.as_str()).collect::<Vec<_>>().join(", ");
-            Err(Failure::usage(format!("several fields have the choice `{old}`: {names}"))
-                .hint("name one: --field NAME"))
-        }
-    }
-}
-
 pub async fn withdraw(client: &Client, name: &str, ui: &mut Ui) -> CommandResult {
     check_answer(client, name, client.withdraw_contest(name).await).await?;
     let sentence = format!("{name} is withdrawn; its ballots and standings stay");
@@ -234,7 +146,7 @@ pub async fn withdraw(client: &Client, name: &str, ui: &mut Ui) -> CommandResult
 }
 
 /// Returns one line per problem of a contest that has no file.
-fn describe_problems(problems: &[Problem]) -> String {
+pub(super) fn describe_problems(problems: &[Problem]) -> String {
     let describe = |problem: &Problem| match problem.field.as_str() {
         "" => escape_controls(&problem.message),
         field => escape_controls(&format!("{field}: {}", problem.message)),

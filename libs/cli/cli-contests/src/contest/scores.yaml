@@ -5,7 +5,7 @@ kind: scores
 # Fields of a ballot: at most 16, all required unless they have `optional: true`. If a field or a tally has a `title`,
 # the web page shows it instead of the name.
 fields:
-  student: {type: string, max_length: 80}
+  student: {type: string, max_length: 80, ignore_case: true}    # `Ana Paz` and `ana  paz` are one row
   team:    {type: string, values: [red, blue]}
   points:  {type: integer, min: 0, max: 100}
   # seconds: {type: decimal, decimals: 2, min: 0, max: 600}
@@ -17,6 +17,7 @@ tallies:
   points:  {title: Points per team, by: [team], sum: points}
   wins:    {title: Matches won, by: [team], where: {outcome: winner}}
   # fastest: {by: [team], best: seconds, order: ascending}    # the lowest value wins
+  # table: {by: [team], where: {outcome: winner}, then: [points]}    # points break ties
 board: points                    # the tally that standings show by default
 # Winners and losers get routing keys and queues of their own.
 routes:

@@ -15,9 +15,9 @@ use cli_base::{
 };
 use client::Client;
 use contests::{
-    decimal,
+    chart::BarScale,
     export::CsvWriter,
-    standings::{MAX_REQUESTED_ROWS, Ranking, Standings},
+    standings::{MAX_REQUESTED_ROWS, Ranking, RankingKind, RowValue, Standings},
 };
 use document::amounts::{choose_form, format_count};
 use terminal_size::{Height, Width, terminal_size_of};
@@ -34,7 +34,7 @@ use crate::options::StandingsOptions;
 mod tests;
 
 /// Length of the longest bar, in characters.
-const MAX_BAR_LENGTH: u64 = 30;
+const MAX_BAR_LENGTH: f64 = 30.0;
 /// Pause before reconnecting to a stream that ended.
 const RECONNECT_PAUSE: Duration = Duration::from_secs(1);
 /// Moves the cursor to the top, and clears the screen.
@@ -48,11 +48,14 @@ pub async fn run(client: &Client, options: &StandingsOptions, ui: &mut Ui) -> Co
         );
     }
     let top = options.top().to_string();
-    let top = (options.top() <= MAX_REQUESTED_ROWS).then_some(("top", top.as_str()));
+    let top = (options.top() <= MAX_REQUESTED_ROWS && options.key.is_empty()).then_some(("top", top.as_str()));
     let tally = options.tally.as_deref().map(|tally| ("tally", tally));
     let round = options.round.map(|round| round.to_string());
-    let query: Vec<(&str, &str)> =
-        top.into_iter().chain(tally).chain(round.as_deref().map(|round| ("round", round))).collect();
+    let offset = options.offset.map(|offset| offset.to_string());
+    let mut query: Vec<(&str, &str)> = top.into_iter().chain(tally).collect();
+    query.extend(round.as_deref().map(|round| ("round", round)));
+    query.extend(offset.as_deref().map(|offset| ("offset", offset)));
+    query.extend(options.key.iter().map(|value| ("key", value.as_str())));
     if !options.watch {
         return match client.standings(&options.contest, &query).await {
             Ok(standings) => print_standings(standings, options, None, ui),
@@ -70,6 +73,9 @@ pub async fn run(client: &Client, options: &StandingsOptions, ui: &mut Ui) -> Co
 /// contest's tallies.
 async fn explain_failure(client: &Client, error: client::Error, options: &StandingsOptions) -> Failure {
     let contest = &options.contest;
+    if error.has_code("no-row") {
+        return Failure::from(error);
+    }
     if options.tally.is_some()
         && options.round.is_none()
         && error.status() == Some(404)
@@ -134,7 +140,7 @@ fn print_standings(
     }
     let (heading, heading_width) = format_heading(&standings, tally, options.round.is_some(), ui);
     ui.print_line(&heading)?;
-    let mut table = ranking_table(ranking);
+    let mut table = ranking_table(ranking, tally);
     let mut removed = 0;
     if let Some((Width(columns), Height(lines))) = size {
         let columns = usize::from(columns);
@@ -183,24 +189,29 @@ fn format_heading(standings: &Standings, tally: &str, asks_for_round: bool, ui: 
     (fill_in(&ui.paint(tone, state)), fill_in(state).width())
 }
 
-fn ranking_table(ranking: &Ranking) -> Table {
+fn ranking_table(ranking: &Ranking, tally: &str) -> Table {
     let mut titles = vec!["RANK".to_owned()];
     titles.extend(ranking.by.iter().map(|field| field.to_uppercase()));
-    titles.push(describe_values(ranking).to_uppercase());
-    titles.extend(ranking.average.as_ref().map(|_| "SCORES".to_owned()));
+    let names_tally = !ranking.then.is_empty() && ranking.order.is_descending();
+    titles.push(if names_tally { tally.to_uppercase() } else { describe_values(ranking).to_uppercase() });
+    titles.extend(ranking.kind.has_score_counts().then(|| "SCORES".to_owned()));
+    titles.extend(ranking.then.iter().map(|tally| tally.to_uppercase()));
     titles.push(String::new());
     let mut table = Table::new(&titles.iter().map(String::as_str).collect::<Vec<_>>());
-    let most = ranking.rows.iter().map(|r| r.value).max().unwrap_or_default();
-    for row in ranking.list_all_rows() {
-        let mut cells = vec![row.format_rank().into()];
+    let scale = BarScale::fit(&ranking.rows, ranking.order);
+    for (position, row) in ranking.rows.iter().enumerate() {
+        let mut cells = vec![row.format_place().into()];
         cells.extend(row.key.iter().map(Into::into));
-        // If the lowest value wins, the longest bar would mark the loser.
-        let bar = if ranking.order.is_descending() { draw_bar(row.value, most) } else { String::new() };
         cells.push(row.format_value().into());
-        cells.extend(
-            ranking.average.as_ref().map(|_| row.count.map(|count| count.to_string()).unwrap_or_default().into()),
-        );
-        cells.push(cell(Tone::Good, bar));
+        if ranking.kind.has_score_counts() {
+            cells.push(row.value.as_ref().map(|_| row.count_scores().to_string()).unwrap_or_default().into());
+        }
+        let later = (0..ranking.then.len()).map(|column| row.then.get(column).and_then(Option::as_ref));
+        cells.extend(later.map(|value| value.map(RowValue::format).unwrap_or_default().into()));
+        cells.push(match ranking.found {
+            Some(found) => cell(Tone::Good, if found.offset == ranking.offset + position { "◀" } else { "" }),
+            None => cell(Tone::Good, scale.locate_bar(row).map(draw_bar).unwrap_or_default()),
+        });
         table.row(cells);
     }
     table
@@ -208,27 +219,33 @@ fn ranking_table(ranking: &Ranking) -> Table {
 
 /// Returns the heading of a ranking's values, such as `average of stars`.
 fn describe_values(ranking: &Ranking) -> String {
-    let field = ranking.sum.as_ref().or(ranking.average.as_ref()).or(ranking.best.as_ref());
-    let field = field.map(|field| format!(" of {field}")).unwrap_or_default();
-    let order = if ranking.order.is_descending() { "" } else { " (lowest wins)" };
-    let dropped = if ranking.drop_extremes { " (without highest and lowest)" } else { "" };
-    format!("{}{field}{dropped}{order}", ranking.measure_name())
+    let values = match &ranking.kind {
+        RankingKind::Count => "count".to_owned(),
+        RankingKind::Sum(field) => format!("sum of {field}"),
+        RankingKind::Average { field, drops_extremes: false } => format!("average of {field}"),
+        RankingKind::Average { field, .. } => format!("average of {field} (without highest and lowest)"),
+        RankingKind::Best(field) => format!("best of {field}"),
+    };
+    if ranking.order.is_descending() { values } else { values + " (lowest wins)" }
 }
 
 /// Describes the ballots that have no row, because the tally has reached its limit.
 fn describe_others(ranking: &Ranking) -> Option<String> {
-    let others = ranking.others?;
-    let amount = match ranking.rows.first() {
-        Some(row) if ranking.sum.is_some() => decimal::format(others, row.decimals),
-        _ if ranking.average.is_some() || ranking.best.is_some() => format_count(others, "ballot"),
-        _ => others.to_string(),
+    let others = ranking.find_others()?;
+    let amount = match ranking.kind {
+        RankingKind::Count | RankingKind::Sum(_) => others.format(),
+        RankingKind::Average { .. } | RankingKind::Best(_) => format_count(others.units, "ballot"),
     };
     Some(format!("{amount} in rows beyond the limit `max_keys`"))
 }
 
 /// Prints how many rows are not shown. `removed` is the number of rows that did not fit on the terminal.
 fn print_notes(ranking: &Ranking, removed: usize, ui: &mut Ui) -> CommandResult {
-    if let Some(note) = describe_hidden_rows(ranking.size.saturating_sub(ranking.rows.len()), removed) {
+    let note = match ranking.found {
+        Some(found) => Some(format!("row {} of {}", found.offset + 1, ranking.total)),
+        None => describe_hidden_rows(ranking.count_later_rows(), removed),
+    };
+    if let Some(note) = note {
         ui.print_line(ui.paint(Tone::Dim, note))?;
     }
     if let Some(others) = describe_others(ranking) {
@@ -248,8 +265,8 @@ fn describe_hidden_rows(beyond_top: usize, removed: usize) -> Option<String> {
     Some(format!("and {} more ({advice})", beyond_top + removed))
 }
 
-fn draw_bar(value: i64, most: i64) -> String {
-    let (value, most) = (value.max(0).unsigned_abs(), most.max(1).unsigned_abs());
-    let length = u128::from(value) * u128::from(MAX_BAR_LENGTH) / u128::from(most);
-    "█".repeat(usize::try_from(length).unwrap_or_default())
+/// Draws a bar between two positions from 0 to 1. Negative bars end where positive ones begin.
+fn draw_bar(ends: [f64; 2]) -> String {
+    let [left, right] = ends.map(|end| (end * MAX_BAR_LENGTH).round() as usize);
+    if left == right { String::new() } else { " ".repeat(left) + &"█".repeat(right - left) }
 }

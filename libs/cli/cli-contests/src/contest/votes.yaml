@@ -5,7 +5,7 @@ kind: votes
 # Fields of a ballot: at most 16, all required unless they have `optional: true`. If a field or a tally has a `title`,
 # the web page shows it instead of the name.
 fields:
-  song:   {type: string, max_length: 120}
+  song:   {type: string, max_length: 120, ignore_case: true}    # `La Ola` and `la  ola` are one row
   genre:  {type: string, values: [rock, pop, marimba]}
   stars:  {type: integer, title: Rating, min: 1, max: 5}
   # Several choices in one ballot, one of which was renamed and keeps its votes:

@@ -34,11 +34,11 @@ pub enum ContestCommand {
     /// The token needs the scope `contests` or `admin`. A name has one owner: a contest that the server reads from its
     /// own files can only be changed there.
     Apply(ApplyContestOptions),
-    /// Rename a choice. It keeps its votes, and ballots with the old name still count for it.
+    /// Rename a choice or a typed text. It keeps its votes, and ballots with the old name still count for it.
     Rename(RenameOptions),
-    /// Add a choice. One that was removed gets its votes back.
+    /// Add a choice, or restore a removed choice or typed text with its votes.
     AddChoice(ChoiceOptions),
-    /// Remove a choice, such as a band that has cancelled. Its ballots stay in the log, but rankings leave it out.
+    /// Remove a choice or a typed text, such as an insult. Its ballots stay in the log, but rankings leave it out.
     RemoveChoice(ChoiceOptions),
     /// Create a contest with the rules and choices of another one. It has no votes, and codes of its own.
     Copy(CopyOptions),
@@ -52,7 +52,7 @@ pub enum ContestCommand {
         /// Name of the contest.
         contest: String,
     },
-    /// Strike a judge or one score, so that it does not count. The log keeps the scores, and gets an entry for this.
+    /// Strike the ballots of a voter, or one ballot, so that they do not count. The log keeps them, and gets an entry.
     Strike(StrikeOptions),
     /// Reveal the next place of a closed contest on the big screen, from the last one to the winner.
     Reveal(RevealOptions),
@@ -242,6 +242,12 @@ pub struct StandingsOptions {
     /// Maximum number of rows, 0 for all [default: 20; in CSV, all].
     #[arg(long, value_name = "N", value_parser = parse_limit)]
     top: Option<usize>,
+    /// Number of rows to skip.
+    #[arg(long, value_name = "N", value_parser = parse_number::<u32>)]
+    pub offset: Option<u32>,
+    /// Show the row with this key, and its neighbors; repeat it for each field of the tally's key.
+    #[arg(long, value_name = "TEXT", conflicts_with_all = ["top", "offset"])]
+    pub key: Vec<String>,
     /// Output format.
     #[command(flatten)]
     pub output: CsvOutput,

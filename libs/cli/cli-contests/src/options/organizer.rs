@@ -20,8 +20,8 @@ pub struct CreateContestOptions {
     /// The question.
     #[arg(long)]
     title: String,
-    /// A choice; repeat it for each one.
-    #[arg(long = "choice", value_name = "TEXT", required = true)]
+    /// A choice; repeat it for each one. Every template but open-answer needs some.
+    #[arg(long = "choice", value_name = "TEXT", required_unless_present = "template")]
     choices: Vec<String>,
     /// Maximum number of choices per ballot, for several-choices [default: all].
     #[arg(long, value_name = "N", value_parser = parse_number::<usize>)]
@@ -53,6 +53,7 @@ impl CreateContestOptions {
             template: match self.template {
                 TemplateName::OneChoice => Template::OneChoice,
                 TemplateName::SeveralChoices => Template::SeveralChoices,
+                TemplateName::OpenAnswer => Template::OpenAnswer,
                 TemplateName::Stars => Template::Stars,
                 TemplateName::Judges => Template::Judges,
             },
@@ -73,6 +74,7 @@ impl CreateContestOptions {
             jury: None,
             judges: self.judges,
             drop_extremes: self.drop_extremes,
+            is_first_edition: false,
         }
     }
 }
@@ -85,6 +87,8 @@ enum TemplateName {
     OneChoice,
     /// Each voter ticks several choices; most votes win.
     SeveralChoices,
+    /// Each voter types an answer; most votes win.
+    OpenAnswer,
     /// Each voter gives each choice 1 to 5 stars; the best average wins.
     Stars,
     /// Each judge gives each choice 0 to 10 points, with one decimal, and may correct them; the best average wins.
@@ -132,9 +136,9 @@ pub struct ApplyContestOptions {
 pub struct RenameOptions {
     /// Name of the contest.
     pub contest: String,
-    /// Current name of the choice.
+    /// Current name of the choice, or the typed text.
     pub old: String,
-    /// New name of the choice.
+    /// New name. If it is another typed text, the two rows become one.
     pub new: String,
     /// Field with the choice [default: the only one that has it].
     #[arg(long)]
@@ -146,7 +150,7 @@ pub struct RenameOptions {
 pub struct ChoiceOptions {
     /// Name of the contest.
     pub contest: String,
-    /// Name of the choice.
+    /// Name of the choice, or the typed text.
     pub choice: String,
     /// Field with the choice [default: the only one that fits].
     #[arg(long)]
@@ -193,14 +197,21 @@ pub struct AcceptLossOptions {
 pub struct StrikeOptions {
     /// Name of the contest.
     pub contest: String,
-    /// Name or voter of the judge, as `contest jury` shows them, or the number of the code.
-    pub judge: String,
-    /// Strike only the score for this choice; the judge may then send another one.
+    /// The voter. For a judge, also the name that `contest jury` shows, or the number of the code.
+    #[arg(required_unless_present = "ballot")]
+    pub voter: Option<String>,
+    /// Strike the ballot with this id. A secret contest takes only ids.
+    #[arg(long, value_name = "ID", conflicts_with_all = ["voter", "choice"])]
+    pub ballot: Option<String>,
+    /// In a jury, strike only the score for this choice; the judge may then send another one.
     #[arg(long, value_name = "TEXT")]
     pub choice: Option<String>,
     /// Take back such a strike.
     #[arg(long)]
     pub undo: bool,
+    /// Do not ask for a confirmation.
+    #[arg(long, short)]
+    pub yes: bool,
 }
 
 /// Options of `contest reveal`.

@@ -2,8 +2,9 @@
 
 use contests::{
     Definition, Standings,
-    definition::{Measure, Order},
-    standings::{Ranking, RankingRow},
+    chart::BarScale,
+    definition::Tally,
+    standings::{Ranking, RankingKind, RankingRow, RowValue},
 };
 
 use crate::Texts;
@@ -17,8 +18,14 @@ pub(super) struct Row {
     pub(super) value: String,
     /// Percentage of a count, or number of scores of an average.
     pub(super) detail: String,
-    /// Length of the bar, from 0 to 1.
-    pub(super) share: f64,
+    /// Titles of the tallies that break ties, with their values.
+    pub(super) then: Vec<(String, String)>,
+    /// Left and right end of the bar, from 0 to 1.
+    pub(super) bar: [f64; 2],
+    /// True if the bar points to the left.
+    pub(super) is_negative: bool,
+    /// Index of its color.
+    pub(super) color: usize,
 }
 
 /// Rows in the order of the screen.
@@ -26,56 +33,78 @@ pub(super) struct Board {
     pub(super) rows: Vec<Row>,
     /// Number of further rows.
     pub(super) omitted: usize,
+    /// What the values are.
+    pub(super) notes: Vec<String>,
 }
 
 impl Board {
-    /// Lists the ranked rows, then the choices without ballots. While all standings are hidden, lists only the choices, in
+    /// Lists the ranked rows, then those without a value. While all standings are hidden, lists only the choices, in
     /// the order of the file.
     pub(super) fn new(definition: &Definition, standings: &Standings, texts: &Texts) -> Self {
         let tally = &definition.tallies[definition.board];
         let shown_from = if standings.hidden { standings.reveal.and_then(|reveal| reveal.shown_from) } else { Some(1) };
         let Some((ranking, shown_from)) = standings.tallies.get(&tally.name).zip(shown_from) else {
             let name = |choice: &str| Row { label: Some(choice.to_owned()), ..Row::default() };
-            return Self { rows: definition.list_choices(tally).into_iter().map(name).collect(), omitted: 0 };
+            return Self {
+                rows: definition.list_choices(tally).into_iter().map(name).collect(),
+                omitted: 0,
+                notes: vec![],
+            };
         };
-        let mut all = ranking.list_all_rows();
-        all.truncate(definition.count_screen_rows());
-        let best = all.first().map_or(0, |row| row.value.max(0)) as f64;
+        let shown = &ranking.rows[..ranking.rows.len().min(definition.count_screen_rows())];
+        let scale = BarScale::fit(shown, tally.order);
         let whole = count_whole(definition, standings, ranking);
+        let format = |value: &Option<RowValue>| {
+            value.as_ref().map_or("–".into(), |value| texts.localize(&value.format()).replace('-', "−"))
+        };
         let to_row = |row: &RankingRow| {
-            if (1..shown_from).contains(&row.rank) {
+            if row.place.is_some_and(|place| place < shown_from) {
                 return Row::default();
             }
-            let value = row.value.max(0) as f64;
-            let detail = match (row.count, tally.measure) {
-                (Some(1), _) => texts.one_score.clone(),
-                (Some(count), _) => texts.score_count.replace("{count}", &count.to_string()),
-                (None, Measure::Count) if whole > 0.0 => format!("{:.0}\u{a0}%", (100.0 * value / whole).round()),
-                _ => String::new(),
+            let value = row.value.as_ref().map_or(0.0, RowValue::to_float);
+            let detail = match (&ranking.kind, row.count_scores()) {
+                _ if !tally.then.is_empty() => tally.caption(),
+                (RankingKind::Average { .. }, 1) => texts.one_score.clone(),
+                (RankingKind::Average { .. }, count) => texts.score_count.replace("{count}", &count.to_string()),
+                (RankingKind::Count, _) if whole > 0.0 => format!("{:.0}\u{a0}%", (100.0 * value / whole).round()),
+                (RankingKind::Count | RankingKind::Sum(_) | RankingKind::Best(_), _) => String::new(),
             };
+            let parts: Vec<&str> = row.key.iter().map(|part| if part.is_empty() { "–" } else { part }).collect();
             Row {
-                label: Some(row.key.join(" · ")),
-                place: Some(row.rank).filter(|rank| *rank > 0 && standings.totals.counted > 0),
-                value: Some(texts.localize(&row.format_value())).filter(|text| !text.is_empty()).unwrap_or("–".into()),
+                label: Some(if parts.is_empty() { tally.caption() } else { parts.join(" · ") }),
+                place: row.place.filter(|_| standings.totals.counted > 0),
+                value: format(&row.value),
                 detail,
-                // The winner has the longest bar in either order.
-                share: match tally.order {
-                    _ if row.rank == 0 => 0.0,
-                    Order::Descending => value / best.max(1.0),
-                    Order::Ascending => (best + 1.0) / (value + 1.0),
-                },
+                then: definition
+                    .list_tie_breakers(tally)
+                    .map(Tally::caption)
+                    .zip(row.then.iter().map(format))
+                    .collect(),
+                bar: scale.locate_bar(row).filter(|_| standings.totals.counted > 0).unwrap_or_default(),
+                is_negative: value < 0.0 && tally.order.is_descending(),
+                color: definition.choose_row_color(tally, &row.key),
             }
         };
-        Self { rows: all.iter().map(to_row).collect(), omitted: ranking.size.saturating_sub(all.len()) }
+        let notes = [
+            tally.title.clone().filter(|_| tally.then.is_empty()),
+            (!tally.order.is_descending()).then(|| texts.lowest_wins.clone()),
+        ];
+        Self {
+            rows: shown.iter().map(to_row).collect(),
+            omitted: ranking.total.saturating_sub(shown.len()),
+            notes: notes.into_iter().flatten().collect(),
+        }
     }
 }
 
-/// Returns the count that is 100 %: the sum of the rows, or all ballots if a ballot may be in several rows or some rows
-/// are missing.
+/// Returns the count that is 100 %: the sum of the rows. If a ballot may be in several rows or some rows are missing,
+/// returns all ballots, or 0 if the tally does not count all.
 fn count_whole(definition: &Definition, standings: &Standings, ranking: &Ranking) -> f64 {
-    let mut fields = definition.tallies[definition.board].by.iter().map(|field| &definition.fields[*field]);
-    if fields.any(|field| field.max_choices.is_some()) || ranking.rows.len() < ranking.size {
-        return standings.totals.counted as f64;
+    let tally = &definition.tallies[definition.board];
+    if definition.list_key_fields(tally).iter().any(|field| field.max_choices.is_some())
+        || ranking.rows.len() < ranking.size
+    {
+        return if tally.conditions.is_empty() { standings.totals.counted as f64 } else { 0.0 };
     }
-    ranking.rows.iter().map(|row| row.value).chain(ranking.others).sum::<i64>() as f64
+    ranking.rows.iter().filter_map(|row| Some(row.value.as_ref()?.units)).chain(ranking.others).sum::<i64>() as f64
 }

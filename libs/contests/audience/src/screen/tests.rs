@@ -16,8 +16,14 @@ fn show(votes: &[(&str, i64)], revealed_from: Option<u64>) -> (String, String) {
     counts.totals.counted = votes.iter().map(|(_, count)| count.unsigned_abs()).sum();
     let status = StandingsStatus { settled: true, revealed_from, ..StandingsStatus::new(ContestState::Closed) };
     let standings = Standings::rank(&definition, &counts, status, StandingsFilter::default());
-    let screen =
-        Screen { definition: &definition, standings: &standings, next_change: None, base_url: "", is_shared: true };
+    let screen = Screen {
+        definition: &definition,
+        standings: &standings,
+        next_change: None,
+        base_url: "",
+        live_path: "",
+        is_shared: true,
+    };
     let html = screen.render_live(Texts::for_request(&HeaderMap::new())).markup.0;
     let parts = html.split('<').filter_map(|part| part.split_once('>')).flat_map(|(_, text)| text.split_whitespace());
     (parts.collect::<Vec<_>>().join(" "), html)

@@ -13,7 +13,8 @@ fn create_jury() -> Definition {
 
 fn list_changes(definition: &Definition, body: &str) -> Result<Vec<Vec<FieldValue<'static>>>, Vec<String>> {
     let answers = Answers::parse(body.as_bytes());
-    let ballots = Sheet { definition, round: Round::FIRST, voter: "", answers: &answers }.list_changes("device")?;
+    let ballots =
+        Sheet { definition, round: Round::FIRST, voter: "", answers: &answers, closes: None }.list_changes("device")?;
     Ok(ballots.into_iter().map(|ballot| ballot.values).collect())
 }
 

@@ -64,7 +64,7 @@ impl PreparedBatch {
             if dead.next_if_eq(&&position).is_some() {
                 return PreparedBallot::Dead;
             }
-            let voter = limit.and(ballot.voter).map(VoterName::new);
+            let voter = limit.and_then(|_| ballot.find_limited_voter()).map(VoterName::new);
             PreparedBallot::Cast(CastBallot {
                 key: key::encode_key(ballot.tenant, &ballot.id),
                 digest: key::hash_content(incoming.batch, ballot),

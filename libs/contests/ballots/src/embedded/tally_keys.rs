@@ -1,9 +1,14 @@
 //! Registers the keys of a tally. The column `place` contains a key's number.
 
-use rusqlite::{Transaction, params};
+use rusqlite::{Connection, Transaction, params};
 
-use super::{find_or_add_contest, ledger::to_limit};
+use super::{find_contest, find_or_add_contest, ledger::to_limit};
 use crate::KeyDigest;
+
+pub(super) fn has_keys(db: &Connection, contest: &str, tally: &str) -> rusqlite::Result<bool> {
+    let Some(contest) = find_contest(db, contest)? else { return Ok(false) };
+    db.prepare_cached("SELECT 1 FROM tally_key WHERE contest = ?1 AND tally = ?2")?.exists(params![contest, tally])
+}
 
 pub(super) fn register_keys(
     tx: &Transaction<'_>,

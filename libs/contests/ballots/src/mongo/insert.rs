@@ -53,7 +53,8 @@ pub(super) fn prepare_batches(batches: &[IncomingBatch<'_>]) -> Result<PreparedB
             let id = [&header.contest, "/", ballot.tenant, "/", &own_id].concat();
             let row = ballot_document(incoming, names, position, &id, &own_id);
             let position = BallotPosition { batch: number, ballot: position };
-            let claim = limit.zip(ballot.voter).map(|(limit, voter)| Claim::new(header, position, limit, voter, &id));
+            let limited = limit.zip(ballot.find_limited_voter());
+            let claim = limited.map(|(limit, voter)| Claim::new(header, position, limit, voter, &id));
             prepared.ballots.push(PreparedBallot { position, id, row, claim });
         }
         prepared.verdicts.push(verdicts);

@@ -17,6 +17,10 @@ fn unique_key(contest: &str, tally: &str, digest: KeyDigest) -> Document {
     doc! { "tally": format!("{contest}/{tally}"), "digest": bytes }
 }
 
+pub(super) async fn has_keys(store: &Store, contest: &str, tally: &str) -> Result<bool, Error> {
+    Ok(store.collections().keys.find_one(doc! { "_id": key_id(contest, tally, 0) }).await?.is_some())
+}
+
 pub(super) fn register_keys<'a>(
     store: &'a Store,
     contest: &'a str,

@@ -31,7 +31,7 @@ impl Definition {
     /// # Errors
     /// All faults of the ballot.
     pub fn check_ballot(&self, batch: &Batch<'_>, ballot: &DecodedBallot<'_>) -> Result<(), Vec<BallotFault>> {
-        let is_ruling = self.voters.is_jury && Ruling::of_tenant(ballot.tenant).is_some();
+        let is_ruling = Ruling::of_tenant(ballot.tenant).is_some();
         let values = self.fields.iter().zip(batch.values(ballot));
         let values = values.filter(|(_, value)| !is_ruling || **value != FieldValue::Missing);
         let mut faults: Vec<_> = values.filter_map(|(field, value)| find_value_fault(field, value)).collect();

@@ -193,8 +193,9 @@ fn a_struck_judge_stays_out_but_a_struck_score_can_be_given_again() {
     let contest = create_contest("", JURY);
     let score = |second, score| accept(&contest, second, score, Counted);
     let rule = |second, voter: &str, choice: Option<&str>, undo| {
-        let command = StrikeCommand { voter: voter.to_owned(), choice: choice.map(str::to_owned), undo, round: None };
-        accept_entry(&contest, second, (command.ruling().tenant(), &command.to_entry(&contest).unwrap()), Counted)
+        let command =
+            StrikeCommand { voter: Some(voter.into()), choice: choice.map(str::to_owned), undo, ..<_>::default() };
+        accept_entry(&contest, second, (command.tenant(), &command.to_entry(&contest).unwrap()), Counted)
     };
     let steps = [
         (score(0, ("1", "a", "Luna", 6.0)), "6.00,1"),

@@ -71,6 +71,8 @@ struct FieldJson<'a> {
     renamed: Option<OrderedMap<'a, &'a str>>,
     #[serde(skip_serializing_if = "<[String]>::is_empty")]
     removed: &'a [String],
+    #[serde(skip_serializing_if = "is_false")]
+    ignore_case: bool,
 }
 
 #[derive(Serialize)]
@@ -92,6 +94,8 @@ struct TallyJson<'a> {
     order: Order,
     #[serde(skip_serializing_if = "is_false")]
     drop_extremes: bool,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    then: Vec<&'a str>,
 }
 
 #[derive(Serialize)]
@@ -177,6 +181,7 @@ fn field_json(field: &BallotField) -> FieldJson<'_> {
         max_choices: field.max_choices,
         renamed: Some(renamed).filter(|renamed| !renamed.0.is_empty()),
         removed: &field.removed,
+        ignore_case: field.ignores_case,
     }
 }
 
@@ -212,13 +217,14 @@ fn tally_json<'a>(definition: &'a Definition, tally: &'a Tally) -> TallyJson<'a>
         best: measured.filter(|_| matches!(tally.measure, Measure::Best(_))),
         order: tally.order,
         drop_extremes: tally.drops_extremes,
+        then: definition.list_tie_breakers(tally).map(|other| other.name.as_str()).collect(),
     }
 }
 
-/// Describes how a tally counts, independent of its name, its title, its limit of keys, and the spellings and later names
-/// of its texts. The order matters only for the best value.
+/// Describes how a tally counts, independent of its name, its title, its limit of keys, how it breaks ties, and the
+/// spellings and later names of its texts. The order matters only for the best value.
 pub(super) fn describe_counting(definition: &Definition, tally: &Tally) -> String {
-    let mut tally = tally.clone();
+    let mut tally = Tally { then: vec![], ..tally.clone() };
     for Condition { field, value } in &mut tally.conditions {
         if let ExpectedValue::Text(text) = value {
             *text = definition.fields[*field].original_name(text).to_owned();
@@ -229,7 +235,11 @@ pub(super) fn describe_counting(definition: &Definition, tally: &Tally) -> Strin
     tally.drops_extremes &= !definition.voters.corrections;
     let used = tally.by.iter().copied().chain(tally.measure.field());
     let decimals: Vec<u8> = used.map(|field| definition.fields[field].decimals).collect();
-    let counting = (TallyJson { title: None, max_keys: None, order, ..tally_json(definition, &tally) }, decimals);
+    // Rows are merged when they are read, but conditions apply when a ballot is counted.
+    let is_folded = |condition: &&Condition| definition.fields[condition.field].merges_spellings();
+    let folded = tally.conditions.iter().filter(is_folded).count() * usize::from(!definition.voters.corrections);
+    let counting = TallyJson { title: None, max_keys: None, order, ..tally_json(definition, &tally) };
+    let counting = (counting, decimals, folded);
     normalized(&serde_json::to_string(&counting).expect("a tally has text keys only")).into_owned()
 }
 

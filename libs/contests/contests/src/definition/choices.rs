@@ -1,7 +1,7 @@
 //! Listed values of a field: their earlier names, and several of them in one ballot.
 
 use super::BallotField;
-use crate::spelling::{fold_accents, fold_letters, is_same_text};
+use crate::spelling::{fold_accents, fold_letters, fold_typed, is_same_text};
 
 /// Separates the choices of a field with `max_choices`, in ballots and in the log.
 pub const CHOICE_SEPARATOR: char = ';';
@@ -15,13 +15,21 @@ impl BallotField {
         listed.or_else(|| self.find_new_name(text).filter(|new| values.contains(new))).map(String::as_str)
     }
 
+    /// Returns how the contest's file names a text: as a listed value, or as the new name of a typed text.
+    pub fn find_current_name(&self, text: &str) -> Option<&str> {
+        if self.is_typed() { self.typed.find_current_name(self, text) } else { self.find_choice(text) }
+    }
+
     /// Returns the listed value that a client means: as [`Self::find_choice`], or the only one that differs in letter
-    /// case or accents. Stored ballots must not be read by this rule, because a later value can change its answer.
+    /// case or accents, or with `ignore_case` in spacing. Stored ballots must not be read by this rule, because a later
+    /// value can change its answer.
     pub fn guess_choice(&self, text: &str) -> Option<&str> {
         let lacks_only_accents =
             |name: &str| fold_letters(name).eq(fold_letters(text)) || fold_accents(name).eq(fold_letters(text));
         let has_same_letters = |name: &str| fold_accents(name).eq(fold_accents(text));
-        self.find_choice(text).or_else(|| self.find_only_choice(&[&lacks_only_accents, &has_same_letters]))
+        let has_other_spacing = |name: &str| self.ignores_case && fold_typed(name) == fold_typed(text);
+        let guess = || self.find_only_choice(&[&lacks_only_accents, &has_same_letters, &has_other_spacing]);
+        if self.is_typed() { None } else { self.find_choice(text).or_else(guess) }
     }
 
     /// Returns the only listed value that is this number, such as `1.50` for 1.5.
@@ -50,10 +58,14 @@ impl BallotField {
 
     /// Returns true if a text means a removed value, in any spelling and under any earlier name.
     pub fn is_removed(&self, text: &str) -> bool {
+        if self.is_typed() {
+            return self.typed.is_removed(text)
+                || self.find_current_name(text).is_some_and(|new| self.typed.is_removed(new));
+        }
         self.removed.iter().any(|removed| is_same_text(removed, text) || self.find_new_name(text) == Some(removed))
     }
 
-    /// Returns the first name that a listed value had. It stays the same when the value is renamed.
+    /// Returns the first name that a value had. It stays the same when the value is renamed.
     pub fn original_name<'a>(&'a self, value: &'a str) -> &'a str {
         self.renamed.iter().find(|(_, new)| new == value).map_or(value, |(old, _)| old)
     }
@@ -80,7 +92,7 @@ impl BallotField {
 
     /// Returns a logged text with the current name of each choice.
     pub fn rename_choices(&self, text: &str) -> String {
-        let names: Vec<&str> = self.split_choices(text).map(|one| self.find_choice(one).unwrap_or(one)).collect();
+        let names: Vec<&str> = self.split_choices(text).map(|one| self.find_current_name(one).unwrap_or(one)).collect();
         names.join(&CHOICE_SEPARATOR.to_string())
     }
 }

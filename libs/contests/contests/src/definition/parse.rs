@@ -18,7 +18,7 @@ mod voters;
 
 use fields::read_fields;
 use routes::{Routes, read_routes};
-use tallies::read_tallies;
+use tallies::{find_tally, read_tallies};
 use voters::{read_access, read_audience, read_voter_rules};
 
 const TOP_LEVEL_KEYS: [&str; 13] = [
@@ -186,13 +186,7 @@ fn read_kind(reader: &mut Reader, map: &YamlMap<'_>) -> Option<ContestKind> {
 
 fn read_board(reader: &mut Reader, map: &YamlMap<'_>, tallies: &[super::Tally]) -> usize {
     let Some(at) = map.get("board") else { return 0 };
-    let Some(name) = reader.text(at) else { return 0 };
-    let found = tallies.iter().position(|t| t.name == name);
-    if found.is_none() {
-        let suggestion = document::format_suggestion(name, tallies.iter().map(|tally| tally.name.as_str()));
-        reader.report_problem(at, "unknown_tally", format!("`{name}` is not a tally of this contest{suggestion}"));
-    }
-    found.unwrap_or_default()
+    reader.text(at).and_then(|name| find_tally(reader, at, name, tallies)).unwrap_or_default()
 }
 
 fn read_open_period(reader: &mut Reader, map: &YamlMap<'_>) -> OpenPeriod {

@@ -3,14 +3,15 @@
 use std::{borrow::Cow, collections::HashMap};
 
 use super::{
-    BallotVerdict, Increment, KEY_SEPARATOR, LedgerEntry, MAX_VALUE_COUNTERS, combine_amounts, list_value_counters,
-    versions::list_versions,
+    BallotVerdict, Increment, KEY_SEPARATOR, LedgerEntry, MAX_VALUE_COUNTERS, MISSING_PREFIX, NON_POSITIVE_PREFIX,
+    combine_amounts, list_value_counters, versions::list_versions,
 };
 use crate::{
     ballot::FieldValue,
     batch::Batch,
     definition::{BallotField, Condition, Definition, ExpectedValue, Measure, Tally},
-    spelling::{is_same_text, normalized},
+    spelling::normalized,
+    strike::{BatchRuling, RULING_COUNT, Ruling},
 };
 
 /// The verdicts or the definition do not belong to the batch.
@@ -32,13 +33,9 @@ impl LedgerEntry {
         if verdicts.len() != batch.ballots.len() || !definition.matches_header(&batch.header) {
             return Err(BatchMismatch);
         }
-        let counted = || {
-            let pairs = batch.ballots.iter().zip(verdicts);
-            pairs.filter(|(_, v)| **v == BallotVerdict::Counted).map(|(cast, _)| batch.values(cast))
-        };
-        let mut increments: Vec<_> = match definition.voters.corrections {
+        let mut increments = match definition.voters.corrections {
             true => list_versions(definition, batch, verdicts),
-            false => definition.tallies.iter().flat_map(|t| count_tally(t, &definition.fields, counted())).collect(),
+            false => count_tallies(definition, batch, verdicts),
         };
         increments.sort();
         Ok(Self { increments, ..Self::without_increments(batch, verdicts) })
@@ -75,6 +72,27 @@ impl LedgerEntry {
     }
 }
 
+/// Returns what a batch adds to all tallies, and to the number of rulings.
+fn count_tallies(definition: &Definition, batch: &Batch<'_>, verdicts: &[BallotVerdict]) -> Vec<Increment> {
+    let logged = batch.ballots.iter().zip(verdicts).filter(|(_, verdict)| **verdict == BallotVerdict::Counted);
+    let ballots = logged.filter(|(ballot, _)| Ruling::of_tenant(ballot.tenant).is_none());
+    let counted: Vec<_> = ballots.map(|(ballot, _)| batch.values(ballot)).collect();
+    let count = |tally| count_tally(tally, &definition.fields, counted.iter().copied());
+    let amount = BatchRuling::list(batch, verdicts).len() as i64;
+    let rulings = (amount > 0).then(|| Increment { tally: RULING_COUNT.to_owned(), key: String::new(), amount });
+    definition.tallies.iter().flat_map(count).chain(rulings).collect()
+}
+
+/// What ballots add to the counters of one key.
+#[derive(Default)]
+struct KeyAmounts {
+    own: Option<i64>,
+    /// One per [`ValueCounter`](super::ValueCounter).
+    values: [Option<i64>; MAX_VALUE_COUNTERS],
+    missing: i64,
+    non_positive: i64,
+}
+
 /// Returns what the ballots add to one tally, by key.
 pub(crate) fn count_tally<'b>(
     tally: &Tally,
@@ -83,14 +101,15 @@ pub(crate) fn count_tally<'b>(
 ) -> Vec<Increment> {
     let value_counters = list_value_counters(tally);
     let several = tally.by.iter().copied().find(|field| fields[*field].max_choices.is_some());
-    // The amount of the tally's own counter, and of the further ones.
-    let mut amounts: HashMap<Cow<'b, str>, (i64, [Option<i64>; MAX_VALUE_COUNTERS])> = HashMap::new();
+    let mut by_key: HashMap<Cow<'b, str>, KeyAmounts> = HashMap::new();
     for values in ballots.filter(|values| tally.conditions.iter().all(|c| meets_condition(c, fields, values))) {
-        let Some((amount, value)) = measure_ballot(tally, values) else { continue };
+        let measured = measure_ballot(tally, values);
         let mut add = |choice| {
-            let (sum, further) = amounts.entry(tally_key(tally, values, choice)).or_default();
-            *sum += amount;
-            for (counter, old) in value_counters.iter().zip(further) {
+            let amounts = by_key.entry(tally_key(tally, values, choice)).or_default();
+            let Some((amount, value)) = measured else { return amounts.missing += 1 };
+            *amounts.own.get_or_insert(0) += amount;
+            amounts.non_positive += i64::from(amount <= 0);
+            for (counter, old) in value_counters.iter().zip(&mut amounts.values) {
                 let new = counter.sign * value;
                 *old = Some(old.map_or(new, |old| combine_amounts(&counter.name, old, new)));
             }
@@ -102,12 +121,17 @@ pub(crate) fn count_tally<'b>(
             _ => add(None),
         }
     }
-    let mut increments = Vec::with_capacity(amounts.len());
-    for (key, (amount, further)) in amounts {
-        for (counter, amount) in value_counters.iter().zip(further.into_iter().flatten()) {
+    let mut increments = Vec::with_capacity(by_key.len());
+    for (key, KeyAmounts { own, values, missing, non_positive }) in by_key {
+        for (counter, amount) in value_counters.iter().zip(values.into_iter().flatten()) {
             increments.push(Increment { tally: counter.name.clone(), key: key.to_string(), amount });
         }
-        increments.push(Increment { tally: tally.name.clone(), key: key.into_owned(), amount });
+        for (prefix, amount) in [(MISSING_PREFIX, missing), (NON_POSITIVE_PREFIX, non_positive)] {
+            if amount > 0 {
+                increments.push(Increment { tally: format!("{prefix}{}", tally.name), key: key.to_string(), amount });
+            }
+        }
+        increments.extend(own.map(|amount| Increment { tally: tally.name.clone(), key: key.into_owned(), amount }));
     }
     increments
 }
@@ -115,15 +139,17 @@ pub(crate) fn count_tally<'b>(
 fn meets_condition(condition: &Condition, fields: &[BallotField], values: &[FieldValue<'_>]) -> bool {
     match (&condition.value, values.get(condition.field)) {
         (ExpectedValue::Text(wanted), Some(FieldValue::Text(text))) => {
-            fields[condition.field].split_choices(text).any(|choice| is_same_text(wanted, choice))
+            let field = &fields[condition.field];
+            let is_wanted = |choice| wanted == choice || field.to_comparable(wanted) == field.to_comparable(choice);
+            field.split_choices(text).any(is_wanted)
         }
         (ExpectedValue::Integer(wanted), Some(FieldValue::Integer(number))) => wanted == number,
         _ => false,
     }
 }
 
-/// Returns a ballot's amount for the tally's own counter, and its value for the further ones. `None` if it has no value for an
-/// average or a best value.
+/// Returns a ballot's amount for the tally's own counter, and its value for the further ones. `None` if it lacks the
+/// value.
 fn measure_ballot(tally: &Tally, values: &[FieldValue<'_>]) -> Option<(i64, i64)> {
     let number = match tally.measure.field().and_then(|field| values.get(field)) {
         Some(FieldValue::Integer(number)) => Some(*number),
@@ -131,7 +157,7 @@ fn measure_ballot(tally: &Tally, values: &[FieldValue<'_>]) -> Option<(i64, i64)
     };
     match tally.measure {
         Measure::Count => Some((1, 0)),
-        Measure::Sum(_) => Some((number.unwrap_or(0), 0)),
+        Measure::Sum(_) => Some((number?, 0)),
         Measure::Best(_) | Measure::Average(_) => Some((1, number?)),
     }
 }

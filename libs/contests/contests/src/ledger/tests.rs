@@ -173,10 +173,16 @@ fn show_rankings(definition: &Definition, entries: &[LedgerEntry]) -> BTreeMap<S
     };
     let json = serde_json::to_string(&crate::Standings::rank(definition, &counts, status, Default::default())).unwrap();
     let show = |row: &crate::standings::RankingRow| {
-        format!("{} {} {}", row.rank, row.key.concat(), crate::decimal::format(row.value, row.decimals))
+        let value = row.value.as_ref().filter(|_| !row.is_only_listed)?;
+        Some(format!(
+            "{} {} {}",
+            row.format_place(),
+            row.key.concat(),
+            crate::decimal::format(value.units, value.decimals)
+        ))
     };
     let tallies = serde_json::from_str::<crate::Standings>(&json).unwrap().tallies.into_iter();
-    tallies.map(|(name, ranking)| (name, ranking.rows.iter().map(show).collect::<Vec<_>>().join(", "))).collect()
+    tallies.map(|(name, ranking)| (name, ranking.rows.iter().filter_map(show).collect::<Vec<_>>().join(", "))).collect()
 }
 
 #[test]
@@ -195,7 +201,7 @@ fn averages_best_values_and_several_choices_do_not_depend_on_the_batches() {
         assert_eq!(shown["fastest"], "1 Pia -1.25, 2 Ida 0.10");
         assert_eq!(shown["slowest"], "1 Ida 12.00, 1 Pia 12.00");
         assert_eq!(shown["mean"], "1 Pia 5.3750, 2 Ida 4.1000");
-        assert_eq!(shown["total"], "1 Lou 0.00, 2 Pia 10.75, 3 Ida 12.30");
+        assert_eq!(shown["total"], "1 Pia 10.75, 2 Ida 12.30");
         assert_eq!(shown["days"], "1 Mon 3, 1 Tue 3, 3 Wed 2");
         assert_eq!(shown["tuesday"], "1 Ida 3");
     }

@@ -64,11 +64,10 @@ pub(super) fn list_versions(definition: &Definition, batch: &Batch<'_>, verdicts
 /// Returns false for free text that only the log needs, such as a comment.
 fn is_kept(definition: &Definition, position: usize) -> bool {
     let field = &definition.fields[position];
-    let is_free_text = matches!(&field.field_type, FieldType::Text { values, .. } if values.is_empty());
     let is_counted = definition.tallies.iter().any(|tally| {
         tally.by.contains(&position) || tally.conditions.iter().any(|condition| condition.field == position)
     });
-    !is_free_text || is_counted || field.name == JUDGE_FIELD
+    !field.is_typed() || is_counted || field.name == JUDGE_FIELD
 }
 
 impl<'c> BallotVersion<'c> {

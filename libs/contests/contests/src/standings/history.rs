@@ -7,17 +7,19 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{RankingRow, Standings};
+use crate::{Definition, definition::BallotField};
 
 #[cfg(test)]
 mod tests;
 
 /// Number of rows in each sample: the first ones of the board.
 pub const MAX_HISTORY_ROWS: usize = 8;
-/// Maximum number of samples. When there are more, every second one is dropped, so that they always cover the whole
-/// contest.
+/// Maximum number of samples. They always cover the whole contest.
 const MAX_SAMPLES: usize = 120;
 /// Shortest time between two samples.
 const MIN_INTERVAL: SignedDuration = SignedDuration::from_secs(5);
+/// Age up to which samples are about equally close. The distance of older ones grows with their age.
+const RECENT_TIME: SignedDuration = SignedDuration::from_mins(5);
 
 /// Standings with their history.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize, ToSchema)]
@@ -41,6 +43,13 @@ pub struct StandingsHistory {
     pub counted: Vec<u64>,
     /// First rows of the board, by rank. Empty if their values have decimals.
     pub rows: Vec<RowHistory>,
+    /// First rows of a board whose values have decimals, in units of the last decimal; absent otherwise.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub decimal_rows: Vec<RowHistory>,
+    /// Number of those decimals.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub decimals: Option<u8>,
 }
 
 /// History of one row.
@@ -48,62 +57,94 @@ pub struct StandingsHistory {
 pub struct RowHistory {
     /// Values of the tally's `by` fields.
     pub key: Vec<String>,
-    /// Count or sum at each time; null while the row was not among the first.
+    /// Value at each time; null while the row was not among the first.
     pub values: Vec<Option<i64>>,
+}
+
+impl StandingsHistory {
+    /// Returns the rows, whether or not their values have decimals.
+    pub fn list_rows(&self) -> impl Iterator<Item = &RowHistory> {
+        self.rows.iter().chain(&self.decimal_rows)
+    }
+
+    /// Drops the rows that a newer definition has removed or renamed.
+    pub fn drop_edited_rows(&mut self, definition: &Definition) {
+        let fields = definition.list_key_fields(&definition.tallies[definition.board]);
+        let is_edited = |(text, field): (&String, &&BallotField)| {
+            field.is_removed(text) || field.find_current_name(text).is_some_and(|name| name != text)
+        };
+        for rows in [&mut self.rows, &mut self.decimal_rows] {
+            rows.retain(|row| row.key.len() == fields.len() && !row.key.iter().zip(&fields).any(is_edited));
+        }
+    }
 }
 
 #[derive(Debug, Clone)]
 struct Sample {
     time: Timestamp,
     counted: u64,
-    rows: Vec<SampledRow>,
+    /// Values by a text that all spellings of a row share. The samples share the texts.
+    values: Vec<(Arc<str>, i64)>,
 }
 
-#[derive(Debug, Clone)]
-struct SampledRow {
-    /// Shared by the samples.
-    key: Arc<Vec<String>>,
-    value: i64,
-}
-
-impl Sample {
-    fn find_value(&self, key: &Arc<Vec<String>>) -> Option<i64> {
-        self.rows.iter().find(|row| row.key == *key).map(|row| row.value)
-    }
-}
-
-/// Collects samples. The time between them doubles whenever there are too many.
-#[derive(Debug, Clone)]
+/// Collects samples. When there are too many, older ones get further apart.
+#[derive(Debug, Clone, Default)]
 pub struct HistoryRecorder {
-    interval: SignedDuration,
-    /// Samples by time. If the last one came less than `interval` after the one before it, the next sample may replace
-    /// it.
+    /// Samples by time. If the last one came less than [`MIN_INTERVAL`] after the one before it, the next sample may
+    /// replace it.
     samples: Vec<Sample>,
-}
-
-impl Default for HistoryRecorder {
-    fn default() -> Self {
-        Self { interval: MIN_INTERVAL, samples: Vec::new() }
-    }
+    /// Keys of the rows of the last sample.
+    keys: Vec<Vec<String>>,
+    /// Decimals of their values.
+    decimals: u8,
 }
 
 impl HistoryRecorder {
     /// Returns true if the last sample is old enough for another one.
     pub fn is_due(&self, time: Timestamp) -> bool {
-        self.samples.last().is_none_or(|last| time.duration_since(last.time) >= self.interval)
+        self.samples.last().is_none_or(|last| time.duration_since(last.time) >= MIN_INTERVAL)
     }
 
     /// Adds the first rows of the board at this time. Times must not decrease.
-    pub fn add(&mut self, time: Timestamp, counted: u64, board: &[RankingRow]) {
+    pub fn add(&mut self, time: Timestamp, counted: u64, definition: &Definition, board: &[RankingRow]) {
         self.drop_early_sample(time);
-        self.end_pause(time);
-        // Samples have no place for decimals.
-        let rows = board.iter().filter(|row| row.decimals == 0).take(MAX_HISTORY_ROWS);
-        let rows = rows.map(|row| SampledRow { key: self.share_key(&row.key), value: row.value }).collect();
-        self.samples.push(Sample { time, counted, rows });
-        if self.samples.len() > MAX_SAMPLES {
-            self.drop_every_second();
+        let placed = board.iter().filter(|row| row.place.is_some() && !row.is_only_listed);
+        let rows = placed.filter_map(|row| Some((&row.key, row.value.as_ref()?)));
+        let mut values = Vec::new();
+        self.keys.clear();
+        for (key, value) in rows.take(MAX_HISTORY_ROWS) {
+            values.push((
+                self.share_id(definition.identify_row(&definition.tallies[definition.board], key)),
+                value.units,
+            ));
+            self.keys.push(key.clone());
+            self.decimals = value.decimals;
         }
+        self.push(Sample { time, counted, values });
+    }
+
+    /// Repeats the last sample if nothing was counted until shortly before this time. Otherwise a chart would show a
+    /// slow rise instead of a pause.
+    pub fn end_pause(&mut self, time: Timestamp) {
+        let before = time - MIN_INTERVAL;
+        if let Some(last) = self.samples.last().filter(|last| before.duration_since(last.time) > MIN_INTERVAL) {
+            self.push(Sample { time: before, ..last.clone() });
+        }
+    }
+
+    /// Adds a sample. Beyond the limit, drops the one that leaves the smallest gap for its age.
+    fn push(&mut self, sample: Sample) {
+        let now = sample.time;
+        self.samples.push(sample);
+        if self.samples.len() <= MAX_SAMPLES {
+            return;
+        }
+        let rate_gap = |position: &usize| {
+            let [before, own, after] = [position - 1, *position, position + 1].map(|at| self.samples[at].time);
+            after.duration_since(before).div_duration_f64(now.duration_since(own) + RECENT_TIME)
+        };
+        let least = (1..MAX_SAMPLES).min_by(|one, other| rate_gap(one).total_cmp(&rate_gap(other)));
+        self.samples.remove(least.expect("there are many samples"));
     }
 
     /// Drops the last sample if it has this time, or if it is close to both this time and the sample before it.
@@ -111,8 +152,7 @@ impl HistoryRecorder {
         let is_early = match &self.samples[..] {
             [.., last] if last.time >= time => true,
             [.., kept, last] => {
-                last.time.duration_since(kept.time) < self.interval
-                    && time.duration_since(last.time) <= self.interval.saturating_mul(2)
+                last.time.duration_since(kept.time) < MIN_INTERVAL && time.duration_since(last.time) <= 2 * MIN_INTERVAL
             }
             _ => false,
         };
@@ -121,47 +161,26 @@ impl HistoryRecorder {
         }
     }
 
-    /// Repeats the last sample if nothing was counted for long. Otherwise a chart would show a slow rise instead of a
-    /// pause.
-    fn end_pause(&mut self, time: Timestamp) {
-        let before = time - self.interval;
-        let last = self.samples.last().filter(|last| before.duration_since(last.time) > self.interval);
-        let repeated = last.map(|last| Sample { time: before, ..last.clone() });
-        self.samples.extend(repeated);
-    }
-
-    fn share_key(&self, key: &[String]) -> Arc<Vec<String>> {
-        let mut known = self.samples.last().into_iter().flat_map(|last| &last.rows);
-        match known.find(|row| row.key.as_slice() == key) {
-            Some(row) => row.key.clone(),
-            None => Arc::new(key.to_vec()),
-        }
-    }
-
-    /// Keeps the first and the last sample.
-    fn drop_every_second(&mut self) {
-        let last = self.samples.len() - 1;
-        let mut position = 0_usize;
-        self.samples.retain(|_| {
-            let is_kept = position.is_multiple_of(2) || position == last;
-            position += 1;
-            is_kept
-        });
-        self.interval = self.interval.saturating_mul(2);
+    fn share_id(&self, id: String) -> Arc<str> {
+        let mut known = self.samples.last().into_iter().flat_map(|last| &last.values);
+        known.find(|(own, _)| **own == id).map_or_else(|| id.into(), |(own, _)| own.clone())
     }
 
     /// Returns the history of the rows that are first now. `None` without samples.
     pub fn history(&self, per_second: f64) -> Option<StandingsHistory> {
-        let row_history = |row: &SampledRow| {
-            let values = self.samples.iter().map(|sample| sample.find_value(&row.key));
-            RowHistory { key: row.key.to_vec(), values: values.collect() }
+        let row_history = |(key, (id, _)): (&Vec<String>, &(Arc<str>, i64))| {
+            let find_value = |sample: &Sample| sample.values.iter().find(|(own, _)| own == id).map(|(_, value)| *value);
+            RowHistory { key: key.clone(), values: self.samples.iter().map(find_value).collect() }
         };
-        let last = self.samples.last()?;
+        let rows = self.keys.iter().zip(&self.samples.last()?.values).map(row_history).collect();
+        let (rows, decimal_rows) = if self.decimals == 0 { (rows, vec![]) } else { (vec![], rows) };
         Some(StandingsHistory {
             per_second,
             times: self.samples.iter().map(|sample| sample.time.as_second()).collect(),
             counted: self.samples.iter().map(|sample| sample.counted).collect(),
-            rows: last.rows.iter().map(row_history).collect(),
+            rows,
+            decimal_rows,
+            decimals: Some(self.decimals).filter(|decimals| *decimals > 0),
         })
     }
 }

@@ -1,91 +1,21 @@
-//! Ranks counters.
+//! Makes standings from counters. Each tally is sorted once, however many parts of it are requested.
 
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Deref, sync::OnceLock};
 
 use super::{
-    Counts, Ranking, RankingRow, Reveal, Standings, Totals,
-    rows::{AVERAGE_DECIMALS, KeyValue, choose_shown_decimals, list_rows},
+    Counts, FoundRow, Ranking, RankingKind, RankingRow, Reveal, Standings, Totals,
+    rows::identify_key,
+    sorted::{RowGroup, SortedRow, SortedTally},
+    spellings::{Spellings, choose_spellings},
 };
 use crate::{
     Round,
-    corrections::{Corrections, LogVerdict},
+    corrections::Corrections,
     decimal,
-    definition::{BallotField, Definition, Measure, Order, Tally},
+    definition::{BallotField, Definition, FieldType, Measure, Tally},
     gate::ContestState,
-    ledger::{KEY_SEPARATOR, LedgerEntry, combine_amounts},
-    spelling::{is_same_text, normalized},
+    ledger::KEY_SEPARATOR,
 };
-
-impl Totals {
-    /// Returns the number of valid ballots and rulings that arrived, whether they count or not. The ballot log may
-    /// hold fewer, because it has no duplicates.
-    pub fn received(&self) -> u64 {
-        self.counted + self.duplicate + self.over_limit + self.replaced + self.struck + self.rulings
-    }
-
-    /// Moves the ballots that do not count out of `counted`. The ledger has them there, because its entries never change.
-    pub fn apply_corrections(&mut self, corrections: &Corrections<'_>) {
-        let mut take = |wanted: u64| {
-            let taken = wanted.min(self.counted);
-            self.counted -= taken;
-            taken
-        };
-        self.replaced = take(corrections.count_verdicts(|verdict| verdict == LogVerdict::Replaced));
-        self.struck = take(corrections.struck.len() as u64);
-        self.rulings = take(corrections.count_verdicts(|verdict| matches!(verdict, LogVerdict::Ruling(_))));
-        self.over_limit += take(corrections.excess);
-    }
-
-    /// Adds one entry.
-    pub fn add_entry(&mut self, entry: &LedgerEntry) {
-        self.merge(&Self {
-            batches: 1,
-            counted: entry.counted,
-            duplicate: entry.duplicate,
-            conflicting: entry.conflicting,
-            over_limit: entry.over_limit,
-            dead: entry.dead,
-            ..Self::default()
-        });
-    }
-
-    /// Adds other totals.
-    pub fn merge(&mut self, other: &Self) {
-        self.batches += other.batches;
-        self.counted += other.counted;
-        self.duplicate += other.duplicate;
-        self.conflicting += other.conflicting;
-        self.over_limit += other.over_limit;
-        self.dead += other.dead;
-    }
-}
-
-impl Counts {
-    /// Adds one entry, which must not be included yet.
-    pub fn add_entry(&mut self, entry: &LedgerEntry) {
-        self.totals.add_entry(entry);
-        for increment in &entry.increments {
-            self.add(&increment.counter_name(), increment.amount);
-        }
-    }
-
-    /// Adds to a counter. Older entries may spell one key in several ways; normalizing merges them.
-    fn add(&mut self, counter: &str, amount: i64) {
-        let counter = normalized(counter);
-        match self.counters.get_mut(&*counter) {
-            Some(sum) => *sum = combine_amounts(&counter, *sum, amount),
-            None => drop(self.counters.insert(counter.into_owned(), amount)),
-        }
-    }
-
-    /// Adds another slot's counts.
-    pub fn merge(&mut self, other: &Self) {
-        self.totals.merge(&other.totals);
-        for (counter, amount) in &other.counters {
-            self.add(counter, *amount);
-        }
-    }
-}
 
 /// Facts that standings show next to the counts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -128,29 +58,73 @@ pub struct StandingsFilter<'a> {
     pub tally: Option<&'a str>,
     /// Maximum number of rows per tally; `None` shows all.
     pub top: Option<usize>,
+    /// Number of rows to skip.
+    pub offset: usize,
+    /// Row to show with its neighbors, instead of `offset` and `top`. A tally without that row shows none.
+    pub around: Option<Surroundings<'a>>,
+}
+
+/// A row and its neighbors.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Surroundings<'a> {
+    /// Key of the row, as a ballot would have it.
+    pub key: &'a [String],
+    /// Number of rows on each side.
+    pub neighbors: usize,
 }
 
 impl Standings {
-    /// Ranks the counts of all slots. If the filter names an unknown tally, `tallies` is empty. Marks every closed and
-    /// settled contest as final. Ballots that were accepted just before the close may still arrive, so a caller with
-    /// live data must check that itself.
+    /// Ranks counts once; see [`Rankings::select`].
     pub fn rank(
         definition: &Definition,
         counts: &Counts,
         status: StandingsStatus,
         filter: StandingsFilter<'_>,
     ) -> Self {
-        let mut totals = counts.totals;
-        let recounted = definition.voters.corrections.then(|| {
-            let corrections = Corrections::read(definition, &counts.counters);
-            totals.apply_corrections(&corrections);
-            corrections.recount(definition)
-        });
-        let counters = recounted.as_ref().unwrap_or(&counts.counters);
+        Rankings::new(definition, counts).select(status, filter)
+    }
+}
+
+/// The counts of all slots with their definition. Sorts each tally when it is first needed.
+#[derive(Debug)]
+pub struct Rankings<D, C> {
+    definition: D,
+    counts: C,
+    /// With corrections, the totals and counters of the ballots that count.
+    corrected: OnceLock<Option<Counts>>,
+    /// One per tally.
+    sorted: Vec<OnceLock<SortedTally>>,
+    /// One per field.
+    spellings: Vec<OnceLock<Spellings>>,
+}
+
+impl<D: Deref<Target = Definition>, C: Deref<Target = Counts>> Rankings<D, C> {
+    /// Takes counts from which [struck ballots are deducted](Counts::deduct_struck).
+    pub fn new(definition: D, counts: C) -> Self {
+        let sorted = definition.tallies.iter().map(|_| OnceLock::new()).collect();
+        let spellings = definition.fields.iter().map(|_| OnceLock::new()).collect();
+        Self { definition, counts, corrected: OnceLock::new(), sorted, spellings }
+    }
+
+    /// Returns the definition.
+    pub fn definition(&self) -> &Definition {
+        &self.definition
+    }
+
+    /// Returns the counts.
+    pub fn counts(&self) -> &Counts {
+        &self.counts
+    }
+
+    /// Returns a part of the standings. If the filter names an unknown tally, `tallies` is empty. Marks every closed and
+    /// settled contest as final. Ballots that were accepted just before the close may still arrive, so a caller with
+    /// live data must check that itself.
+    pub fn select(&self, status: StandingsStatus, filter: StandingsFilter<'_>) -> Standings {
+        let definition = self.definition();
         let is_revealing = definition.has_reveal() && status.state == ContestState::Closed;
-        let wanted = definition.tallies.iter().filter(|t| filter.tally.is_none_or(|name| name == t.name));
-        let ranked = |t: &Tally| (t.name.clone(), rank_tally(definition, t, counters, filter.top));
-        Self {
+        let tallies = definition.tallies.iter().enumerate();
+        let wanted = tallies.filter(|(_, tally)| filter.tally.is_none_or(|name| name == tally.name));
+        Standings {
             contest: definition.name.clone(),
             title: definition.title.clone(),
             kind: definition.kind,
@@ -161,79 +135,121 @@ impl Standings {
             lost: status.lost,
             loss_accepted: status.loss_accepted,
             version: status.version,
-            totals,
-            board: definition.tallies.get(definition.board).map(|t| t.name.clone()).unwrap_or_default(),
-            tallies: wanted.map(ranked).collect(),
+            totals: self.read_counts().0,
+            board: definition.tallies[definition.board].name.clone(),
+            tallies: wanted.map(|(index, tally)| (tally.name.clone(), self.select_rows(index, filter))).collect(),
             round: status.round,
             hidden: definition.hides_standings(status.state, status.revealed_from),
-            reveal: is_revealing.then(|| find_next_step(definition, counters, status.revealed_from)),
+            reveal: is_revealing.then(|| self.find_next_step(status.revealed_from)),
         }
     }
-}
 
-/// Finds the worst place on the big screen that is still hidden. Choices without ballots follow the last row.
-fn find_next_step(definition: &Definition, counters: &BTreeMap<String, i64>, shown_from: Option<u64>) -> Reveal {
-    let top = Some(definition.count_screen_rows());
-    let board = rank_tally(definition, &definition.tallies[definition.board], counters, top);
-    let empty_place = (board.rows.is_empty() || !board.without_ballots.is_empty()).then_some(board.size as u64 + 1);
-    let places = board.rows.iter().map(|row| row.rank).chain(empty_place);
-    Reveal { shown_from, next: places.filter(|place| shown_from.is_none_or(|shown| *place < shown)).max() }
-}
-
-fn rank_tally(definition: &Definition, tally: &Tally, counters: &BTreeMap<String, i64>, top: Option<usize>) -> Ranking {
-    let key_fields: Vec<&BallotField> = tally.by.iter().filter_map(|field| definition.fields.get(*field)).collect();
-    let (mut sorted, others) = list_rows(tally, &key_fields, counters);
-    // The sort is stable and rows are ordered by key, so equal values stay ordered by key.
-    match tally.order {
-        Order::Descending => sorted.sort_by(|one, other| other.value.compare(one.value)),
-        Order::Ascending => sorted.sort_by(|one, other| one.value.compare(other.value)),
+    fn read_counts(&self) -> (Totals, &BTreeMap<String, i64>) {
+        let correct = || {
+            let corrections = Corrections::read(&self.definition, &self.counts.counters);
+            let mut totals = self.counts.totals;
+            totals.apply_corrections(&corrections);
+            Counts { totals, counters: corrections.recount(&self.definition) }
+        };
+        let corrected = self.corrected.get_or_init(|| self.definition.voters.corrections.then(correct));
+        let counts = corrected.as_ref().unwrap_or(&self.counts);
+        (counts.totals, &counts.counters)
     }
-    let measured = tally.measure.field().and_then(|field| definition.fields.get(field));
-    let own_decimals = measured.map_or(0, |field| field.decimals);
-    let is_average = matches!(tally.measure, Measure::Average(_));
-    let added_decimals = if is_average { AVERAGE_DECIMALS } else { 0 };
-    let shown_decimals = is_average.then(|| choose_shown_decimals(&sorted, own_decimals));
-    let top = top.unwrap_or(usize::MAX);
-    let mut rows = Vec::new();
-    let mut rank = 1;
-    for (position, KeyValue { key, value, amount }) in sorted.iter().take(top).enumerate() {
-        if position > 0 && sorted[position - 1].value.compare(*value).is_ne() {
-            rank = position as u64 + 1;
+
+    fn sort_tally(&self, index: usize) -> &SortedTally {
+        let sort = || SortedTally::new(&self.definition, &self.definition.tallies[index], self.read_counts().1);
+        self.sorted[index].get_or_init(sort)
+    }
+
+    /// Finds the worst place on the big screen that is still hidden. Rows without a place appear with the first step.
+    fn find_next_step(&self, shown_from: Option<u64>) -> Reveal {
+        let rows = self.sort_tally(self.definition.board).rows.iter().take(self.definition.count_screen_rows());
+        let places = rows.filter_map(|row| row.place);
+        let last = places.clone().next().is_none().then_some(1);
+        let hidden = places.chain(last).filter(|place| shown_from.is_none_or(|shown| *place < shown));
+        Reveal { shown_from, next: hidden.max() }
+    }
+
+    fn select_rows(&self, index: usize, filter: StandingsFilter<'_>) -> Ranking {
+        let definition = self.definition();
+        let tally = &definition.tallies[index];
+        let fields = definition.list_key_fields(tally);
+        let sorted = self.sort_tally(index);
+        let position = filter.around.and_then(|around| sorted.find_position(&parse_key(around.key, &fields)?, &fields));
+        let (offset, length) = match (filter.around, position) {
+            (None, _) => (filter.offset, filter.top.unwrap_or(usize::MAX)),
+            (Some(_), None) => (0, 0),
+            (Some(Surroundings { neighbors, .. }), Some(position)) => {
+                (position.saturating_sub(neighbors), position.min(neighbors) + 1 + neighbors)
+            }
+        };
+        let shown = sorted.rows.iter().skip(offset).take(length);
+        Ranking {
+            by: fields.iter().map(|field| field.name.clone()).collect(),
+            kind: find_kind(definition, tally),
+            order: tally.order,
+            then: definition.list_tie_breakers(tally).map(|other| other.name.clone()).collect(),
+            others: sorted.others,
+            size: sorted.rows.partition_point(|row| row.group <= RowGroup::WithoutKey),
+            total: sorted.rows.len(),
+            offset,
+            found: position.map(|offset| FoundRow { offset, rank: sorted.rows[offset].place }),
+            rows: shown.map(|row| self.show_row(tally, sorted, row)).collect(),
         }
-        rows.push(RankingRow {
-            // One part per field. Without fields, the key has no part, but splitting an empty text returns one.
-            key: key.split(KEY_SEPARATOR).zip(&key_fields).map(|(part, field)| show_key_part(part, field)).collect(),
-            value: value.round(added_decimals),
-            decimals: own_decimals + added_decimals,
-            rank,
-            count: is_average.then_some(amount.unsigned_abs()),
-            text: shown_decimals.map(|shown| decimal::format(value.round(shown - own_decimals), shown)),
-        });
     }
-    // Beyond the limit of keys, a choice may have ballots but no row.
-    let choices = definition.list_choices(tally).into_iter().filter(|_| others.is_none());
-    let without_ballots = choices.filter(|choice| sorted.iter().all(|row| !is_same_text(&row.key, choice)));
-    let without_ballots = without_ballots.take(top - rows.len()).map(str::to_owned).collect();
-    let name_if = |is_used: bool| measured.filter(|_| is_used).map(|field| field.name.clone());
-    Ranking {
-        by: key_fields.iter().map(|field| field.name.clone()).collect(),
-        sum: name_if(matches!(tally.measure, Measure::Sum(_))),
-        average: name_if(matches!(tally.measure, Measure::Average(_))),
-        best: name_if(matches!(tally.measure, Measure::Best(_))),
-        order: tally.order,
-        others,
-        size: sorted.len(),
-        rows,
-        without_ballots,
-        drop_extremes: tally.drops_extremes,
+
+    fn show_row(&self, tally: &Tally, sorted: &SortedTally, row: &SortedRow) -> RankingRow {
+        // One part per field. Without fields, the key has no part, but splitting an empty text returns one.
+        let parts = row.key.split(KEY_SEPARATOR).zip(&tally.by);
+        let then = row.then.iter().zip(&sorted.formats[1..]);
+        RankingRow {
+            key: parts.map(|(part, field)| self.show_key_part(part, *field)).collect(),
+            place: row.place,
+            value: row.value.map(|value| sorted.formats[0].show(value)),
+            then: then.map(|(value, format)| value.map(|value| format.show(value))).collect(),
+            is_only_listed: matches!(row.group, RowGroup::OnlyListed(_)),
+        }
+    }
+
+    /// Returns a number with its decimals, and a text as the contest's file or else most people spell it.
+    fn show_key_part(&self, part: &str, position: usize) -> String {
+        let field = &self.definition.fields[position];
+        if let Some(units) = Some(part).filter(|_| field.decimals > 0).and_then(|part| part.parse().ok()) {
+            return decimal::format(units, field.decimals);
+        }
+        let find_usual = || {
+            let choose = || choose_spellings(&self.definition, position, self.read_counts().1);
+            let spellings = field.merges_spellings().then(|| self.spellings[position].get_or_init(choose))?;
+            spellings.get(&*field.to_comparable(part)).map(String::as_str)
+        };
+        field.find_current_name(part).or_else(find_usual).unwrap_or(part).to_owned()
     }
 }
 
-/// Returns a listed text as the contest's file spells it, and a number with its decimals.
-fn show_key_part(part: &str, field: &BallotField) -> String {
-    match Some(part).filter(|_| field.decimals > 0).and_then(|part| part.parse().ok()) {
-        Some(units) => decimal::format(units, field.decimals),
-        None if part.is_ascii() => part.to_owned(),
-        None => field.find_choice(part).unwrap_or(part).to_owned(),
+fn find_kind(definition: &Definition, tally: &Tally) -> RankingKind {
+    let name = |field: usize| definition.fields[field].name.clone();
+    match tally.measure {
+        Measure::Count => RankingKind::Count,
+        Measure::Sum(field) => RankingKind::Sum(name(field)),
+        Measure::Average(field) => RankingKind::Average { field: name(field), drops_extremes: tally.drops_extremes },
+        Measure::Best(field) => RankingKind::Best(name(field)),
+    }
+}
+
+/// Converts the values of a key to the key of a counter. `None` if they do not fit the fields.
+fn parse_key(values: &[String], fields: &[&BallotField]) -> Option<String> {
+    let parse = |(value, field): (&String, &&BallotField)| match (value.trim(), &field.field_type) {
+        ("", _) => Some(String::new()),
+        (text, FieldType::Text { .. }) => Some(field.guess_choice(text).unwrap_or(text).to_owned()),
+        (text, FieldType::Integer { .. }) => decimal::parse_typed(text, field.decimals).map(|units| units.to_string()),
+    };
+    let parts: Vec<String> = values.iter().zip(fields).map(parse).collect::<Option<_>>()?;
+    (values.len() == fields.len()).then(|| parts.join(&KEY_SEPARATOR.to_string()))
+}
+
+impl Definition {
+    /// Returns the text that all spellings and earlier names of a shown key share.
+    pub(super) fn identify_row(&self, tally: &Tally, key: &[String]) -> String {
+        identify_key(&key.join(&KEY_SEPARATOR.to_string()), &self.list_key_fields(tally)).into_owned()
     }
 }

@@ -2,14 +2,15 @@
 
 use std::{borrow::Cow, cmp::Ordering, collections::BTreeMap};
 
+use super::RowValue;
 use crate::{
-    definition::{BallotField, Measure, Order, Tally},
-    ledger::{KEY_SEPARATOR, OTHERS_KEY, combine_amounts, list_value_counters},
-    spelling::normalized,
+    Definition, decimal,
+    definition::{BallotField, Measure, Tally},
+    ledger::{KEY_SEPARATOR, MISSING_PREFIX, OTHERS_KEY, combine_amounts, list_counters, list_value_counters},
 };
 
 /// Decimals that an average has in addition to those of its field.
-pub(super) const AVERAGE_DECIMALS: u8 = 2;
+pub const AVERAGE_DECIMALS: u8 = 2;
 /// Decimals with which people see an average, if that is precise enough.
 const SHOWN_DECIMALS: u8 = 2;
 /// Number of decimals that looks like a group of thousands.
@@ -22,94 +23,148 @@ const MIN_VALUES_TO_DROP: i64 = 3;
 /// Exact value of a row, in units of its field.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Fraction {
-    numerator: i128,
+    numerator: i64,
     /// Positive; 1 unless the value is an average.
-    denominator: i128,
+    denominator: i64,
+    /// In an average, the number of values, including dropped ones.
+    count: i64,
 }
 
 impl Fraction {
+    pub(super) const ZERO: Self = Self { numerator: 0, denominator: 1, count: 0 };
+
     pub(super) fn compare(self, other: Self) -> Ordering {
-        (self.numerator * other.denominator).cmp(&(other.numerator * self.denominator))
+        let scale = |one: Self, by: Self| i128::from(one.numerator) * i128::from(by.denominator);
+        scale(self, other).cmp(&scale(other, self))
     }
 
     /// Returns the value with further decimals. A half is rounded away from zero.
-    pub(super) fn round(self, decimals: u8) -> i64 {
-        let doubled = 2 * self.numerator * 10_i128.pow(decimals.into()) / self.denominator;
+    fn round(self, decimals: u8) -> i64 {
+        let doubled = 2 * i128::from(self.numerator) * 10_i128.pow(decimals.into()) / i128::from(self.denominator);
         i64::try_from((doubled + doubled.signum()) / 2).unwrap_or(i64::MAX)
     }
 }
 
-/// A key of a tally with its value.
-pub(super) struct KeyValue<'c> {
-    pub(super) key: Cow<'c, str>,
-    pub(super) value: Fraction,
-    /// Amount of the tally's own counter: in an average, the number of values.
-    pub(super) amount: i64,
+/// Decimals of the values of one tally.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct ValueFormat {
+    /// Decimals of the measured field.
+    own: u8,
+    /// In an average, the fewest decimals with which different values look different.
+    shown: Option<u8>,
 }
 
-/// Returns the fewest decimals with which sorted averages of different ranks look different.
-pub(super) fn choose_shown_decimals(sorted: &[KeyValue<'_>], own_decimals: u8) -> u8 {
-    let most = own_decimals + MAX_ADDED_DECIMALS;
-    let separates = |shown: &u8| {
-        let round = |row: &KeyValue<'_>| row.value.round(shown - own_decimals);
-        sorted.windows(2).all(|pair| pair[0].value.compare(pair[1].value).is_eq() || round(&pair[0]) != round(&pair[1]))
-    };
-    let candidates = SHOWN_DECIMALS.max(own_decimals)..most;
-    candidates.filter(|shown| *shown != AMBIGUOUS_DECIMALS).find(separates).unwrap_or(most)
-}
-
-/// Returns the keys of a tally in order, without removed choices, and the amount of the tally's other keys.
-pub(super) fn list_rows<'c>(
-    tally: &Tally,
-    fields: &[&BallotField],
-    counters: &'c BTreeMap<String, i64>,
-) -> (Vec<KeyValue<'c>>, Option<i64>) {
-    let mut main = read_counters(&tally.name, fields, counters);
-    let others = main.iter().position(|(key, _)| key == OTHERS_KEY).map(|position| main.remove(position).1);
-    if let ([field], Measure::Count, Order::Ascending) = (fields, tally.measure, tally.order) {
-        // A choice without ballots has the fewest.
-        let listed = field.field_type.values().iter().map(|value| (Cow::Owned(normalized(value).into_owned()), 0));
-        main = listed.chain(main).collect::<BTreeMap<_, _>>().into_iter().collect();
-    }
-    main.retain(|(key, _)| !key.split(KEY_SEPARATOR).zip(fields).any(|(part, field)| field.is_removed(part)));
-    let further: Vec<(i64, BTreeMap<_, _>)> = list_value_counters(tally)
-        .iter()
-        .map(|counter| (counter.sign, read_counters(&counter.name, fields, counters).into_iter().collect()))
-        .collect();
-    let rows = main.into_iter().filter_map(|(key, amount)| {
-        // A large entry reaches the counters in parts, so a value may be missing for a moment.
-        let values: Vec<i64> = further.iter().map(|(sign, all)| Some(sign * all.get(&key)?)).collect::<Option<_>>()?;
-        let (numerator, denominator) = match (tally.measure, values.as_slice()) {
-            (Measure::Average(_), [sum, highest, lowest]) if amount >= MIN_VALUES_TO_DROP => {
-                (sum - highest - lowest, amount - 2)
-            }
-            (Measure::Average(_), [sum, ..]) => (*sum, amount.max(1)),
-            (_, [best]) => (*best, 1),
-            _ => (amount, 1),
+impl ValueFormat {
+    pub(super) fn choose(definition: &Definition, tally: &Tally, values: impl Iterator<Item = Fraction>) -> Self {
+        let own = tally.measure.field().map_or(0, |field| definition.fields[field].decimals);
+        if !matches!(tally.measure, Measure::Average(_)) {
+            return Self { own, shown: None };
+        }
+        let mut sorted: Vec<Fraction> = values.collect();
+        sorted.sort_by(|one, other| one.compare(*other));
+        let most = own + MAX_ADDED_DECIMALS;
+        let separates = |shown: &u8| {
+            let round = |value: Fraction| value.round(shown - own);
+            sorted.windows(2).all(|pair| pair[0].compare(pair[1]).is_eq() || round(pair[0]) != round(pair[1]))
         };
-        Some(KeyValue { key, value: Fraction { numerator: numerator.into(), denominator: denominator.into() }, amount })
-    });
-    (rows.collect(), others)
+        let mut candidates = (SHOWN_DECIMALS.max(own)..most).filter(|shown| *shown != AMBIGUOUS_DECIMALS);
+        Self { own, shown: Some(candidates.find(separates).unwrap_or(most)) }
+    }
+
+    pub(super) fn show(self, value: Fraction) -> RowValue {
+        let Some(shown) = self.shown else {
+            return RowValue { decimals: self.own, ..RowValue::whole(value.numerator) };
+        };
+        RowValue {
+            units: value.round(AVERAGE_DECIMALS),
+            decimals: self.own + AVERAGE_DECIMALS,
+            count: Some(value.count.unsigned_abs()),
+            text: Some(decimal::format(value.round(shown - self.own), shown)),
+        }
+    }
 }
 
-/// Returns the counters of one name by key, in order. Those of a renamed choice are combined under its current name.
-fn read_counters<'c>(
-    name: &str,
-    fields: &[&BallotField],
-    counters: &'c BTreeMap<String, i64>,
-) -> Vec<(Cow<'c, str>, i64)> {
-    let prefix = format!("{name}{KEY_SEPARATOR}");
-    let own = counters.range(prefix.clone()..);
-    let own = own.map_while(|(counter, amount)| Some((counter.strip_prefix(&prefix)?, *amount)));
-    if fields.iter().all(|field| field.renamed.is_empty()) {
-        return own.map(|(key, amount)| (key.into(), amount)).collect();
+/// A row's key with something that is known about the row.
+pub(super) struct Keyed<'c, T> {
+    /// Result of [`identify_key`].
+    pub(super) id: Cow<'c, str>,
+    /// One of the spellings under which it was counted.
+    pub(super) key: &'c str,
+    pub(super) value: T,
+}
+
+/// The rows of one tally, without removed choices.
+pub(super) struct TallyValues<'c> {
+    /// Rows by id. A row has no value if none of its ballots has one.
+    pub(super) rows: Vec<Keyed<'c, Option<Fraction>>>,
+    /// Amount of the keys beyond the tally's limit.
+    pub(super) others: Option<i64>,
+    /// Value of any other key: 0 in a count, unless its ballots may be among the others.
+    pub(super) default: Option<Fraction>,
+}
+
+impl<'c> TallyValues<'c> {
+    pub(super) fn read(tally: &Tally, fields: &[&BallotField], counters: &'c BTreeMap<String, i64>) -> Self {
+        let read = |name: &str| read_counters(name, fields, counters);
+        let others = counters.get(&format!("{}{KEY_SEPARATOR}{OTHERS_KEY}", tally.name)).copied();
+        let further: Vec<_> = list_value_counters(tally).iter().map(|one| (one.sign, read(&one.name))).collect();
+        let measure = |Keyed { id, key, value: amount }: Keyed<'c, i64>| {
+            // A large entry reaches the counters in parts, so a value may be missing for a moment.
+            let values = further.iter().map(|(sign, all)| Some(sign * find_keyed(all, &id)?.value));
+            let (numerator, denominator) = match (tally.measure, values.collect::<Option<Vec<i64>>>()?.as_slice()) {
+                (Measure::Average(_), [sum, highest, lowest]) if amount >= MIN_VALUES_TO_DROP => {
+                    (sum - highest - lowest, amount - 2)
+                }
+                (Measure::Average(_), [sum, ..]) => (*sum, amount.max(1)),
+                (_, [best]) => (*best, 1),
+                _ => (amount, 1),
+            };
+            Some(Keyed { id, key, value: Some(Fraction { numerator, denominator, count: amount }) })
+        };
+        let mut rows: Vec<_> = read(&tally.name).into_iter().filter_map(measure).collect();
+        let missing = read(&format!("{MISSING_PREFIX}{}", tally.name));
+        rows.extend(missing.into_iter().map(|Keyed { id, key, .. }| Keyed { id, key, value: None }));
+        // The sort is stable, so the row with a value stays.
+        rows.sort_by(|one, other| one.id.cmp(&other.id));
+        rows.dedup_by(|next, kept| next.id == kept.id);
+        let default = (tally.measure == Measure::Count && others.is_none()).then_some(Fraction::ZERO);
+        Self { rows, others, default }
     }
-    let mut combined = BTreeMap::<Cow<'c, str>, i64>::new();
-    for (key, amount) in own {
-        let parts = key.split(KEY_SEPARATOR).zip(fields);
-        let parts: Vec<_> = parts.map(|(part, field)| normalized(field.find_choice(part).unwrap_or(part))).collect();
-        let key = parts.join(&*KEY_SEPARATOR.to_string());
-        combined.entry(key.into()).and_modify(|sum| *sum = combine_amounts(name, *sum, amount)).or_insert(amount);
+
+    pub(super) fn find_value(&self, id: &str) -> Option<Fraction> {
+        find_keyed(&self.rows, id).map_or(self.default, |row| row.value)
     }
-    combined.into_iter().collect()
+}
+
+fn find_keyed<'r, 'c, T>(sorted: &'r [Keyed<'c, T>], id: &str) -> Option<&'r Keyed<'c, T>> {
+    sorted.binary_search_by(|row| (*row.id).cmp(id)).ok().map(|position| &sorted[position])
+}
+
+/// Returns the text that all keys of one row share, whatever their spellings and earlier names.
+pub(super) fn identify_key<'k>(key: &'k str, fields: &[&BallotField]) -> Cow<'k, str> {
+    if fields.iter().all(|field| field.renamed.is_empty() && !field.merges_spellings()) {
+        return key.into();
+    }
+    let mut id = String::with_capacity(key.len());
+    for (position, (part, field)) in key.split(KEY_SEPARATOR).zip(fields).enumerate() {
+        id.extend((position > 0).then_some(KEY_SEPARATOR));
+        id += &field.to_comparable(field.find_current_name(part).unwrap_or(part));
+    }
+    id.into()
+}
+
+/// Returns the counters of one name by id, with those of one row combined.
+fn read_counters<'c>(name: &str, fields: &[&BallotField], counters: &'c BTreeMap<String, i64>) -> Vec<Keyed<'c, i64>> {
+    let is_removed = |key: &str| key.split(KEY_SEPARATOR).zip(fields).any(|(part, field)| field.is_removed(part));
+    let own = list_counters(counters, name).filter(|(key, _)| *key != OTHERS_KEY && !is_removed(key));
+    let mut rows: Vec<_> = own.map(|(key, value)| Keyed { id: identify_key(key, fields), key, value }).collect();
+    rows.sort_by(|one, other| one.id.cmp(&other.id));
+    rows.dedup_by(|next, kept| {
+        let is_same = next.id == kept.id;
+        if is_same {
+            kept.value = combine_amounts(name, kept.value, next.value);
+        }
+        is_same
+    });
+    rows
 }

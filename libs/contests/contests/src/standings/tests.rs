@@ -9,7 +9,7 @@ fn counts(values: &[(&str, i64)]) -> Counts {
 const OPEN: StandingsStatus = StandingsStatus { settled: true, version: 7, ..StandingsStatus::new(ContestState::Open) };
 
 fn ranks(ranking: &Ranking) -> Vec<(u64, String, i64)> {
-    ranking.rows.iter().map(|r| (r.rank, r.key.join("/"), r.value)).collect()
+    ranking.rows.iter().map(|r| (r.place.unwrap(), r.key.join("/"), r.value.as_ref().unwrap().units)).collect()
 }
 
 #[test]
@@ -19,7 +19,7 @@ fn equal_values_share_a_rank_and_are_sorted_by_key() {
     let expected = [(1, "A", 5), (2, "B", 2), (2, "C", 2), (4, "D", 1)].map(|(r, k, v)| (r, k.to_owned(), v));
     assert_eq!(ranks(&standings.tallies["bands"]), expected);
     assert_eq!(ranks(&standings.tallies["albums"]), [(1, "Z/z".to_owned(), 9)]);
-    assert_eq!(standings.tallies["rank_sum"].sum.as_deref(), Some("rank"));
+    assert_eq!(standings.tallies["rank_sum"].kind, RankingKind::Sum("rank".into()));
 }
 
 #[test]
@@ -34,7 +34,7 @@ fn the_sum_of_other_keys_is_not_a_row() {
 #[test]
 fn a_filter_selects_tally_and_rows_and_keeps_the_total_size() {
     let counts = counts(&[("bands/A", 5), ("bands/B", 2), ("albums/Z/z", 9)]);
-    let view = StandingsFilter { tally: Some("bands"), top: Some(1) };
+    let view = StandingsFilter { tally: Some("bands"), top: Some(1), ..StandingsFilter::default() };
     let standings = Standings::rank(&samples::bands(), &counts, OPEN, view);
     assert_eq!(standings.tallies.keys().collect::<Vec<_>>(), ["bands"]);
     assert_eq!((standings.tallies["bands"].rows.len(), standings.tallies["bands"].size), (1, 2));
@@ -87,6 +87,6 @@ fn the_only_row_of_a_tally_without_fields_has_an_empty_key() {
     let standings = Standings::rank(&definition, &counts(&[("all/", 3)]), OPEN, StandingsFilter::default());
     assert_eq!(
         standings.tallies["all"].rows,
-        [RankingRow { key: vec![], value: 3, decimals: 0, rank: 1, count: None, text: None }]
+        [RankingRow { key: vec![], value: Some(RowValue::whole(3)), place: Some(1), ..RankingRow::default() }]
     );
 }

@@ -3,13 +3,18 @@ use std::collections::BTreeMap;
 use contests::{
     ContestKind,
     gate::ContestState,
-    standings::{Ranking, Totals},
+    standings::{Ranking, RowValue, Totals},
 };
 
 use super::*;
 
 fn row(key: &str, value: i64, rank: u64) -> RankingRow {
-    RankingRow { key: vec![key.to_owned()], value, decimals: 0, rank, count: None, text: None }
+    RankingRow {
+        key: vec![key.to_owned()],
+        value: Some(RowValue::whole(value)),
+        place: Some(rank),
+        ..RankingRow::default()
+    }
 }
 
 fn standings(tally: &str, rows: Vec<RankingRow>, counted: u64) -> Standings {

@@ -47,7 +47,11 @@ pub async fn show_preview(reader: PageReader, headers: HeaderMap, Form(form): Fo
             let (definition, answers) = (&definition, &Answers::default());
             let (texts, notice) = (Texts::for_request(&headers), Some(Notice::Preview));
             let preview = match has_sheet(definition) {
-                true => Sheet { definition, round: Round::FIRST, voter: "", answers }.render(texts, notice, &[]),
+                true => Sheet { definition, round: Round::FIRST, voter: "", answers, closes: None }.render(
+                    texts,
+                    notice,
+                    &[],
+                ),
                 false => audience::Form { notice, ..audience::Form::new(definition, answers) }.render(texts),
             };
             preview.into_response()
@@ -81,7 +85,10 @@ fn check_form(form: &NewContestForm) -> Result<(TemplateAnswers, Definition), Ve
     if title.is_empty() {
         problems.push(Problem::error("missing", "enter a question").at("title"));
     }
-    if choices.is_empty() {
+    // The form hides the choices for this template.
+    let is_open = form.template == Template::OpenAnswer;
+    let choices = if is_open { vec![] } else { choices };
+    if choices.is_empty() && !is_open {
         problems.push(Problem::error("missing", "enter the choices, one per line").at("choices"));
     }
     let mut max_choices = None;
@@ -113,6 +120,7 @@ fn check_form(form: &NewContestForm) -> Result<(TemplateAnswers, Definition), Ve
         drop_extremes,
         reveal: None,
         jury: None,
+        is_first_edition: false,
     };
     match answers.to_definition(&name) {
         Ok(definition) if problems.is_empty() => Ok((answers, definition)),

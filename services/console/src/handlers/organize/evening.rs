@@ -1,12 +1,8 @@
-//! Clears, copies and reveals a contest, and strikes scores.
+//! Clears, copies and reveals a contest.
 
-use axum::{
-    Form,
-    extract::{Path, Query},
-    response::{IntoResponse as _, Redirect, Response},
-};
+use axum::{Form, extract::Path, response::Redirect};
 use client::{ContestSource, PutContestOptions};
-use contests::{api::RoundCommand, strike::StrikeCommand};
+use contests::api::RoundCommand;
 use maud::Markup;
 use serde::Deserialize;
 
@@ -37,32 +33,6 @@ pub async fn clear_votes(
     Form(RoundCommand { round }): Form<RoundCommand>,
 ) -> Result<Redirect, PageError> {
     reader.client.start_round(&name, round).await?;
-    Ok(Redirect::to(&manage_path(&name)))
-}
-
-pub async fn show_strike_form(
-    reader: PageReader,
-    Path(name): Path<String>,
-    Query(asked): Query<StrikeCommand>,
-) -> Result<Response, PageError> {
-    let ((contest, definition), jury) =
-        tokio::try_join!(reader.client.contest_defined(&name), reader.client.jury(&name))?;
-    Ok(match jury.judges.iter().find(|judge| judge.voter == asked.voter) {
-        Some(judge) => {
-            organize::confirm_strike(&definition, judge, contest.gate().round, reader.signed_in()).into_response()
-        }
-        // The judge was struck meanwhile, or the votes were cleared.
-        None => Redirect::to(&manage_path(&name)).into_response(),
-    })
-}
-
-/// If the strike is counted late, the live part of the next page shows it then.
-pub async fn strike_scores(
-    reader: PageReader,
-    Path(name): Path<String>,
-    Form(command): Form<StrikeCommand>,
-) -> Result<Redirect, PageError> {
-    reader.client.strike(&name, &command).await?;
     Ok(Redirect::to(&manage_path(&name)))
 }
 

@@ -19,7 +19,7 @@ use super::parse_number;
 use crate::{
     error::PageError,
     handlers::PAUSE_HEADER,
-    page::organize::{self, MAX_MINUTES, ManagedContest},
+    page::organize::{self, MAX_MANAGED_TEXTS, MAX_MINUTES, ManagedContest},
     session::PageReader,
 };
 
@@ -70,10 +70,10 @@ pub async fn show_changes(reader: PageReader, Path(name): Path<String>) -> Resul
 }
 
 async fn read_contest(client: &Client, name: &str) -> Result<ManagedContest, Error> {
-    let (defined, standings) = tokio::join!(client.contest_defined(name), client.standings(name, &[("top", "1")]));
-    let (contest, definition) = defined?;
+    let (contest, definition) = client.contest_defined(name).await?;
+    let top = if organize::list_typed_fields(&definition).next().is_some() { MAX_MANAGED_TEXTS } else { 1 };
     // A contest can be closed even if its standings cannot be read.
-    let standings = standings.ok();
+    let standings = client.standings(name, &[("top", &top.to_string())]).await.ok();
     let jury = if definition.voters.is_jury { client.jury(name).await.ok() } else { None };
     Ok(ManagedContest { gate: contest.gate(), contest, definition, standings, jury, now: Timestamp::now() })
 }

@@ -5,7 +5,7 @@ use contests::{Definition, Gate, Standings, gate::ContestState, jury::Jury, stan
 use jiff::Timestamp;
 use maud::{Markup, html};
 
-use super::{jury::render_jury, manage_path};
+use super::{jury::render_jury, manage_path, texts::render_removal};
 use crate::{
     page::{
         format_number,
@@ -30,7 +30,7 @@ pub struct ManagedContest {
     pub definition: Definition,
     /// Commands that open and close it.
     pub gate: Gate,
-    /// Standings, of which the page shows only the totals; `None` if they could not be read.
+    /// Standings, of which the page shows the totals and typed texts; `None` if they could not be read.
     pub standings: Option<Standings>,
     /// Progress of its judges; `None` if it has none, or that could not be read.
     pub jury: Option<Jury>,
@@ -43,20 +43,13 @@ impl ManagedContest {
     pub(super) fn is_withdrawn(&self) -> bool {
         self.gate.withdrawn.is_some() || self.contest.state == ContestState::Withdrawn
     }
-
-    /// Returns the time at which the contest opens or closes by itself.
-    fn find_next_change(&self) -> Option<Timestamp> {
-        let next = self.gate.next_change(&self.definition.open, self.now);
-        let is_running = matches!(self.contest.state, ContestState::Open | ContestState::Upcoming);
-        let is_postponed =
-            |at: Timestamp| self.gate.steps.iter().any(|step| step.at == at && step.is_postponement(self.now));
-        next.filter(|at| is_running && !is_postponed(*at))
-    }
 }
 
 /// Renders the live part of the page.
 pub fn manage_live(managed: &ManagedContest) -> Markup {
     let (state, standings) = (managed.contest.state, managed.standings.as_ref());
+    let is_running = matches!(state, ContestState::Open | ContestState::Upcoming);
+    let can_change = managed.contest.is_manageable() && !managed.is_withdrawn();
     let moved = managed.contest.shared_address().and_then(|shared| shared.describe_move(managed.now));
     html! {
         @if let Some(warning) = moved.filter(|_| managed.definition.audience.is_some()) {
@@ -69,7 +62,7 @@ pub fn manage_live(managed: &ManagedContest) -> Markup {
                 div { dt { "Counted" } dd #counted { (format_number(standings.totals.counted)) } }
             }
             @if !managed.gate.round.is_first() { div { dt { "Round" } dd #round { (managed.gate.round) } } }
-            @if let Some(at) = managed.find_next_change() {
+            @if let Some(at) = managed.gate.find_planned_change(&managed.definition.open, managed.now).filter(|_| is_running) {
                 div {
                     dt { (if state == ContestState::Open { "Closes" } else { "Opens" }) }
                     dd { (render_time_left(at, managed.now)) }
@@ -84,8 +77,10 @@ pub fn manage_live(managed: &ManagedContest) -> Markup {
             p.soft { "Only the organizers of this contest and administrators can open and close it." }
         }
         @if let Some(jury) = &managed.jury {
-            @let can_strike = managed.contest.is_manageable() && !managed.is_withdrawn();
-            (render_jury(&managed.definition, jury, can_strike.then_some(managed.gate.round)))
+            (render_jury(&managed.definition, jury, can_change.then_some(managed.gate.round)))
+        }
+        @if let Some(standings) = standings.filter(|_| can_change && managed.contest.owner().is_some()) {
+            (render_removal(&managed.definition, standings))
         }
     }
 }

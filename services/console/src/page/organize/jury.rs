@@ -8,7 +8,10 @@ use contests::{
 use maud::{Markup, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 
-use super::{manage_path, render_page};
+use super::{
+    manage_path, render_page,
+    strike::{confirmed_path, render_result_warning},
+};
 
 /// Renders the progress of a jury. It has no scores, so it may be on a projector. `round` is the one in which the
 /// reader may strike, if any.
@@ -59,7 +62,13 @@ fn render_subject(voter: &str, round: Round) -> Markup {
 }
 
 /// Renders the question what to strike of a judge.
-pub fn confirm_strike(definition: &Definition, judge: &Judge, round: Round, signed_in: Option<&str>) -> Markup {
+pub fn confirm_strike(
+    definition: &Definition,
+    judge: &Judge,
+    round: Round,
+    is_result_shown: bool,
+    signed_in: Option<&str>,
+) -> Markup {
     let path = manage_path(&definition.name);
     let choices = definition.voters.per.map(|per| definition.fields[per].field_type.values()).unwrap_or_default();
     let voter = utf8_percent_encode(&judge.voter, NON_ALPHANUMERIC);
@@ -69,7 +78,8 @@ pub fn confirm_strike(definition: &Definition, judge: &Judge, round: Round, sign
             "Struck scores do not count. They stay in " a href={ "/standings/" (definition.name) "/ballots?voter=" (voter) } { "the log" }
             ", which gets an entry for the strike, and you can restore them."
         }
-        form method="post" action={ (path) "/strike" } {
+        (render_result_warning(is_result_shown))
+        form method="post" action=(confirmed_path(&definition.name)) {
             (render_subject(&judge.voter, round))
             h2 { "The judge" }
             p.hint { "No score of this judge counts in this round, not even a later one." }

@@ -6,11 +6,11 @@ use maud::{Markup, html};
 
 use super::{
     FILE_PATH, MAX_EXPORTED_CODES, MAX_PRINTED_CODES, ManagedContest, fields::render_summary, find_choice_field,
-    manage_live, manage_path, render_local_warning, render_page,
+    manage_live, manage_path, render_local_warning, render_page, strike::render_strike_search,
 };
 use crate::page::{
     contest::{Section, section_links},
-    format_number, titles,
+    format_number,
 };
 
 /// Number of codes that the form suggests.
@@ -50,7 +50,10 @@ pub fn render_manage_page(
             }
             @if has_codes && can_change { section.part { (render_codes_form(definition, &path)) } }
             section.part { (render_downloads(definition, managed.gate.round, &path)) }
-            @if can_change { section.part { (render_changes(managed, &path)) } }
+            @if can_change {
+                section.part { (render_changes(managed, &path)) }
+                section.part { (render_strike_search(definition)) }
+            }
         }
     };
     render_page(&format!("Manage {}", definition.title), signed_in, &content)
@@ -103,7 +106,7 @@ fn render_downloads(definition: &Definition, round: Round, path: &str) -> Markup
             @for tally in &definition.tallies {
                 a.button href={ (path) "/ranking.csv?tally=" (tally.name) } {
                     "Ranking as CSV"
-                    @if definition.tallies.len() > 1 { ": " (titles::tally_title(definition, &tally.name)) }
+                    @if definition.tallies.len() > 1 { ": " (tally.caption()) }
                 }
             }
             a.button href={ (path) "/ballots.csv" } { "Ballots as CSV" }

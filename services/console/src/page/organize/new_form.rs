@@ -14,9 +14,10 @@ use super::{
     render_page,
 };
 
-const TEMPLATES: [RadioButton<Template>; 4] = [
+const TEMPLATES: [RadioButton<Template>; 5] = [
     (Template::OneChoice, "one-choice", "One choice", "Each voter picks one."),
     (Template::SeveralChoices, "several-choices", "Several choices", "Each voter ticks several."),
+    (Template::OpenAnswer, "open-answer", "Open answer", "Each voter types an answer."),
     (Template::Stars, "stars", "Stars", "1 to 5 stars per choice. The best average wins."),
     (
         Template::Judges,
@@ -91,7 +92,7 @@ pub fn render_new_form(form: &NewContestForm, problems: &[Problem], signed_in: O
         (render_summary(problems, &FIELDS.map(|(name, label, _)| (name, label))))
         form.stack method="post" action=(NEW_PATH) {
             (title.render_line(&form.title))
-            (choices.render_lines(&form.choices))
+            div.listed { (choices.render_lines(&form.choices)) }
             (template.render_radios(&TEMPLATES, &form.template))
             div.several { (max_choices.render_line(&form.max_choices)) }
             div.jury { (judges.render_line(&form.judges)) }

@@ -30,15 +30,15 @@ fn details(decisions: Vec<RecordedDecision>, points: serde_json::Value) -> RuleD
 #[test]
 fn replicas_change_in_steps_between_their_limits() {
     let page = rule(&details(vec![decision(2_700, 8, 4), decision(1_800, 6, 8)], json!([])), false, None).into_string();
-    assert!(page.contains(r#"<path d="M0 40.0H500.0V20.0H750.0V60.0H1000.0">"#), "{page}");
-    assert!(page.contains(r#"<path class="limit" d="M0 0.0H500.0V0.0H750.0V0.0H1000.0">"#), "{page}");
+    assert!(page.contains(r#"d="M0 200H500V100H750V300H1000V300" data-name="replicas""#), "{page}");
+    assert!(page.contains(r#"d="M0 0H1000V0" data-name="maximum""#), "{page}");
     assert!(page.contains("Replicas: 4 to 8 replicas") && page.contains("8 → 4"), "{page}");
 }
 
 #[test]
 fn a_quiet_period_shows_the_current_number() {
     let page = rule(&details(vec![], json!([])), false, None).into_string();
-    assert!(page.contains(r#"d="M0 50.0H833.3V50.0H1000.0""#), "{page}");
+    assert!(page.contains(r#"d="M0 250H1000V250""#), "{page}");
 }
 
 #[test]
@@ -71,7 +71,7 @@ fn missing_values_are_gaps_in_a_chart() {
         {"at": at(2_700), "value": 5.0}, {"at": at(3_600), "value": 0.0},
     ]);
     let page = rule(&details(vec![], points), false, None).into_string();
-    assert!(page.contains(r#"d="M0.0 50.0L250.0 0.0M750.0 75.0L1000.0 100.0""#), "{page}");
+    assert!(page.contains(r#"d="M0 250L250 0M750 375L1000 500""#), "{page}");
 }
 
 #[test]
@@ -79,9 +79,9 @@ fn the_charts_of_a_new_rule_begin_at_its_first_measurement() {
     let at = |second: i64| Timestamp::from_second(second).expect("a time");
     let points = json!([{"at": at(3_000), "value": 10.0}, {"at": at(3_600), "value": 5.0}]);
     let page = rule(&details(vec![decision(3_300, 6, 8)], points), false, None).into_string();
-    assert!(page.contains(r#"d="M0.0 0.0L1000.0 50.0""#), "{page}");
-    assert!(page.contains(r#"<path d="M0 40.0H500.0V20.0H1000.0">"#), "{page}");
-    assert_eq!(page.matches("10\u{a0}min ago</time></span>").count(), 2, "{page}");
+    assert!(page.contains(r#"d="M0 0L1000 250""#), "{page}");
+    assert!(page.contains(r#"d="M0 200H500V100H1000V100""#), "{page}");
+    assert_eq!(page.matches(r#"data-start="3000""#).count(), 2, "{page}");
 }
 
 #[test]

@@ -1,14 +1,9 @@
-//! A small chart of the last minutes, as SVG with labels in HTML.
-
-use std::fmt::Write as _;
+//! A chart of the last minutes.
 
 use maud::{Markup, html};
 
 use super::figures::format_value;
-use crate::page::plot::{HEIGHT, Plot, WIDTH};
-
-#[cfg(test)]
-mod tests;
+use crate::page::chart::{Line, LineChart, LineStyle, Period};
 
 /// Meaning of a line, which decides its look.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -21,67 +16,43 @@ pub enum LineKind {
     Target,
 }
 
-/// A chart with lines over the same times.
-pub struct Chart<'a> {
-    pub title: &'a str,
-    /// Times in seconds, oldest first.
-    pub times: &'a [i64],
-    /// Lines with one value per time; the first is the main one.
-    pub lines: &'a [(LineKind, &'a [Option<f64>])],
+/// The times of all charts.
+#[derive(Clone, Copy)]
+pub struct Times<'a> {
+    /// In seconds, oldest first.
+    pub all: &'a [i64],
+    pub period: Period,
 }
 
-impl Chart<'_> {
-    /// Renders the plot. It begins with the first whole minute that has a value.
-    pub fn render(&self) -> Markup {
-        let known =
-            |position: &usize| self.lines.iter().any(|(_, values)| matches!(values.get(*position), Some(Some(_))));
-        let (Some(first), Some(end)) = ((0..self.times.len()).find(known), self.times.last()) else {
-            return html! { p.unknown { (self.title) ": unknown" } };
+impl Times<'_> {
+    /// Renders named lines with one value per time. The chart begins with the first whole minute that has a value.
+    pub fn render_chart(self, title: &str, lines: &[(LineKind, &str, &[Option<f64>])]) -> Markup {
+        let known = |position: &usize| lines.iter().any(|(.., values)| matches!(values.get(*position), Some(Some(_))));
+        let (Some(first), Some(&end)) = ((0..self.all.len()).find(known), self.all.last()) else {
+            return html! { p.unknown { (title) ": unknown" } };
         };
-        let minutes = (end - self.times[first]).max(1).unsigned_abs().div_ceil(60);
-        let find_highest = |lines: &[(LineKind, &[Option<f64>])]| {
-            lines.iter().flat_map(|(_, values)| values.iter().flatten()).fold(0.0, |high: f64, value| high.max(*value))
-        };
-        let high = round_up(find_highest(self.lines));
-        let place = |time: i64, value: f64| {
-            (WIDTH - (end - time) as f64 / (minutes * 60) as f64 * WIDTH, HEIGHT - value / high * HEIGHT)
-        };
-        let summary = format!("{}: at most {}", self.title, format_value(find_highest(&self.lines[..1])));
-        let plot =
-            Plot { high: &format_value(high), low: "0", start: html! { (minutes) " min ago" }, summary: &summary };
-        plot.render(&html! {
-            @for (kind, values) in self.lines.iter().rev() {
-                @let points = self.times.iter().zip(*values).map(|(time, value)| value.map(|value| place(*time, value)));
-                @let line = draw_line(points, matches!(kind, LineKind::Steps | LineKind::Target));
-                path.limit[*kind == LineKind::Target].second[*kind == LineKind::Second] d=(line) {}
-            }
-        })
-    }
-}
-
-/// Returns the top of the scale: a round number, which changes less often than the highest value.
-fn round_up(value: f64) -> f64 {
-    let unit = 10_f64.powf(value.max(1.0).log10().floor());
-    (value.max(1.0) / unit).ceil() * unit
-}
-
-/// Draws a line with gaps for unknown values. Leaves out the inner points of level stretches.
-fn draw_line(points: impl Iterator<Item = Option<(f64, f64)>>, has_steps: bool) -> String {
-    let mut points = points.map(|point| point.map(|(x, y)| (x.round() as i32, y.round() as i32))).peekable();
-    let mut path = String::new();
-    let mut last_height = None;
-    while let Some(point) = points.next() {
-        if let Some((x, y)) = point {
-            let is_inner =
-                last_height == Some(y) && points.peek().copied().flatten().is_some_and(|(_, next)| next == y);
-            let _ = match last_height {
-                _ if is_inner => Ok(()),
-                None => write!(path, "M{x} {y}"),
-                Some(_) if has_steps => write!(path, "H{x}V{y}"),
-                Some(_) => write!(path, "L{x} {y}"),
+        let start = end - ((end - self.all[first] + 59) / 60 * 60).clamp(60, self.period.length().as_secs());
+        let main = self.all.iter().zip(lines[0].2).filter(|(time, _)| **time >= start);
+        let highest = main.filter_map(|(_, value)| *value).fold(0.0, f64::max);
+        let to_line = |(kind, name, values): &(LineKind, &str, &[Option<f64>])| {
+            let (color, style) = match kind {
+                LineKind::Main => (Some(0), LineStyle::Straight),
+                LineKind::Second => (Some(2), LineStyle::Straight),
+                LineKind::Steps => (Some(0), LineStyle::Steps),
+                LineKind::Target => (None, LineStyle::Limit),
             };
-        }
-        last_height = point.map(|(_, y)| y);
+            Line { name: (*name).to_owned(), color, style, values: values.to_vec() }
+        };
+        let chart = LineChart {
+            summary: &format!("{title}: at most {}", format_value(highest)),
+            times: self.all,
+            range: [start, end],
+            lines: &lines.iter().map(to_line).collect::<Vec<_>>(),
+            has_zero: true,
+            is_reversed: false,
+            min_step: if lines[0].0 == LineKind::Steps { 1.0 } else { 0.5 },
+            format: &format_value,
+        };
+        chart.render()
     }
-    path
 }

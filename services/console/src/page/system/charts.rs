@@ -9,26 +9,24 @@ use flow::{
 use maud::{Markup, html};
 
 use super::{
-    chart::{Chart, LineKind},
+    chart::{LineKind, Times},
     figures::{format_value, render_count, render_rate},
     pipelines::render_service_figures,
 };
-use crate::page::rule_path;
+use crate::page::{Period, rule_path};
 
 /// Renders the rates and the backlog of the ballots.
-pub fn render_ballots(flow: &Flow) -> Markup {
+pub fn render_ballots(flow: &Flow, period: Period) -> Markup {
     let ballots = &flow.ballots;
     html! {
         figure.chart #ballots {
             figcaption {
                 strong { "Ballots" }
-                span.key { "accepted " b #accepted-rate { (render_rate(ballots.accepted_per_second)) } }
-                span.key.second { "counted " b #counted-rate { (render_rate(ballots.counted_per_second)) } }
+                span.key.k0 { "accepted " b #accepted-rate { (render_rate(ballots.accepted_per_second)) } }
+                span.key.k2 { "counted " b #counted-rate { (render_rate(ballots.counted_per_second)) } }
                 span { "waiting " b #waiting { (render_count(ballots.waiting)) } }
             }
-            @if let Some(FlowHistory { times, accepted, counted, .. }) = &flow.history {
-                (Chart { title: "Ballots per second", times, lines: &[(LineKind::Main, accepted), (LineKind::Second, counted)] }.render())
-            }
+            @if let Some(history) = &flow.history { (render_ballot_rates(history, period)) }
             @if ballots.accepted.is_some() {
                 p.hint {
                     "Since the start: " span #accepted { (render_count(ballots.accepted)) } " accepted, "
@@ -39,20 +37,25 @@ pub fn render_ballots(flow: &Flow) -> Markup {
     }
 }
 
+pub fn render_ballot_rates(history: &FlowHistory, period: Period) -> Markup {
+    let lines = [(LineKind::Main, "accepted", &*history.accepted), (LineKind::Second, "counted", &history.counted)];
+    Times { all: &history.times, period }.render_chart("Ballots per second", &lines)
+}
+
 /// Renders the workloads that Marea's autoscaler scales.
-pub fn render_rules(flow: &Flow) -> Markup {
+pub fn render_rules(flow: &Flow, period: Period) -> Markup {
     let Some(history) = flow.history.as_ref().filter(|_| !flow.rules.is_empty()) else { return html! {} };
     html! {
         section aria-labelledby="flow-rules" #rules {
             h2 #flow-rules { "Scaling rules" }
             @for rule in &flow.rules {
-                @if let Some(values) = history.rules.get(&rule.name) { (render_rule(rule, &history.times, values)) }
+                @if let Some(values) = history.rules.get(&rule.name) { (render_rule(rule, Times { all: &history.times, period }, values)) }
             }
         }
     }
 }
 
-fn render_rule(rule: &RuleFlow, times: &[i64], values: &ScalingHistory) -> Markup {
+fn render_rule(rule: &RuleFlow, times: Times<'_>, values: &ScalingHistory) -> Markup {
     let unit = if rule.unit.is_empty() { "measured value" } else { &rule.unit };
     html! {
         figure.chart data-key=(rule.name) {
@@ -66,7 +69,7 @@ fn render_rule(rule: &RuleFlow, times: &[i64], values: &ScalingHistory) -> Marku
 }
 
 /// Renders a chart for each service, and the figures of those that are in no pipeline.
-pub fn render_services(flow: &Flow) -> Markup {
+pub fn render_services(flow: &Flow, period: Period) -> Markup {
     let is_one_process = flow.source == FlowOrigin::Process;
     html! {
         section aria-labelledby="flow-load" {
@@ -75,7 +78,7 @@ pub fn render_services(flow: &Flow) -> Markup {
                 p.hint { "On a cluster, these values scale the services. Here, each runs once, as a part of this process." }
             }
             div.charts.single[is_one_process] {
-                @for service in &flow.services { (render_service(service, flow.history.as_ref(), is_one_process)) }
+                @for service in &flow.services { (render_service(service, flow.history.as_ref(), period, is_one_process)) }
             }
         }
         section aria-labelledby="flow-others" {
@@ -89,10 +92,17 @@ pub fn render_services(flow: &Flow) -> Markup {
     }
 }
 
-fn render_service(service: &ServiceFlow, history: Option<&FlowHistory>, is_one_process: bool) -> Markup {
+fn render_service(
+    service: &ServiceFlow,
+    history: Option<&FlowHistory>,
+    period: Period,
+    is_one_process: bool,
+) -> Markup {
     let is_scaled = matches!(service.scaling, ServiceScaling::Load { .. } | ServiceScaling::Other);
     let history = history.filter(|_| is_scaled || !OTHER_SERVICES.contains(&service.name.as_str()));
-    let Some((times, values)) = history.and_then(|all| Some((&all.times, all.services.get(&service.name)?))) else {
+    let Some((times, values)) =
+        history.and_then(|all| Some((Times { all: &all.times, period }, all.services.get(&service.name)?)))
+    else {
         return html! {};
     };
     let unit = if service.queue.is_some() { "queued" } else { "requests/s" };
@@ -108,7 +118,7 @@ fn render_service(service: &ServiceFlow, history: Option<&FlowHistory>, is_one_p
         figure.chart #{ "chart-" (service.name) } {
             figcaption { strong { (service.name) } span.soft { (if is_one_process { unit } else { &note }) } }
             @if is_one_process {
-                (Chart { title: unit, times, lines: &[(LineKind::Main, &values.load)] }.render())
+                (times.render_chart(unit, &[(LineKind::Main, unit, &values.load)]))
             } @else {
                 (render_scaling(unit, target, times, values))
             }
@@ -117,7 +127,7 @@ fn render_service(service: &ServiceFlow, history: Option<&FlowHistory>, is_one_p
 }
 
 /// Renders the load with the target of all replicas together, and the replicas beside it.
-fn render_scaling(unit: &str, target: Option<f64>, times: &[i64], values: &ScalingHistory) -> Markup {
+fn render_scaling(unit: &str, target: Option<f64>, times: Times<'_>, values: &ScalingHistory) -> Markup {
     let targets: Vec<_> = values.replicas.iter().map(|replicas| Some((*replicas)? * target?)).collect();
     let describe_last =
         |values: &[Option<f64>]| values.last().copied().flatten().map_or("unknown".to_owned(), format_value);
@@ -125,14 +135,14 @@ fn render_scaling(unit: &str, target: Option<f64>, times: &[i64], values: &Scali
         div.beside {
             div {
                 p.legend {
-                    span.key { (unit) " " b { (describe_last(&values.load)) } }
+                    span.key.k0 { (unit) " " b { (describe_last(&values.load)) } }
                     @if let Some(target) = target { span.key.limit { "target " (format_value(target)) " per replica" } }
                 }
-                (Chart { title: unit, times, lines: &[(LineKind::Main, &values.load), (LineKind::Target, &targets)] }.render())
+                (times.render_chart(unit, &[(LineKind::Main, unit, &values.load), (LineKind::Target, "target", &targets)]))
             }
             div {
-                p.legend { span.key { "replicas " b { (describe_last(&values.replicas)) } } }
-                (Chart { title: "Replicas", times, lines: &[(LineKind::Steps, &values.replicas)] }.render())
+                p.legend { span.key.k0 { "replicas " b { (describe_last(&values.replicas)) } } }
+                (times.render_chart("Replicas", &[(LineKind::Steps, "replicas", &values.replicas)]))
             }
         }
     }

@@ -10,6 +10,7 @@ use super::{
     charts::render_ballots,
     figures::{find_tone, render_count, render_p99, render_rate},
 };
+use crate::page::Period;
 
 /// A service in a pipeline.
 struct Stage {
@@ -39,13 +40,13 @@ pub fn render_tasks(flow: &Flow) -> Markup {
     }
 }
 
-pub fn render_contests(flow: &Flow) -> Markup {
+pub fn render_contests(flow: &Flow, period: Period) -> Markup {
     html! {
         section aria-labelledby="flow-contests" {
             h2 #flow-contests { "Contests" }
             div.pipeline {
                 @for stage in &CONTEST_STAGES { (render_stage(flow, stage)) }
-                (render_ballots(flow))
+                (render_ballots(flow, period))
             }
         }
     }

@@ -7,9 +7,12 @@ use flow::{
 use maud::{Markup, html};
 
 use super::{
+    LONGEST_PERIOD, PERIODS,
+    charts::render_ballot_rates,
     figures::{find_tone, render_count, render_rate},
     render_findings,
 };
+use crate::page::chart::render_periods;
 
 /// Renders the findings, and each pipeline in one line.
 pub fn render_summary(flow: &Flow) -> Markup {
@@ -23,6 +26,18 @@ pub fn render_summary(flow: &Flow) -> Markup {
                         @for service in services.iter().filter_map(|name| flow.find_service(name)) { (render_step(flow, service)) }
                     }
                 }
+            }
+        }
+    }
+}
+
+/// Renders the chart of the ballots per second, if the flow has a history. Its other periods are on `/system`.
+pub fn render_rate_chart(flow: &Flow) -> Markup {
+    html! {
+        @if let Some(history) = &flow.history {
+            figure.chart #ballot-rates {
+                figcaption { strong { "Ballots per second" } (render_periods("/system?", &PERIODS, Some(LONGEST_PERIOD))) }
+                (render_ballot_rates(history, LONGEST_PERIOD))
             }
         }
     }

@@ -24,6 +24,7 @@ pub(super) fn contest_pages() -> [(&'static str, String); 8] {
     let definition = Definition::parse(&text.to_string()).expect("a contest");
     let situation = StandingsStatus { settled: false, version: 1, ..StandingsStatus::new(gate::ContestState::Open) };
     let mut counts = Counts::default();
+    counts.totals.counted = 1;
     counts.counters.insert(format!("names\u{1f}{EVIL}"), -7);
     let standings = Standings::rank(&definition, &counts, situation, StandingsFilter::default());
     let contest = Contest {
@@ -39,12 +40,19 @@ pub(super) fn contest_pages() -> [(&'static str, String); 8] {
     let ballot = serde_json::json!({ "id": EVIL, "verdict": EVIL, "voter": EVIL, "fields": { "name": EVIL, "n": 3 } });
     let found = Ok(LogPage { ballots: ballot.as_object().cloned().into_iter().collect(), next: Some(EVIL.into()) });
     let asked = vec![("text".into(), EVIL.into()), ("id".into(), EVIL.into()), ("since".into(), EVIL.into())];
-    let log =
-        BallotLog { definition: definition.clone(), state: contest.state, asked, cursor: Some(EVIL.into()), found };
+    let log = BallotLog {
+        definition: definition.clone(),
+        state: contest.state,
+        is_manageable: true,
+        asked,
+        cursor: Some(EVIL.into()),
+        found,
+    };
     let fault = |field: &str| Rejected { field: field.into(), code: EVIL.into(), message: EVIL.into(), position: 0 };
     let form = VoteForm {
         definition,
         state: gate::ContestState::Open,
+        next_change: None,
         id: EVIL.into(),
         typed: ["name", "text", "n", "voter"].map(|name| (name.to_owned(), EVIL.to_owned())).into(),
         choices: [("text".to_owned(), vec![EVIL.to_owned()])].into(),
@@ -64,7 +72,10 @@ pub(super) fn contest_pages() -> [(&'static str, String); 8] {
     [
         ("contests", page::contests(&list, Some("")).into_string()),
         ("contest", contest_page(&form.definition, &standings, ContestLayout::Page)),
-        ("tally", tally(&form.definition, &standings, "names", 0, Some("")).into_string()),
+        (
+            "tally",
+            tally(&form.definition, &standings, &form.definition.tallies[0], &[EVIL.into()], Some("")).into_string(),
+        ),
         ("ballots", ballots(&log, Some("")).into_string()),
         ("vote", vote(&form, Some("")).into_string()),
         ("sent", page::sent(&sent, Some("")).into_string()),
@@ -80,14 +91,15 @@ fn contest_page(definition: &Definition, standings: &Standings, layout: ContestL
         times: vec![0, 10],
         counted: vec![1, 6],
         rows: vec![row(EVIL, vec![Some(0), Some(-7)]), row("b", vec![None, Some(1)])],
+        ..StandingsHistory::default()
     };
     let (definition, standings) = (definition.clone(), standings.clone());
-    let page = ContestPage { definition, standings, history: Some(history), waiting: None, layout };
+    let page = ContestPage { definition, standings, history: Some(history), waiting: None, layout, period: None };
     page::contest(&page, EVIL, Some("")).into_string()
 }
 
 #[test]
-fn the_big_screen_and_the_embedded_page_have_no_forms_and_follow_the_standings() {
+fn the_embedded_page_has_no_forms_and_follows_the_standings() {
     let definition = contests::samples::olympics();
     let mut counts = Counts::default();
     for (counter, value) in [("faculties/agronomy", 3), ("medals/agronomy/boxing", 3), ("faculties/engineering", 1)] {
@@ -95,21 +107,18 @@ fn the_big_screen_and_the_embedded_page_have_no_forms_and_follow_the_standings()
     }
     let status = StandingsStatus { settled: false, version: 1, ..StandingsStatus::new(gate::ContestState::Open) };
     let standings = Standings::rank(&definition, &counts, status, StandingsFilter::default());
-    for (layout, view) in [(ContestLayout::Screen, "screen"), (ContestLayout::Embedded, "embed")] {
-        assert_eq!(ContestLayout::parse(Some(view)), layout);
-        let html = contest_page(&definition, &standings, layout);
-        for part in [
-            "<h1>Faculty olympics</h1>",
-            "0.5 per second",
-            "Medals</h2>",
-            "Faculties over time",
-            &format!("/standings/olympics/events?view={view}&amp;after="),
-            "http-equiv=\"refresh\"",
-        ] {
-            assert!(html.contains(part), "{part}: {html}");
-        }
-        assert!(!html.contains("<form") && !html.contains("<nav") && !html.contains("<script>"), "{html}");
+    let html = contest_page(&definition, &standings, ContestLayout::parse(Some("embed")));
+    for part in [
+        "<h1>Faculty olympics</h1>",
+        "0.5 per second",
+        "Medals by discipline</h2>",
+        "Matches won over time",
+        "/standings/olympics/events?view=embed&amp;after=",
+        "http-equiv=\"refresh\"",
+    ] {
+        assert!(html.contains(part), "{part}: {html}");
     }
+    assert!(!html.contains("<form") && !html.contains("<nav") && !html.contains("<script>"), "{html}");
     assert!(
         contest_page(&definition, &standings, ContestLayout::Page).contains("href=\"/standings/olympics?view=screen\"")
     );
@@ -120,7 +129,9 @@ fn each_column_and_each_filter_of_a_log_has_a_title_of_its_own() {
     let ballot = serde_json::json!({ "id": "a", "verdict": "counted", "fields": { "outcome": "winner" } });
     let found = Ok(LogPage { ballots: ballot.as_object().cloned().into_iter().collect(), next: None });
     let (definition, state) = (contests::samples::olympics(), gate::ContestState::Open);
-    let html = ballots(&BallotLog { definition, state, asked: vec![], cursor: None, found }, None).into_string();
+    let html =
+        ballots(&BallotLog { definition, state, is_manageable: false, asked: vec![], cursor: None, found }, None)
+            .into_string();
     for title in [">Outcome</th>", ">Verdict</th>", ">Outcome</label>", ">Verdict</label>"] {
         assert_eq!(html.matches(title).count(), 1, "{title}: {html}");
     }
@@ -146,6 +157,7 @@ fn render_form(definition: Definition, typed: &str) -> String {
     let form = VoteForm {
         definition,
         state: gate::ContestState::Open,
+        next_change: None,
         id: "x".to_owned(),
         typed: [("rank".to_owned(), typed.to_owned())].into(),
         choices: [("name".to_owned(), vec!["Alux Nahual".to_owned()])].into(),

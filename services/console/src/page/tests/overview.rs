@@ -56,7 +56,7 @@ fn example() -> Overview {
         flow: Err(PartError::NotPermitted),
         is_simulated: false,
         tasks: Ok(TaskPage { tasks: vec![status(EVIL)], next: Some("x".into()) }),
-        contests: Ok(vec![OpenContest { contest, standings: None }]),
+        contests: Ok(vec![OpenContest { contest, definition: None, standings: None }]),
         scaling: Ok(scaling()),
         versions: Ok(serde_json::from_value(board(5)).expect("a board")),
         unresponsive_servers: vec![EVIL.into()],

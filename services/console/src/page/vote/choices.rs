@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use contests::{Definition, Standings, definition::FieldType};
+use contests::{Definition, Standings, standings::RankingKind};
 
 #[cfg(test)]
 mod tests;
@@ -14,9 +14,8 @@ const MAX_CHOICES: usize = 50;
 /// come first, because they rank its values.
 pub fn collect_choices(definition: &Definition, standings: &Standings) -> BTreeMap<String, Vec<String>> {
     let mut rankings: Vec<_> = standings.tallies.values().collect();
-    rankings.sort_by_key(|ranking| (ranking.by.len(), ranking.measure_name() != "count"));
-    let is_free = |field: &FieldType| matches!(field, FieldType::Text { values, .. } if values.is_empty());
-    let free = definition.fields.iter().filter(|field| is_free(&field.field_type)).map(|field| &field.name);
+    rankings.sort_by_key(|ranking| (ranking.by.len(), ranking.kind != RankingKind::Count));
+    let free = definition.fields.iter().filter(|field| field.is_typed()).map(|field| &field.name);
     let values = |name: &String| {
         let mut values: Vec<String> = Vec::new();
         for ranking in &rankings {

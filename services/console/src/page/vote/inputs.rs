@@ -6,7 +6,7 @@ use contests::{
 };
 use maud::{Markup, html};
 
-use super::{VoteForm, format_count, problem_text, render_message, titles};
+use super::{VoteForm, format_count, problem_text, render_message};
 
 /// Maximum number of `values` that are shown as buttons. More become a drop-down list.
 const MAX_VISIBLE_OPTIONS: usize = 8;
@@ -88,7 +88,7 @@ pub(super) fn render_options(
     let all = options.iter().chain((field.optional || field.draw).then_some(&missing));
     html! {
         fieldset role="radiogroup" aria-invalid=[invalid] aria-describedby=[description_ids(form, name, !hint.is_empty())] {
-            legend { (titles::field_title(&form.definition, name)) }
+            legend { (form.definition.caption_field(name)) }
             @if !hint.is_empty() { p.hint id={ "h-" (name) } { (hint) } }
             div class=(class) {
                 @for (number, option) in all.enumerate() {
@@ -110,7 +110,7 @@ pub(super) fn render_options(
 pub(super) fn render_labeled(form: &VoteForm, name: &str, hint: &str, input: &Markup) -> Markup {
     html! {
         div {
-            label for={ "f-" (name) } { (titles::field_title(&form.definition, name)) }
+            label for={ "f-" (name) } { (form.definition.caption_field(name)) }
             @if !hint.is_empty() { p.hint id={ "h-" (name) } { (hint) } }
             (input)
             (render_faults(form, name))

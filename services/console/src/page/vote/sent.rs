@@ -29,6 +29,8 @@ pub enum BallotState {
     OverLimit,
     /// A later ballot of the voter counts instead.
     Replaced,
+    /// The organizer has struck the ballot.
+    Struck,
     /// The ballot is not in the log yet.
     Waiting,
     /// The log no longer keeps the ballot, or the reader may not read the log.
@@ -102,6 +104,7 @@ fn describe_outcome(ballot: &SentBallot) -> (&'static str, &'static str, String)
             BallotState::Counted => "The first one counts, as you sent it.",
             BallotState::OverLimit => "The first one was over its voter's limit.",
             BallotState::Replaced => "A later ballot has replaced the first one.",
+            BallotState::Struck => "The organizer has struck the first one.",
             BallotState::Waiting => "The first one was accepted and will be counted soon.",
             BallotState::NotShown => "The first one was accepted.",
         };
@@ -111,6 +114,7 @@ fn describe_outcome(ballot: &SentBallot) -> (&'static str, &'static str, String)
         BallotState::Counted => ("good", "Counted.", "Your ballot is in the standings.".to_owned()),
         BallotState::OverLimit => ("bad", "Not counted.", describe_limit(&ballot.definition)),
         BallotState::Replaced => ("busy", "Replaced.", "A later ballot of this voter counts instead.".to_owned()),
+        BallotState::Struck => ("bad", "Not counted.", "The organizer has struck this ballot.".to_owned()),
         BallotState::Waiting => {
             ("busy", "Accepted, not counted yet.", "This page will show whether your ballot counts.".to_owned())
         }

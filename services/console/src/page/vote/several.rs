@@ -6,7 +6,6 @@ use maud::{Markup, html};
 use super::{
     VoteForm,
     inputs::{describe_privacy, description_ids, render_faults, typed_text},
-    titles,
 };
 
 /// End of the name of a checkbox. Names of fields have no dots.
@@ -19,7 +18,7 @@ pub(super) fn render_several(form: &VoteForm, field: &BallotField) -> Option<Mar
     let ticked: Vec<&str> = field.split_choices(typed_text(form, name)).collect();
     Some(html! {
         fieldset id={ "f-" (name) } aria-describedby=[description_ids(form, name, true)] {
-            legend { (titles::field_title(&form.definition, name)) }
+            legend { (form.definition.caption_field(name)) }
             p.hint id={ "h-" (name) } {
                 "Pick up to " (most) ". "
                 @if field.draw { "If you pick none, Marea draws one at random. " } @else if field.optional { "Optional. " }

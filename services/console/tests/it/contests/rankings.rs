@@ -32,7 +32,7 @@ async fn a_judge_sends_a_time_with_a_decimal_comma_and_several_choices() {
         assert_eq!(answer.status(), 303, "{}", answer.text().await.expect("text"));
     }
     let page = organizer.wait_for("/standings/race", "id=\"counted\">2<").await;
-    assert!(page.contains("Best of Seconds by Runner, lowest first"), "{page}");
+    assert!(page.contains("Best seconds per runner · Lowest wins"), "{page}");
     assert!(page.find(">9.75<").expect("Bea") < page.find(">12.50<").expect("Ana"), "{page}");
     let log = organizer.wait_for("/standings/race/ballots", ">12.50<").await;
     assert!(log.contains(">Mon; Tue<"), "{log}");

@@ -88,7 +88,8 @@ pub(super) fn show_again(
         if is_limited { (Some(Notice::TooMany), StatusCode::TOO_MANY_REQUESTS) } else { (notice, status) };
     let voter = definition.voters.per.and_then(|_| KnownVoter::find(visit, choose_proof(visit, answers)));
     let rated = voter.map(|voter| voter.list_rated(definition)).unwrap_or_default();
-    let form = Form { definition, answers, notice, wrong_fields, round: visit.contest.round, rated: &rated };
+    let closes = visit.contest.find_planned_change();
+    let form = Form { closes, definition, answers, notice, wrong_fields, round: visit.contest.round, rated: &rated };
     set_cookies(form.render(visit.texts).with_status(status), device.map(|device| visit.remember_proof(&device)))
 }
 

@@ -47,7 +47,7 @@ pub(super) async fn cast(ingest: &Ingest, visit: &Visit<'_>, voter: &str, answer
         let page = show_sheet_link(visit.texts, definition, visit.cookie.map(|_| Notice::OtherJudge));
         return page.with_status(StatusCode::FORBIDDEN).into_response();
     };
-    let sheet = Sheet { definition, round: contest.round, voter, answers };
+    let sheet = Sheet { definition, round: contest.round, voter, answers, closes: contest.find_planned_change() };
     let refuse = |sheet: Sheet<'_>, notice, wrong_inputs: &[String], status| {
         sheet.render(visit.texts, notice, wrong_inputs).with_status(status).into_response()
     };

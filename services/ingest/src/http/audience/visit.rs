@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
-use audience::{Answers, Notice, Page, Sheet, SheetKey, Texts, list_cookies, show_late_form, show_message, vote_path};
+use audience::{
+    Answers, Notice, Page, Sheet, SheetKey, Texts, list_cookies, show_late_form, show_message, show_state, vote_path,
+};
 use axum::{
     Extension,
     response::{AppendHeaders, IntoResponse, Response},
@@ -43,7 +45,7 @@ impl<'a> Visit<'a> {
         sent: Option<&Answers>,
     ) -> Result<Self, Page> {
         let (texts, contests) = (Texts::for_request(headers), &ingest.0.contests);
-        let refuse = |status| show_message(texts, None, status);
+        let refuse = |status| show_message(texts, status);
         let contest = contests.look_up(&name.to_ascii_lowercase()).map_err(|absence| match absence {
             ContestAbsence::Loading => refuse(StatusCode::SERVICE_UNAVAILABLE),
             ContestAbsence::Withdrawn | ContestAbsence::Missing => refuse(StatusCode::NOT_FOUND),
@@ -54,7 +56,8 @@ impl<'a> Visit<'a> {
             return Err(
                 match sent.filter(|answers| Sheet::find_owner(answers).is_none() || Sheet::has_changes(answers)) {
                     Some(_) => show_late_form(texts, &contest.definition, state),
-                    None => show_message(texts, Some((&contest.definition, state)), StatusCode::CONFLICT),
+                    None => show_state(texts, &contest.definition, state, contest.find_planned_change())
+                        .with_status(StatusCode::CONFLICT),
                 },
             );
         }

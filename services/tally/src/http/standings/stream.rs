@@ -30,7 +30,7 @@ const MAX_PAUSE: Duration = Duration::from_secs(1);
 const MAX_SHARED_PAUSE: Duration = Duration::from_secs(5);
 /// Pause while a store does not answer, and between two checks of a stream that checks on its own.
 const SLOW_CHECK_PAUSE: Duration = Duration::from_secs(1);
-/// Maximum number of parts that have a shared task. Each task ranks its part at every change, for all streams of that
+/// Maximum number of parts that have a shared task. Each task encodes its part at every change, for all streams of that
 /// part. Streams of further parts check once per second on their own, like a client that polls.
 const MAX_SHARED_PARTS: usize = 256;
 /// Maximum size of the parts that are streamed from shared tasks, in bytes, as JSON and as events.

@@ -11,7 +11,7 @@ fn collect_values(array: &Value, pointer: &str) -> Value {
 fn the_board_comes_first_and_the_other_tallies_follow_in_pairs() {
     let dashboard = build_dashboard(&samples::olympics());
     let panels = &dashboard["panels"];
-    let titles = json!(["Faculty olympics", "faculties", "medals", "Lost matches", "participants"]);
+    let titles = json!(["Faculty olympics", "Matches won", "Medals by discipline", "Matches lost", "Matches played"]);
     assert_eq!(collect_values(panels, "/title"), titles);
     assert_eq!(collect_values(panels, "/type"), json!(["stat", "barchart", "table", "barchart", "barchart"]));
     assert_eq!(collect_values(panels, "/id"), json!([1, 3, 2, 4, 5]));
@@ -25,8 +25,8 @@ fn columns_have_the_titles_of_their_fields() {
     let dashboard = build_dashboard(&samples::bands());
     let headings =
         |panel: usize| collect_values(&dashboard["panels"][panel]["fieldConfig"]["overrides"], "/properties/0/value");
-    assert_eq!(headings(2), json!(["place", "Band", "album", "votes"]));
-    assert_eq!(headings(3), json!(["Band", "sum of Stars"]));
+    assert_eq!(headings(2), json!(["Place", "Band", "Album", "Votes"]));
+    assert_eq!(headings(3), json!(["Band", "Stars"]));
 }
 
 #[test]
@@ -42,6 +42,18 @@ fn an_average_is_shown_with_its_decimals() {
     let text = "name: a\ntitle: A\nkind: scores\nfields: {team: {type: string}, lap: {type: decimal, decimals: 1, min: 0, max: 99}}
 tallies: {laps: {by: [team], average: lap, order: ascending}}";
     let dashboard = build_dashboard(&Definition::parse(text).expect("a contest"));
-    let properties = &dashboard["panels"][1]["fieldConfig"]["overrides"][1]["properties"];
-    assert_eq!(collect_values(properties, "/value"), json!(["average of lap (lowest wins)", 3]));
+    let panel = &dashboard["panels"][1];
+    assert_eq!(collect_values(&panel["fieldConfig"]["overrides"][2]["properties"], "/value"), json!(["Average", 3]));
+    // The longest bar would be the loser's.
+    assert_eq!([&panel["type"], &panel["title"]], ["table", "Laps · Average lap per team · Lowest wins"]);
+}
+
+#[test]
+fn tallies_that_break_ties_are_columns_of_one_table() {
+    let text = "name: a\ntitle: A\nkind: scores\nfields: {team: {type: string}, medal: {type: string}}\ntallies:
+  gold: {by: [team], where: {medal: gold}, then: [silver]}\n  silver: {by: [team], where: {medal: silver}}";
+    let panels = &build_dashboard(&Definition::parse(text).expect("a contest"))["panels"];
+    assert_eq!(collect_values(panels, "/type"), json!(["stat", "table"]));
+    let headings = collect_values(&panels[1]["fieldConfig"]["overrides"], "/properties/0/value");
+    assert_eq!(headings, json!(["Place", "Team", "Gold", "Silver"]));
 }

@@ -88,7 +88,7 @@ fn quote_word(word: &str) -> String {
 
 fn write_field(FittedField { name, field_type, column }: &FittedField<'_>, ballots: u64) -> String {
     let mut keys = match field_type {
-        FittingType::Text { max_length } => format!("type: string, max_length: {max_length}"),
+        FittingType::Text { max_length } => format!("type: string, max_length: {max_length}, ignore_case: true"),
         FittingType::Flag => r#"type: string, values: ["true", "false"]"#.to_owned(),
         FittingType::Choices(values) => {
             format!("type: string, values: {}, max_choices: {}", json!(values), values.len())

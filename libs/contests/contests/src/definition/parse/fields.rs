@@ -1,18 +1,20 @@
 //! Parses the fields of a ballot.
 
+use std::collections::HashMap;
+
 use document::{Reader, YamlMap, YamlValue};
 
 use super::{
     super::{
-        BallotField, CHOICE_SEPARATOR, COMMON_FIELDS, DEFAULT_TEXT_LENGTH, FieldType, MAX_FIELDS, MAX_INTEGER,
-        MAX_TEXT_LENGTH, MAX_VALUES,
+        BallotField, CHOICE_SEPARATOR, COMMON_FIELDS, DEFAULT_TEXT_LENGTH, FieldType, MAX_EDITED_TEXTS, MAX_FIELDS,
+        MAX_INTEGER, MAX_TEXT_LENGTH, MAX_VALUES, TypedTexts,
     },
     parse_title,
 };
 use crate::{decimal, spelling::is_same_text};
 
 /// Keys of a field.
-const KEYS: [&str; 12] = [
+const KEYS: [&str; 13] = [
     "type",
     "title",
     "max_length",
@@ -25,6 +27,7 @@ const KEYS: [&str; 12] = [
     "max_choices",
     "renamed",
     "removed",
+    "ignore_case",
 ];
 /// Default `decimals` of a decimal field.
 const DEFAULT_DECIMALS: u8 = 2;
@@ -68,17 +71,33 @@ fn read_field(reader: &mut Reader, name: &str, at: &YamlValue<'_>) -> Option<Bal
     }
     let max_choices = map.get("max_choices").and_then(|at| read_max_choices(reader, at, field_type.values()));
     let removed = map.get("removed").map(|at| read_removed(reader, at, field_type.values())).unwrap_or_default();
-    let known = [field_type.values(), &removed].concat();
-    let renamed = map.get("renamed").map(|at| read_renamed(reader, at, &known)).unwrap_or_default();
-    let name = name.to_owned();
-    Some(BallotField { name, title, field_type, optional, draw, decimals, max_choices, renamed, removed })
+    let mut field = BallotField {
+        name: name.to_owned(),
+        title,
+        field_type,
+        optional,
+        draw,
+        decimals,
+        max_choices,
+        renamed: vec![],
+        removed,
+        ignores_case: map.get("ignore_case").and_then(|at| reader.bool(at)).unwrap_or_default(),
+        typed: TypedTexts::default(),
+    };
+    if let Some(at) = map.get("renamed") {
+        field.renamed = match field.is_typed() {
+            true => read_renamed_texts(reader, at, &field),
+            false => read_renamed(reader, at, &[field.field_type.values(), &field.removed].concat()),
+        };
+    }
+    field.typed = TypedTexts::index(&field);
+    Some(field)
 }
 
 fn read_removed(reader: &mut Reader, at: &YamlValue<'_>, values: &[String]) -> Vec<String> {
-    let removed = read_values(reader, at, MAX_TEXT_LENGTH).unwrap_or_default();
-    if values.is_empty() {
-        reader.report_problem(at, "contradiction", "only a field with `values` can have removed ones");
-    } else if let Some(value) = values.iter().find(|value| removed.iter().any(|gone| is_same_text(gone, value))) {
+    let limit = if values.is_empty() { MAX_EDITED_TEXTS } else { MAX_VALUES };
+    let removed = read_values(reader, at, MAX_TEXT_LENGTH, limit).unwrap_or_default();
+    if let Some(value) = values.iter().find(|value| removed.iter().any(|gone| is_same_text(gone, value))) {
         reader.report_problem(at, "contradiction", format!("`{value}` is still one of the `values`"));
     }
     removed
@@ -119,6 +138,32 @@ fn read_renamed(reader: &mut Reader, at: &YamlValue<'_>, values: &[String]) -> V
     renamed
 }
 
+/// Parses a map from typed texts to the names under which they count.
+fn read_renamed_texts(reader: &mut Reader, at: &YamlValue<'_>, field: &BallotField) -> Vec<(String, String)> {
+    let Some(map) = reader.open_map(at) else { return vec![] };
+    if map.len() > MAX_EDITED_TEXTS {
+        reader.report_problem(at, "out_of_range", format!("expected at most {MAX_EDITED_TEXTS} texts"));
+    }
+    let mut renamed = Vec::new();
+    let mut new_names = HashMap::new();
+    for (old, at) in map.iter() {
+        let Some(new) = reader.text(at) else { continue };
+        if !is_possible_text(old, MAX_TEXT_LENGTH) || !is_possible_text(new, MAX_TEXT_LENGTH) {
+            let message = format!("expected 1 to {MAX_TEXT_LENGTH} characters on one line, without surrounding spaces");
+            reader.report_problem(at, "not_a_value", message);
+        }
+        for name in [old, new] {
+            let known = *new_names.entry(field.to_comparable(name)).or_insert(new);
+            if known != new {
+                let message = format!("`{name}` cannot count for both `{known}` and `{new}`");
+                reader.report_problem(at, "contradiction", message);
+            }
+        }
+        renamed.push(((*old).to_owned(), new.to_owned()));
+    }
+    renamed
+}
+
 /// Checks the name of a field or tally, which is used in JSON, store keys and on the command line.
 pub(super) fn check_word(reader: &mut Reader, name: &str, at: &YamlValue<'_>) {
     let inner = |b: u8| b.is_ascii_lowercase() || b.is_ascii_digit() || b == b'_';
@@ -131,7 +176,7 @@ pub(super) fn check_word(reader: &mut Reader, name: &str, at: &YamlValue<'_>) {
 
 /// Returns the type, and the number of decimals.
 fn read_type(reader: &mut Reader, map: &YamlMap<'_>) -> Option<(FieldType, u8)> {
-    const TEXT_KEYS: [&str; 6] = ["max_length", "values", "draw", "max_choices", "renamed", "removed"];
+    const TEXT_KEYS: [&str; 7] = ["max_length", "values", "draw", "max_choices", "renamed", "removed", "ignore_case"];
     let Some(at) = map.get("type") else { return reader.report_missing(map, "type", "string, integer or decimal") };
     let (field_type, decimals, disallowed) = match reader.text(at)? {
         "string" => (read_text_type(reader, map), 0, vec!["min", "max", "decimals"]),
@@ -188,7 +233,7 @@ fn read_text_type(reader: &mut Reader, map: &YamlMap<'_>) -> Option<FieldType> {
         None => DEFAULT_TEXT_LENGTH,
     };
     let values = match map.get("values") {
-        Some(at) => read_values(reader, at, max_length)?,
+        Some(at) => read_values(reader, at, max_length, MAX_VALUES)?,
         None => vec![],
     };
     Some(FieldType::Text { max_length, values })
@@ -200,10 +245,10 @@ pub(super) fn is_possible_text(text: &str, max_length: usize) -> bool {
     text.trim() == text && (1..=max_length).contains(&length) && !text.chars().any(char::is_control)
 }
 
-fn read_values(reader: &mut Reader, at: &YamlValue<'_>, max_length: usize) -> Option<Vec<String>> {
+fn read_values(reader: &mut Reader, at: &YamlValue<'_>, max_length: usize, limit: usize) -> Option<Vec<String>> {
     let items = reader.list(at)?;
-    if items.is_empty() || items.len() > MAX_VALUES {
-        reader.report_problem(at, "out_of_range", format!("expected 1 to {MAX_VALUES} values"));
+    if items.is_empty() || items.len() > limit {
+        reader.report_problem(at, "out_of_range", format!("expected 1 to {limit} values"));
     }
     let mut values: Vec<String> = Vec::new();
     for at in &items {

@@ -16,6 +16,8 @@ use crate::{decimal, spelling::normalized};
 const MAX_TALLIES: usize = 32;
 /// Maximum number of fields in a tally's key.
 const MAX_KEY_FIELDS: usize = 4;
+/// Maximum number of tallies that break the ties of one, because each is a column.
+const MAX_TIE_BREAKERS: usize = 4;
 
 pub(super) fn read_tallies(reader: &mut Reader, map: &YamlMap<'_>, fields: &[BallotField]) -> Vec<Tally> {
     let Some(at) = map.get("tallies") else {
@@ -25,12 +27,52 @@ pub(super) fn read_tallies(reader: &mut Reader, map: &YamlMap<'_>, fields: &[Bal
     if map.is_empty() || map.len() > MAX_TALLIES {
         reader.report_problem(at, "out_of_range", format!("expected 1 to {MAX_TALLIES} tallies"));
     }
-    map.iter().filter_map(|(name, at)| read_tally(reader, name, at, fields)).collect()
+    let read = map.iter().filter_map(|(name, at)| read_tally(reader, name, at, fields));
+    let (mut tallies, maps): (Vec<Tally>, Vec<YamlMap<'_>>) = read.unzip();
+    for (own, map) in maps.iter().enumerate() {
+        tallies[own].then = map.get("then").map(|at| read_tie_breakers(reader, at, own, &tallies)).unwrap_or_default();
+    }
+    tallies
 }
 
-fn read_tally(reader: &mut Reader, name: &str, at: &YamlValue<'_>, fields: &[BallotField]) -> Option<Tally> {
+/// Parses the `then` of the tally at the index `own`.
+fn read_tie_breakers(reader: &mut Reader, at: &YamlValue<'_>, own: usize, tallies: &[Tally]) -> Vec<usize> {
+    let items = reader.list(at).unwrap_or_default();
+    if items.len() > MAX_TIE_BREAKERS {
+        reader.report_problem(at, "out_of_range", format!("expected at most {MAX_TIE_BREAKERS} tallies"));
+    }
+    let mut then = Vec::new();
+    for at in &items {
+        let Some(other) = reader.text(at).and_then(|name| find_tally(reader, at, name, tallies)) else { continue };
+        if other == own || then.contains(&other) {
+            reader.report_problem(at, "duplicate", "expected another tally, which is not listed yet");
+        } else if tallies[other].by != tallies[own].by {
+            let message = format!("`{}` must have the same `by` as `{}`", tallies[other].name, tallies[own].name);
+            reader.report_problem(at, "contradiction", message);
+        }
+        then.push(other);
+    }
+    then
+}
+
+pub(super) fn find_tally(reader: &mut Reader, at: &YamlValue<'_>, name: &str, tallies: &[Tally]) -> Option<usize> {
+    let found = tallies.iter().position(|tally| tally.name == name);
+    if found.is_none() {
+        let suggestion = document::format_suggestion(name, tallies.iter().map(|tally| tally.name.as_str()));
+        reader.report_problem(at, "unknown_tally", format!("`{name}` is not a tally of this contest{suggestion}"));
+    }
+    found
+}
+
+/// Returns a tally without its `then`, and its map.
+fn read_tally<'n>(
+    reader: &mut Reader,
+    name: &str,
+    at: &YamlValue<'n>,
+    fields: &[BallotField],
+) -> Option<(Tally, YamlMap<'n>)> {
     check_word(reader, name, at);
-    let keys = ["title", "by", "sum", "average", "best", "order", "where", "max_keys", "drop_extremes"];
+    let keys = ["title", "by", "sum", "average", "best", "order", "where", "max_keys", "drop_extremes", "then"];
     let map = reader.map(at, &keys)?;
     let title = map.get("title").and_then(|at| parse_title(reader, at));
     let by = match map.get("by") {
@@ -56,7 +98,8 @@ fn read_tally(reader: &mut Reader, name: &str, at: &YamlValue<'_>, fields: &[Bal
     let limit = i64::try_from(MAX_TALLY_KEYS).expect("a small constant");
     let max_keys = map.get("max_keys").and_then(|at| reader.integer(at, 1, limit));
     let max_keys = max_keys.and_then(|keys| usize::try_from(keys).ok()).unwrap_or(DEFAULT_TALLY_KEYS);
-    Some(Tally { name: name.to_owned(), title, by, measure, order, drops_extremes, conditions, max_keys })
+    let name = name.to_owned();
+    Some((Tally { name, title, by, measure, order, then: vec![], drops_extremes, conditions, max_keys }, map))
 }
 
 /// Parses a list of field names into positions.
@@ -136,6 +179,11 @@ fn read_condition(reader: &mut Reader, name: &str, at: &YamlValue<'_>, fields: &
             let allowed = if values.is_empty() { Some(text.as_str()) } else { fields[field].find_choice(text) };
             let Some(text) = allowed else { return reader.report_wrong_type(at, "a text that the field allows") };
             warn_about_impossible_text(reader, at, text, *max_length);
+            if values.is_empty() && fields[field].find_current_name(text).is_some() {
+                let message =
+                    format!("`{text}` cannot be in `renamed`, because ballots met this condition as they were cast");
+                reader.report_problem(at, "contradiction", message);
+            }
             ExpectedValue::Text(text.to_owned())
         }
         (FieldType::Integer { .. }, _) => return reader.report_wrong_type(at, "a whole number that the field allows"),

@@ -7,6 +7,7 @@ fn page(bands: &[&str], typed: &str) -> String {
     let form = VoteForm {
         definition: contests::samples::bands(),
         state: ContestState::Open,
+        next_change: None,
         id: "x".to_owned(),
         typed: [("name".to_owned(), typed.to_owned())].into(),
         choices: [("name".to_owned(), bands.iter().map(|band| (*band).to_owned()).collect())].into(),

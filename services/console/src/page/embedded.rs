@@ -1,31 +1,24 @@
-//! Standings without navigation: for the big screen of a hall, and for frames of other sites.
+//! Standings without navigation, for frames of other sites.
 
-use contests::{ContestKind, gate::ContestState};
+use contests::{ContestKind, chart::ChartKind, gate::ContestState};
 use document::amounts::choose_form;
 use maud::{DOCTYPE, Markup, html};
 
 use super::{
-    contest_content::{ContestLayout, ContestPage},
+    contest_content::ContestPage,
+    dashboard::{format_rate, render_course, render_tally},
     format_number,
-    medals::MedalTable,
-    standings::{render_chart, state_badge},
-    standings_history::{format_rate, render_rows_chart},
+    standings::state_badge,
 };
 use crate::assets::{CONTEST_STYLES, LIVE_SCRIPT, PAGE_STYLES};
 
-/// Maximum number of rows of the medal table.
-const MAX_MEDAL_ROWS: usize = 10;
-/// The screen of a hall shows the medal table only if the board and the table have at most this many rows together,
-/// because nobody can scroll there. Without the medal table, the chart of the board has up to ten rows.
-const MAX_SCREEN_ROWS: usize = 7;
-
 /// Renders a page around the live part.
 pub(super) fn render_bare_page(page: &ContestPage, refresh: Option<u32>, live: &Markup) -> Markup {
-    let (standings, is_screen) = (&page.standings, page.layout == ContestLayout::Screen);
+    let standings = &page.standings;
     let path = format!("/standings/{}", standings.contest);
     html! {
         (DOCTYPE)
-        html.screen[is_screen].embedded[!is_screen] lang="en" {
+        html.embedded lang="en" {
             head {
                 meta charset="utf-8";
                 meta name="viewport" content="width=device-width, initial-scale=1";
@@ -40,9 +33,8 @@ pub(super) fn render_bare_page(page: &ContestPage, refresh: Option<u32>, live: &
                 main #main { (live) }
                 p #said .skip role="status" aria-live="polite" {}
                 footer {
-                    @if is_screen { a href=(path) { "Details" } }
                     // Opens outside of the frame, because other pages cannot be embedded.
-                    @else { a href=(path) target="_blank" rel="noopener" { "All standings" } }
+                    a href=(path) target="_blank" rel="noopener" { "All standings" }
                 }
             }
         }
@@ -66,10 +58,9 @@ pub(super) fn render_live(page: &ContestPage) -> Markup {
         ContestKind::Votes => choose_form(standings.totals.counted, "vote", "votes"),
         ContestKind::Scores => choose_form(standings.totals.counted, "score", "scores"),
     };
-    let bars = page.board().map_or(0, |board| board.ranking.size);
-    let has_room =
-        |medals: &MedalTable<'_>| page.layout != ContestLayout::Screen || bars + medals.count_rows() <= MAX_SCREEN_ROWS;
-    let medals = page.tallies().find_map(MedalTable::new).filter(has_room);
+    let is_medal_table = |kind: ChartKind| matches!(kind, ChartKind::Stacked(_) | ChartKind::Table);
+    let medals =
+        page.tallies().find(|tally| tally.rules.name != standings.board && is_medal_table(tally.choose_chart()));
     html! {
         h1 { (standings.title) }
         p.sum {
@@ -81,16 +72,13 @@ pub(super) fn render_live(page: &ContestPage) -> Markup {
             @if standings.lost > 0 { " " span #loss .badge.bad { (format_number(standings.lost)) " lost" } }
         }
         @match page.board() {
-            Some(board) => {
-                (render_chart(board))
-                @if let Some(history) = &page.history { (render_rows_chart(board, history)) }
-            }
+            Some(board) => div.panels {
+                (render_tally(board, &html! {}))
+                (render_course(page, &html! {}))
+                @if let Some(medals) = medals { (render_tally(medals, &html! {})) }
+            },
             None if page.hides_standings() => p.soft { (describe_hiding(page)) },
             None => p.soft { "No ballots counted yet." }
-        }
-        @if let Some(medals) = &medals {
-            h2 #medals { (medals.title()) }
-            (medals.render("medals", MAX_MEDAL_ROWS))
         }
     }
 }

@@ -1,0 +1,12 @@
+# Has ties to break, and rows without a value in each column.
+name: race
+title: Race
+kind: scores
+fields:
+  swimmer: {type: integer, min: 1, max: 15}
+  lane: {type: integer, min: 1, max: 16}
+  seconds: {type: decimal, decimals: 2, min: 20, max: 30, optional: true}
+tallies:
+  fastest: {by: [swimmer], best: seconds, order: ascending, where: {lane: 1}, then: [second_lane, starts]}
+  second_lane: {by: [swimmer], average: seconds, order: ascending, where: {lane: 2}}
+  starts: {by: [swimmer]}

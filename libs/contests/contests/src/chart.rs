@@ -1,0 +1,162 @@
+//! How a ranking looks, in every view: its kind of chart, the lengths of its bars and the colors of its choices.
+
+use sha2::{Digest as _, Sha256};
+
+use crate::{
+    Definition, decimal,
+    definition::{BallotField, FieldType, Measure, Order, Tally},
+    standings::RankingRow,
+};
+
+#[cfg(test)]
+mod tests;
+
+/// Colors of choices. Each can be seen on a light and on a dark ground.
+pub const COLORS: [&str; 12] = [
+    "#2f7de1", "#f0a020", "#17a673", "#e8559b", "#8b63e6", "#19b5d1", "#e5484d", "#8bbf26", "#b0703c", "#74849a",
+    "#cf5fe0", "#2b8a8f",
+];
+/// Maximum number of slices of a ring.
+const MAX_SHARES: usize = 6;
+
+/// Chart that fits a tally.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ChartKind {
+    /// One large number.
+    Figure,
+    /// One bar per row.
+    Bars,
+    /// A ranking with one column per tally that breaks its ties.
+    Table,
+    /// A ring with one slice per row.
+    Shares,
+    /// One column per number that this part of the key can have, such as stars.
+    Distribution(usize),
+    /// One bar per value of the other part of the key, with one segment per value of this part.
+    Stacked(usize),
+}
+
+impl BallotField {
+    /// Returns all possible values as keys show them, if each can have a color of its own.
+    pub fn list_few_values(&self) -> Option<Vec<String>> {
+        let values: Vec<String> = match &self.field_type {
+            FieldType::Text { values, .. } => values.clone(),
+            FieldType::Integer { min, max } if max.abs_diff(*min) < COLORS.len() as u64 => {
+                (*min..=*max).map(|units| decimal::format(units, self.decimals)).collect()
+            }
+            FieldType::Integer { .. } => return None,
+        };
+        (1..=COLORS.len()).contains(&values.len()).then_some(values)
+    }
+
+    /// Returns true for a whole number from 1 to at most 10, which forms show as stars.
+    pub fn has_stars(&self) -> bool {
+        self.decimals == 0 && matches!(self.field_type, FieldType::Integer { min: 1, max: 2..=10 })
+    }
+}
+
+impl Definition {
+    /// Returns the board and then the other tallies, except for those that are columns of an earlier one.
+    pub fn list_charted_tallies(&self) -> Vec<&Tally> {
+        let mut positions: Vec<usize> = (0..self.tallies.len()).collect();
+        // Tallies with columns choose first.
+        positions.sort_by_key(|position| (*position != self.board, self.tallies[*position].then.is_empty()));
+        let mut charted: Vec<usize> = Vec::new();
+        for position in positions {
+            if charted.iter().all(|other| !self.tallies[*other].then.contains(&position)) {
+                charted.push(position);
+            }
+        }
+        charted.sort_by_key(|position| (*position != self.board, *position));
+        charted.into_iter().map(|position| &self.tallies[position]).collect()
+    }
+
+    /// Chooses the chart of a tally. The board is always a ranking.
+    pub fn choose_chart(&self, tally: &Tally) -> ChartKind {
+        let fields: Vec<&BallotField> = tally.by.iter().map(|field| &self.fields[*field]).collect();
+        let has_parts = tally.order.is_descending()
+            && match tally.measure {
+                Measure::Count => true,
+                Measure::Sum(field) => matches!(self.fields[field].field_type, FieldType::Integer { min: 0.., .. }),
+                Measure::Average(_) | Measure::Best(_) => false,
+            };
+        let few = fields.iter().rposition(|field| field.list_few_values().is_some());
+        let is_number = |part: usize| matches!(fields[part].field_type, FieldType::Integer { .. });
+        match (fields.as_slice(), few) {
+            _ if !tally.then.is_empty() => ChartKind::Table,
+            ([], _) => ChartKind::Figure,
+            _ if tally.name == self.tallies[self.board].name || !has_parts => ChartKind::Bars,
+            ([_] | [_, _], Some(part)) if is_number(part) && tally.measure == Measure::Count => {
+                ChartKind::Distribution(part)
+            }
+            ([_, _], Some(part)) => ChartKind::Stacked(part),
+            ([field], Some(_)) if field.max_choices.is_none() && !is_number(0) => {
+                if field.field_type.values().len() <= MAX_SHARES { ChartKind::Shares } else { ChartKind::Bars }
+            }
+            _ => ChartKind::Bars,
+        }
+    }
+
+    /// Returns the index in [`COLORS`] for a value of the field at this position. It does not depend on the standings.
+    /// Listed values get the colors in turn, and other values one that follows from their text.
+    pub fn choose_color(&self, position: usize, value: &str) -> usize {
+        let field = &self.fields[position];
+        let earlier: usize = self.fields[..position].iter().map(|field| field.field_type.values().len()).sum();
+        let values = field.field_type.values().iter().cloned();
+        let listed = field.list_few_values().unwrap_or_else(|| values.collect()).iter().position(|own| own == value);
+        let number = listed
+            .map_or_else(|| usize::from(Sha256::digest(&*field.to_comparable(value))[0]), |listed| earlier + listed);
+        number % COLORS.len()
+    }
+
+    /// Returns the index in [`COLORS`] for a row: that of the first part of its key.
+    pub fn choose_row_color(&self, tally: &Tally, key: &[String]) -> usize {
+        tally.by.first().zip(key.first()).map_or(0, |(field, value)| self.choose_color(*field, value))
+    }
+}
+
+/// Returns a style sheet in which the class `k0`, `k1`, … sets the variable `--choice` to a color.
+pub fn format_color_classes() -> String {
+    COLORS.iter().enumerate().map(|(index, color)| format!(".k{index}{{--choice:{color}}}")).collect()
+}
+
+/// Axis of bars, on which better values are further to the right.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub struct BarScale {
+    /// Value at the left end.
+    pub start: f64,
+    /// Value at the right end.
+    pub end: f64,
+    /// Order of the ranking.
+    pub order: Order,
+}
+
+impl BarScale {
+    /// Returns the axis for these rows. If the highest value wins, it includes zero, and negative bars point to the
+    /// left. If the lowest wins, it runs backwards from beyond the worst value, so that the winner's bar is the longest.
+    pub fn fit<'r>(rows: impl IntoIterator<Item = &'r RankingRow>, order: Order) -> Self {
+        let values = rows.into_iter().filter(|row| row.place.is_some()).filter_map(|row| row.value.as_ref());
+        let bounds = values.map(|value| value.to_float()).map(|value| (value, value));
+        let (low, high) = bounds.reduce(|all, one| (all.0.min(one.0), all.1.max(one.1))).unwrap_or_default();
+        match order {
+            Order::Descending if low == 0.0 && high == 0.0 => Self { start: 0.0, end: 1.0, order },
+            Order::Descending => Self { start: low.min(0.0), end: high.max(0.0), order },
+            Order::Ascending => {
+                Self { start: high + if high > low { (high - low) / 2.0 } else { 1.0 }, end: low, order }
+            }
+        }
+    }
+
+    /// Returns the position of a value, from 0 at the left end to 1 at the right one.
+    pub fn locate(&self, value: f64) -> f64 {
+        // Adding zero removes the sign of a negative zero.
+        ((value - self.start) / (self.end - self.start)).clamp(0.0, 1.0) + 0.0
+    }
+
+    /// Returns the left and the right end of a row's bar. A row without a place has none.
+    pub fn locate_bar(&self, row: &RankingRow) -> Option<[f64; 2]> {
+        let tip = self.locate(row.place.and(row.value.as_ref())?.to_float());
+        let base = if self.order.is_descending() { self.locate(0.0) } else { 0.0 };
+        Some([base.min(tip), base.max(tip)])
+    }
+}

@@ -1,0 +1,86 @@
+//! Words with which pages and dashboards name fields and tallies.
+
+use super::{BallotField, Condition, Definition, ExpectedValue, Measure, Tally};
+use crate::decimal;
+
+#[cfg(test)]
+mod tests;
+
+impl BallotField {
+    /// Returns the title, or the name in words.
+    pub fn caption(&self) -> String {
+        self.title.clone().unwrap_or_else(|| capitalize(&self.name))
+    }
+
+    /// Returns the caption for the middle of a sentence. Keeps the capitals of an abbreviation.
+    fn to_inner_caption(&self) -> String {
+        let caption = self.caption();
+        if caption.chars().skip(1).any(char::is_uppercase) { caption } else { caption.to_lowercase() }
+    }
+}
+
+impl Tally {
+    /// Returns the title, or the name in words.
+    pub fn caption(&self) -> String {
+        self.title.clone().unwrap_or_else(|| capitalize(&self.name))
+    }
+}
+
+impl Definition {
+    /// Returns the caption of the field with this name. It also names `voter`.
+    pub fn caption_field(&self, name: &str) -> String {
+        self.field_position(name).map_or_else(|| capitalize(name), |field| self.fields[field].caption())
+    }
+
+    /// Returns the heading of a tally's values, such as `Votes` or `Average`.
+    pub fn caption_values(&self, tally: &Tally) -> String {
+        match tally.measure {
+            _ if !tally.then.is_empty() => tally.caption(),
+            Measure::Count => capitalize(self.kind.as_str()),
+            Measure::Sum(field) => self.fields[field].caption(),
+            Measure::Average(_) => "Average".to_owned(),
+            Measure::Best(_) => "Best".to_owned(),
+        }
+    }
+
+    /// Returns what a reader needs to know beyond a tally's caption, such as `Lowest wins`. May be empty.
+    pub fn explain_tally(&self, tally: &Tally) -> String {
+        let is_obvious = tally.measure == Measure::Count && tally.conditions.is_empty();
+        let is_explained = tally.title.is_some() || is_obvious || !tally.then.is_empty();
+        let notes = [
+            (!is_explained).then(|| self.describe_counting(tally)),
+            (!tally.order.is_descending()).then(|| "Lowest wins".to_owned()),
+            tally.drops_extremes.then(|| "Without the highest and the lowest score".to_owned()),
+        ];
+        notes.into_iter().flatten().collect::<Vec<_>>().join(" · ")
+    }
+
+    /// Returns a phrase such as `Total points per team, if the outcome is winner`.
+    fn describe_counting(&self, tally: &Tally) -> String {
+        let name = |field: usize| self.fields[field].to_inner_caption();
+        let mut phrase = match tally.measure {
+            Measure::Count => capitalize(self.kind.as_str()),
+            Measure::Sum(field) => format!("Total {}", name(field)),
+            Measure::Average(field) => format!("Average {}", name(field)),
+            Measure::Best(field) => format!("Best {}", name(field)),
+        };
+        for (position, field) in tally.by.iter().enumerate() {
+            phrase += &format!(" {} {}", if position == 0 { "per" } else { "and" }, name(*field));
+        }
+        for (position, Condition { field, value }) in tally.conditions.iter().enumerate() {
+            let value = match value {
+                ExpectedValue::Text(text) => text.clone(),
+                ExpectedValue::Integer(units) => decimal::format(*units, self.fields[*field].decimals),
+            };
+            phrase += &format!("{} the {} is {value}", if position == 0 { ", if" } else { " and" }, name(*field));
+        }
+        phrase
+    }
+}
+
+/// Returns a name of ASCII letters, digits and underscores in words.
+fn capitalize(name: &str) -> String {
+    let words = name.replace('_', " ");
+    let mut letters = words.chars();
+    letters.next().into_iter().flat_map(char::to_uppercase).chain(letters).collect()
+}

@@ -1,0 +1,162 @@
+//! A ranked tally and its rows.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::ranking_json::RankingJson;
+use crate::{decimal, definition::Order};
+
+/// Consecutive rows of a ranked tally, best first. Equal values share a place (1, 2, 2, 4) and are sorted by key. Rows
+/// without a value come last.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(into = "RankingJson", try_from = "RankingJson")]
+pub struct Ranking {
+    /// Fields whose values form a row's key.
+    pub by: Vec<String>,
+    /// What the values are.
+    pub kind: RankingKind,
+    /// Which value comes first.
+    pub order: Order,
+    /// Names of the tallies that break ties.
+    pub then: Vec<String>,
+    /// Number of the ballots whose key exceeded the tally's limit of keys. In a sum, their sum in units.
+    pub others: Option<i64>,
+    /// Number of rows of the whole tally, without listed values that lack ballots and other rows without a value.
+    pub size: usize,
+    /// Number of all rows of the whole tally.
+    pub total: usize,
+    /// Number of rows before the first of `rows`.
+    pub offset: usize,
+    /// Row with the requested key.
+    pub found: Option<FoundRow>,
+    /// The rows.
+    pub rows: Vec<RankingRow>,
+}
+
+/// What the values of a ranking are. Texts are names of fields.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub enum RankingKind {
+    /// Numbers of ballots.
+    #[default]
+    Count,
+    /// Sums of a field.
+    Sum(String),
+    /// Averages of a field.
+    Average {
+        /// Name of the field.
+        field: String,
+        /// True if an average of three or more values leaves out the highest and the lowest one.
+        drops_extremes: bool,
+    },
+    /// Best values of a field.
+    Best(String),
+}
+
+impl RankingKind {
+    /// Returns the word for the values: `count`, `sum`, `average` or `best`.
+    pub fn as_str(&self) -> &'static str {
+        match self {
+            Self::Count => "count",
+            Self::Sum(_) => "sum",
+            Self::Average { .. } => "average",
+            Self::Best(_) => "best",
+        }
+    }
+
+    /// Returns true if each row also has a number of scores.
+    pub fn has_score_counts(&self) -> bool {
+        match self {
+            Self::Average { .. } => true,
+            Self::Count | Self::Sum(_) | Self::Best(_) => false,
+        }
+    }
+}
+
+/// Row with the key that a request names.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
+pub struct FoundRow {
+    /// Number of rows before it in the whole ranking.
+    pub offset: usize,
+    /// Its rank; absent if it has none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    pub rank: Option<u64>,
+}
+
+impl Ranking {
+    /// Returns `others` as a value: a sum with its decimals, or else a number of ballots.
+    pub fn find_others(&self) -> Option<RowValue> {
+        let decimals = match self.kind {
+            RankingKind::Sum(_) => self.rows.iter().find_map(|row| row.value.as_ref()).map_or(0, |one| one.decimals),
+            RankingKind::Count | RankingKind::Average { .. } | RankingKind::Best(_) => 0,
+        };
+        self.others.map(|units| RowValue { decimals, ..RowValue::whole(units) })
+    }
+
+    /// Returns the number of rows that follow these.
+    pub fn count_later_rows(&self) -> usize {
+        self.total.saturating_sub(self.offset + self.rows.len())
+    }
+}
+
+/// One row of a ranking.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct RankingRow {
+    /// Values of the tally's `by` fields; a missing value is empty.
+    pub key: Vec<String>,
+    /// Place, from 1. A row without a value has none, and neither has that of the ballots without any key.
+    pub place: Option<u64>,
+    /// Value. Only in a count is it 0 without ballots.
+    pub value: Option<RowValue>,
+    /// Values in the tallies that break ties.
+    pub then: Vec<Option<RowValue>>,
+    /// True for a row that exists only because its field lists the value.
+    pub is_only_listed: bool,
+}
+
+impl RankingRow {
+    /// Returns the value for people, such as `4.50`; empty if the row has none.
+    pub fn format_value(&self) -> String {
+        self.value.as_ref().map(RowValue::format).unwrap_or_default()
+    }
+
+    /// Returns the place; empty if the row has none.
+    pub fn format_place(&self) -> String {
+        self.place.map(|place| place.to_string()).unwrap_or_default()
+    }
+
+    /// Returns the number of scores of an average.
+    pub fn count_scores(&self) -> u64 {
+        self.value.as_ref().and_then(|value| value.count).unwrap_or(0)
+    }
+}
+
+/// Count, sum, average or best value.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct RowValue {
+    /// The value in [units](decimal) of its last decimal.
+    pub units: i64,
+    /// Number of decimals.
+    pub decimals: u8,
+    /// Number of values of an average, including dropped ones.
+    pub count: Option<u64>,
+    /// An average as people should see it.
+    pub text: Option<String>,
+}
+
+impl RowValue {
+    /// Returns a value without decimals.
+    pub fn whole(units: i64) -> Self {
+        Self { units, ..Self::default() }
+    }
+
+    /// Returns the value for people, such as `4.50`.
+    pub fn format(&self) -> String {
+        self.text.clone().unwrap_or_else(|| decimal::format(self.units, self.decimals))
+    }
+
+    /// Returns the value for drawing.
+    pub fn to_float(&self) -> f64 {
+        self.units as f64 / decimal::scale(self.decimals) as f64
+    }
+}

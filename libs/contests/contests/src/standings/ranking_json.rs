@@ -1,0 +1,204 @@
+//! A ranking in the HTTP interface. Rows without a value have lists of their own, so that every item of `rows` has a
+//! number.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::{FoundRow, Ranking, RankingKind, RankingRow, RowValue};
+use crate::{decimal, definition::Order};
+
+/// A ranked tally, best value first. Equal values share a rank (1, 2, 2, 4) and are sorted by key. `without_ballots` and
+/// `without_value` follow `rows`, as far as `top` allows.
+#[derive(Default, Serialize, Deserialize, ToSchema)]
+#[schema(as = Ranking)]
+pub(super) struct RankingJson {
+    /// Fields whose values form a row's key.
+    by: Vec<String>,
+    /// Field whose average is the value, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    average: Option<String>,
+    /// Field whose best value is the value, if any.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    best: Option<String>,
+    /// `ascending` if the lowest value is first; absent otherwise.
+    #[serde(default, skip_serializing_if = "Order::is_descending")]
+    order: Order,
+    /// Field that is summed, if any. Without `sum`, `average` and `best`, ballots are counted.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    sum: Option<String>,
+    /// Tallies that break ties, if any.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    then: Vec<String>,
+    /// Number of the ballots whose key exceeded the tally's limit of keys; absent if there are none. With `sum`, their
+    /// sum, in units of the field's last decimal.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    others: Option<i64>,
+    /// Total number of rows; `rows` may hold only some.
+    size: usize,
+    /// `size` plus all items of `without_ballots` and `without_value`; absent if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    total: Option<usize>,
+    /// Number of rows before these; absent if there are none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    offset: Option<usize>,
+    /// Row with the requested `key`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    found: Option<FoundRow>,
+    /// Rows by rank.
+    rows: Vec<RowJson>,
+    /// Listed values that have no ballot, or none with a value. In a count, they share the last place.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    without_ballots: Vec<String>,
+    /// That last place; absent if it is `size` plus 1.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    last_rank: Option<u64>,
+    /// Other rows that have no value, and therefore no rank.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    without_value: Vec<RowWithoutValue>,
+    /// True if averages of three or more values leave out the highest and the lowest one; absent otherwise.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    drop_extremes: bool,
+}
+
+/// One row of a ranking.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = Row)]
+struct RowJson {
+    /// Values of the tally's `by` fields; a missing value is empty.
+    key: Vec<String>,
+    /// Count, sum, average or best value. A whole number unless the row has `decimals`.
+    #[schema(value_type = f64)]
+    value: serde_json::Number,
+    /// Number of decimals with which to show the value; absent for whole numbers. An average is rounded to two more
+    /// decimals than its field has.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    decimals: Option<u8>,
+    /// Rank, from 1; equal values share one. Averages are compared before they are rounded. The ballots that lack all
+    /// fields of the key are the last row, with the rank 0.
+    rank: u64,
+    /// Number of values of an average, including dropped ones.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    count: Option<u64>,
+    /// An average for people: with two decimals, or with more if different ranks would look equal.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    text: Option<String>,
+    /// Values in the tallies that break ties; null where the row has none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    then: Vec<Option<ValueJson>>,
+}
+
+/// A row whose ballots lack the value, or that occurs only in a tally that breaks ties.
+#[derive(Serialize, Deserialize, ToSchema)]
+struct RowWithoutValue {
+    /// Values of the tally's `by` fields.
+    key: Vec<String>,
+    /// Values in the tallies that break ties; null where the row has none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    then: Vec<Option<ValueJson>>,
+}
+
+/// Value of a row in a tally that breaks ties, with the same fields as in the row.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[schema(as = RowValue)]
+struct ValueJson {
+    /// Count, sum, average or best value.
+    #[schema(value_type = f64)]
+    value: serde_json::Number,
+    /// Number of decimals; absent for whole numbers.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    decimals: Option<u8>,
+    /// Number of values of an average.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    count: Option<u64>,
+    /// An average for people.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    text: Option<String>,
+}
+
+impl From<RowValue> for ValueJson {
+    fn from(RowValue { units, decimals, count, text }: RowValue) -> Self {
+        let value = if decimals == 0 { units.into() } else { decimal::to_json(units, decimals) };
+        Self { value, decimals: Some(decimals).filter(|decimals| *decimals > 0), count, text }
+    }
+}
+
+impl TryFrom<ValueJson> for RowValue {
+    type Error = &'static str;
+
+    fn try_from(ValueJson { value, decimals, count, text }: ValueJson) -> Result<Self, Self::Error> {
+        let units = match decimals {
+            None => value.as_i64(),
+            Some(decimals) => value.as_f64().and_then(|number| decimal::from_float(number, decimals)),
+        };
+        let units = units.ok_or("the value of a row does not have the stated decimals")?;
+        Ok(Self { units, decimals: decimals.unwrap_or(0), count, text })
+    }
+}
+
+impl From<Ranking> for RankingJson {
+    fn from(Ranking { by, kind, order, then, others, size, total, offset, found, rows }: Ranking) -> Self {
+        let total = Some(total).filter(|total| *total > size);
+        let offset = Some(offset).filter(|offset| *offset > 0);
+        let mut json = Self { by, order, then, others, size, total, offset, found, ..Self::default() };
+        match kind {
+            RankingKind::Count => {}
+            RankingKind::Sum(field) => json.sum = Some(field),
+            RankingKind::Average { field, drops_extremes } => {
+                json.average = Some(field);
+                json.drop_extremes = drops_extremes;
+            }
+            RankingKind::Best(field) => json.best = Some(field),
+        }
+        for RankingRow { key, place, value, then, is_only_listed } in rows {
+            let then = then.into_iter().map(|value| value.map(ValueJson::from)).collect();
+            match value.map(ValueJson::from) {
+                _ if is_only_listed => {
+                    json.without_ballots.push(key.concat());
+                    json.last_rank = place.filter(|place| *place != size as u64 + 1);
+                }
+                Some(ValueJson { value, decimals, count, text }) => {
+                    json.rows.push(RowJson { key, value, decimals, rank: place.unwrap_or(0), count, text, then });
+                }
+                None => json.without_value.push(RowWithoutValue { key, then }),
+            }
+        }
+        json
+    }
+}
+
+impl TryFrom<RankingJson> for Ranking {
+    type Error = &'static str;
+
+    fn try_from(json: RankingJson) -> Result<Self, Self::Error> {
+        let RankingJson { by, order, then, others, size, found, .. } = json;
+        let kind = match (json.sum, json.average, json.best) {
+            (Some(field), ..) => RankingKind::Sum(field),
+            (_, Some(field), _) => RankingKind::Average { field, drops_extremes: json.drop_extremes },
+            (.., Some(field)) => RankingKind::Best(field),
+            _ => RankingKind::Count,
+        };
+        let read_then = |values: Vec<Option<ValueJson>>| {
+            values.into_iter().map(|value| value.map(RowValue::try_from).transpose()).collect::<Result<_, _>>()
+        };
+        let mut rows = Vec::with_capacity(json.rows.len());
+        for RowJson { key, value, decimals, rank, count, text, then } in json.rows {
+            let value = Some(ValueJson { value, decimals, count, text }.try_into()?);
+            let place = Some(rank).filter(|rank| *rank > 0);
+            rows.push(RankingRow { key, place, value, then: read_then(then)?, is_only_listed: false });
+        }
+        let place = (kind == RankingKind::Count).then(|| json.last_rank.unwrap_or(size as u64 + 1));
+        let listed =
+            RankingRow { place, value: place.map(|_| RowValue::whole(0)), is_only_listed: true, ..<_>::default() };
+        // Older servers send no total.
+        let total = json.total.unwrap_or(size + json.without_ballots.len());
+        rows.extend(json.without_ballots.into_iter().map(|value| RankingRow { key: vec![value], ..listed.clone() }));
+        for RowWithoutValue { key, then } in json.without_value {
+            rows.push(RankingRow { key, then: read_then(then)?, ..RankingRow::default() });
+        }
+        Ok(Self { by, kind, order, then, others, size, total, offset: json.offset.unwrap_or(0), found, rows })
+    }
+}

@@ -1,0 +1,81 @@
+//! Removes, restores and renames texts that people have typed.
+
+use axum::{
+    Form,
+    extract::{Path, Query},
+    http::StatusCode,
+    response::{IntoResponse as _, Redirect, Response},
+};
+use contests::Definition;
+use domain::Problem;
+use maud::Markup;
+use serde::Deserialize;
+
+use crate::{
+    error::PageError,
+    page::organize::{self, manage_path},
+    session::PageReader,
+};
+
+/// Query of the page and of its forms.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+pub struct TextsQuery {
+    search: String,
+    /// `manage` to return to the page that manages the contest.
+    to: String,
+}
+
+/// A change of one text. The pressed button sends `remove`, `rename` or `restore`.
+#[derive(Debug, Deserialize)]
+pub struct TextForm {
+    field: String,
+    remove: Option<String>,
+    rename: Option<String>,
+    /// New name for `rename`.
+    #[serde(default)]
+    name: String,
+    /// Number of removed texts that the page showed.
+    restore: Option<usize>,
+}
+
+impl TextForm {
+    fn apply(&self, current: &Definition) -> Result<Definition, Vec<Problem>> {
+        let removed = current.field_position(&self.field).map(|position| current.fields[position].removed.len());
+        match (&self.remove, &self.rename) {
+            (Some(text), _) => current.remove_choice(&self.field, text),
+            (_, Some(text)) => current.rename_text(&self.field, text, &self.name),
+            _ if self.restore == removed => current.restore_text(&self.field, None),
+            _ => Ok(current.clone()),
+        }
+    }
+}
+
+pub async fn show_page(
+    reader: PageReader,
+    Path(name): Path<String>,
+    Query(asked): Query<TextsQuery>,
+) -> Result<Markup, PageError> {
+    render_page(&reader, &name, &asked.search, &[]).await
+}
+
+async fn render_page(reader: &PageReader, name: &str, search: &str, problems: &[Problem]) -> Result<Markup, PageError> {
+    let ((_, definition), standings) =
+        tokio::try_join!(reader.client.contest_defined(name), reader.client.standings(name, &[]))?;
+    Ok(organize::render_texts_page(&definition, &standings, search, problems, reader.signed_in()))
+}
+
+pub async fn change_text(
+    reader: PageReader,
+    Path(name): Path<String>,
+    Query(asked): Query<TextsQuery>,
+    Form(form): Form<TextForm>,
+) -> Result<Response, PageError> {
+    if let Err(problems) = Box::pin(reader.client.edit_contest(&name, |current| form.apply(current))).await? {
+        let problems: Vec<_> = problems.into_iter().map(|problem| problem.at("")).collect();
+        return Ok(
+            (StatusCode::UNPROCESSABLE_ENTITY, render_page(&reader, &name, "", &problems).await?).into_response()
+        );
+    }
+    Ok(Redirect::to(&(manage_path(&name) + if asked.to == "manage" { "" } else { "/texts" })).into_response())
+}

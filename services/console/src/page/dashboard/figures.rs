@@ -1,0 +1,56 @@
+//! The large figures of a contest.
+
+use contests::{ContestKind, chart::ChartKind};
+use maud::{Markup, html};
+
+use super::format_rate;
+use crate::page::{
+    contest_content::ContestPage,
+    describe_waiting, format_number,
+    standings::{format_value, state_badge},
+};
+
+pub(super) fn render_figures(page: &ContestPage) -> Markup {
+    let (standings, totals) = (&page.standings, &page.standings.totals);
+    let aside = [
+        (totals.duplicate - totals.conflicting.min(totals.duplicate), "repeated"),
+        (totals.conflicting, "conflicting"),
+        (totals.over_limit, "over limit"),
+        (totals.replaced, "replaced"),
+        (totals.struck, "struck"),
+        (totals.dead, "invalid"),
+    ];
+    let reasons =
+        aside.iter().filter(|(count, _)| *count > 0).map(|(count, why)| format!("{} {why}", format_number(*count)));
+    html! {
+        dl.facts.figures {
+            div {
+                dt { (if standings.kind == ContestKind::Votes { "Votes counted" } else { "Scores counted" }) }
+                dd #counted { (format_number(totals.counted)) }
+            }
+            @for tally in page.tallies().filter(|tally| tally.choose_chart() == ChartKind::Figure) {
+                div #{ "tally-" (tally.rules.name) } {
+                    dt { (tally.title()) }
+                    dd { (format_value(tally.ranking.rows.first().and_then(|row| row.value.as_ref()))) }
+                }
+            }
+            @if let Some(history) = page.history.as_ref().filter(|_| !standings.r#final) {
+                div { dt { "Per second" } dd { (format_rate(history.per_second)) } }
+            }
+            div {
+                dt { "Not counted" }
+                dd #aside {
+                    (format_number(aside.iter().map(|(count, _)| count).sum::<u64>())) " "
+                    small { (reasons.collect::<Vec<_>>().join(", ")) }
+                }
+            }
+            div {
+                dt { "State" }
+                dd {
+                    (state_badge(standings.state, standings.r#final))
+                    @if !standings.settled { " " small { "still being counted: " (describe_waiting(page.waiting)) } }
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,77 @@
+//! The page of one tally: its whole ranking in pages, and a search for one row.
+
+use contests::{Definition, Standings, definition::Tally};
+use maud::{Markup, html};
+
+use super::{
+    TablePage,
+    contest::{Section, section_links},
+    format_number,
+    frame::{Frame, NavigationItem},
+    medals::MedalTable,
+    standings::{TitledTally, render_table, row_label},
+};
+use crate::assets::CONTEST_STYLES;
+
+/// Rows per page.
+pub const ROWS_PER_PAGE: usize = 200;
+
+/// Renders the rows that the standings have of a tally. `key` is what the reader has searched for, if anything.
+pub fn tally(
+    definition: &Definition,
+    standings: &Standings,
+    rules: &Tally,
+    key: &[String],
+    signed_in: Option<&str>,
+) -> Markup {
+    let ranking = standings.tallies.get(&rules.name).filter(|_| standings.totals.counted > 0);
+    let content = html! {
+        h1 { (standings.title) ": " (rules.caption()) }
+        (section_links(&standings.contest, standings.state, Section::Tally))
+        @match ranking.filter(|ranking| ranking.total > 0) {
+            Some(ranking) => (render_ranking(standings, TitledTally { definition, rules, ranking }, key)),
+            None => p.soft { "No ballots counted yet." },
+        }
+    };
+    let title = format!("{} of {}", rules.caption(), standings.title);
+    Frame { more_styles: Some(&CONTEST_STYLES), ..Frame::new(&title, NavigationItem::Contests, signed_in) }
+        .around(&content)
+}
+
+fn render_ranking(standings: &Standings, tally: TitledTally<'_>, key: &[String]) -> Markup {
+    let (ranking, path) = (tally.ranking, format!("/standings/{}/tallies/{}", standings.contest, tally.rules.name));
+    let view = if standings.hidden { "&view=private" } else { "" };
+    let url = |number: usize| format!("{path}?page={number}{view}");
+    let page = TablePage::new(ranking.offset / ROWS_PER_PAGE, ROWS_PER_PAGE, ranking.total);
+    let part = if ranking.found.is_some() { None } else { page.describe() };
+    let caption: Vec<String> = [tally.describe()].into_iter().chain(part).filter(|text| !text.is_empty()).collect();
+    html! {
+        @if !ranking.by.is_empty() {
+            form.row method="get" action=(path) role="search" aria-label="Rows" {
+                @if standings.hidden { input type="hidden" name="view" value="private"; }
+                @for (position, field) in ranking.by.iter().enumerate() {
+                    div {
+                        label for={ "q-" (field) } { (tally.definition.caption_field(field)) }
+                        input.medium id={ "q-" (field) } type="search" name="key" value=[key.get(position)] autocomplete="off";
+                    }
+                }
+                button.primary type="submit" { "Find place" }
+            }
+        }
+        @match ranking.found {
+            Some(found) => p #found role="status" {
+                @if let Some(place) = found.rank { strong { "Place " (format_number(place)) } " of " (format_number(ranking.total as u64)) ". " }
+                @else { "This row has no value, and so no place. " }
+                a href=(url(found.offset / ROWS_PER_PAGE)) { "Show its page" }
+            },
+            None if !key.is_empty() => p #found .bad role="alert" { "This ranking has no row " bdi { (row_label(key)) } "." },
+            None => {},
+        }
+        @if let Some(medals) = MedalTable::find(tally).filter(|_| ranking.found.is_none()) {
+            (medals.render())
+            h2 { "Ranking" }
+        }
+        (render_table(tally, &ranking.rows, Some(caption.join(" · ")).filter(|text| !text.is_empty()).as_deref()))
+        @if ranking.found.is_none() { (page.render_links("rows", url)) }
+    }
+}

@@ -1,0 +1,140 @@
+//! Adds to a ledger entry what its rulings strike or restore, in a contest without corrections.
+
+use std::{
+    collections::{BTreeMap, HashSet},
+    time::Duration,
+};
+
+use ballots::{LogQuery, LoggedBallot};
+use contests::{
+    Definition, FieldValue, Increment, LedgerEntry,
+    standings::Counts,
+    strike::{BatchRuling, CountedBatch, MARKS, MAX_STRUCK_BALLOTS, RULING_COUNT, Ruling, StrikeTarget},
+};
+use jiff::SignedDuration;
+use tokio::time::{Instant, timeout};
+use uuid::Uuid;
+
+use super::{BatchCounter, EntryResult, RoundError};
+use crate::verdicts::{name_logged_ballot, order_values, search_log, select_target};
+
+/// Time limit for finding a voter's ballots. Voters have no index, and all other batches wait meanwhile.
+const SEARCH_TIME: Duration = Duration::from_secs(6);
+/// Time after which no further batch of that voter is read. Another strike continues with the remaining ones.
+const TRACE_TIME: Duration = Duration::from_secs(2);
+/// Size of an entry's keys after which no further batch is read. An entry is one document of MongoDB, of up to 16 MB.
+const MAX_ENTRY_BYTES: usize = 4 << 20;
+
+impl BatchCounter {
+    /// Adds marks and effects to the entry of the rulings. `unwritten` has the entries that are written with it.
+    pub(super) async fn apply_rulings(
+        &self,
+        rulings: &[BatchRuling<'_>],
+        entry: &mut LedgerEntry,
+        unwritten: &[EntryResult],
+    ) -> Result<(), RoundError> {
+        // Shows to readers of the log that they need the counters.
+        self.key_limits.find_excess_keys(&entry.contest, RULING_COUNT, 1, &[""]).await?;
+        let counts = self.counter_cache.read_counts(&entry.contest).await?.counts;
+        for ruling in rulings {
+            let targets = self.find_targets(&entry.contest, ruling).await?;
+            self.apply_ruling(ruling, targets, &counts, entry, unwritten).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the counted ballots that a ruling concerns, as far as the round's limit allows.
+    async fn find_targets(&self, contest: &str, ruling: &BatchRuling<'_>) -> Result<Vec<LoggedBallot>, RoundError> {
+        let query = LogQuery { until: Some(ruling.time), counted: Some(true), ..select_target(ruling.target) };
+        let mut found = Vec::new();
+        let search = search_log(&*self.stores.ballots, contest, query, MAX_STRUCK_BALLOTS, &mut found);
+        match ruling.target {
+            StrikeTarget::Ballot(_) => search.await?,
+            StrikeTarget::Voter(_) => timeout(SEARCH_TIME, search).await.unwrap_or_else(|_| {
+                tracing::warn!(contest, "log too long to find all ballots of a voter; strike the others by their ids");
+                Ok(())
+            })?,
+        }
+        found.retain(|row| Ruling::of_tenant(&row.tenant).is_none());
+        let names: Vec<String> = found.iter().map(name_logged_ballot).collect();
+        let names: Vec<&str> = names.iter().map(String::as_str).collect();
+        let excess = self.key_limits.find_excess_keys(contest, MARKS, MAX_STRUCK_BALLOTS, &names).await?;
+        found.retain(|row| !excess.contains(&name_logged_ballot(row)));
+        Ok(found)
+    }
+
+    async fn apply_ruling(
+        &self,
+        ruling: &BatchRuling<'_>,
+        targets: Vec<LoggedBallot>,
+        counts: &Counts,
+        entry: &mut LedgerEntry,
+        unwritten: &[EntryResult],
+    ) -> Result<(), RoundError> {
+        let mut increments = Vec::new();
+        let mut by_batch = BTreeMap::<Uuid, Vec<LoggedBallot>>::new();
+        for row in targets {
+            let name = name_logged_ballot(&row);
+            // The ledger has the effects of a struck ballot already.
+            if ruling.ruling == Ruling::Restore || counts.is_struck(&name) {
+                increments.push(ruling.mark(name));
+            } else {
+                by_batch.entry(row.batch).or_default().push(row);
+            }
+        }
+        let measure = |increments: &[Increment]| increments.iter().map(|one| one.key.len()).sum::<usize>();
+        let mut bytes = measure(&entry.increments) + measure(&increments);
+        let deadline = Instant::now() + TRACE_TIME;
+        for (batch, mut rows) in by_batch {
+            let stored = self.stores.ballots.find_entry(&entry.contest, batch).await?.map(|stored| stored.entry);
+            // Without an entry, the ballots do not count yet.
+            let Some(counted) =
+                stored.as_ref().or_else(|| unwritten.iter().flatten().find(|other| other.batch == batch))
+            else {
+                continue;
+            };
+            let Some(definition) = self.definitions.read_definition(&entry.contest, counted.revision).await? else {
+                continue;
+            };
+            let all = self.read_batch_if_needed(&definition, counted, &mut rows).await?;
+            let mut counted = CountedBatch::new(&definition, counted, &all);
+            for row in &rows {
+                let name = name_logged_ballot(row);
+                let effects = counted.list_effects(&name, &order_values(&definition, row));
+                bytes += measure(&effects);
+                increments.extend(effects.into_iter().chain([ruling.mark(name)]));
+                if bytes > MAX_ENTRY_BYTES {
+                    break;
+                }
+            }
+            if bytes > MAX_ENTRY_BYTES || Instant::now() > deadline {
+                break;
+            }
+        }
+        entry.add_rulings(increments);
+        Ok(())
+    }
+
+    /// Returns the values of all counted ballots of a batch, if best values need them. Drops those of `rows` that cannot
+    /// be struck: they were marked as over the limit after the search, or `retention` is deleting their batch.
+    async fn read_batch_if_needed(
+        &self,
+        definition: &Definition,
+        entry: &LedgerEntry,
+        rows: &mut Vec<LoggedBallot>,
+    ) -> Result<Vec<Vec<FieldValue<'static>>>, RoundError> {
+        if entry.over_limit == 0 && !CountedBatch::needs_ballots(definition) {
+            return Ok(vec![]);
+        }
+        let until = Some(entry.time + SignedDuration::from_millis(1));
+        let query = LogQuery { since: Some(entry.time), until, counted: Some(true), ..LogQuery::default() };
+        let mut all = Vec::new();
+        search_log(&*self.stores.ballots, &entry.contest, query, usize::MAX, &mut all).await?;
+        all.retain(|row| row.batch == entry.batch);
+        let is_whole = all.len() as u64 == entry.counted;
+        let ids: HashSet<_> = all.iter().map(|row| (&row.tenant, &row.id)).collect();
+        rows.retain(|row| is_whole && ids.contains(&(&row.tenant, &row.id)));
+        let ballots = all.iter().filter(|row| Ruling::of_tenant(&row.tenant).is_none());
+        Ok(ballots.map(|row| order_values(definition, row)).collect())
+    }
+}

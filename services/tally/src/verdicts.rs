@@ -1,0 +1,115 @@
+//! Finds ballots in the log, and says whether they count. The log knows only the limits of voters; strikes and
+//! corrections are in the counters.
+
+use std::{
+    collections::HashMap,
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use ballots::{BallotLog, LogQuery, LoggedBallot};
+use contests::{
+    Definition, FieldValue,
+    corrections::{Corrections, LogVerdict},
+    standings::Counts,
+    strike::{RULING_COUNT, Ruling, StrikeTarget, name_ballot},
+};
+use parking_lot::Mutex;
+
+use crate::{StoreError, counter_cache::CounterCache, definitions::CurrentContest};
+
+/// Rows per request of a search.
+const PAGE_ROWS: usize = 1_000;
+/// Time for which phones reuse the answer that a round has no rulings.
+const MAX_ANSWER_AGE: Duration = Duration::from_secs(1);
+
+/// Reads the counters for verdicts, but only of rounds that need them. The others do not depend on Redis.
+pub(crate) struct VerdictReader {
+    ballots: Arc<dyn BallotLog>,
+    counter_cache: Arc<CounterCache>,
+    /// Last time at which a round had no rulings.
+    without_rulings: Mutex<HashMap<String, Instant>>,
+}
+
+impl VerdictReader {
+    pub(crate) fn new(ballots: &Arc<dyn BallotLog>, counter_cache: &Arc<CounterCache>) -> Self {
+        Self { ballots: ballots.clone(), counter_cache: counter_cache.clone(), without_rulings: Mutex::default() }
+    }
+
+    /// Returns the counts of a round with corrections or rulings.
+    pub(crate) async fn read_counts(&self, contest: &CurrentContest) -> Result<Option<Arc<Counts>>, StoreError> {
+        let log_name = contest.log_name();
+        if !contest.definition.voters.corrections && !self.ballots.has_keys(&log_name, RULING_COUNT).await? {
+            return Ok(None);
+        }
+        Ok(Some(self.counter_cache.read_counts(&log_name).await?.counts))
+    }
+
+    /// Returns true if a ballot of a contest without corrections is known to be struck. A whole hall may ask at once.
+    pub(crate) async fn is_struck(&self, contest: &CurrentContest, row: &LoggedBallot) -> bool {
+        let log_name = contest.log_name();
+        if self.without_rulings.lock().get(&log_name).is_some_and(|at| at.elapsed() < MAX_ANSWER_AGE) {
+            return false;
+        }
+        let asked = Instant::now();
+        let counts = self.read_counts(contest).await.ok().flatten();
+        if counts.is_none() {
+            self.without_rulings.lock().insert(log_name, asked);
+        }
+        counts.is_some_and(|counts| counts.is_struck(&name_logged_ballot(row)))
+    }
+}
+
+/// Returns the function that judges the rows of a round with these counts.
+pub(crate) fn judge_by<'a>(
+    definition: &Definition,
+    counts: &'a Counts,
+) -> impl Fn(&LoggedBallot) -> LogVerdict + use<'a> {
+    let corrections = Corrections::read(definition, &counts.counters);
+    move |row| {
+        corrections.find_verdict(&row.tenant, &row.id).unwrap_or_else(|| match Ruling::of_tenant(&row.tenant) {
+            Some(ruling) => LogVerdict::Ruling(ruling),
+            None if !row.counted => LogVerdict::OverLimit,
+            None if counts.totals.struck > 0 && counts.is_struck(&name_logged_ballot(row)) => LogVerdict::Struck,
+            None => LogVerdict::Counted,
+        })
+    }
+}
+
+pub(crate) fn name_logged_ballot(row: &LoggedBallot) -> String {
+    name_ballot(row.batch, &row.tenant, &row.id)
+}
+
+/// Returns one value per field of a definition.
+pub(crate) fn order_values(definition: &Definition, row: &LoggedBallot) -> Vec<FieldValue<'static>> {
+    let find = |name: &str| row.values.iter().find(|(own, _)| own == name).map(|(_, value)| value.clone());
+    definition.fields.iter().map(|field| find(&field.name).unwrap_or(FieldValue::Missing)).collect()
+}
+
+/// Returns the query for the ballots that a ruling concerns. It also finds rulings.
+pub(crate) fn select_target(target: StrikeTarget<'_>) -> LogQuery {
+    match target {
+        StrikeTarget::Voter(voter) => LogQuery { voter: Some(voter.to_owned()), ..LogQuery::default() },
+        StrikeTarget::Ballot(id) => LogQuery { id: Some(id.to_owned()), ..LogQuery::default() },
+    }
+}
+
+/// Adds pages of rows to `found`, newest first, until it has more than `limit`. If the search is cancelled, `found`
+/// keeps the rows so far.
+pub(crate) async fn search_log(
+    ballots: &dyn BallotLog,
+    contest: &str,
+    query: LogQuery,
+    limit: usize,
+    found: &mut Vec<LoggedBallot>,
+) -> Result<(), ballots::Error> {
+    let mut query = LogQuery { limit: PAGE_ROWS, ..query };
+    loop {
+        let page = ballots.query_log(contest, &query).await?;
+        found.extend(page.rows);
+        query.cursor = page.next;
+        if query.cursor.is_none() || found.len() > limit {
+            return Ok(());
+        }
+    }
+}

@@ -90,7 +90,7 @@ bench-limits: ## Run the tests that measure a time, each alone, and check their 
 load: ## Run a load test with Locust against `make up` or MAREA_SERVER (ARGS="--contest NAME --ballots FILE", "--tasks", "--grpc", "--web")
 	@loadtest/locust/run $(ARGS)
 
-picture: ## Take the README's picture of the page /system under load; needs Chromium
+picture: ## Take the README's pictures of the standings and of /system under load; needs Chromium
 	$(CARGO) build --workspace --bin marea
 	@loadtest/picture
 

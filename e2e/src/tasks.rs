@@ -2,9 +2,12 @@
 
 use futures::future::join_all;
 use serde_json::{Value, json};
-use testkit::{BUSYBOX_IMAGE, Process};
+use testkit::{BUSYBOX_IMAGE, Process, workspace};
 
-use crate::user::{PATIENCE, User, assert_says, await_ok, run};
+use crate::{
+    load::count_ballots,
+    user::{PATIENCE, User, assert_says, await_ok, run},
+};
 
 /// Result of the run that both installers suggest.
 pub const SQUARES: &str = "1\n4\n9\n16\n25\n36\n49\n64\n81\n";
@@ -52,6 +55,21 @@ pub async fn check_printed_commands(user: &User, advice: &str) {
     assert_eq!(output, SQUARES);
     let page = user.http.get("http://127.0.0.1:8080/login").send().await.expect("the page answers");
     assert_says(&page.text().await.expect("text"), "Marea");
+    check_votes_for_grafana(user).await;
+}
+
+/// Runs the README's commands that fill Grafana's panels. The port is forwarded already, and Grafana has no image here.
+async fn check_votes_for_grafana(user: &User) {
+    let readme = std::fs::read_to_string(workspace().join("README.md")).expect("the README");
+    let block = readme.split("```").find(|block| block.contains("pod/grafana-0")).expect("it waits for Grafana");
+    let commands: Vec<_> =
+        block.lines().skip(1).filter(|line| !line.ends_with('&') && !line.contains(" wait ")).collect();
+    let count = async || [count_ballots(user, "bands").await, count_ballots(user, "olympics").await];
+    let before = count().await;
+    let mut shell = user.cluster.command("bash");
+    shell.args(["-ec", &commands.join("\n")]).current_dir(user.cluster.home());
+    run(shell).await.expect_success();
+    assert_eq!(count().await, before.map(|counted| counted + 1_000));
 }
 
 pub async fn check_life_of_a_task(user: &User) {

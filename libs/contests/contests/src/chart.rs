@@ -11,10 +11,15 @@ use crate::{
 #[cfg(test)]
 mod tests;
 
-/// Colors of choices. Each can be seen on a light and on a dark ground.
-pub const COLORS: [&str; 12] = [
-    "#2f7de1", "#f0a020", "#17a673", "#e8559b", "#8b63e6", "#19b5d1", "#e5484d", "#8bbf26", "#b0703c", "#74849a",
-    "#cf5fe0", "#2b8a8f",
+/// Hues of choices. Each can be seen on a light and on a dark ground, also in its lighter and its darker tone.
+const HUES: [u32; 12] = [
+    0x2f7de1, 0xf0a020, 0x17a673, 0xe8559b, 0x8b63e6, 0x19b5d1, 0xe5484d, 0x8bbf26, 0xb0703c, 0xd9c21c, 0xcf5fe0, 0x2b8a8f,
+];
+/// Number of colors: all hues, then their lighter and their darker tones. The color with this index is silver.
+const COLOR_COUNT: usize = 3 * HUES.len();
+/// Colors for the listed values of a field that are all among these words.
+const NAMED_COLORS: [(&str, usize); 10] = [
+    ("blue", 0), ("orange", 1), ("green", 2), ("pink", 3), ("purple", 4), ("red", 6), ("yellow", 9), ("gold", 9), ("silver", COLOR_COUNT), ("bronze", 8),
 ];
 /// Maximum number of slices of a ring.
 const MAX_SHARES: usize = 6;
@@ -41,12 +46,12 @@ impl BallotField {
     pub fn list_few_values(&self) -> Option<Vec<String>> {
         let values: Vec<String> = match &self.field_type {
             FieldType::Text { values, .. } => values.clone(),
-            FieldType::Integer { min, max } if max.abs_diff(*min) < COLORS.len() as u64 => {
+            FieldType::Integer { min, max } if max.abs_diff(*min) < HUES.len() as u64 => {
                 (*min..=*max).map(|units| decimal::format(units, self.decimals)).collect()
             }
             FieldType::Integer { .. } => return None,
         };
-        (1..=COLORS.len()).contains(&values.len()).then_some(values)
+        (1..=HUES.len()).contains(&values.len()).then_some(values)
     }
 
     /// Returns true for a whole number from 1 to at most 10, which forms show as stars.
@@ -97,27 +102,51 @@ impl Definition {
         }
     }
 
-    /// Returns the index in [`COLORS`] for a value of the field at this position. It does not depend on the standings.
+    /// Returns the [color](format_color) for a value of the field at this position. It does not depend on the standings.
     /// Listed values get the colors in turn, and other values one that follows from their text.
     pub fn choose_color(&self, position: usize, value: &str) -> usize {
         let field = &self.fields[position];
+        let find_named = |text: &str| NAMED_COLORS.iter().find(|(name, _)| name.eq_ignore_ascii_case(text));
+        if let Some((_, color)) = find_named(value)
+            && !field.is_typed()
+            && field.field_type.values().iter().all(|own| find_named(own).is_some())
+        {
+            return *color;
+        }
         let earlier: usize = self.fields[..position].iter().map(|field| field.field_type.values().len()).sum();
         let values = field.field_type.values().iter().cloned();
         let listed = field.list_few_values().unwrap_or_else(|| values.collect()).iter().position(|own| own == value);
         let number = listed
             .map_or_else(|| usize::from(Sha256::digest(&*field.to_comparable(value))[0]), |listed| earlier + listed);
-        number % COLORS.len()
+        number % COLOR_COUNT
     }
 
-    /// Returns the index in [`COLORS`] for a row: that of the first part of its key.
+    /// Returns the [color](format_color) for a row: that of the first part of its key.
     pub fn choose_row_color(&self, tally: &Tally, key: &[String]) -> usize {
         tally.by.first().zip(key.first()).map_or(0, |(field, value)| self.choose_color(*field, value))
     }
 }
 
+/// Returns the color with an index, such as `#2f7de1`.
+pub fn format_color(index: usize) -> String {
+    let [_, channels @ ..] = HUES[index % HUES.len()].to_be_bytes();
+    let [red, green, blue] = match index / HUES.len() {
+        0 => channels,
+        1 => channels.map(|channel| channel + (255 - channel) / 3),
+        2 => channels.map(|channel| channel - channel / 4),
+        _ => [0x9a, 0xa5, 0xb1],
+    };
+    format!("#{red:02x}{green:02x}{blue:02x}")
+}
+
+/// Returns true if two colors are the same one, or tones of it.
+pub fn share_hue(one: usize, other: usize) -> bool {
+    one % HUES.len() == other % HUES.len()
+}
+
 /// Returns a style sheet in which the class `k0`, `k1`, … sets the variable `--choice` to a color.
 pub fn format_color_classes() -> String {
-    COLORS.iter().enumerate().map(|(index, color)| format!(".k{index}{{--choice:{color}}}")).collect()
+    (0..=COLOR_COUNT).map(|index| format!(".k{index}{{--choice:{}}}", format_color(index))).collect()
 }
 
 /// Axis of bars, on which better values are further to the right.

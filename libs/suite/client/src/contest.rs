@@ -165,7 +165,7 @@ impl Client {
             });
             attempts += 1;
             match stored.await {
-                Err(error) if error.has_code("contest-changed") && attempts < EDIT_ATTEMPTS => {
+                Err(error) if error.has_code("contest-edited") && attempts < EDIT_ATTEMPTS => {
                     tokio::time::sleep(EDIT_PAUSE).await;
                 }
                 stored => return stored.map(Ok),

@@ -103,11 +103,7 @@ pub async fn show_page(
     headers: HeaderMap,
 ) -> Result<Response, PageError> {
     if asked.layout() == ContestLayout::Screen {
-        let render = |screen: Screen<'_>, texts: &Texts| match screen.definition.audience {
-            Some(_) => Redirect::to(&audience::screen_path(&screen.definition.name)).into_response(),
-            None => screen.render(texts).into_response(),
-        };
-        return show_screen(&reader.client, &name, &headers, render).await;
+        return show_screen(&reader.client, &name, &headers, |screen, texts| screen.render(texts)).await;
     }
     let shown = read_page(&service.choose_client(&reader, asked.layout()), &name, &asked).await?;
     // Only this layout has no forms and no links that change anything, so other sites may embed it.
@@ -126,8 +122,7 @@ pub async fn show_changes(
     headers: HeaderMap,
 ) -> Result<Response, PageError> {
     if asked.layout() == ContestLayout::Screen {
-        let render = |screen: Screen<'_>, texts: &Texts| screen.render_live(texts).into_response();
-        return show_screen(&reader.client, &name, &headers, render).await;
+        return show_screen(&reader.client, &name, &headers, |screen, texts| screen.render_live(texts)).await;
     }
     let shown = read_page(&service.choose_client(&reader, asked.layout()), &name, &asked).await?;
     let live = page::contest_live(&shown);
@@ -144,14 +139,16 @@ async fn show_screen(
     client: &Client,
     name: &str,
     headers: &HeaderMap,
-    render: impl FnOnce(Screen<'_>, &Texts) -> Response,
+    render: impl FnOnce(Screen<'_>, &Texts) -> audience::Page,
 ) -> Result<Response, PageError> {
     let (contest, definition) = client.contest_defined(name).await?;
+    // Only such a contest can hide its standings.
+    if definition.audience.is_some() {
+        return Ok(Redirect::to(&audience::screen_path(&definition.name)).into_response());
+    }
     let top = Screen::MAX_ROWS.to_string();
-    let mut standings =
+    let standings =
         client.standings(name, &[("tally", &definition.tallies[definition.board].name), ("top", &top)]).await?;
-    // An older server does not say that they are hidden.
-    standings.hidden |= definition.hides_standings(standings.state, Some(1));
     let now = Timestamp::now();
     let screen = Screen {
         definition: &definition,
@@ -164,7 +161,7 @@ async fn show_screen(
         live_path: &format!("/standings/{}/changes?view=screen", definition.name),
         is_shared: false,
     };
-    Ok(render(screen, Texts::for_request(headers)))
+    Ok(render(screen, Texts::for_request(headers)).into_response())
 }
 
 /// Shows a page of one tally, or the rows around the one with a key.

@@ -19,7 +19,7 @@ use maud::{Markup, html};
 pub use parts::{Part, render_columns, render_shares};
 pub use period::{Period, PeriodQuery, render_periods};
 
-/// Index in [`contests::chart::COLORS`]; `None` is gray.
+/// Index of a [color](contests::chart::format_color); `None` is gray.
 pub type Color = Option<usize>;
 
 fn name_class(color: Color) -> String {

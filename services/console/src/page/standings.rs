@@ -91,7 +91,8 @@ pub(super) struct TitledTally<'a> {
 
 impl TitledTally<'_> {
     pub(super) fn title(&self) -> String {
-        self.rules.caption()
+        let is_untitled_table = self.rules.title.is_none() && !self.rules.then.is_empty();
+        if is_untitled_table { "Ranking".to_owned() } else { self.rules.caption() }
     }
 
     pub(super) fn choose_chart(&self) -> ChartKind {

@@ -126,7 +126,7 @@ impl ActiveContests {
                     .is_some_and(|expected| current.is_some_and(|own| own.to_string() != expected))
             {
                 let detail = format!("`{name}` was changed in the meantime; read it again");
-                return Err(HttpError::new(StatusCode::PRECONDITION_FAILED, "contest-changed", detail));
+                return Err(HttpError::new(StatusCode::PRECONDITION_FAILED, "contest-edited", detail));
             }
             if let Some(definition) = definition {
                 self.check_and_store(definition, change.is_dry_run).await?;

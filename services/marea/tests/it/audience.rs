@@ -98,7 +98,7 @@ async fn a_phone_votes_once_and_the_winner_appears_only_at_the_close() {
         assert_eq!(hall.await_verdict(phone.send(&hall, &form, "Mar").await).await, "Counted");
     }
     assert_eq!(hall.await_verdict(phone.send(&hall, &form, "Sol").await).await, "Already voted");
-    assert_eq!(hall.await_text("/screen/songs/live", "<b>1</b>").await.replace("<b>1</b>", "<b>0</b>"), empty);
+    assert_eq!(hall.await_text("/screen/songs/live", ">1</b>").await.replace(">1</b>", ">0</b>"), empty);
 
     assert_eq!(hall.up.interrupt(), 0);
     let hall = Hall::start(&folder);

@@ -5,7 +5,7 @@ use cli_base::{CommandResult, ui::Ui};
 use client::Client;
 use contests::{
     Definition,
-    chart::COLORS,
+    chart::format_color,
     definition::{Measure, Tally},
     standings::AVERAGE_DECIMALS,
 };
@@ -131,7 +131,7 @@ fn build_tally_panel(definition: &Definition, tally: &Tally) -> Value {
         columns.push(PanelColumn { mappings: map_colors(definition, *field).filter(|_| is_chart), ..column });
     }
     columns.push(build_value_column(definition, tally, "value", &definition.caption_values(tally)));
-    for (position, later) in definition.list_tie_breakers(tally).into_iter().enumerate() {
+    for (position, later) in definition.list_tie_breakers(tally).enumerate() {
         columns.push(build_value_column(definition, later, &format!("then.{position}.value"), &later.caption()));
     }
     let url = format!("/contests/{}/standings?tally={}&top={MAX_PANEL_ROWS}", definition.name, tally.name);
@@ -158,7 +158,7 @@ fn build_tally_panel(definition: &Definition, tally: &Tally) -> Value {
 /// Returns the colors that the listed values of a field have on Marea's own pages.
 fn map_colors(definition: &Definition, field: usize) -> Option<Value> {
     let values = definition.fields[field].field_type.values();
-    let color = |value: &String| (value.clone(), json!({ "color": COLORS[definition.choose_color(field, value)] }));
+    let color = |value: &String| (value.clone(), json!({ "color": format_color(definition.choose_color(field, value)) }));
     (!values.is_empty()).then(|| Value::Object(values.iter().map(color).collect()))
 }
 

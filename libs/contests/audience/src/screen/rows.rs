@@ -63,7 +63,7 @@ impl Board {
             }
             let value = row.value.as_ref().map_or(0.0, RowValue::to_float);
             let detail = match (&ranking.kind, row.count_scores()) {
-                _ if !tally.then.is_empty() => tally.caption(),
+                _ if !tally.then.is_empty() => definition.caption_values(tally),
                 (RankingKind::Average { .. }, 1) => texts.one_score.clone(),
                 (RankingKind::Average { .. }, count) => texts.score_count.replace("{count}", &count.to_string()),
                 (RankingKind::Count, _) if whole > 0.0 => format!("{:.0}\u{a0}%", (100.0 * value / whole).round()),

@@ -50,4 +50,7 @@ fn a_choice_keeps_its_color_in_other_spellings_and_listed_ones_get_the_colors_in
     assert_eq!(bands.choose_color(0, "LUNA  roja"), bands.choose_color(0, "Luna Roja"));
     let olympics = samples::olympics();
     assert_eq!([(2, "agronomy"), (3, "swimming")].map(|(field, value)| olympics.choose_color(field, value)), [1, 2]);
+    let file = "name: a\ntitle: A\nkind: votes\nfields: {team: {type: string, values: [Red, blue]}}\ntallies: {a: {by: [team]}}";
+    let teams = Definition::parse(file).expect("a contest");
+    assert_eq!(["Red", "blue"].map(|team| format_color(teams.choose_color(0, team))), ["#e5484d", "#2f7de1"]);
 }

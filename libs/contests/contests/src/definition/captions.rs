@@ -35,7 +35,9 @@ impl Definition {
     /// Returns the heading of a tally's values, such as `Votes` or `Average`.
     pub fn caption_values(&self, tally: &Tally) -> String {
         match tally.measure {
-            _ if !tally.then.is_empty() => tally.caption(),
+            // Beside columns without titles, a title is that of the whole table.
+            _ if self.list_tie_breakers(tally).any(|later| later.title.is_some()) => tally.caption(),
+            _ if !tally.then.is_empty() => capitalize(&tally.name),
             Measure::Count => capitalize(self.kind.as_str()),
             Measure::Sum(field) => self.fields[field].caption(),
             Measure::Average(_) => "Average".to_owned(),

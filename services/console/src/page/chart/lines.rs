@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use contests::chart::share_hue;
 use jiff::{Timestamp, tz::TimeZone};
 use maud::{Markup, html};
 
@@ -18,7 +19,7 @@ const DAY: i64 = 24 * HOUR;
 /// Round distances between those labels, in seconds. Longer ones are multiples of days.
 const TIME_STEPS: [i64; 17] =
     [1, 2, 5, 10, 15, 30, MINUTE, 120, 300, 600, 900, 1_800, HOUR, 2 * HOUR, 3 * HOUR, 6 * HOUR, 12 * HOUR];
-/// Patterns of the lines that have the color of an earlier one.
+/// Patterns of the lines that have the hue of an earlier one.
 const DASHES: [&str; 5] = ["8 5", "2 4", "12 4 2 4", "4 8", "1 7"];
 
 /// How a line gets from one value to the next.
@@ -126,7 +127,8 @@ impl LineChart<'_> {
 
     fn choose_dashes(&self, number: usize) -> Option<&'static str> {
         let line = &self.lines[number];
-        let earlier = self.lines[..number].iter().filter(|other| other.color == line.color).count();
+        let is_alike = |other: &&Line| other.color.zip(line.color).is_some_and(|(one, own)| share_hue(one, own));
+        let earlier = self.lines[..number].iter().filter(is_alike).count();
         if line.style == LineStyle::Limit { Some("5 4") } else { DASHES.get(earlier.checked_sub(1)?).copied() }
     }
 

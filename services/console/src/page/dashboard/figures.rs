@@ -48,7 +48,7 @@ pub(super) fn render_figures(page: &ContestPage) -> Markup {
                 dt { "State" }
                 dd {
                     (state_badge(standings.state, standings.r#final))
-                    @if !standings.settled { " " small { "still being counted: " (describe_waiting(page.waiting)) } }
+                    @if page.shows_waiting() && page.waiting != Some(0) { " " small { "still being counted: " (describe_waiting(page.waiting)) } }
                 }
             }
         }

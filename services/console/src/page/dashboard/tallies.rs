@@ -19,6 +19,8 @@ use crate::page::{
 const MAX_BOARD_ROWS: usize = 10;
 /// The same for other tallies.
 const MAX_ROWS: usize = 7;
+/// Index of the color of stars.
+const STAR_COLOR: usize = 1;
 
 /// Renders a tally in its frame. `corner` has the link to its table.
 pub fn render_tally(tally: TitledTally<'_>, corner: &Markup) -> Markup {
@@ -81,8 +83,7 @@ fn render_ring(tally: TitledTally<'_>) -> Markup {
 
 /// Renders how often each number of a part of the key was given. `None` if a row has a number outside of the limits.
 fn render_distribution(tally: TitledTally<'_>, part: usize) -> Option<Markup> {
-    let position = tally.rules.by[part];
-    let field = &tally.definition.fields[position];
+    let field = &tally.definition.fields[tally.rules.by[part]];
     let numbers = field.list_few_values()?;
     let mut counts = vec![0; numbers.len()];
     for row in &tally.ranking.rows {
@@ -95,7 +96,7 @@ fn render_distribution(tally: TitledTally<'_>, part: usize) -> Option<Markup> {
         name: format!("{number}{star}"),
         amount: count as f64,
         value: format_number(count),
-        color: Some(tally.definition.choose_color(position, number)),
+        color: Some(if field.has_stars() { STAR_COLOR } else { 0 }),
     };
     Some(render_columns(&tally.title(), &numbers.iter().zip(counts).map(to_part).collect::<Vec<_>>()))
 }

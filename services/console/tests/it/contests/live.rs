@@ -20,7 +20,7 @@ async fn a_stream_sends_new_standings_and_the_leader() {
     while !event.contains("Alux Nahual leads Best band") {
         event = next(&mut body).await;
     }
-    assert!(event.contains("<rect width=") && !event.contains("<html"), "{event}");
+    assert!(event.contains("<rect ") && !event.contains("<html"), "{event}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -29,11 +29,12 @@ async fn a_stream_does_not_repeat_the_displayed_standings() {
     world.bands("Alux Nahual", 1).await;
     world.totals("bands", &[("counted", 1)]).await;
     // Standings do not change any more once they are settled.
-    let page = testkit::until("settled", LONG, || async {
-        let (_, page) = world.read("/standings/bands").await;
-        if page.contains("Still being counted</dt><dd>0</dd>") { Ok(page) } else { Err(page) }
+    let settled = testkit::until("settled", LONG, || async {
+        let (_, audit) = world.read("/standings/bands/audit").await;
+        if audit.contains(">settled<") { Ok(()) } else { Err(audit) }
     });
-    let page = page.await.expect("settled");
+    settled.await.expect("settled");
+    let (_, page) = world.read("/standings/bands").await;
     let mark = page.split("data-version=\"").nth(1).and_then(|rest| rest.split('"').next()).expect("a mark");
     let mut body = world.open(&format!("/standings/bands/events?after={mark}")).await.bytes_stream();
     world.bands("Malacates", 2).await;

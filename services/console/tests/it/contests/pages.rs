@@ -33,11 +33,11 @@ async fn contests_are_listed_with_state_totals_and_leader_under_a_strict_policy(
     let (_, contest) = world.read("/standings/bands").await;
     for part in [
         "<dd id=\"counted\">3</dd>",
-        "<rect width=\"100.00%\"",
-        "<rect width=\"50.00%\"",
+        "x=\"0%\" width=\"100%\"",
+        "x=\"0%\" width=\"50%\"",
         "&lt;b&gt;Malacates",
-        "Ballots by Band, Album",
-        "Sum of Stars by Band",
+        "<h2>Best albums</h2>",
+        "<h2>Stars per band</h2>",
         "http-equiv=\"refresh\"",
     ] {
         assert!(contest.contains(part), "{part}: {contest}");
@@ -107,22 +107,21 @@ async fn the_page_shows_how_the_standings_changed() {
     // A chart needs two samples.
     world.bands("Malacates", 3).await;
     let drawn = testkit::until("a chart", LONG, || async {
-        let (_, page) = world.read("/standings/bands?view=screen").await;
-        if page.contains("Bands over time") && page.contains("Malacates 3") { Ok(()) } else { Err(page) }
+        let (_, page) = world.read("/standings/bands").await;
+        if page.contains("Votes per band over time") && page.contains("Malacates 3") { Ok(()) } else { Err(page) }
     });
     drawn.await.expect("drawn");
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_long_tally_shows_twenty_rows_and_a_link_to_all() {
+async fn a_long_tally_shows_ten_rows_and_a_link_to_all() {
     let world = World::new().await;
     let votes = (0..25).map(|n| json!({ "name": format!("band {n:02}"), "album": "x", "year": 2000, "rank": 1 }));
     world.cast("bands", &votes.collect::<Vec<_>>().into()).await;
     world.totals("bands", &[("counted", 25)]).await;
     let (_, contest) = world.read("/standings/bands").await;
-    assert!(contest.contains("band 19") && !contest.contains("band 20"), "{contest}");
-    assert!(contest.contains("the first 20 of 25") && contest.contains("href=\"/standings/bands/tallies/bands\""));
-    assert_eq!(contest.matches("<rect").count(), 10);
+    assert!(contest.contains("band 09") && !contest.contains("band 10"), "{contest}");
+    assert!(contest.contains("Table · 25 rows") && contest.contains("href=\"/standings/bands/tallies/bands\""));
     let (status, whole) = world.read("/standings/bands/tallies/bands").await;
     assert!(status == 200 && whole.contains("band 00") && whole.contains("band 24"), "{whole}");
 }

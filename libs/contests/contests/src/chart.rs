@@ -13,13 +13,23 @@ mod tests;
 
 /// Hues of choices. Each can be seen on a light and on a dark ground, also in its lighter and its darker tone.
 const HUES: [u32; 12] = [
-    0x2f7de1, 0xf0a020, 0x17a673, 0xe8559b, 0x8b63e6, 0x19b5d1, 0xe5484d, 0x8bbf26, 0xb0703c, 0xd9c21c, 0xcf5fe0, 0x2b8a8f,
+    0x2f7de1, 0xf0a020, 0x17a673, 0xe8559b, 0x8b63e6, 0x19b5d1, 0xe5484d, 0x8bbf26, 0xb0703c, 0xd9c21c, 0xcf5fe0,
+    0x2b8a8f,
 ];
 /// Number of colors: all hues, then their lighter and their darker tones. The color with this index is silver.
 const COLOR_COUNT: usize = 3 * HUES.len();
 /// Colors for the listed values of a field that are all among these words.
 const NAMED_COLORS: [(&str, usize); 10] = [
-    ("blue", 0), ("orange", 1), ("green", 2), ("pink", 3), ("purple", 4), ("red", 6), ("yellow", 9), ("gold", 9), ("silver", COLOR_COUNT), ("bronze", 8),
+    ("blue", 0),
+    ("orange", 1),
+    ("green", 2),
+    ("pink", 3),
+    ("purple", 4),
+    ("red", 6),
+    ("yellow", 9),
+    ("gold", 9),
+    ("silver", COLOR_COUNT),
+    ("bronze", 8),
 ];
 /// Maximum number of slices of a ring.
 const MAX_SHARES: usize = 6;

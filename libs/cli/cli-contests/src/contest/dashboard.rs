@@ -158,7 +158,8 @@ fn build_tally_panel(definition: &Definition, tally: &Tally) -> Value {
 /// Returns the colors that the listed values of a field have on Marea's own pages.
 fn map_colors(definition: &Definition, field: usize) -> Option<Value> {
     let values = definition.fields[field].field_type.values();
-    let color = |value: &String| (value.clone(), json!({ "color": format_color(definition.choose_color(field, value)) }));
+    let color =
+        |value: &String| (value.clone(), json!({ "color": format_color(definition.choose_color(field, value)) }));
     (!values.is_empty()).then(|| Value::Object(values.iter().map(color).collect()))
 }
 

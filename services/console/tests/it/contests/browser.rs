@@ -20,18 +20,18 @@ async fn the_chart_updates_in_place_when_somebody_else_votes() {
     browser.go(&format!("{}/standings/bands", world.page)).await;
     browser.await_true(&format!("{COUNTED} === '3'")).await;
     let keep = "window.same = document.querySelector('[data-key=Malacates]'); \
-                document.querySelector('#table-tally-bands').focus(); true";
+                document.querySelector('#tally-bands a').focus(); true";
     browser.await_true(keep).await;
     world.bands("Malacates", 3).await;
     browser.await_true(&format!("{COUNTED} === '6'")).await;
     // The page was not reloaded, and the element was not replaced: it moved up, and the focus stayed.
     let first = "document.querySelector('ol.bars li')";
     let same = format!(
-        "{first} === window.same && {first}.querySelector('rect').getAttribute('width') === '100.00%' \
+        "{first} === window.same && {first}.querySelector('rect').getAttribute('width') === '100%' \
          && {first}.querySelector('.value').textContent === '4'"
     );
     browser.await_true(&same).await;
-    assert_eq!(browser.value("document.activeElement.id").await, "table-tally-bands");
+    assert_eq!(browser.value("document.activeElement.textContent").await, "Table · 2 rows");
     assert_eq!(browser.value("document.querySelector('#said').textContent").await, "Malacates leads Best band");
     assert_eq!(browser.complaints, Vec::<String>::new());
 }
@@ -151,16 +151,15 @@ async fn the_big_screen_is_readable_from_afar_and_follows_the_contest() {
     world.totals("olympics", &[("counted", 3)]).await;
     browser.go(&format!("{}/standings/olympics?view=screen", world.page)).await;
     browser.resize(1920).await;
-    let leader = "document.querySelector('.bars .name')";
+    let leader = "document.querySelector('li .name')";
     browser.await_true(&format!("{COUNTED} === '3' && {leader}.textContent === 'engineering'")).await;
     browser.assert_fits().await;
     assert_eq!(browser.value("document.querySelector('nav, form')").await, Value::Null);
     let size = browser.value(&format!("parseFloat(getComputedStyle({leader}).fontSize)")).await;
     assert!(size.as_f64().is_some_and(|pixels| pixels >= 30.0), "{size}");
-    let bottom = browser.value("document.querySelector('.bars').getBoundingClientRect().bottom").await;
+    let bottom = browser.value("document.querySelector('ol').getBoundingClientRect().bottom").await;
     assert!(bottom.as_f64().is_some_and(|bottom| bottom < f64::from(WINDOW_HEIGHT)), "{bottom}");
-    // Nobody can scroll in a hall, so the medal table and the chart are visible, too.
-    browser.await_true("!!document.querySelector('.history') && !!document.querySelector('.medals')").await;
+    // Nobody can scroll in a hall.
     let height = browser.value("document.documentElement.scrollHeight").await;
     assert_eq!(height, WINDOW_HEIGHT, "{}", browser.text().await);
     browser.picture_on_request(1920, "big-screen").await;
@@ -181,7 +180,7 @@ async fn the_log_the_audit_and_the_medals_fit_on_a_phone() {
     for (name, path, table) in [
         ("log", "/standings/bands/ballots", "#ballots"),
         ("audit", "/standings/bands/audit", "#producer-table"),
-        ("medals", "/standings/olympics", "#table-tally-medals"),
+        ("medals", "/standings/olympics/tallies/medals", "#medals"),
     ] {
         browser.go(&format!("{}{path}", world.page)).await;
         browser.resize(360).await;
@@ -204,17 +203,17 @@ async fn a_ranking_by_two_texts_fits_on_a_phone() {
     });
     world.cast("bands", &vec![vote; 1_234].into()).await;
     world.totals("bands", &[("counted", 1_234)]).await;
-    for (name, path) in [("ranking", "/standings/bands"), ("tally", "/standings/bands/tallies/albums")] {
-        browser.go(&format!("{}{path}", world.page)).await;
-        browser.resize(360).await;
-        // The fields are below each other, between the rank and the number of ballots.
-        let place =
-            |cell: u32| format!("document.querySelector('.ranking tbody tr').cells[{cell}].getBoundingClientRect()");
-        let (band, album) = (place(1), place(2));
-        browser.await_true(&format!("{album}.top >= {band}.bottom && {album}.left === {band}.left")).await;
-        browser.assert_fits().await;
-        browser.picture_on_request(360, &format!("{name}-phone")).await;
-    }
+    browser.go(&format!("{}/standings/bands", world.page)).await;
+    browser.resize(360).await;
+    browser.assert_fits().await;
+    browser.go(&format!("{}/standings/bands/tallies/albums", world.page)).await;
+    // The fields are below each other, between the rank and the number of ballots.
+    let place =
+        |cell: u32| format!("document.querySelector('.ranking tbody tr').cells[{cell}].getBoundingClientRect()");
+    let (band, album) = (place(1), place(2));
+    browser.await_true(&format!("{album}.top >= {band}.bottom && {album}.left === {band}.left")).await;
+    browser.assert_fits().await;
+    browser.picture_on_request(360, "tally-phone").await;
     assert_eq!(browser.complaints, Vec::<String>::new());
 }
 

@@ -2,7 +2,10 @@
 
 use serde_json::json;
 
-use super::{organizer::Organizer, world::World};
+use super::{
+    organizer::Organizer,
+    world::{LONG, World},
+};
 use crate::driver::Browser;
 
 const TIP: &str = "(document.querySelector('#chart-tip:not([hidden])')?.innerText ?? '')";
@@ -17,10 +20,13 @@ async fn the_first_screen_has_all_charts_and_they_show_their_values() {
     for number in 1..=12 {
         world.bands(&format!("Band {number}"), number).await;
     }
-    while browser.value("document.querySelector('#course .plot') === null").await == true {
+    // The chart over time needs two samples.
+    let drawn = testkit::until("the course is drawn", LONG, || async {
         world.bands("Band 12", 1).await;
-        tokio::time::sleep(std::time::Duration::from_millis(500)).await;
-    }
+        world.read("/standings/bands").await.1.contains("data-name=\"Band 10\"").then_some(()).ok_or("not yet")
+    });
+    drawn.await.expect("drawn");
+    browser.await_true("!!document.querySelector('#course [data-name=\"Band 10\"]')").await;
     let bottoms =
         "[...document.querySelectorAll('[id^=tally-], #course')].map((one) => one.getBoundingClientRect().bottom)";
     assert_eq!(browser.value(&format!("{bottoms}.filter((bottom) => bottom <= innerHeight).length")).await, 5);

@@ -16,6 +16,7 @@ use counters::EntryOutcome;
 use futures::future::try_join_all;
 use jiff::Timestamp;
 use messaging::{Bus, PublishError, topology::QueueSet};
+use tokio::time::Instant;
 
 use self::checked_batch::CheckedBatch;
 use crate::{
@@ -62,9 +63,6 @@ pub enum RoundError {
     /// The broker.
     #[error(transparent)]
     Broker(#[from] PublishError),
-    /// A store from which a ruling reads.
-    #[error(transparent)]
-    Ruling(#[from] StoreError),
 }
 
 /// Ledger entry of a batch whose ballots were logged, or the reason why there is none.
@@ -190,13 +188,9 @@ impl BatchCounter {
             });
         }
         // Last, because a ruling may concern a ballot of any other batch.
-        for (position, mut entry, rulings) in ruled {
-            match Box::pin(self.apply_rulings(&rulings, &mut entry, &entries)).await {
-                Err(RoundError::Records(unreadable @ blobs::Error::Corrupt { .. })) => {
-                    entries[position] = Err(CountError::UnreadableContest(unreadable.to_string()));
-                }
-                applied => entries[position] = Ok(applied.map(|()| entry)?),
-            }
+        let began = Instant::now();
+        for (position, entry, rulings) in ruled {
+            entries[position] = Box::pin(self.complete_entry(entry, &rulings, &entries, began)).await;
         }
         Ok(entries)
     }

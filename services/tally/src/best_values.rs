@@ -6,8 +6,11 @@ use futures::TryStreamExt as _;
 use jiff::Timestamp;
 use uuid::Uuid;
 
-/// Age in seconds from which a batch is unlikely to reach the ledger still. If it does, the ledger is read again.
+/// Age in seconds from which a batch is unlikely to reach the ledger still. If it does, the ledger is read again, and
+/// the age doubles, because a backlog makes many batches late.
 const LATE_SECONDS: i64 = 10;
+/// Maximum number of such doublings.
+const MAX_DOUBLINGS: u8 = 12;
 
 /// A search with its position in the ledger.
 #[derive(Default)]
@@ -17,6 +20,8 @@ pub(crate) struct LedgerSearch {
     after: Option<Uuid>,
     /// Number of entries up to that batch.
     passed: u64,
+    /// Number of times that a batch was late.
+    doublings: u8,
 }
 
 impl LedgerSearch {
@@ -34,6 +39,7 @@ impl LedgerSearch {
         if !self.search.is_needless() && self.read_further(ballots, contest).await? < counts.totals.batches {
             self.after = None;
             self.passed = 0;
+            self.doublings = MAX_DOUBLINGS.min(self.doublings + 1);
             self.read_further(ballots, contest).await?;
         }
         Ok(&self.search)
@@ -41,7 +47,7 @@ impl LedgerSearch {
 
     /// Reads the entries after `after`, and returns the number of all that it has seen.
     async fn read_further(&mut self, ballots: &dyn BallotLog, contest: &str) -> Result<u64, ballots::Error> {
-        let recent = (Timestamp::now().as_second() - LATE_SECONDS).unsigned_abs();
+        let recent = (Timestamp::now().as_second() - (LATE_SECONDS << self.doublings)).unsigned_abs();
         let mut seen = self.passed;
         let mut entries = ballots.stream_entries(contest, self.after);
         while let Some(stored) = entries.try_next().await? {

@@ -114,7 +114,7 @@ impl Screen<'_> {
         html! {
             @let [left, right] = row.bar;
             @let style = format!("--from:{left:.3};--share:{:.3};{}", right - left, count_letters(label));
-            li.first[is_winner].negative[row.is_negative].{ "k" (row.color) } data-key=(label) style=(style) {
+            li class={ "k" (row.color) @if is_winner { " first" } @if row.is_negative { " negative" } } data-key=(label) style=(style) {
                 @if let Some(place) = row.place { span.place { (place) "." } " " }
                 span.name { bdi { (label) } }
                 @if !row.value.is_empty() {

@@ -127,7 +127,7 @@ impl Definition {
         let values = field.field_type.values().iter().cloned();
         let listed = field.list_few_values().unwrap_or_else(|| values.collect()).iter().position(|own| own == value);
         let number = listed
-            .map_or_else(|| usize::from(Sha256::digest(&*field.to_comparable(value))[0]), |listed| earlier + listed);
+            .map_or_else(|| usize::from(Sha256::digest(&*field.to_comparable(value))[31]), |listed| earlier + listed);
         number % COLOR_COUNT
     }
 

@@ -122,7 +122,7 @@ impl Definition {
     }
 
     /// Returns this contest without one listed value or typed text of a field. Its ballots stay in the log, but rankings
-    /// leave it out. The definition keeps only the digest of a typed text.
+    /// leave it out. The definition keeps only the digests of a typed text and of its earlier names.
     ///
     /// # Errors
     /// If the field lists values but not this one or no other one, or the result is no valid contest.
@@ -132,8 +132,15 @@ impl Definition {
         if self.fields[position].is_typed() {
             let text = check_typed(choice)?;
             return self.edit_typed_field(field, |before, changed| {
-                let item = before.hash_removed_text(before.find_current_name(text).unwrap_or(text));
-                changed.removed.extend((!before.is_removed(text)).then_some(item));
+                // `renamed` would keep the texts readable. If this one was joined with another row, that row stays.
+                let is_text = |name: &str| before.to_comparable(name) == before.to_comparable(text);
+                let pairs = changed.renamed.extract_if(.., |(old, new)| is_text(old) || is_text(new));
+                let earlier: Vec<String> = pairs.map(|(old, _)| old).collect();
+                for item in earlier.iter().map(String::as_str).chain([text]).map(|name| before.hash_removed_text(name))
+                {
+                    changed.removed.retain(|known| *known != item);
+                    changed.removed.push(item);
+                }
                 Ok(())
             });
         }

@@ -39,8 +39,8 @@ pub fn fold_case(text: &str) -> String {
     folded.chars().take(MAX_VOTER_LENGTH).collect()
 }
 
-/// Returns the text that a typed one shares with all that differ in letter case or spacing. Only between two digits
-/// does a space matter, because `1 2` is not `12`.
+/// Returns the text that a typed one shares with all that differ in letter case, spacing or invisible characters.
+/// Only between two digits does a space matter, because `1 2` is not `12`.
 pub fn fold_typed(text: &str) -> String {
     let mut folded = String::with_capacity(text.len());
     let is_digit = |character: char| character.is_ascii_digit();
@@ -54,7 +54,15 @@ pub fn fold_typed(text: &str) -> String {
         folded.make_ascii_lowercase();
         return folded;
     }
-    fold_letters(&folded).nfc().collect()
+    fold_letters(&folded).filter(|character| !is_invisible(*character)).nfc().collect()
+}
+
+/// Returns true for the soft hyphen, characters without a width, marks of direction, and selectors of variants.
+fn is_invisible(character: char) -> bool {
+    matches!(
+        character,
+        '\u{ad}' | '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2060}'..='\u{2069}' | '\u{fe00}'..='\u{fe0f}' | '\u{feff}'
+    )
 }
 
 /// Returns the characters of a text in lower case, with accents after their letters. Lazy, so that comparing two

@@ -107,7 +107,7 @@ impl StrikeState {
         if command.undo { self.struck } else { self.counted }
     }
 
-    /// Returns why a command makes no sense, if it concerns no ballot that it could have changed.
+    /// Returns why a command makes no sense, if it concerns no ballot that it could have changed, or too many.
     pub fn find_refusal(self, command: &StrikeCommand, definition: &Definition) -> Option<String> {
         let subject = command.describe_subject(definition);
         if self == Self::default() {
@@ -119,6 +119,9 @@ impl StrikeState {
             return Some(missing + expired.unwrap_or_default());
         }
         match (command.undo, self.counted, self.struck) {
+            (false, counted, _) if counted > MAX_STRUCK_BALLOTS as u64 => Some(format!(
+                "cannot strike more than {MAX_STRUCK_BALLOTS} ballots; clear the contest, and cast the others again"
+            )),
             (true, _, 0) => Some(format!("nobody has struck {subject}")),
             (false, 0, 0) => {
                 Some(format!("cannot strike {subject}: over the voter's limit or replaced, so not counted"))

@@ -9,7 +9,10 @@ use axum::{
     response::{IntoResponse as _, Redirect, Response},
 };
 use client::{Client, Error, Lines};
-use contests::{Standings, standings::StandingsWithHistory};
+use contests::{
+    Standings,
+    standings::{FoundRow, StandingsWithHistory},
+};
 use jiff::Timestamp;
 use maud::Markup;
 use serde::Deserialize;
@@ -25,8 +28,8 @@ use crate::{
 /// Query parameter: the number of rows per tally that the page and its stream request. It is more than the page shows,
 /// because stacks and distributions need all rows of their tally, such as five per choice for stars.
 const TOP_ROWS: (&str, &str) = ("top", "600");
-/// Query parameter: the number of rows before and after one that the reader has searched for.
-const NEIGHBORS: (&str, &str) = ("neighbors", "5");
+/// Number of rows before and after one that the reader has searched for.
+const NEIGHBORS: usize = 5;
 
 /// Query of the page, its changes and its stream.
 #[derive(Debug, Deserialize)]
@@ -172,6 +175,7 @@ pub async fn show_tally(
     Query(view): Query<ContestQuery>,
     Query(pairs): Query<Vec<(String, String)>>,
 ) -> Result<Response, PageError> {
+    let row = pairs.iter().find(|(name, _)| name == "row").and_then(|(_, number)| number.parse::<u32>().ok());
     let mut key: Vec<String> =
         pairs.into_iter().filter(|(name, _)| name == "key").map(|(_, value)| value.trim().to_owned()).collect();
     if key.iter().all(String::is_empty) {
@@ -179,7 +183,7 @@ pub async fn show_tally(
     }
     let ((_, definition), standings) = tokio::try_join!(
         reader.client.contest_defined(&name),
-        read_rows(&reader.client, &name, &tally, &key, asked.page)
+        read_rows(&reader.client, &name, &tally, &key, row, asked.page)
     )?;
     let is_hidden = standings.hidden && definition.has_reveal() && view.layout() != ContestLayout::Private;
     Ok(match definition.find_tally(&tally).filter(|_| !is_hidden) {
@@ -188,17 +192,32 @@ pub async fn show_tally(
     })
 }
 
-/// Reads the rows around a key. Without such a row, reads the page with this number, or else the last one.
+/// Reads the rows around a key, or around the row with a number from 1. Without such a row, reads the page with this number, or else the last one.
 async fn read_rows(
     client: &Client,
     name: &str,
     tally: &str,
     key: &[String],
+    row: Option<u32>,
     mut number: usize,
 ) -> Result<Standings, Error> {
+    if let Some(offset) = row.map(|row| row.saturating_sub(1) as usize) {
+        let [first, top] = [offset.saturating_sub(NEIGHBORS), 2 * NEIGHBORS + 1].map(|number| number.to_string());
+        let mut standings = client.standings(name, &[("tally", tally), ("offset", &first), ("top", &top)]).await?;
+        if let Some(ranking) = standings.tallies.get_mut(tally)
+            && let Some(found) = ranking.rows.get(offset.min(NEIGHBORS))
+        {
+            ranking.found = Some(FoundRow { offset, rank: found.place });
+            return Ok(standings);
+        }
+        number = usize::MAX;
+    }
     if !key.is_empty() {
-        let query: Vec<_> =
-            [("tally", tally), NEIGHBORS].into_iter().chain(key.iter().map(|value| ("key", &**value))).collect();
+        let neighbors = NEIGHBORS.to_string();
+        let query: Vec<_> = [("tally", tally), ("neighbors", &neighbors)]
+            .into_iter()
+            .chain(key.iter().map(|value| ("key", &**value)))
+            .collect();
         match client.standings(name, &query).await {
             Err(error) if error.has_code("no-row") => {}
             found => return found,

@@ -207,7 +207,7 @@ async fn reject_missing_id(
     let ballot = OwnBallot::new();
     let cookie = ballot.cookie(&definition.name, service.secure_cookie);
     let trouble = Some("The ballot was not cast, because the form had no ballot id. Please send it again.".to_owned());
-    let form = VoteForm { typed, trouble, ..new_form(&contest, definition, ballot.id) };
+    let form = VoteForm { typed, trouble, ..new_form(contest, definition, ballot.id) };
     let shown = show_form_again(form, StatusCode::UNPROCESSABLE_ENTITY, reader).await;
     ([(header::SET_COOKIE, cookie)], shown).into_response()
 }

@@ -237,7 +237,7 @@ fn render_row(log: &BallotLog, ballot: &Map<String, Value>) -> Markup {
             }
             @if log.shows_voters() { td.message role="cell" data-label="Voter" { (text("voter")) } }
             td role="cell" { @if text("verdict") == "counted" { span.good { "counted" } } @else { span.busy { (text("verdict").replace('_', " ")) } }
-                @if !text("ballot").is_empty() { " " code { (text("ballot")) } }
+                @if !text("ballot").is_empty() { p.message { code { (text("ballot")) } } }
                 @if let Some(action) = action.filter(|_| log.is_manageable) {
                     " " a href={ (manage_path(&log.definition.name)) "/strike?ballot=" (utf8_percent_encode(text("id"), NON_ALPHANUMERIC)) } { (action) }
                 }

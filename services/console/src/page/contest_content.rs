@@ -82,7 +82,9 @@ impl ContestPage {
     }
 
     fn find_tally<'a>(&'a self, rules: &'a Tally) -> Option<TitledTally<'a>> {
-        let has_ballots = |ranking: &&Ranking| ranking.rows.iter().any(|row| !row.is_only_listed);
+        let has_ballots = |ranking: &&Ranking| {
+            self.standings.totals.counted > 0 && ranking.rows.iter().any(|row| !row.is_only_listed)
+        };
         let ranking =
             self.standings.tallies.get(&rules.name).filter(|_| !self.hides_standings()).filter(has_ballots)?;
         Some(TitledTally { definition: &self.definition, rules, ranking })

@@ -177,7 +177,10 @@ fn render_contest(OpenContest { contest, definition, standings }: &OpenContest) 
                 @if let Some(counted @ 1..) = counted { " " span.soft { (format_number(counted)) " counted" } }
             }
             @match board {
-                Some(board) => (render_ranking(board, &board.ranking.rows)),
+                Some(board) => {
+                    (render_ranking(board, &board.ranking.rows))
+                    @if !board.rules.order.is_descending() { p.hint { "Lowest wins" } }
+                },
                 None if counted == Some(0) => p.soft { "No ballots yet" },
                 None if standings.as_ref().is_some_and(|standings| standings.hidden) => p.soft { "The standings are hidden" },
                 None => {},

@@ -39,7 +39,8 @@ pub fn tally(
 }
 
 fn render_ranking(standings: &Standings, tally: TitledTally<'_>, key: &[String]) -> Markup {
-    let (ranking, path) = (tally.ranking, format!("/standings/{}/tallies/{}", standings.contest, tally.rules.name));
+    let ranking = tally.ranking;
+    let path = format!("/standings/{}/tallies/{}", standings.contest, tally.rules.name);
     let view = if standings.hidden { "&view=private" } else { "" };
     let url = |number: usize| format!("{path}?page={number}{view}");
     let page = TablePage::new(ranking.offset / ROWS_PER_PAGE, ROWS_PER_PAGE, ranking.total);
@@ -55,7 +56,14 @@ fn render_ranking(standings: &Standings, tally: TitledTally<'_>, key: &[String])
                         input.medium id={ "q-" (field) } type="search" name="key" value=[key.get(position)] autocomplete="off";
                     }
                 }
-                button.primary type="submit" { "Find place" }
+                button.primary type="submit" { "Find its place" }
+            }
+        }
+        @if ranking.total > ROWS_PER_PAGE {
+            form.row method="get" action=(path) {
+                @if standings.hidden { input type="hidden" name="view" value="private"; }
+                div { label for="q-row" { "Row number" } input #q-row .medium type="number" name="row" min="1" max=(ranking.total) required; }
+                button type="submit" { "Go" }
             }
         }
         @match ranking.found {

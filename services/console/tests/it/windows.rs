@@ -99,7 +99,7 @@ async fn the_overview_names_what_needs_attention() {
     for window in WINDOWS {
         let texts = [
             "1 task needs attention",
-            "Bohemia Suburbana leads",
+            "Bohemia Suburbana",
             "7 → 9 replicas",
             "2 of 3 ready: the image cannot be pulled",
             "Marea's services",

@@ -11,46 +11,99 @@ use contests::{
     standings::Counts,
     strike::{BatchRuling, CountedBatch, MARKS, MAX_STRUCK_BALLOTS, RULING_COUNT, Ruling, StrikeTarget},
 };
-use jiff::SignedDuration;
+use jiff::{SignedDuration, Timestamp};
 use tokio::time::{Instant, timeout};
 use uuid::Uuid;
 
-use super::{BatchCounter, EntryResult, RoundError};
-use crate::verdicts::{name_logged_ballot, order_values, search_log, select_target};
+use super::{BatchCounter, CountError, EntryResult};
+use crate::{
+    StoreError,
+    verdicts::{name_logged_ballot, order_values, search_log, select_target},
+};
 
-/// Time limit for finding a voter's ballots. Voters have no index, and all other batches wait meanwhile.
-const SEARCH_TIME: Duration = Duration::from_secs(6);
-/// Time after which no further batch of that voter is read. Another strike continues with the remaining ones.
-const TRACE_TIME: Duration = Duration::from_secs(2);
+/// Time for a ruling on a voter, since voters have no index. The other batches of its round wait meanwhile. Another strike
+/// continues with the ballots that were found but not reached.
+const VOTER_TIME: Duration = Duration::from_secs(8);
+/// Time for all rulings of a batch.
+const BATCH_TIME: Duration = Duration::from_secs(20);
+/// Time after which further batches with rulings wait for a later round, so that this one ends in time.
+const ROUND_TIME: Duration = Duration::from_secs(5);
+/// Age up to which a ruling waits for the ledger entry of a logged ballot.
+const MAX_WAIT: SignedDuration = SignedDuration::from_mins(2);
 /// Size of an entry's keys after which no further batch is read. An entry is one document of MongoDB, of up to 16 MB.
 const MAX_ENTRY_BYTES: usize = 4 << 20;
 
+/// Reason why the rulings of a batch cannot be applied now.
+#[derive(Debug, thiserror::Error)]
+enum RulingError {
+    #[error("earlier strikes took long")]
+    Late,
+    #[error("a ballot to strike is logged, but not counted yet")]
+    Early,
+    #[error(transparent)]
+    Ballots(#[from] ballots::Error),
+    #[error(transparent)]
+    Records(#[from] blobs::Error),
+    #[error(transparent)]
+    Counters(#[from] StoreError),
+}
+
 impl BatchCounter {
-    /// Adds marks and effects to the entry of the rulings. `unwritten` has the entries that are written with it.
-    pub(super) async fn apply_rulings(
+    /// Adds marks and effects to the entry of the rulings. `unwritten` has the entries that are written with it, and
+    /// `began` is the time of the round's first ruling. A failure concerns no other batch.
+    pub(super) async fn complete_entry(
+        &self,
+        mut entry: LedgerEntry,
+        rulings: &[BatchRuling<'_>],
+        unwritten: &[EntryResult],
+        began: Instant,
+    ) -> EntryResult {
+        let applied = match began.elapsed() < ROUND_TIME {
+            true => self.apply_rulings(rulings, &mut entry, unwritten).await,
+            false => Err(RulingError::Late),
+        };
+        applied.map(|()| entry).map_err(|error| match error {
+            RulingError::Records(blobs::Error::Corrupt { .. }) => CountError::UnreadableContest(error.to_string()),
+            _ => CountError::Retry(error.to_string()),
+        })
+    }
+
+    async fn apply_rulings(
         &self,
         rulings: &[BatchRuling<'_>],
         entry: &mut LedgerEntry,
         unwritten: &[EntryResult],
-    ) -> Result<(), RoundError> {
+    ) -> Result<(), RulingError> {
+        // The ledger keeps the first entry of a batch.
+        if self.stores.ballots.find_entry(&entry.contest, entry.batch).await?.is_some() {
+            return Ok(());
+        }
         // Shows to readers of the log that they need the counters.
         self.key_limits.find_excess_keys(&entry.contest, RULING_COUNT, 1, &[""]).await?;
         let counts = self.counter_cache.read_counts(&entry.contest).await?.counts;
+        let voters = rulings.iter().filter(|ruling| matches!(ruling.target, StrikeTarget::Voter(_))).count();
+        let time = VOTER_TIME.min(BATCH_TIME.div_f64(voters.max(1) as f64));
         for ruling in rulings {
-            let targets = self.find_targets(&entry.contest, ruling).await?;
-            self.apply_ruling(ruling, targets, &counts, entry, unwritten).await?;
+            let deadline = Instant::now() + time;
+            let targets = self.find_targets(&entry.contest, ruling, time * 3 / 4).await?;
+            self.apply_ruling(ruling, targets, &counts, entry, unwritten, deadline).await?;
         }
         Ok(())
     }
 
     /// Returns the counted ballots that a ruling concerns, as far as the round's limit allows.
-    async fn find_targets(&self, contest: &str, ruling: &BatchRuling<'_>) -> Result<Vec<LoggedBallot>, RoundError> {
+    async fn find_targets(
+        &self,
+        contest: &str,
+        ruling: &BatchRuling<'_>,
+        time: Duration,
+    ) -> Result<Vec<LoggedBallot>, RulingError> {
         let query = LogQuery { until: Some(ruling.time), counted: Some(true), ..select_target(ruling.target) };
         let mut found = Vec::new();
         let search = search_log(&*self.stores.ballots, contest, query, MAX_STRUCK_BALLOTS, &mut found);
         match ruling.target {
             StrikeTarget::Ballot(_) => search.await?,
-            StrikeTarget::Voter(_) => timeout(SEARCH_TIME, search).await.unwrap_or_else(|_| {
+            StrikeTarget::Voter(_) => timeout(time, search).await.unwrap_or_else(|_| {
                 tracing::warn!(contest, "log too long to find all ballots of a voter; strike the others by their ids");
                 Ok(())
             })?,
@@ -70,7 +123,8 @@ impl BatchCounter {
         counts: &Counts,
         entry: &mut LedgerEntry,
         unwritten: &[EntryResult],
-    ) -> Result<(), RoundError> {
+        deadline: Instant,
+    ) -> Result<(), RulingError> {
         let mut increments = Vec::new();
         let mut by_batch = BTreeMap::<Uuid, Vec<LoggedBallot>>::new();
         for row in targets {
@@ -84,13 +138,14 @@ impl BatchCounter {
         }
         let measure = |increments: &[Increment]| increments.iter().map(|one| one.key.len()).sum::<usize>();
         let mut bytes = measure(&entry.increments) + measure(&increments);
-        let deadline = Instant::now() + TRACE_TIME;
         for (batch, mut rows) in by_batch {
             let stored = self.stores.ballots.find_entry(&entry.contest, batch).await?.map(|stored| stored.entry);
-            // Without an entry, the ballots do not count yet.
             let Some(counted) =
                 stored.as_ref().or_else(|| unwritten.iter().flatten().find(|other| other.batch == batch))
             else {
+                if Timestamp::now().duration_since(ruling.time) < MAX_WAIT {
+                    return Err(RulingError::Early);
+                }
                 continue;
             };
             let Some(definition) = self.definitions.read_definition(&entry.contest, counted.revision).await? else {
@@ -122,7 +177,7 @@ impl BatchCounter {
         definition: &Definition,
         entry: &LedgerEntry,
         rows: &mut Vec<LoggedBallot>,
-    ) -> Result<Vec<Vec<FieldValue<'static>>>, RoundError> {
+    ) -> Result<Vec<Vec<FieldValue<'static>>>, RulingError> {
         if entry.over_limit == 0 && !CountedBatch::needs_ballots(definition) {
             return Ok(vec![]);
         }

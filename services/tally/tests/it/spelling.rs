@@ -66,7 +66,7 @@ async fn both_spellings_count_towards_the_row_of_an_earlier_version(harness: Har
     let rows: Vec<_> = standings.tallies["names"]
         .rows
         .iter()
-        .map(|row| (row.key.concat(), row.value.as_ref().unwrap().units))
+        .map(|row| (row.key.concat(), row.value.as_ref().expect("a value").units))
         .collect();
     assert_eq!(rows, [(COMPOSED.to_owned(), 4), ("Ana".to_owned(), 1)]);
 }

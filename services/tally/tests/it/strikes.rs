@@ -4,7 +4,7 @@ use contests::{
     Ballot, Definition, FieldValue, Standings, batch::append_single_ballot, gate::ContestState,
     standings::StandingsStatus, strike::StrikeCommand,
 };
-use tally::DeliveredBatch;
+use tally::{CountError, DeliveredBatch};
 use uuid::Uuid;
 
 use crate::{
@@ -16,6 +16,7 @@ on_both! {
     "voters: {max_ballots: 2}":
     a_strike_counts_once_on_any_replica_and_survives_a_rebuild,
     the_next_best_value_replaces_a_struck_one,
+    a_strike_waits_for_a_ballot_that_is_only_logged,
 }
 
 impl Harness {
@@ -52,8 +53,10 @@ async fn a_strike_counts_once_on_any_replica_and_survives_a_rebuild(harness: Har
     harness.count_later(|| harness.batch(&casts)).await;
     assert_eq!(harness.describe("sums").await, "a6 b3 3/0");
     let voter = StrikeCommand { voter: Some("trial".to_owned()), ..StrikeCommand::default() };
-    let (first, second) = ([harness.batch_of_strike(&voter)], [harness.batch_of_strike(&voter)]);
-    let (one, other) = (harness.new_replica(), harness.new_replica());
+    let first = [harness.batch_of_strike(&voter)];
+    let second = [harness.batch_of_strike(&voter)];
+    let one = harness.new_replica();
+    let other = harness.new_replica();
     let results = tokio::join!(one.count_batches(&first), other.count_batches(&second));
     expect_counted(&results.0.into_iter().chain(results.1).collect::<Vec<_>>());
     expect_counted(&other.count_batches(&first).await);
@@ -70,6 +73,18 @@ async fn a_strike_counts_once_on_any_replica_and_survives_a_rebuild(harness: Har
     harness.tally.rebuild(&harness.contest.name).await.expect("rebuilt");
     harness.expect_agreement().await;
     assert_eq!(harness.describe("names").await, "a1 b1 2/1");
+}
+
+async fn a_strike_waits_for_a_ballot_that_is_only_logged(harness: Harness) {
+    let counter = harness.new_counter();
+    let ballot = [harness.batch(&[("1", "a", None)])];
+    counter.log_ballots(&ballot).await.expect("logged");
+    tokio::time::sleep(std::time::Duration::from_millis(2)).await;
+    let batches = [harness.batch_of_strike(&strike_ballot("1", false)), harness.batch(&[("2", "b", None)])];
+    assert!(matches!(counter.count_batches(&batches).await[..], [Err(CountError::Retry(_)), Ok(())]));
+    expect_counted(&counter.count_batches(&ballot).await);
+    expect_counted(&counter.count_batches(&batches).await);
+    assert_eq!(harness.describe("names").await, "b1 1/1");
 }
 
 async fn the_next_best_value_replaces_a_struck_one(mut harness: Harness) {

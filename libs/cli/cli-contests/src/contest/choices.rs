@@ -29,8 +29,11 @@ pub async fn rename(client: &Client, options: &RenameOptions, ui: &mut Ui) -> Co
         .await?;
     }
     let report = json!({ "contest": name, "field": field.name, "old": old, "new": new });
-    let sentence = escape_controls(&format!("renamed `{old}` to `{new}` in {name}; it keeps its votes"));
-    Ok(ui.print_result(&report, name, sentence)?)
+    let sentence = match old == new {
+        true => format!("`{old}` has its own name in {name}"),
+        false => format!("renamed `{old}` to `{new}` in {name}; it keeps its votes"),
+    };
+    Ok(ui.print_result(&report, name, escape_controls(&sentence))?)
 }
 
 pub async fn add_choice(client: &Client, options: &ChoiceOptions, ui: &mut Ui) -> CommandResult {
@@ -66,7 +69,9 @@ pub async fn add_choice(client: &Client, options: &ChoiceOptions, ui: &mut Ui) -
         .await?;
     }
     let report = json!({ "contest": name, "field": field.name, "added": choice });
-    Ok(ui.print_result(&report, name, escape_controls(&format!("added `{choice}` to {name}")))?)
+    let sentence =
+        if field.is_typed() { format!("restored the text in {name}") } else { format!("added `{choice}` to {name}") };
+    Ok(ui.print_result(&report, name, escape_controls(&sentence))?)
 }
 
 pub async fn remove_choice(client: &Client, options: &ChoiceOptions, ui: &mut Ui) -> CommandResult {
@@ -126,7 +131,8 @@ async fn find_field<'d>(
     } else if found.is_empty() && !typed.is_empty() {
         let standings = check_answer(client, contest, client.standings(contest, &[]).await).await?;
         found.extend(typed.iter().filter(|field| {
-            let (text, shown) = (text.trim(), standings.list_texts(&field.name));
+            let text = text.trim();
+            let shown = standings.list_texts(&field.name);
             let is_shown = shown.iter().any(|shown| field.to_comparable(shown) == field.to_comparable(text));
             is_shown || field.is_removed(text) || field.find_current_name(text).is_some()
         }));

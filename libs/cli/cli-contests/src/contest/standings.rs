@@ -74,7 +74,7 @@ pub async fn run(client: &Client, options: &StandingsOptions, ui: &mut Ui) -> Co
 async fn explain_failure(client: &Client, error: client::Error, options: &StandingsOptions) -> Failure {
     let contest = &options.contest;
     if error.has_code("no-row") {
-        return Failure::from(error);
+        return Failure::failed(escape_controls(&format!("the ranking has no row `{}`", options.key.join(" "))));
     }
     if options.tally.is_some()
         && options.round.is_none()
@@ -210,7 +210,11 @@ fn ranking_table(ranking: &Ranking, tally: &str) -> Table {
         cells.extend(later.map(|value| value.map(RowValue::format).unwrap_or_default().into()));
         cells.push(match ranking.found {
             Some(found) => cell(Tone::Good, if found.offset == ranking.offset + position { "◀" } else { "" }),
-            None => cell(Tone::Good, scale.locate_bar(row).map(draw_bar).unwrap_or_default()),
+            // Bars compare with the leader, which a later page lacks.
+            None => cell(
+                Tone::Good,
+                scale.locate_bar(row).filter(|_| ranking.offset == 0).map(draw_bar).unwrap_or_default(),
+            ),
         });
         table.row(cells);
     }
@@ -243,6 +247,9 @@ fn describe_others(ranking: &Ranking) -> Option<String> {
 fn print_notes(ranking: &Ranking, removed: usize, ui: &mut Ui) -> CommandResult {
     let note = match ranking.found {
         Some(found) => Some(format!("row {} of {}", found.offset + 1, ranking.total)),
+        None if ranking.rows.is_empty() && ranking.total > 0 => {
+            Some(format!("the ranking has only {}", format_count(ranking.total, "row")))
+        }
         None => describe_hidden_rows(ranking.count_later_rows(), removed),
     };
     if let Some(note) = note {

@@ -91,7 +91,8 @@ impl Strike<'_> {
         }
         self.confirm_change(command, &subject)?;
         let after = check_answer(client, contest, client.strike_ballots(contest, command, before).await).await?;
-        let (done, left) = (after.struck.abs_diff(before.struck), after.count_changes(command));
+        let done = after.struck.abs_diff(before.struck);
+        let left = after.count_changes(command);
         let verb = if command.undo { "restored" } else { "struck" };
         if left > 0 {
             return Err(Failure::failed(format!("{verb} {} so far; {left} are left", format_count(done, "ballot")))

@@ -14,7 +14,7 @@ use crate::{
     strike::{BatchRuling, CountedBatch, StrikeCommand, StrikeTarget, name_ballot},
 };
 
-const TEXTS: [&str; 7] = ["Sol", "sol", "Luna Roja", "LUNA  roja", "Mar", "Río", "RI\u{301}O"];
+const TEXTS: [&str; 7] = ["Sol", "s\u{200b}ol", "Luna Roja", "LUNA  roja", "Mar", "Río", "RI\u{301}O"];
 const TEAMS: [&str; 3] = ["red", "blue", "green"];
 
 #[derive(Debug, Clone)]

@@ -14,7 +14,7 @@ use super::{Ruling, StrikeTarget};
 use crate::{
     BallotVerdict, Batch, Definition, FieldValue, Increment, LedgerEntry,
     definition::Measure,
-    ledger::{KEY_SEPARATOR, MAXIMUM_PREFIX, OTHERS_KEY, count_tally},
+    ledger::{KEY_SEPARATOR, MAXIMUM_PREFIX, MISSING_PREFIX, OTHERS_KEY, count_tally},
     spelling::normalized,
 };
 
@@ -109,6 +109,9 @@ impl<'a> CountedBatch<'a> {
             let names = [increment.counter_name(), format!("{}{KEY_SEPARATOR}{OTHERS_KEY}", increment.tally)];
             if let Some(counter) = names.into_iter().find(|name| self.counters.contains(name)) {
                 *amounts.entry(counter).or_default() += increment.amount;
+            } else if let Some(sum) = increment.counter_name().strip_prefix(MISSING_PREFIX) {
+                // Before 0.6.0, a missing value added 0 to a sum.
+                amounts.extend(self.counters.get(sum).map(|sum| (sum.clone(), 0)));
             }
         }
         let mut effects = Vec::new();

@@ -13,6 +13,8 @@ const WIDTH: f64 = 1_000.0;
 const HEIGHT: f64 = 500.0;
 /// Maximum number of labels of the time axis, so that they fit on a phone.
 const MAX_TIMES: i64 = 4;
+/// The same for the longer labels with seconds.
+const MAX_EXACT_TIMES: i64 = 3;
 const MINUTE: i64 = 60;
 const HOUR: i64 = 60 * MINUTE;
 const DAY: i64 = 24 * HOUR;
@@ -74,7 +76,8 @@ impl LineChart<'_> {
     /// Returns a line's times and values. If the range begins between two values, it has one there, too.
     fn list_points(&self, line: &Line) -> Vec<(i64, Option<f64>)> {
         let point = |position: usize| (self.times[position], line.values.get(position).copied().flatten());
-        let (shown, start) = (self.select(), self.range[0]);
+        let shown = self.select();
+        let start = self.range[0];
         let mut points: Vec<_> = shown.clone().map(point).collect();
         if let (Some((before, Some(old))), Some(&(after, Some(new)))) =
             (shown.start.checked_sub(1).map(point), points.first())
@@ -143,7 +146,8 @@ impl LineChart<'_> {
             Some([self.locate_time(*time) * WIDTH, (1.0 - axis.locate((*value)?)) * HEIGHT].map(|at| at.round() as i32))
         };
         let mut points = points.iter().map(place).peekable();
-        let (mut path, mut last_height) = (String::new(), None);
+        let mut path = String::new();
+        let mut last_height = None;
         while let Some(point) = points.next() {
             if let Some([x, y]) = point {
                 let next_height = points.peek().copied().flatten().map(|[_, next]| next);
@@ -164,7 +168,7 @@ impl LineChart<'_> {
     /// Renders vertical grid lines at round times. The script changes their labels from UTC to the reader's zone.
     fn render_times(&self) -> Markup {
         let [start, end] = self.range;
-        let wanted = (end - start) / MAX_TIMES + 1;
+        let wanted = (end - start) / if end - start < 2 * MINUTE { MAX_EXACT_TIMES } else { MAX_TIMES } + 1;
         let step = TIME_STEPS.into_iter().find(|step| *step >= wanted).unwrap_or((wanted + DAY - 1) / DAY * DAY);
         let (precision, format) = match step {
             ..MINUTE => ("second", "%H:%M:%S"),

@@ -27,7 +27,8 @@ fn axes_have_round_values_that_cover_all_values() {
 
 fn render_line(style: LineStyle, values: &[Option<f64>], start: i64) -> String {
     let lines = &[Line { name: "depth".to_owned(), color: Some(0), style, values: values.to_vec() }];
-    let (times, format) = (&[0, 30, 60, 90, 120, 150, 180], &|value: f64| value.to_string());
+    let times = &[0, 30, 60, 90, 120, 150, 180];
+    let format = &|value: f64| value.to_string();
     LineChart {
         summary: "",
         times,

@@ -11,7 +11,8 @@ use crate::page::{
 };
 
 pub(super) fn render_figures(page: &ContestPage) -> Markup {
-    let (standings, totals) = (&page.standings, &page.standings.totals);
+    let standings = &page.standings;
+    let totals = &standings.totals;
     let aside = [
         (totals.duplicate - totals.conflicting.min(totals.duplicate), "repeated"),
         (totals.conflicting, "conflicting"),
@@ -41,7 +42,8 @@ pub(super) fn render_figures(page: &ContestPage) -> Markup {
                 dt { "Not counted" }
                 dd #aside {
                     (format_number(aside.iter().map(|(count, _)| count).sum::<u64>())) " "
-                    small { (reasons.collect::<Vec<_>>().join(", ")) }
+                    @let reasons = reasons.collect::<Vec<_>>().join(", ");
+                    @if !reasons.is_empty() { small { "(" (reasons) ")" } }
                 }
             }
             div {

@@ -28,7 +28,8 @@ pub fn format_rate(rate: f64) -> String {
 
 /// Returns the times at the edges of the charts; `None` until there are two samples.
 fn find_range(history: &StandingsHistory, period: Option<Period>) -> Option<[i64; 2]> {
-    let (first, end) = (*history.times.first()?, *history.times.last()?);
+    let first = *history.times.first()?;
+    let end = *history.times.last()?;
     (end > first).then(|| [period.map_or(first, |period| first.max(end - period.length().as_secs())), end])
 }
 

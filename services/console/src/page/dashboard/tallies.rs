@@ -57,7 +57,8 @@ pub fn render_ranking(tally: TitledTally<'_>, rows: &[RankingRow]) -> Markup {
     let axis = Axis::fit([start, end], 1.0 / decimal::scale(decimals) as f64).reverse_if(!is_descending);
     let base = if is_descending { axis.locate(0.0) } else { 0.0 };
     let to_bar = |row: &RankingRow| {
-        let (name, value) = (row_label(&row.key), format_value(row.value.as_ref()));
+        let name = row_label(&row.key);
+        let value = format_value(row.value.as_ref());
         let scores = row.value.as_ref().and_then(|value| value.count);
         let to_segment = |(place, amount): (u64, &RowValue)| Segment {
             ends: [base, axis.locate(amount.to_float())],
@@ -65,7 +66,9 @@ pub fn render_ranking(tally: TitledTally<'_>, rows: &[RankingRow]) -> Markup {
             tip: format!("{name}: {value} (place {})", format_number(place)),
         };
         let segments = row.place.zip(row.value.as_ref()).map(to_segment).into_iter().collect();
-        let detail = scores.map(|count| format_count(count, "score")).unwrap_or_default();
+        let later = row.then.iter().map(|value| format!("· {}", format_value(value.as_ref())));
+        let detail =
+            scores.map(|count| format_count(count, "score")).into_iter().chain(later).collect::<Vec<_>>().join(" ");
         Bar { place: row.place, name, value, detail, segments }
     };
     render_bars(&tally.title(), &rows.iter().map(to_bar).collect::<Vec<_>>(), &axis)
@@ -108,7 +111,9 @@ fn render_stacks(tally: TitledTally<'_>, table: &MedalTable<'_>) -> Markup {
     let color = |column: &str| (!column.is_empty()).then(|| tally.definition.choose_color(table.across, column));
     let mut bars = Vec::new();
     for row in rows {
-        let (name, mut segments, mut sum) = (name_value(row.name).to_owned(), Vec::new(), 0_i64);
+        let name = name_value(row.name).to_owned();
+        let mut segments = Vec::new();
+        let mut sum = 0_i64;
         for (column, units) in table.columns.iter().zip(&row.values) {
             let Some(units) = units.filter(|units| *units > 0) else { continue };
             let ends = [sum, sum.saturating_add(units)].map(|units| axis.locate(units as f64 / scale));

@@ -9,7 +9,8 @@ use crate::page::ContestLayout;
 
 fn render(definition: Definition, counters: &[(&str, i64)], top: Option<usize>) -> String {
     let counters = counters.iter().map(|(name, value)| (name.replace('/', "\u{1f}"), *value)).collect();
-    let (status, filter) = (StandingsStatus::new(ContestState::Open), StandingsFilter { top, ..<_>::default() });
+    let status = StandingsStatus::new(ContestState::Open);
+    let filter = StandingsFilter { top, ..<_>::default() };
     let mut counts = Counts { counters, ..Counts::default() };
     counts.totals.counted = 1;
     let standings = Standings::rank(&definition, &counts, status, filter);

@@ -2,12 +2,12 @@
 
 use contests::{
     Definition,
-    strike::{StrikeCommand, StrikeState},
+    strike::{MAX_STRUCK_BALLOTS, StrikeCommand, StrikeState},
 };
 use maud::{Markup, html};
 
 use super::{manage_path, render_page};
-use crate::page::{format_count, frame::format_sentence};
+use crate::page::{format_count, frame::format_sentence, message::render_message};
 
 /// Returns the address of a form that strikes. The reader who sends it has read any warning.
 pub(super) fn confirmed_path(contest: &str) -> String {
@@ -28,7 +28,7 @@ pub(super) fn render_strike_search(definition: &Definition) -> Markup {
         h2 { "Strike ballots" }
         p.hint {
             "For a test entry or a mistake. The next page asks first."
-            @if definition.is_secret() { " This vote is secret, so it takes only ids." }
+            @if definition.is_secret() { " This vote is secret, so it takes only ids. To undo a rehearsal, clear the votes." }
         }
         @for (name, label) in inputs {
             form.row method="get" action={ (manage_path(&definition.name)) "/strike" } {
@@ -47,8 +47,9 @@ pub fn confirm_ballots(
     is_result_shown: bool,
     signed_in: Option<&str>,
 ) -> Markup {
-    let [can_strike, can_restore] =
-        state.map_or([!command.undo, command.undo], |state| [state.counted > 0, state.struck > 0]);
+    let [can_strike, can_restore] = state.map_or([!command.undo, command.undo], |state| {
+        [(1..=MAX_STRUCK_BALLOTS as u64).contains(&state.counted), state.struck > 0]
+    });
     let title = format!(
         "{} {}?",
         if can_restore && !can_strike { "Restore" } else { "Strike" },
@@ -59,7 +60,7 @@ pub fn confirm_ballots(
     let named = [("voter", &command.voter), ("ballot", &command.ballot), ("choice", &command.choice)];
     let content = html! {
         h1 { bdi { (title) } }
-        @if let Some(refusal) = refusal { p.bad role="alert" { (crate::page::message::render_message(&format_sentence(&refusal))) } }
+        @if let Some(refusal) = refusal { p.bad role="alert" { (render_message(&format_sentence(&refusal))) } }
         @else {
             (render_result_warning(is_result_shown))
             @if let Some(state) = state {

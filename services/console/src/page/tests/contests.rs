@@ -102,6 +102,7 @@ fn contest_page(definition: &Definition, standings: &Standings, layout: ContestL
 fn the_embedded_page_has_no_forms_and_follows_the_standings() {
     let definition = contests::samples::olympics();
     let mut counts = Counts::default();
+    counts.totals.counted = 4;
     for (counter, value) in [("faculties/agronomy", 3), ("medals/agronomy/boxing", 3), ("faculties/engineering", 1)] {
         counts.counters.insert(counter.replace('/', "\u{1f}"), value);
     }

@@ -210,7 +210,8 @@ async fn a_ranking_by_two_texts_fits_on_a_phone() {
     // The fields are below each other, between the rank and the number of ballots.
     let place =
         |cell: u32| format!("document.querySelector('.ranking tbody tr').cells[{cell}].getBoundingClientRect()");
-    let (band, album) = (place(1), place(2));
+    let band = place(1);
+    let album = place(2);
     browser.await_true(&format!("{album}.top >= {band}.bottom && {album}.left === {band}.left")).await;
     browser.assert_fits().await;
     browser.picture_on_request(360, "tally-phone").await;

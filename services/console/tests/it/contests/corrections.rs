@@ -15,20 +15,29 @@ async fn create_contest(more: &str) -> Organizer {
 }
 
 async fn get_json(world: &World, path: &str) -> Value {
-    world.http.get(format!("{}/contests/band{path}", world.api)).send().await.unwrap().json().await.unwrap()
+    world
+        .http
+        .get(format!("{}/contests/band{path}", world.api))
+        .send()
+        .await
+        .expect("answered")
+        .json()
+        .await
+        .expect("JSON")
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn removed_answers_leave_every_page_even_if_they_are_removed_at_the_same_time() {
     let organizer = create_contest("").await;
-    let (world, texts) = (&organizer.world, format!("{MANAGE}/texts"));
+    let world = &organizer.world;
+    let texts = format!("{MANAGE}/texts");
     let names = ["Sol", "sol", "Sool", "a turnip", "a Turnip", "a parsnip", "a radish"];
     world.cast("band", &names.map(|name| json!({ "band": name })).into_iter().collect()).await;
     organizer.wait_for(MANAGE, r#"name="remove" value="a radish""#).await;
     let remove = async |text| organizer.send(&texts, &[("field", "band"), ("remove", text)]).await.status().as_u16();
     assert_eq!(futures::future::join_all(["A TURNIP", "a parsnip", "a radish"].map(remove)).await, [303; 3]);
     organizer.send(&texts, &[("field", "band"), ("rename", "Sool"), ("name", "Sol")]).await;
-    world.cast("band", &json!({ "band": "aturnip" })).await;
+    world.cast("band", &json!({ "band": "atur\u{200b}nip" })).await;
     world.totals("band", &[("counted", 8)]).await;
     assert_eq!(
         get_json(world, "/standings").await["tallies"]["bands"]["rows"],
@@ -38,10 +47,7 @@ async fn removed_answers_leave_every_page_even_if_they_are_removed_at_the_same_t
         .map(|end| format!("/standings/band{end}"));
     for path in pages.iter().map(String::as_str).chain(["/", MANAGE, &texts]) {
         let page = organizer.read(path).await.1;
-        assert!(
-            page.contains("Sol") && !["urnip", "parsnip", "radish"].iter().any(|text| page.contains(text)),
-            "{path}: {page}"
-        );
+        assert!(page.contains("Sol") && !["nip", "radish"].iter().any(|text| page.contains(text)), "{path}: {page}");
     }
     assert!(!get_json(world, "").await.to_string().contains("urnip"));
     for _double_click in 0..2 {
@@ -53,7 +59,8 @@ async fn removed_answers_leave_every_page_even_if_they_are_removed_at_the_same_t
 #[tokio::test(flavor = "multi_thread")]
 async fn after_the_result_the_page_asks_before_it_strikes() {
     let organizer = create_contest("").await;
-    let (world, strike) = (&organizer.world, format!("{MANAGE}/strike"));
+    let world = &organizer.world;
+    let strike = format!("{MANAGE}/strike");
     let ballots = [("1", "desk", "Sol"), ("2", "trial", "Mar"), ("3", "trial", "Mar")];
     world
         .cast(
@@ -98,6 +105,8 @@ async fn a_player_finds_a_place_and_its_page() {
     for (query, part) in [
         ("key=band+449", "<strong>Place 301</strong> of 450"),
         ("key=band+449", "bands?page=2"),
+        ("row=305", "<strong>Place 301</strong> of 450"),
+        ("row=451", "401 to 450 of 450"),
         ("key=nobody", "has no row"),
         ("page=99", "401 to 450 of 450"),
     ] {

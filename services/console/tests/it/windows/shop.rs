@@ -53,12 +53,16 @@ impl Shop {
 
 fn interface(finished: watch::Receiver<usize>) -> Router {
     let rule = || scaling_rule("96 requests/s per replica, above 80");
-    let contest = json!({ "name": "bands", "title": "Best band", "kind": "votes", "state": "open" });
+    let definition: Value = serde_json::from_str(::contests::samples::bands().canonical_json()).expect("JSON");
+    let contest =
+        json!({ "name": "bands", "title": "Best band", "kind": "votes", "state": "open", "definition": definition });
+    let only = contest.clone();
     Router::new()
         .route("/status", get(|| async { Json(json!({ "tasks": [task()], "next": null })) }))
         .route("/status/{id}", get(respond_with_task))
         .route("/status/{id}/why", get(|| async { Json(list_pods()) }))
         .route("/contests", get(async move || Json(json!([contest]))))
+        .route("/contests/{contest}", get(async move || Json(only)))
         .route("/contests/{contest}/standings", get(|| async { Json(standings()) }))
         .route("/scaling", get(async move || Json(json!({ "rules": [rule()], "problems": [] }))))
         .route("/scaling/{rule}/decisions", get(async move || Json(json!([rule()["last_decision"]]))))

@@ -64,6 +64,13 @@ pub struct Logged {
 /// Place and values by key. Values have two decimals.
 pub type Table = BTreeMap<Vec<String>, (Option<u64>, Vec<Option<i64>>)>;
 
+/// Row of each of [`TEXTS`] before any rename.
+const ROWS: [&str; 7] = ["sol", "sol", "luna", "luna", "mar", "rio", "rio"];
+
+fn find_own_row(text: &str) -> &'static str {
+    ROWS[TEXTS.iter().position(|known| *known == text).expect("one of the texts")]
+}
+
 pub struct Model {
     has_corrections: bool,
     pub log: Vec<Logged>,
@@ -75,7 +82,7 @@ pub struct Model {
 
 impl Model {
     pub fn new(has_corrections: bool) -> Self {
-        let rows = TEXTS.into_iter().zip(["sol", "sol", "luna", "luna", "mar", "rio", "rio"]).collect();
+        let rows = TEXTS.into_iter().zip(ROWS).collect();
         Self { has_corrections, log: vec![], struck_voters: BTreeSet::new(), rows, removed_rows: BTreeSet::new() }
     }
 
@@ -93,18 +100,28 @@ impl Model {
 
     /// Returns false if the rename is refused.
     pub fn rename(&mut self, old: &str, new: &str) -> bool {
-        let [old, new] = [self.rows[old], self.rows[new]];
-        let is_allowed = !self.removed_rows.contains(old) && !self.removed_rows.contains(new);
-        self.rows.values_mut().filter(|row| is_allowed && **row == old).for_each(|row| *row = new);
+        let joined = [self.rows[old], self.rows[new]];
+        let is_allowed = !joined.iter().any(|row| self.removed_rows.contains(row));
+        self.rows
+            .values_mut()
+            .filter(|row| is_allowed && joined.contains(row))
+            .for_each(|row| *row = find_own_row(new));
         is_allowed
     }
 
+    /// Removing a text takes back the renames from it and to it.
     pub fn set_removed(&mut self, text: &str, is_removed: bool) {
-        _ = if is_removed {
-            self.removed_rows.insert(self.rows[text])
-        } else {
-            self.removed_rows.remove(self.rows[text])
-        };
+        let named = find_own_row(text);
+        if !is_removed {
+            self.removed_rows.remove(named);
+            return;
+        }
+        for (text, own) in TEXTS.into_iter().zip(ROWS) {
+            if own == named || self.rows[text] == named {
+                self.rows.insert(text, own);
+                self.removed_rows.insert(own);
+            }
+        }
     }
 
     pub fn list_counted(&self) -> impl Iterator<Item = &Logged> {

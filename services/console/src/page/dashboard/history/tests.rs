@@ -14,7 +14,8 @@ fn history() -> StandingsHistory {
 }
 
 fn draw(history: &StandingsHistory, kind: RankingKind) -> String {
-    let (definition, ranking) = (&contests::samples::bands(), &Ranking { kind, ..Ranking::default() });
+    let definition = &contests::samples::bands();
+    let ranking = &Ranking { kind, ..Ranking::default() };
     render_rows(TitledTally { definition, rules: &definition.tallies[0], ranking }, history, [1_000, 1_020]).0
 }
 

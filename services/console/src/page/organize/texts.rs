@@ -92,7 +92,7 @@ pub fn render_texts_page(
         h1 { "Answers in " (definition.title) }
         (section_links(&definition.name, standings.state, Section::Tally))
         (render_summary(problems, &[]))
-        p.hint { "No page shows a removed answer again, whoever types it. Renaming one answer to another joins their rows." }
+        p.hint { "No page shows a removed answer again, even if somebody types it later. Renaming one answer to another joins their rows." }
         form.row method="get" action=(path) role="search" {
             div { label for="q-text" { "Answer contains" } input #q-text .medium type="search" name="search" value=(search); }
             button type="submit" { "Search" }

@@ -19,6 +19,7 @@ mod runs;
 mod scaling_rules;
 mod send;
 mod sessions;
+#[cfg(feature = "platform")]
 mod strike;
 #[cfg(feature = "platform")]
 mod system;

@@ -108,6 +108,21 @@ impl Definition {
         })
     }
 
+    /// Returns this contest with the typed texts that were removed and renamed in an earlier revision; `None` if it lacks
+    /// none. Otherwise, applying the original file again would bring an insult back.
+    ///
+    /// # Errors
+    /// If the result is no valid contest.
+    pub fn keep_edited_texts(&self, earlier: &Self) -> Result<Option<Self>, Vec<Problem>> {
+        let mut changed = self.clone();
+        let mut has_kept = false;
+        for field in changed.fields.iter_mut().filter(|field| field.is_typed()) {
+            let before = earlier.fields.iter().find(|before| before.name == field.name && before.is_typed());
+            has_kept |= before.is_some_and(|before| field.keep_edits_of(before));
+        }
+        has_kept.then(|| changed.reparse()).transpose()
+    }
+
     /// Changes a field without `values`. `edit` gets the field as it was, and the one to change.
     fn edit_typed_field(
         &self,

@@ -57,7 +57,7 @@ pub struct PutOptions {
 /// files.
 #[utoipa::path(
     put, path = "/contests/{contest}", tag = "contests", operation_id = "put_contest",
-    params(("contest" = String, Path, description = "Name of the contest."), PutOptions, ("If-Match" = Option<String>, Header, description = "Revision that the contest must still have, in quotes.", nullable = false)),
+    params(("contest" = String, Path, description = "Name of the contest."), PutOptions, ("If-Match" = Option<String>, Header, description = "Revision that the contest must still have, in quotes. Without it, typed texts stay removed and renamed.", nullable = false)),
     request_body(
         description = "The answers for a template, or a contest file of at most 64 KiB.",
         content((TemplateAnswers = "application/json"), (String = "application/yaml")),
@@ -84,7 +84,16 @@ pub(super) async fn put_contest(
     let expected =
         request.headers().get(header::IF_MATCH).map(|tag| String::from_utf8_lossy(tag.as_bytes()).into_owned());
     let expected_revision = expected.as_deref().map(|tag| tag.trim_matches('"')).filter(|tag| *tag != "*");
-    let (definition, warnings) = read_definition(&ingest, &name, options.create, request).await?;
+    let (mut definition, mut warnings) = read_definition(&ingest, &name, options.create, request).await?;
+    // A sender that names the revision knows its edits.
+    if expected_revision.is_none()
+        && let Ok(existing) = ingest.0.contests.look_up(&name)
+        && let Some(kept) = definition.keep_edited_texts(&existing.definition).map_err(refuse_contest)?
+    {
+        definition = kept;
+        let message = "typed texts stay removed and renamed; `marea contest add-choice` and `rename` take that back";
+        warnings.push(Problem::warning("edits_kept", message).at("fields"));
+    }
     let change =
         ContestChange { caller: &caller, is_dry_run: options.dry_run, must_be_new: options.create, expected_revision };
     let created = Box::pin(ingest.0.contests.organize(&name, Some(&definition), change)).await?;

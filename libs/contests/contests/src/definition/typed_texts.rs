@@ -85,6 +85,19 @@ impl BallotField {
         if is_digest(item) { item.to_owned() } else { self.hash_removed_text(item) }
     }
 
+    /// Adds the removals that commands have made in an earlier revision, and its renames unless this field has its own.
+    /// Returns true if there were any to add.
+    pub(crate) fn keep_edits_of(&mut self, earlier: &Self) -> bool {
+        let before = self.removed.len() + self.renamed.len();
+        let lost: Vec<_> =
+            earlier.removed.iter().filter(|item| is_digest(item) && !self.removed.contains(item)).collect();
+        self.removed.extend(lost.into_iter().cloned());
+        if self.renamed.is_empty() {
+            self.renamed.clone_from(&earlier.renamed);
+        }
+        self.removed.len() + self.renamed.len() > before
+    }
+
     /// Returns true if this item of `removed` hides a typed text.
     pub(crate) fn hides_text(&self, item: &str, text: &str) -> bool {
         [false, true].iter().any(|folds| self.to_removed_item(item) == hash_text(text, *folds))

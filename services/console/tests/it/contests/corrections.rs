@@ -7,10 +7,16 @@ use crate::pages::header;
 
 const MANAGE: &str = "/organize/contests/band";
 
+const FILE: &str = "name: band
+title: Band
+kind: votes
+fields: {band: {type: string, ignore_case: true}}
+tallies: {bands: {by: [band]}}
+";
+
 async fn create_contest(more: &str) -> Organizer {
     let organizer = Organizer { world: World::new().await, token: String::new() };
-    let file = "name: band\ntitle: Band\nkind: votes\nfields: {band: {type: string, ignore_case: true}}\ntallies: {bands: {by: [band]}}\n";
-    assert_eq!(header(&organizer.paste_file(&format!("{file}{more}")).await, "location"), MANAGE);
+    assert_eq!(header(&organizer.paste_file(&format!("{FILE}{more}")).await, "location"), MANAGE);
     organizer
 }
 
@@ -39,6 +45,8 @@ async fn removed_answers_leave_every_page_even_if_they_are_removed_at_the_same_t
     organizer.send(&texts, &[("field", "band"), ("rename", "Sool"), ("name", "Sol")]).await;
     world.cast("band", &json!({ "band": "atur\u{200b}nip" })).await;
     world.totals("band", &[("counted", 8)]).await;
+    let again = world.http.put(format!("{}/contests/band", world.api)).header("content-type", "application/yaml");
+    assert!(again.body(FILE).send().await.unwrap().text().await.unwrap().contains("edits_kept"));
     assert_eq!(
         get_json(world, "/standings").await["tallies"]["bands"]["rows"],
         json!([{ "key": ["Sol"], "value": 3, "rank": 1 }])

@@ -21,6 +21,7 @@ pub mod run_form;
 pub mod run_outputs;
 pub mod scaling_rules;
 pub mod system;
+pub mod tally;
 pub mod task;
 pub mod task_events;
 pub mod task_list;

@@ -190,7 +190,7 @@ fn contest_routes() -> Router<ConsoleService> {
         .route("/standings/{contest}", get(handlers::contest::show_page))
         .route("/standings/{contest}/changes", get(handlers::contest::show_changes))
         .route("/standings/{contest}/events", get(handlers::contest_events::stream_changes))
-        .route("/standings/{contest}/tallies/{tally}", get(handlers::contest::show_tally))
+        .route("/standings/{contest}/tallies/{tally}", get(handlers::tally::show_page))
         .route("/standings/{contest}/ballots", get(handlers::ballots::show_page))
         .route("/standings/{contest}/audit", get(handlers::audit::show_page))
         .route("/standings/{contest}/audit/changes", get(handlers::audit::show_changes))

@@ -59,11 +59,13 @@ pub fn contest(page: &ContestPage, version: &str, signed_in: Option<&str>) -> Ma
         }
     };
     let refresh = (!standings.r#final).then_some(REFRESH);
-    if page.layout.is_bare() {
-        return embedded::render_bare_page(page, refresh, &live);
-    }
     let frame = Frame::new(&standings.title, NavigationItem::Contests, signed_in);
-    Frame { refresh, more_styles: Some(&CONTEST_STYLES), ..frame }.around(&live)
+    let frame = Frame { refresh, more_styles: Some(&CONTEST_STYLES), ..frame };
+    if page.layout.is_bare() {
+        embedded::render_bare_page(&standings.contest, &frame, &live)
+    } else {
+        frame.around(&live)
+    }
 }
 
 /// Returns the announcement for screen readers. It names the leader and the state, so that not every ballot is

@@ -8,27 +8,17 @@ use super::{
     contest_content::ContestPage,
     dashboard::{format_rate, render_course, render_tally},
     format_number,
+    frame::Frame,
     standings::state_badge,
 };
-use crate::assets::{CONTEST_STYLES, LIVE_SCRIPT, PAGE_STYLES};
 
 /// Renders a page around the live part.
-pub(super) fn render_bare_page(page: &ContestPage, refresh: Option<u32>, live: &Markup) -> Markup {
-    let standings = &page.standings;
-    let path = format!("/standings/{}", standings.contest);
+pub(super) fn render_bare_page(contest: &str, frame: &Frame<'_>, live: &Markup) -> Markup {
+    let path = format!("/standings/{contest}");
     html! {
         (DOCTYPE)
         html.embedded lang="en" {
-            head {
-                meta charset="utf-8";
-                meta name="viewport" content="width=device-width, initial-scale=1";
-                title { (standings.title) " · Marea" }
-                link rel="icon" href="data:,";
-                link rel="stylesheet" href=(PAGE_STYLES.path);
-                link rel="stylesheet" href=(CONTEST_STYLES.path);
-                script src=(LIVE_SCRIPT.path) defer {}
-                @if let Some(seconds) = refresh { noscript { meta http-equiv="refresh" content=(seconds); } }
-            }
+            (frame.render_head())
             body {
                 main #main { (live) }
                 p #said .skip role="status" aria-live="polite" {}

@@ -43,18 +43,7 @@ impl<'a> Frame<'a> {
         html! {
             (DOCTYPE)
             html lang="en" {
-                head {
-                    meta charset="utf-8";
-                    meta name="viewport" content="width=device-width, initial-scale=1";
-                    title { (self.title) " · Marea" }
-                    link rel="icon" href="data:,";
-                    link rel="stylesheet" href=(PAGE_STYLES.path);
-                    @if let Some(styles) = self.more_styles { link rel="stylesheet" href=(styles.path); }
-                    script src=(LIVE_SCRIPT.path) defer {}
-                    @if let Some(seconds) = self.refresh {
-                        noscript { meta http-equiv="refresh" content=(seconds); }
-                    }
-                }
+                (self.render_head())
                 body {
                     a.skip href="#main" { "Skip to content" }
                     (self.render_header())
@@ -63,6 +52,23 @@ impl<'a> Frame<'a> {
                     footer {
                         "Marea " (env!("CARGO_PKG_VERSION")) " · " a href="/docs" { "API" }
                     }
+                }
+            }
+        }
+    }
+
+    pub(super) fn render_head(&self) -> Markup {
+        html! {
+            head {
+                meta charset="utf-8";
+                meta name="viewport" content="width=device-width, initial-scale=1";
+                title { (self.title) " · Marea" }
+                link rel="icon" href="data:,";
+                link rel="stylesheet" href=(PAGE_STYLES.path);
+                @if let Some(styles) = self.more_styles { link rel="stylesheet" href=(styles.path); }
+                script src=(LIVE_SCRIPT.path) defer {}
+                @if let Some(seconds) = self.refresh {
+                    noscript { meta http-equiv="refresh" content=(seconds); }
                 }
             }
         }

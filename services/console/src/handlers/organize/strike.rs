@@ -48,7 +48,7 @@ pub async fn show_form(
     })
 }
 
-/// The next page shows what has happened.
+/// Leads to a page with the new state of the ballots.
 pub async fn apply_strike(
     reader: PageReader,
     Path(name): Path<String>,

@@ -233,7 +233,7 @@ impl Sessions {
         let expires = Some(ends.min(confirmed + self.check_time));
         let (token, secret) = issue_token(tenant.clone(), scopes.iter().copied(), expires, String::new());
         let token = Token { person: Some(person.name.clone()), ..token };
-        let sealed_refresh = refresh.map(|refresh| self.derive_key(&token.id).seal(refresh.into_bytes()));
+        let sealed_refresh = refresh.map(|refresh| self.derive_keys(&token.id)[0].seal(refresh.into_bytes()));
         // The login comes first, because renewal deletes a token only with its login.
         let login = Login {
             token: token.id.clone(),
@@ -252,11 +252,12 @@ impl Sessions {
         Ok(Session { token, person: person.name, tenant, scopes, other_tenants: tenants, ends })
     }
 
-    /// Returns the key for the refresh token of a login.
-    fn derive_key(&self, token: &str) -> SealingKey {
+    /// Returns the keys that open the refresh token of a login. The first one seals it.
+    fn derive_keys(&self, token: &str) -> Vec<SealingKey> {
         let admin = &self.context.platform.admin_token;
         // `marea up` has another internal token after each start.
         let secret = if admin.is_empty() { &self.context.internal_token } else { admin };
-        SealingKey::derive(secret.expose(), &format!("login {token}"))
+        let entries = secret.list_entries().chain([secret.expose()]);
+        entries.map(|entry| SealingKey::derive(entry, &format!("login {token}"))).collect()
     }
 }

@@ -52,7 +52,8 @@ impl ApplierClient {
         let url = url.trim_end_matches('/').to_owned();
         let slots = |count| Arc::new(Semaphore::new(count));
         let (calls, downloads, followed_logs) = (slots(MAX_CALLS), slots(MAX_DOWNLOADS), slots(MAX_FOLLOWED_LOGS));
-        Self { http, url, token: token.clone(), calls, downloads, followed_logs }
+        let token = token.list_entries().next().unwrap_or_default().into();
+        Self { http, url, token, calls, downloads, followed_logs }
     }
 
     /// Sends a POST with a JSON body, and returns the response unchanged. The time limit is 10 s.

@@ -53,7 +53,8 @@ crate::settings! {
         access: AccessMode = AccessMode::Tokens,
         /// Token (`mrt_<id>_<secret>`) with the scope admin, for creating the first tenant and token.
         admin_token: Secret = Secret::default(),
-        /// Token that services use for each other's internal routes.
+        /// Token that services use for each other's internal routes. For a rotation, several separated by commas: the
+        /// first is sent, and all are accepted.
         internal_token: Secret = Secret::default(),
         /// Origins whose web pages may read contests and cast ballots, for example `https://board.example`.
         cors_origin: Vec<String> = vec![],

@@ -30,6 +30,11 @@ impl Secret {
         hosts.collect::<Vec<_>>().join(", ")
     }
 
+    /// Returns the entries of a list that is separated by commas, as during a rotation. The first is the one to use.
+    pub fn list_entries(&self) -> impl Iterator<Item = &str> {
+        self.0.split(',').map(str::trim).filter(|entry| !entry.is_empty())
+    }
+
     /// Returns true if the value is empty.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()

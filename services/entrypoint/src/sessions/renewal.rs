@@ -93,17 +93,21 @@ impl Sessions {
     }
 
     async fn renew_login(&self, connection: &Connection<'_>, login: Login) -> Result<(), HttpError> {
-        let (records, key) = (&self.context.records, self.derive_key(&login.token));
-        let refresh = login.sealed_refresh.as_deref().and_then(|sealed| String::from_utf8(key.unseal(sealed)?).ok());
+        let records = &self.context.records;
+        let keys = self.derive_keys(&login.token);
+        let unseal = |sealed| String::from_utf8(keys.iter().find_map(|key| key.unseal(sealed))?).ok();
+        let refresh = login.sealed_refresh.as_deref().and_then(unseal);
         let Some(refresh) = refresh else {
             return self.end_login(&login, "the administrator's token has changed").await;
         };
         let confirmed = Timestamp::now();
-        let Confirmation { membership, refresh } = match connection.confirm_person(&login, refresh).await {
+        let Confirmation { membership, refresh: next } = match connection.confirm_person(&login, refresh.clone()).await
+        {
             Err(error) if error.code() == "login-refused" => return self.end_login(&login, error.detail()).await,
             answer => answer?,
         };
-        let sealed_refresh = refresh.map(|refresh| key.seal(refresh.into_bytes())).or(login.sealed_refresh);
+        // Also without a new one, so that a rotation of the key reaches every login.
+        let sealed_refresh = Some(keys[0].seal(next.unwrap_or(refresh).into_bytes()));
         let login = Login { sealed_refresh, ..login };
         let login = match membership {
             Ok(Some(membership)) => Login { confirmed, membership, ..login },

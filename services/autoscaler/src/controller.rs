@@ -2,6 +2,7 @@
 
 mod claims;
 mod conflicts;
+mod erasure;
 mod patterns;
 mod round;
 mod rule_state;
@@ -102,6 +103,7 @@ impl Controller {
     pub async fn run(self: &Arc<Self>, stop: &CancellationToken) {
         tokio::select! {
             () = self.follow_rules(stop) => {}
+            () = self.erase_regularly() => {}
             () = self.memories.keep_storing() => {
                 tracing::warn!("another leader has stored its state; this one stops");
                 return;

@@ -54,6 +54,8 @@ pub struct Recorder {
     records: Records,
     retention: Retention,
     current: Mutex<Block>,
+    /// Blocks that wait to be stored. Locked while any block is written.
+    finished: tokio::sync::Mutex<VecDeque<Block>>,
     recent: Mutex<RecentDecisions>,
 }
 
@@ -82,7 +84,13 @@ impl Block {
 impl Recorder {
     /// Creates a recorder.
     pub fn new(records: &Records, retention: Retention) -> Self {
-        Self { records: records.clone(), retention, current: Mutex::new(Block::new()), recent: Mutex::default() }
+        Self {
+            records: records.clone(),
+            retention,
+            current: Mutex::new(Block::new()),
+            finished: tokio::sync::Mutex::default(),
+            recent: Mutex::default(),
+        }
     }
 
     /// Adds the measurements of a round.
@@ -102,9 +110,9 @@ impl Recorder {
 
     /// Stores the recording regularly and deletes old blocks, until `stop`. Then stores the rest.
     pub async fn store_regularly(&self, stop: &CancellationToken) {
-        let (mut finished, mut has_failed) = (VecDeque::new(), false);
+        let mut has_failed = false;
         while stop.run_until_cancelled(tokio::time::sleep(SAVE_INTERVAL)).await.is_some() {
-            let stored = self.store_blocks(&mut finished).await;
+            let stored = self.store_blocks().await;
             if let Err(error) = &stored
                 && !has_failed
             {
@@ -112,13 +120,37 @@ impl Recorder {
             }
             has_failed = stored.is_err();
         }
-        if let Err(error) = self.store_blocks(&mut finished).await {
+        if let Err(error) = self.store_blocks().await {
             tracing::warn!(%error, "could not store the last recordings");
         }
     }
 
+    /// Applies a change that only removes things to all recordings, in memory and stored.
+    ///
+    /// # Errors
+    /// If blob storage does not answer. The change may then be repeated.
+    pub async fn edit_recordings(&self, edit: impl Fn(&mut Recording)) -> Result<(), blobs::Error> {
+        let mut finished = self.finished.lock().await;
+        finished.iter_mut().for_each(|block| edit(&mut block.recording));
+        edit(&mut self.current.lock().recording);
+        for block in self.records.list_recordings().await? {
+            let Some(body) = self.records.read_recording(block).await? else { continue };
+            let Ok(stored) = Recording::decode(&body) else { continue };
+            let mut edited = stored.clone();
+            edit(&mut edited);
+            if edited.size() < stored.size() {
+                let new = self.store_block(block.start, &edited, Some(block)).await?;
+                let mut current = self.current.lock();
+                current.stored = current.stored.map(|own| if own == block { new } else { own });
+            }
+        }
+        self.recent.lock().edit(edit);
+        Ok(())
+    }
+
     /// Stores finished blocks and the current one.
-    async fn store_blocks(&self, finished: &mut VecDeque<Block>) -> Result<(), blobs::Error> {
+    async fn store_blocks(&self) -> Result<(), blobs::Error> {
+        let mut finished = self.finished.lock().await;
         {
             let mut current = self.current.lock();
             if current.is_full() {

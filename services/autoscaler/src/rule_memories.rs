@@ -128,6 +128,20 @@ impl RuleMemories {
         state.changes += u64::from(has_changed);
     }
 
+    /// Forgets the matching rules if they are removed, also in the older stored states. Returns `false` if a write takes
+    /// longer than `timeout`.
+    pub async fn erase_removed(&self, matches: impl Fn(&str) -> bool, timeout: Duration) -> bool {
+        self.state.lock().content.rules.retain(|rule, stored| stored.removed.is_none() || !matches(rule));
+        // Deleting them instead would let an earlier leader continue the chain.
+        for _ in 0..records::KEPT_SCALING_STATES {
+            self.state.lock().changes += 1;
+            if !self.store_now(timeout).await {
+                return false;
+            }
+        }
+        true
+    }
+
     /// Remembers workloads that rules are about to claim.
     pub fn add_claims<'w>(&self, workloads: impl IntoIterator<Item = &'w WorkloadRef>) {
         let mut state = self.state.lock();

@@ -58,11 +58,13 @@ pub fn run(options: UpOptions, ui: &mut Ui) -> CommandResult {
     let is_new_database = options.reset || !data::has_database(&settings.own.data);
     let data = data::open(&options, &settings.own.data)?;
     secrets_key::set_default(&options, &mut settings, is_new_database)?;
+    let folder = settings.own.data.clone();
     let done = runtime.block_on(run_services(&options, settings, &data, began, ui));
     // Services that still run after the time limit are aborted.
     runtime.shutdown_background();
     data.remove_temporary_folder();
-    done
+    done?;
+    if options.ephemeral { Ok(()) } else { data::compact(&folder) }
 }
 
 /// Refuses to listen for other computers without tokens, unless the user allows it.

@@ -62,7 +62,7 @@ pub fn routes(context: &Context, clusters: &Clusters, servers: &TaskServers) -> 
     });
     // These do not use the cluster, and an upload has thousands of parts.
     let storage = OpenApiRouter::new()
-        .route("/internal/uploads/{tenant}", post(uploads::announce_upload))
+        .route("/internal/uploads/{tenant}", post(uploads::announce_upload).delete(uploads::delete_uploads))
         .route("/internal/uploads/{tenant}/{id}", get(uploads::read_upload_state))
         .route("/internal/uploads/{tenant}/{id}/{part}", put(uploads::store_part))
         .route("/internal/runs/{id}/{part}", get(runs::read_run))
@@ -78,6 +78,8 @@ pub fn routes(context: &Context, clusters: &Clusters, servers: &TaskServers) -> 
         .routes(routes!(kinds::look_up_kinds))
         .route("/internal/limits/{tenant}", get(run_control::read_limits))
         .route("/internal/namespaces", post(tenants::read_namespaces))
+        .route("/internal/left-objects", post(tenants::find_left_objects))
+        .route("/internal/left-objects/deletion", post(tenants::delete_left_objects))
         .layer(from_fn_with_state(api.clone(), limit_request))
         .merge(storage)
         .layer(from_fn_with_state(api.clone(), check_token))

@@ -151,6 +151,9 @@ impl StepHandler {
                 records.read_rendered(&key, revision),
                 Notes::read(records, &step),
             )?;
+            if command.is_none() && history.is_removed(revision).await? {
+                return Ok(Next::Dropped);
+            }
             // Drops the step if its series is no longer the current one. A step without a series always continues,
             // because `Notes::read` does not read the current series for it.
             if notes.series.is_some_and(|current| Some(current) != series) {

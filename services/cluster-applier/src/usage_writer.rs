@@ -117,6 +117,12 @@ impl<'a> UsageWriter<'a> {
             };
         }
         self.pages.write_due(&self.context.records, Timestamp::now(), is_last).await?;
+        // Otherwise a later tenant of the same name would get the pods of a purged one with its first own.
+        for tenant in self.pages.list_tenants() {
+            if self.context.access.find_tenant(&tenant).await.is_ok_and(|found| found.is_none()) {
+                self.pages.close_pages(&tenant);
+            }
+        }
         failure.map_or(Ok(()), Err)
     }
 

@@ -62,7 +62,7 @@ impl EntrypointService {
         match History::read(records, &expiry.task).await?.last_command().await? {
             Some(last) if last.revision >= expiry.revision => {
                 let has_expired = last.options.delete_at.is_some_and(|time| time <= now);
-                if has_expired && !self.delete_expired(&last).await? {
+                if has_expired && !self.delete_for_server(&last, ACTOR).await? {
                     return Ok(());
                 }
             }
@@ -72,11 +72,12 @@ impl EntrypointService {
         Ok(records.delete_expiry(expiry).await?)
     }
 
-    /// Returns false if another command has arrived meanwhile. Publishes a stored deletion again.
-    async fn delete_expired(&self, last: &Command) -> Result<bool, HttpError> {
+    /// Deletes a task in the name of `actor`. Returns false if another command has arrived after `last`. Publishes a
+    /// stored deletion again.
+    pub async fn delete_for_server(&self, last: &Command, actor: &str) -> Result<bool, HttpError> {
         let tenant = Arc::new(Tenant { name: last.tenant.clone(), ..Tenant::local() });
         let origin =
-            Origin { caller: Caller { tenant, scopes: [].into(), actor: ACTOR.to_owned() }, traceparent: None };
+            Origin { caller: Caller { tenant, scopes: [].into(), actor: actor.to_owned() }, traceparent: None };
         let deletion = NextCommand {
             action: Action::Delete,
             options: Options { keep_objects: last.options.keep_objects, ..Options::default() },

@@ -73,7 +73,9 @@ pub async fn list_history(
     let key = service.task_finder(&caller.tenant.name).find(&id).await?;
     let history = History::read(&context.records, &key).await?;
     let last = history.last_revision().ok_or_else(|| FindError::missing(&id))?;
-    let status = read_status(context, &key, |status| status.revisions.len() >= last as usize).await?;
+    let count = history.existing_records_below(Revision::MAX).filter(|(_, existing)| existing.command).count();
+    let is_recent = |status: &TaskStatus| status.desired_revision >= last && status.revisions.len() >= count;
+    let status = read_status(context, &key, is_recent).await?;
     let status = status.ok_or_else(|| FindError::missing(&id))?;
     let below = status.revisions.iter().filter(|known| query.before.is_none_or(|before| known.revision < before));
     let listed: Vec<_> = below.take(limit).collect();
@@ -104,7 +106,8 @@ pub async fn list_history(
             provenance: status.find_provenance(revision),
         });
     }
-    let next = revisions.last().map(|oldest| oldest.revision).filter(|oldest| *oldest > 1);
+    let oldest = revisions.last().map(|oldest| oldest.revision);
+    let next = oldest.filter(|oldest| history.existing_records_below(*oldest).next().is_some());
     Ok(Json(HistoryPage { revisions, next }))
 }
 

@@ -33,6 +33,12 @@ pub fn hash_key(key: &str) -> String {
     hex::encode(Sha256::digest(key))
 }
 
+/// Returns the refusal of a repeated request whose command may have been removed since.
+pub fn explain_removed_request() -> HttpError {
+    let detail = "the Idempotency-Key belongs to a request whose records are removed; to send it again, use a new key";
+    HttpError::unprocessable("idempotency-key-reused", detail)
+}
+
 impl EntrypointService {
     /// Returns the task id and revision number that belong to a key: the given ones for a new key, otherwise those of
     /// the first request.

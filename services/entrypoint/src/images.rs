@@ -82,6 +82,7 @@ pub async fn replace_images(
     let missing =
         || HttpError::unprocessable("no-such-revision", "the task has no such accepted revision; apply its files");
     let base = base.filter(|base| accepted.contains(base)).ok_or_else(missing)?;
+    service.check_key(&key, base).await?;
     let (source, _) = history.follow_reverts(history.command(base).await?.ok_or_else(missing)?).await?;
     let sources = process_files(take_files(source)?, move |files| manifests::replace_images(files, &images)).await;
     let next = NextCommand::new(Action::Apply { sources: sources.map_err(mismatch)? }, options, &headers)?;

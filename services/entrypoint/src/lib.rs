@@ -4,7 +4,7 @@
 //! Each command is stored as a record and published as a message that contains only ids. The client receives 202 after
 //! a quorum of the broker has confirmed the message.
 //!
-//! entrypoint does only quick checks and never applies anything. Records of tasks are deleted only by the sweep.
+//! entrypoint does only quick checks and never applies anything. Only sweeps and purges delete records of tasks.
 
 mod accepted;
 mod admin;
@@ -25,12 +25,14 @@ mod notifications;
 mod parameters;
 mod plan;
 mod previous;
+mod purge;
 mod queue;
 mod quota;
 mod read;
 mod replace;
 mod request_files;
 mod result;
+mod retention;
 mod run_progress;
 mod runs;
 mod secrets;
@@ -42,9 +44,10 @@ mod uploads;
 mod usage;
 mod visible;
 
-use std::{collections::BTreeMap, net::SocketAddr, ops::Deref, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, net::SocketAddr, ops::Deref, sync::Arc};
 
 use bootstrap::{ApplierClient, Context, Secret, app, listen, serve};
+use contest_records::CatalogLog;
 use domain::TenantName;
 use tasks::TaskFinder;
 use tokio_util::sync::CancellationToken;
@@ -53,6 +56,7 @@ use utoipa_axum::{router::OpenApiRouter, routes};
 use crate::sessions::Sessions;
 pub use crate::{
     notifications::HostPattern,
+    retention::KeptTime,
     sessions::{GroupRule, LoginParameters, ProviderUrl},
     usage::Prices,
 };
@@ -75,6 +79,15 @@ bootstrap::settings! {
         spot_workers: bool = false,
         /// Seconds between sweeps of abandoned records; 0 disables them.
         sweep_seconds: u64 = 3600,
+        /// Time after which a deleted task is purged, such as `30d`; empty keeps its records.
+        keep_deleted_tasks: KeptTime = KeptTime::default(),
+        /// Number of newest revisions that each task keeps; 0 keeps all. The running and the last healthy one always
+        /// stay.
+        keep_revisions: u32 = 0,
+        /// Time after which usage is deleted, such as `400d`; empty keeps it. The current month always stays.
+        keep_usage: KeptTime = KeptTime::default(),
+        /// Time after which entries of the audit log are deleted, such as `365d`; empty keeps them.
+        keep_audit_log: KeptTime = KeptTime::default(),
         /// Hosts to which tenants may send events, each as `HOST`, `*.DOMAIN` or `HOST:PORT`, for example
         /// `hooks.slack.com`.
         notify_hosts: Vec<HostPattern> = vec![],
@@ -122,6 +135,7 @@ struct EntrypointService(Arc<ServiceParts>);
 struct ServiceParts {
     context: Context,
     applier: ApplierClient,
+    catalog: CatalogLog,
     targets: Vec<String>,
     runner_image: String,
     spot_workers: bool,
@@ -141,6 +155,7 @@ impl EntrypointService {
         Self(Arc::new(ServiceParts {
             context: context.clone(),
             applier,
+            catalog: CatalogLog::new(&context.contest_records()),
             targets,
             runner_image: config.runner_image.clone(),
             spot_workers: config.spot_workers,
@@ -172,6 +187,7 @@ pub fn routes(context: &Context, config: &Config) -> OpenApiRouter {
     OpenApiRouter::new()
         .routes(routes!(submit::submit_task))
         .routes(routes!(read::read_revision, replace::replace_task, delete::delete_task))
+        .routes(routes!(purge::purge_task))
         .routes(routes!(previous::find_previous))
         .routes(routes!(history::list_history))
         .routes(routes!(comparison::compare_files))
@@ -200,13 +216,14 @@ pub fn routes(context: &Context, config: &Config) -> OpenApiRouter {
         .with_state(EntrypointService::new(context, config))
 }
 
-/// Serves requests, sweeps abandoned records, renews logins, deletes expired tasks and notifies until `shutdown`.
+/// Serves requests, sweeps abandoned records, renews logins, deletes and purges, and notifies until `shutdown`.
 pub async fn run(context: Context, config: Config, shutdown: CancellationToken) -> anyhow::Result<()> {
     sessions::warn_about_settings(&context, &config);
-    let sweeping = sweep::sweep_regularly(&context, Duration::from_secs(config.sweep_seconds), shutdown.clone());
+    let sweeping = Box::pin(sweep::sweep_regularly(&context, &config, shutdown.clone()));
     let renewing = Box::pin(sessions::renew_regularly(Sessions::new(&context, &config), shutdown.clone()));
     let service = EntrypointService::new(&context, &config);
     let expiring = Box::pin(shutdown.run_until_cancelled(service.expire_regularly()));
+    let purging = Box::pin(shutdown.run_until_cancelled(service.finish_deletions_regularly()));
     let notifying = Box::pin(notifications::consume_steps(&context, &config.notify_hosts, shutdown.clone()));
     let serving = async {
         let Some(address) = config.listen else { return anyhow::Ok(()) };
@@ -216,7 +233,7 @@ pub async fn run(context: Context, config: Config, shutdown: CancellationToken) 
     };
     // An error of the server also ends the background work.
     tokio::try_join!(serving, async {
-        tokio::join!(sweeping, renewing, expiring, notifying);
+        tokio::join!(sweeping, renewing, expiring, purging, notifying);
         Ok(())
     })
     .map(drop)

@@ -16,7 +16,7 @@ use tasks::{FindError, History, republish_commands};
 use crate::{
     EntrypointService,
     command::Origin,
-    idempotency::{hash_key, hash_request},
+    idempotency::{explain_removed_request, hash_key, hash_request},
     parameters::{read_idempotency_key, read_if_match},
     plan::PlanSubject,
     target::resolve_target,
@@ -131,7 +131,7 @@ impl EntrypointService {
         let deletes = next.action == Action::Delete;
         let (files, revision) = match next.action {
             Action::Apply { sources } => (sources, None),
-            Action::Revert { to } => (vec![], Some(to)),
+            Action::Revert { to } => self.check_key(key, to).await.map(|()| (vec![], Some(to)))?,
             Action::Delete => (vec![], None),
         };
         let subject = PlanSubject { task: Some(key.id), name: Some(last.name), files, options, revision, deletes };
@@ -160,8 +160,8 @@ impl EntrypointService {
         Ok((history, last))
     }
 
-    /// Returns the command that was stored earlier with the same idempotency key. Revision numbers have no gaps, so
-    /// every revision in `revisions` exists.
+    /// Returns the command that was stored earlier with the same idempotency key. Fails if it may be among the removed
+    /// revisions, because the request would run twice.
     async fn find_stored_command(
         &self,
         key: &TaskKey,
@@ -169,13 +169,24 @@ impl EntrypointService {
         revisions: RangeInclusive<Revision>,
     ) -> Result<Option<Command>, HttpError> {
         let Some(sent) = next.idempotency_key.as_deref().map(hash_key) else { return Ok(None) };
+        let mut has_gap = false;
         for revision in revisions {
             let stored = self.context.records.read_command(key, revision).await?;
+            has_gap |= stored.is_none();
             if let Some(stored) = stored.filter(|c| c.idempotency.as_ref() == Some(&sent)) {
                 return Ok(Some(stored));
             }
         }
-        Ok(None)
+        if has_gap { Err(explain_removed_request()) } else { Ok(None) }
+    }
+
+    /// Fails if the Secrets of a revision cannot be decrypted.
+    pub async fn check_key(&self, key: &TaskKey, revision: Revision) -> Result<(), HttpError> {
+        if !self.context.records.lacks_key(key, revision).await? {
+            return Ok(());
+        }
+        let problem = tasks::missing_key_problem(revision);
+        Err(HttpError::unprocessable("not-possible", problem.message.clone()).with_problems(vec![problem]))
     }
 
     /// Publishes a deletion again, unless the task is already deleted. A repeated deletion is not stored.

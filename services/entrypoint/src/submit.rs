@@ -13,7 +13,7 @@ use crate::{
     accepted::respond_accepted,
     command::Origin,
     error_responses::{BodyErrors, CommandErrors, CreationErrors, ManifestErrors},
-    idempotency::hash_request,
+    idempotency::{explain_removed_request, hash_request},
     parameters::{SubmitQuery, read_idempotency_key},
     plan::{DryRunResult, PlanSubject},
     request_files::read_files,
@@ -104,6 +104,9 @@ impl EntrypointService {
             if binding.is_repeated {
                 if let Some(stored) = self.read_first_command(origin, id).await? {
                     return self.publish_and_wait(&stored).await;
+                }
+                if self.context.records.is_purged(id).await? {
+                    return Err(explain_removed_request());
                 }
                 // This task gets the older id of the first request, and would be missing in the list of new tasks that
                 // counts towards the tenant's limit.

@@ -1,4 +1,4 @@
-//! Periodically deletes abandoned records and publishes commands that were stored but never published.
+//! Periodically deletes abandoned and old records, and publishes commands that were stored but never published.
 
 use std::time::Duration;
 
@@ -10,22 +10,30 @@ use state::ServiceLease;
 use tasks::{read_facts, republish_lost};
 use tokio_util::sync::CancellationToken;
 
+use crate::{Config, retention::remove_old_data};
+
 /// Time after which another replica may start a sweep if the current one has not ended. A sweep of a million tasks may
 /// take more than ten minutes.
 const LEASE_DURATION: Duration = Duration::from_hours(1);
 
-/// Sweeps every `interval` until `shutdown`. Disabled if `interval` is zero.
-pub async fn sweep_regularly(context: &Context, interval: Duration, shutdown: CancellationToken) {
+/// Time before the first sweep if a setting limits the data. A process on a laptop may never run for an hour.
+const FIRST_LIMITING_SWEEP: Duration = Duration::from_mins(1);
+
+/// Sweeps at the configured interval until `shutdown`. Disabled if that is zero.
+pub async fn sweep_regularly(context: &Context, config: &Config, shutdown: CancellationToken) {
     shutdown.run_until_cancelled(rewrap_task_keys(context)).await;
+    let interval = Duration::from_secs(config.sweep_seconds);
     if interval.is_zero() {
         return;
     }
+    let mut pause = if config.limits_data() { interval.min(FIRST_LIMITING_SWEEP) } else { interval };
     loop {
         tokio::select! {
             () = shutdown.cancelled() => return,
-            () = tokio::time::sleep(interval) => {}
+            () = tokio::time::sleep(pause) => {}
         }
-        sweep_once(context, &shutdown).await;
+        sweep_once(context, config, &shutdown).await;
+        pause = interval;
     }
 }
 
@@ -39,7 +47,7 @@ async fn recompute_state(context: &Context, key: &TaskKey) -> Result<(), String>
 
 /// Sweeps unless another replica does. Releases the lease also if `shutdown` interrupts the sweep, so that another
 /// replica can continue.
-async fn sweep_once(context: &Context, shutdown: &CancellationToken) {
+async fn sweep_once(context: &Context, config: &Config, shutdown: &CancellationToken) {
     let lease = match context.states.acquire_lease(&ServiceLease::Sweep.key(), context.service, LEASE_DURATION).await {
         Ok(Some(lease)) => lease,
         Ok(None) => return,
@@ -47,7 +55,7 @@ async fn sweep_once(context: &Context, shutdown: &CancellationToken) {
     };
     tokio::select! {
         () = shutdown.cancelled() => {}
-        () = sweep_records(context) => {}
+        () = sweep_records(context, config) => {}
     }
     // If this fails, the lease expires.
     let _ = context.states.release_lease(&lease).await;
@@ -69,9 +77,10 @@ async fn rewrap_task_keys(context: &Context) {
     }
 }
 
-async fn sweep_records(context: &Context) {
+async fn sweep_records(context: &Context, config: &Config) {
     rewrap_task_keys(context).await;
-    match context.records.sweep(Timestamp::now()).await {
+    let now = Timestamp::now();
+    match context.records.sweep_with_limits(now, config.find_sweep_limits(now)).await {
         Ok(report) => {
             for key in &report.tasks {
                 if let Err(error) = context.states.remove_task(key).await {
@@ -87,6 +96,9 @@ async fn sweep_records(context: &Context) {
             }
             if let Err(error) = republish_lost(&*context.bus, &context.records, &report.lost_commands).await {
                 tracing::warn!(error = %error, "could not publish lost commands again; the next sweep tries again");
+            }
+            if let Err(error) = Box::pin(remove_old_data(context, config, &report)).await {
+                tracing::warn!(error = error.detail(), "old data not removed; the next sweep tries again");
             }
             let (tasks, commands) = (report.tasks.len(), report.commands.len());
             tracing::info!(tasks, commands, keys = report.idempotency_keys, names = report.names, "sweep ended");

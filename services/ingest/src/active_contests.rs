@@ -2,7 +2,8 @@
 //! which are read again when they change, and from organizers.
 //!
 //! A definition is stored before ballots are accepted under it, so that tally can read it. While a file is invalid, its
-//! last valid version stays in force; after a restart, the stored one.
+//! last valid version stays in force; after a restart, the stored one. A contest that has come to rest is loaded only
+//! when a request names it.
 
 mod accepted_counts;
 mod contest;
@@ -11,6 +12,7 @@ mod gates;
 mod organized;
 mod outage_log;
 mod problem;
+mod resting;
 #[cfg(test)]
 mod tests;
 mod withdrawals;
@@ -24,7 +26,7 @@ use std::{
 
 use arc_swap::ArcSwap;
 use bootstrap::Secret;
-use contest_records::{ContestRecords, OrganizedContests};
+use contest_records::{Catalog, CatalogLog, ContestRecords, Rest};
 use contests::{Definition, NumberedGate};
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
@@ -40,8 +42,9 @@ use organized::OwnedDefinition;
 pub(crate) use organized::{ContestChange, refuse_contest};
 use outage_log::OutageLog;
 use problem::{ContestProblem, RefreshProblems};
+use resting::RestingContests;
 pub use withdrawals::WITHDRAWAL_REASON;
-use withdrawals::Withdrawals;
+use withdrawals::{PresentContests, Withdrawals};
 
 /// Interval between checks of the folder and of the gates.
 const REFRESH_INTERVAL: Duration = Duration::from_secs(1);
@@ -64,6 +67,8 @@ pub enum ContestAbsence {
     Loading,
     /// It is stored, but its file is not in the folder.
     Withdrawn,
+    /// It is closed, and [`ActiveContests::wake_contest`] has not loaded it.
+    Resting,
     /// There is no such contest.
     Missing,
 }
@@ -88,7 +93,10 @@ pub struct ActiveContests {
     outages: OutageLog,
     /// True once a full refresh found the store available.
     loaded: watch::Sender<bool>,
-    organized: tokio::sync::Mutex<OrganizedContests>,
+    catalog: CatalogLog,
+    /// Locked while an organizer's change is stored.
+    organizing: tokio::sync::Mutex<()>,
+    resting: RestingContests,
     /// Contests whose first ballot this process has recorded.
     with_noted_ballots: Mutex<BTreeSet<String>>,
     draw_key: Secret,
@@ -106,8 +114,10 @@ impl ActiveContests {
     ) -> Self {
         let folder = tokio::sync::Mutex::new(ContestFolder::new(folder, samples));
         let (contests, removed, batch_numbers, problems, withdrawals) = Default::default();
-        let (gates, outages, loaded, organized, with_noted_ballots) = Default::default();
+        let (gates, outages, loaded, resting, with_noted_ballots) = Default::default();
         Self {
+            catalog: CatalogLog::new(&records),
+            organizing: tokio::sync::Mutex::default(),
             records,
             commit,
             contests,
@@ -120,7 +130,7 @@ impl ActiveContests {
             gates,
             outages,
             loaded,
-            organized,
+            resting,
             with_noted_ballots,
             draw_key,
         }
@@ -132,13 +142,21 @@ impl ActiveContests {
         let is_loaded = self.is_loaded();
         self.find_contest(name).ok_or_else(|| match is_loaded {
             false => ContestAbsence::Loading,
-            true if self.withdrawals.is_withdrawn(name) => ContestAbsence::Withdrawn,
+            true if self.resting.contains(name) => ContestAbsence::Resting,
+            true if self.withdrawals.is_withdrawn(&self.catalog.last().find_edition(name).qualify(name)) => {
+                ContestAbsence::Withdrawn
+            }
             true => ContestAbsence::Missing,
         })
     }
 
     fn find_contest(&self, name: &str) -> Option<Arc<ActiveContest>> {
         self.contests.load().get(name).cloned()
+    }
+
+    /// Returns a contest in force, unless it has been deleted.
+    fn find_in_edition(&self, name: &str, catalog: &Catalog) -> Option<Arc<ActiveContest>> {
+        self.find_contest(name).filter(|contest| contest.edition == catalog.find_edition(name))
     }
 
     /// Returns the contests in force that have an audience, by name.
@@ -224,20 +242,32 @@ impl ActiveContests {
         let mut folder = self.folder.lock().await;
         let FolderContents { mut definitions, problems, unreadable, never_valid } = folder.read_definitions();
         let mut problems = RefreshProblems { texts: problems, outage: None };
-        definitions.extend(self.read_stored_definitions(&mut folder, never_valid, &mut problems).await);
+        let is_catalog_current = self.follow_catalog(&mut problems).await;
+        let catalog = &self.catalog.last();
+        self.drop_deleted(catalog);
+        definitions.extend(self.read_stored_definitions(&mut folder, never_valid, catalog, &mut problems).await);
         let mut definitions: Vec<OwnedDefinition> =
             definitions.into_iter().map(|definition| (definition, None)).collect();
-        let unreadable = !self.add_organized(&mut definitions, &mut problems).await || unreadable;
+        if !is_catalog_current && !self.is_loaded() && problems.outage.is_some() {
+            // Otherwise a file could replace a contest that this process has not read yet.
+            definitions.clear();
+        }
+        let resting = self.select_contests(&mut definitions, catalog, &mut problems).await;
+        let unreadable = unreadable || !is_catalog_current;
         if let Err(error) = self.note_first_ballots().await {
             problems.outage.get_or_insert(error.to_string());
         }
-        let next = self.activate_contests(definitions, &mut problems).await;
-        self.replace_contests(next);
+        let next = self.activate_contests(definitions, catalog, &mut problems).await;
+        self.replace_contests(next, resting, catalog);
+        if let Err(error) = self.wake_changed_contests().await {
+            problems.outage.get_or_insert(error.to_string());
+        }
         let in_force: BTreeSet<String> = self.contests.load().keys().cloned().collect();
+        let present = PresentContests { in_force: &in_force, resting: &self.resting.list_names(), catalog };
         // A contest does not count as removed if the folder cannot be read, or if its definition cannot be read or
         // applied.
         let in_doubt = |name: &str| unreadable || problems.texts.contains_key(name);
-        if let Err(error) = self.withdrawals.update_marks(&self.records, &in_force, in_doubt).await {
+        if let Err(error) = self.withdrawals.update_marks(&self.records, present, in_doubt).await {
             problems.outage.get_or_insert(error.to_string());
         }
         self.report_problems(problems.texts);
@@ -252,9 +282,11 @@ impl ActiveContests {
         &self,
         folder: &mut ContestFolder,
         never_valid: Vec<String>,
+        catalog: &Catalog,
         problems: &mut RefreshProblems,
     ) -> Vec<Definition> {
-        let stored = stream::iter(never_valid).map(async |name| (self.read_stored_definition(&name).await, name));
+        let stored =
+            stream::iter(never_valid).map(async |name| (self.read_stored_definition(&name, catalog).await, name));
         let mut definitions: Vec<Definition> = Vec::new();
         for (stored, name) in stored.buffered(CONCURRENT_CALLS).collect::<Vec<_>>().await {
             match stored {
@@ -269,10 +301,11 @@ impl ActiveContests {
     async fn activate_contests(
         &self,
         definitions: Vec<OwnedDefinition>,
+        catalog: &Catalog,
         problems: &mut RefreshProblems,
     ) -> ContestsByName {
         let found = stream::iter(definitions)
-            .map(async |(definition, owner)| (self.activate_contest(&definition, owner).await, definition));
+            .map(async |(definition, owner)| (self.activate_contest(&definition, owner, catalog).await, definition));
         let mut found = std::pin::pin!(found.buffer_unordered(CONCURRENT_CALLS));
         let mut next = ContestsByName::new();
         while let Some((current, Definition { name, .. })) = found.next().await {
@@ -280,7 +313,7 @@ impl ActiveContests {
                 Ok(contest) => drop(next.insert(name, contest)),
                 Err(problem) => {
                     problems.add(name.clone(), problem);
-                    next.extend(self.find_contest(&name).map(|last| (name, self.follow_round(last))));
+                    next.extend(self.find_in_edition(&name, catalog).map(|last| (name, self.follow_round(last))));
                 }
             }
         }
@@ -288,9 +321,10 @@ impl ActiveContests {
     }
 
     /// Reads the definition that was stored last.
-    async fn read_stored_definition(&self, name: &str) -> Result<Option<Definition>, blobs::Error> {
-        let Some(revision) = self.records.read_current_revision(name).await? else { return Ok(None) };
-        self.records.read_definition(name, revision).await
+    async fn read_stored_definition(&self, name: &str, catalog: &Catalog) -> Result<Option<Definition>, blobs::Error> {
+        let records = self.records.in_edition(catalog.find_edition(name));
+        let Some(revision) = records.read_current_revision(name).await? else { return Ok(None) };
+        records.read_definition(name, revision).await
     }
 
     /// Returns the contest in force if it has this definition and the round of its gate. Otherwise stores the
@@ -299,8 +333,9 @@ impl ActiveContests {
         &self,
         definition: &Definition,
         owner: Option<domain::TenantName>,
+        catalog: &Catalog,
     ) -> Result<Arc<ActiveContest>, ContestProblem> {
-        let in_force = self.find_contest(&definition.name);
+        let in_force = self.find_in_edition(&definition.name, catalog);
         let is_current = |contest: &&Arc<ActiveContest>| {
             contest.definition.revision() == definition.revision() && contest.round == contest.known_gate().gate.round
         };
@@ -308,10 +343,11 @@ impl ActiveContests {
             return Ok(contest.clone());
         }
         self.check_settings(definition).map_err(ContestProblem::File)?;
-        self.records.put_definition(definition).await?;
-        let known = in_force.map_or_else(Default::default, |contest| contest.known_gate());
+        let records = self.records.in_edition(catalog.find_edition(&definition.name));
+        records.put_definition(definition).await?;
+        let known = in_force.map_or_else(|| records.create_first_gate(), |contest| contest.known_gate());
         let read_at = Timestamp::now();
-        let gate = self.records.read_gate_after(&definition.name, known.number).await?.unwrap_or(known);
+        let gate = records.read_gate_after(&definition.name, known.number).await?.unwrap_or(known);
         Ok(self.create_contest((definition.clone(), owner), gate, read_at))
     }
 
@@ -326,7 +362,7 @@ impl ActiveContests {
 
     fn create_contest(&self, owned: OwnedDefinition, gate: NumberedGate, read_at: Timestamp) -> Arc<ActiveContest> {
         let (definition, _) = &owned;
-        let log_name = gate.gate.round.name_log(&definition.name);
+        let log_name = gate.gate.name_log(&definition.name);
         let batch_numbers = self.batch_numbers.lock().entry(log_name).or_default().clone();
         tracing::info!(contest = definition.name, revision = %definition.revision(), "contest loaded");
         Arc::new(ActiveContest::new(owned, gate, read_at, &batch_numbers, self))
@@ -347,8 +383,11 @@ impl ActiveContests {
         }
     }
 
-    fn replace_contests(&self, next: ContestsByName) {
+    fn replace_contests(&self, next: ContestsByName, resting: BTreeMap<String, Rest>, catalog: &Catalog) {
+        // A look-up must find a contest that changes sides on at least one of them.
+        self.resting.add(&resting);
         let last = self.contests.swap(Arc::new(next));
+        self.resting.replace(resting);
         let now = self.contests.load();
         for (name, contest) in last.iter() {
             if !now.get(name).is_some_and(|next| Arc::ptr_eq(next, contest)) {
@@ -357,7 +396,11 @@ impl ActiveContests {
         }
         let mut removed = self.removed.lock();
         removed.extend(last.values().map(|contest| (contest.log_name(), contest.clone())));
-        removed.retain(|_, old| now.get(&old.definition.name).is_none_or(|next| next.round != old.round));
+        removed.retain(|log_name, old| {
+            let name = &old.definition.name;
+            let has_ended = catalog.is_deleted(log_name) || catalog.find_rest(name).is_some() && self.is_idle(log_name);
+            !has_ended && now.get(name).is_none_or(|next| next.log_name() != *log_name)
+        });
     }
 
     fn report_problems(&self, problems: BTreeMap<String, String>) {

@@ -38,7 +38,14 @@ impl Ingest {
         headers: &HeaderMap,
         peer: Peer,
     ) -> Result<AdmittedCaller, Refusal> {
-        let open = self.find_open_contest(contest, kind)?;
+        let open = match self.find_open_contest(contest, kind) {
+            Ok(open) => open,
+            Err(_) => {
+                // Another process may just have opened a resting contest.
+                Box::pin(self.0.contests.wake_contest(contest)).await;
+                self.find_open_contest(contest, kind)?
+            }
+        };
         let tenant = self.identify_tenant(&open, headers).await?;
         if !tenant.is_empty() {
             // The contest may have closed while the token was looked up.
@@ -49,10 +56,28 @@ impl Ingest {
     }
 
     /// Returns a contest that the caller may manage.
-    pub(crate) fn find_managed_contest(&self, name: &str, caller: &Caller) -> Result<Arc<ActiveContest>, HttpError> {
+    pub(crate) async fn find_managed_contest(
+        &self,
+        name: &str,
+        caller: &Caller,
+    ) -> Result<Arc<ActiveContest>, HttpError> {
         caller.require_organizer()?;
-        let contest = self.require_contest(name)?;
+        let contest = self.load_contest(name).await?.map_err(|absence| explain_absence(name, absence))?;
+        // The caller may change its gate, and this process must then wake it.
+        self.0.contests.keep_loaded(name);
         if caller.may_manage(contest.owner.as_ref()) { Ok(contest) } else { Err(foreign_contest(name)) }
+    }
+
+    /// Returns a contest, or why it is not in force. Fails if it rests and cannot be loaded.
+    pub(crate) async fn load_contest(
+        &self,
+        name: &str,
+    ) -> Result<Result<Arc<ActiveContest>, ContestAbsence>, HttpError> {
+        Box::pin(self.0.contests.wake_contest(name)).await;
+        match self.0.contests.look_up(name) {
+            Err(ContestAbsence::Resting) => Err(HttpError::unavailable("blob storage does not answer; try again")),
+            found => Ok(found),
+        }
     }
 
     /// Returns a contest that accepts ballots now and has this kind.
@@ -151,6 +176,7 @@ pub(crate) fn explain_absence(name: &str, absence: ContestAbsence) -> HttpError 
         ContestAbsence::Withdrawn => {
             HttpError::not_found(format!("the contest `{name}` accepts no ballots, because {WITHDRAWAL_REASON}"))
         }
+        ContestAbsence::Resting => HttpError::conflict("contest-not-open", format!("the contest `{name}` is closed")),
         ContestAbsence::Missing => {
             let shown: String = name.chars().take(40).collect();
             HttpError::not_found(format!("there is no contest `{shown}`; GET /contests lists all"))

@@ -8,10 +8,12 @@ use bootstrap::{
     notifications::{SubscribedTenants, publish_step},
     trace,
 };
-use domain::{Fact, FactBody, TenantName, event::NotificationStep};
+use domain::{Fact, FactBody, TaskKey, TenantName, event::NotificationStep};
 use jiff::Timestamp;
 use messaging::{Bus, Delivery, Handler, HandlerError};
-use state::{Error, StateStore};
+use records::Records;
+use state::{Error, PURGE_MEMORY, StateStore};
+use tasks::History;
 use tokio::sync::{mpsc, oneshot};
 use tracing::Instrument as _;
 
@@ -33,6 +35,7 @@ pub struct FactHandler {
     /// `None` if lost commands are not searched for.
     new_commands: Option<Arc<NewCommands>>,
     bus: Arc<dyn Bus>,
+    records: Records,
     subscribed: SubscribedTenants,
 }
 
@@ -47,6 +50,7 @@ pub fn create_fact_handler(
         states: context.states.clone(),
         new_commands,
         bus: context.bus.clone(),
+        records: context.records.clone(),
         subscribed: SubscribedTenants::new(&context.records),
     };
     (handler, add_queued_facts(queued, context.states.clone()))
@@ -76,6 +80,17 @@ impl FactHandler {
             .await
             .map_err(|_| HandlerError::retry("the process is stopping"))?;
         result.await.map_err(|_| HandlerError::retry("the process is stopping"))?.map_err(HandlerError::retry)
+    }
+
+    /// Returns true if a fact is about a purged task or a removed revision. Only checks facts that are so old that the
+    /// state store may have forgotten the purge. Without an answer from the records, the fact counts.
+    async fn is_obsolete(&self, fact: &Fact) -> bool {
+        if Timestamp::now() < fact.time + PURGE_MEMORY / 4 {
+            return false;
+        }
+        let key = TaskKey { tenant: fact.tenant.clone(), id: fact.task };
+        let Ok(history) = History::read(&self.records, &key).await else { return false };
+        !history.existing_records(fact.revision).command && history.is_removed(fact.revision).await.unwrap_or(false)
     }
 
     /// Has `entrypoint` look for events. A failure only postpones this fact, so that it pauses no consumer of facts.
@@ -108,6 +123,9 @@ impl Handler for FactHandler {
         let span = trace::create_message_span(&message.kind, &message.id, received);
         let fact: Fact = message.decode_data().map_err(HandlerError::fail)?;
         span.record("task.id", tracing::field::display(fact.task));
+        if Box::pin(self.is_obsolete(&fact)).await {
+            return Ok(());
+        }
         if let Some(commands) = &self.new_commands {
             commands.note_fact(&fact);
         }

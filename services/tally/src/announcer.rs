@@ -59,6 +59,16 @@ impl EndAnnouncer {
         }
     }
 
+    /// Returns true if the end of a round is noted, but not announced yet.
+    pub(crate) fn is_pending(&self, log_name: &str) -> bool {
+        self.ends.lock().get(log_name).is_some_and(|noted| !noted.is_handled)
+    }
+
+    /// Frees the memory of the rounds that `keep` does not select.
+    pub(crate) fn retain_rounds(&self, keep: &dyn Fn(&str) -> bool) {
+        self.ends.lock().retain(|log_name, noted| !noted.is_handled || keep(log_name));
+    }
+
     /// Announces the noted ends. Never returns.
     pub(crate) async fn announce_ends(&self) {
         loop {
@@ -113,6 +123,7 @@ impl EndAnnouncer {
     /// Returns the organizer's tenant, or for a contest from a file those of administrators, if they have receivers.
     async fn find_subscribed_owners(&self, name: &String) -> Result<Vec<TenantName>, blobs::Error> {
         let owners = match self.definitions.read_owners(&[name]).await?.by_name.get(name) {
+            Some(organized) if organized.is_orphaned => vec![],
             Some(organized) => vec![organized.tenant.clone()],
             None => vec![Tenant::local().name, bootstrap::name_platform_tenant()],
         };

@@ -16,7 +16,7 @@ use std::{
 };
 
 use ballots::BallotLog;
-use contest_records::{AcceptedBallots, ContestRecords};
+use contest_records::{AcceptedBallots, ContestRecords, Rest};
 use contests::{
     Audit, Definition, Gate,
     audit::{AcceptedCount, AuditContext},
@@ -269,13 +269,38 @@ impl Auditor {
 
     /// Returns true if the contest is closed and was found to be final.
     pub(crate) async fn is_known_final(&self, definition: &Definition, gate: &Gate) -> bool {
+        let log_name = gate.name_log(&definition.name);
+        let Some(audits) = self.by_contest.lock().get(&log_name).cloned() else {
+            let rest = self.definitions.catalog.log.last().find_rest(&definition.name).copied();
+            let closed = gate.closed_since(&definition.open, Timestamp::now());
+            return closed.is_some() && rest.is_some_and(|rest| rest.closed >= closed);
+        };
         // Saves reading the times of changes, for which object storage charges.
-        let log_name = gate.round.name_log(&definition.name);
-        if self.contest_audits(&log_name).final_ledger.lock().is_none() {
+        if audits.final_ledger.lock().is_none() {
             return false;
         }
         let close = ContestClose::find(&self.definitions, definition, gate, Timestamp::now()).await;
         close.is_some_and(|close| self.find_final_batches(&log_name, close).is_some())
+    }
+
+    /// Takes from the catalog that a resting contest is final, unless this process has its own findings.
+    pub(crate) fn recall_rest(&self, contest: &str, close: ContestClose) {
+        if self.by_contest.lock().contains_key(contest) {
+            return;
+        }
+        let rest = self.definitions.catalog.log.last().find_rest(strip_round(contest)).copied();
+        let is_unchanged = |rest: &Rest| rest.closed == Some(close.at) && close.redefined <= Some(rest.since);
+        if let Some(rest) = rest.filter(is_unchanged) {
+            self.note_final(contest, close, rest.batches);
+        }
+    }
+
+    /// Frees the memory of the rounds that `keep` does not select, and ends their alerts.
+    pub(crate) fn retain_rounds(&self, keep: &dyn Fn(&str) -> bool) {
+        for (contest, _) in self.by_contest.lock().extract_if(|contest, _| !keep(contest)) {
+            metrics::gauge!("tally_lost_ballots", "contest" => contest.clone()).set(0.0);
+            metrics::gauge!("tally_settled", "contest" => contest).set(1.0);
+        }
     }
 
     /// Stores that the contest became final after this close.

@@ -7,9 +7,13 @@
 mod checked_batch;
 mod rulings;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
-use ballots::{IncomingBatch, StoredEntry};
+use ballots::{IncomingBatch, LedgerContest, StoredEntry};
 use bytes::Bytes;
 use contests::{BallotVerdict, Batch, LedgerEntry, round::strip_round, strike::BatchRuling};
 use counters::EntryOutcome;
@@ -21,7 +25,7 @@ use tokio::time::Instant;
 use self::checked_batch::CheckedBatch;
 use crate::{
     StoreError, Stores, counter_cache::CounterCache, counting_deadline, definitions::DefinitionCache,
-    key_limits::KeyLimits, ledger_contests::LedgerContestCache,
+    erasure::RoundEraser, key_limits::KeyLimits, ledger_contests::LedgerContestCache,
 };
 
 /// A delivered batch.
@@ -46,6 +50,9 @@ pub enum CountError {
     /// The batch cannot be read. It becomes a dead letter.
     #[error("{0}")]
     Fail(String),
+    /// The batch's contest is deleted. The batch is dropped.
+    #[error("the contest is deleted")]
+    Deleted,
 }
 
 /// A server did not answer, so all batches of the round are tried again.
@@ -63,6 +70,9 @@ pub enum RoundError {
     /// The broker.
     #[error(transparent)]
     Broker(#[from] PublishError),
+    /// A store that has data of a deleted contest.
+    #[error(transparent)]
+    Erasure(#[from] StoreError),
 }
 
 /// Ledger entry of a batch whose ballots were logged, or the reason why there is none.
@@ -78,6 +88,7 @@ pub struct BatchCounter {
     pub(crate) ledger_contests: Arc<LedgerContestCache>,
     pub(crate) key_limits: Arc<KeyLimits>,
     pub(crate) counter_cache: Arc<CounterCache>,
+    pub(crate) eraser: RoundEraser,
     /// The setting `settle_seconds`.
     pub(crate) settle_time: Duration,
 }
@@ -116,19 +127,39 @@ impl BatchCounter {
             }));
         }
         record_finished(finished_counted, finished.saturating_sub(finished_counted));
+        self.erase_deleted(delivered).await?;
         Ok(results)
+    }
+
+    /// Removes what these batches, or earlier attempts with them, have written for contests that are deleted by now.
+    async fn erase_deleted(&self, delivered: &[DeliveredBatch]) -> Result<(), StoreError> {
+        let catalog = self.definitions.catalog.log.last();
+        let mut slots = BTreeMap::<String, BTreeSet<u16>>::new();
+        for header in delivered.iter().filter_map(|source| Batch::decode_header(&source.body).ok()) {
+            if catalog.is_deleted(&header.contest) {
+                slots.entry(header.contest).or_default().insert(header.slot);
+            }
+        }
+        for (name, slots) in slots {
+            let generation = self.ledger_contests.find_contest(&name).await?.generation;
+            self.eraser.erase_if_deleted(&LedgerContest { name, generation, slots: Vec::from_iter(slots) }).await?;
+        }
+        Ok(())
     }
 
     /// Logs the ballots and publishes invalid ones to the dead letters. Returns the ledger entries to write.
     pub async fn log_ballots(&self, delivered: &[DeliveredBatch]) -> Result<Vec<EntryResult>, RoundError> {
+        let catalog = &self.definitions.catalog;
+        catalog.log.read_once().await?;
         let mut checked = Vec::with_capacity(delivered.len());
         for source in delivered {
             checked.push(match Batch::decode(&source.body) {
+                Ok(batch) if catalog.is_deleted(&batch.header.contest) => Err(CountError::Deleted),
                 Ok(batch) => match self.check_batch(source, batch).await {
                     Err(RoundError::Records(unreadable @ blobs::Error::Corrupt { .. })) => {
                         Err(CountError::UnreadableContest(unreadable.to_string()))
                     }
-                    checked => Ok(checked?),
+                    checked => checked?.ok_or(CountError::Deleted),
                 },
                 Err(malformed) => Err(CountError::Fail(malformed.to_string())),
             });
@@ -207,6 +238,7 @@ impl BatchCounter {
         self.ledger_contests.discard_if_slot_missing(used_slots);
         for new in stored.iter().filter(|stored| stored.is_new) {
             record_verdicts(&new.entry);
+            self.definitions.catalog.note_use(&new.entry.contest);
         }
         Ok(stored)
     }

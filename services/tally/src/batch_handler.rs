@@ -187,7 +187,7 @@ impl Handler for BatchHandler {
             panic!("counting stopped; the log of tally shows where");
         };
         let handled = match result {
-            Ok(()) => Ok(()),
+            Ok(()) | Err(CountError::Deleted) => Ok(()),
             // In these two cases, the batch is not handled yet, so it stays in flight.
             Err(failure @ CountError::Retry(_)) => return Err(HandlerError::retry(failure)),
             Err(CountError::UnreadableContest(reason)) => {

@@ -77,6 +77,11 @@ impl CounterCache {
         Ok(counters.sum.clone())
     }
 
+    /// Frees the memory of the rounds that `keep` does not select.
+    pub(crate) fn retain_rounds(&self, keep: &dyn Fn(&str) -> bool) {
+        self.by_contest.lock().retain(|contest, _| keep(contest));
+    }
+
     async fn refresh_counters(&self, contest: &str, counters: &mut ContestCounters) -> Result<(), StoreError> {
         let known = self.ledger_contests.find_contest_or_last(contest).await?;
         // Slots disappear if the ledger is replaced.

@@ -6,14 +6,17 @@ use std::{
     time::{Duration, Instant},
 };
 
-use contest_records::{ContestChanges, ContestRecords, OrganizedContests};
+use contest_records::{Catalog, ContestChanges, ContestRecords};
 use contests::{
-    ContestRevision, Definition, Gate, Round,
+    ContestRevision, Definition, Edition, Gate, Round,
+    edition::parse_stored_name,
     round::{parse_log_name, strip_round},
 };
 use futures::future::OptionFuture;
 use parking_lot::Mutex;
 use tokio::time::timeout;
+
+use crate::catalog::ContestCatalog;
 
 const MAX_DEFINITIONS: usize = 1_000;
 /// Maximum delay until a new revision or a gate change is visible.
@@ -32,7 +35,7 @@ pub(crate) struct CurrentContest {
 impl CurrentContest {
     /// Returns the name of the gate's round in log, ledger and counters.
     pub(crate) fn log_name(&self) -> String {
-        self.gate.round.name_log(&self.definition.name)
+        self.gate.name_log(&self.definition.name)
     }
 
     /// Returns the contest as it is in a round: closed if that has ended. `None` if it has not begun.
@@ -64,27 +67,29 @@ struct UnreadableRecord {
 
 /// Cached definitions, gates and times of changes.
 pub struct DefinitionCache {
-    records: ContestRecords,
+    pub(crate) records: ContestRecords,
+    pub(crate) catalog: Arc<ContestCatalog>,
     revisions: Mutex<HashMap<(String, ContestRevision), Arc<Definition>>>,
     unreadable: Mutex<HashMap<(String, ContestRevision), UnreadableRecord>>,
     current: Mutex<HashMap<String, Cached<CurrentContest>>>,
     /// Locked while a contest is read.
     reads: Mutex<HashMap<String, Arc<tokio::sync::Mutex<()>>>>,
     changes: Mutex<HashMap<String, Cached<ContestChanges>>>,
-    /// Contests of organizers, and the names of the contests that existed when they were last read.
-    owners: tokio::sync::Mutex<(Arc<OrganizedContests>, HashSet<String>)>,
+    /// Stored names of contests that existed when the catalog was read.
+    with_known_owner: Mutex<HashSet<String>>,
 }
 
 impl DefinitionCache {
     pub(crate) fn new(records: &ContestRecords) -> Self {
         Self {
             records: records.clone(),
+            catalog: Arc::new(ContestCatalog::new(records)),
             revisions: Mutex::default(),
             unreadable: Mutex::default(),
             current: Mutex::default(),
             reads: Mutex::default(),
             changes: Mutex::default(),
-            owners: tokio::sync::Mutex::default(),
+            with_known_owner: Mutex::default(),
         }
     }
 
@@ -105,19 +110,20 @@ impl DefinitionCache {
         unreadable.insert(revision, record);
     }
 
-    /// Returns a contest's definition at a revision, or `None` if ingest never stored it. Takes log names, too.
+    /// Returns a contest's definition at a revision, or `None` if ingest never stored it. `contest` is a log name.
     pub(crate) async fn read_definition(
         &self,
         contest: &str,
         revision: ContestRevision,
     ) -> Result<Option<Arc<Definition>>, blobs::Error> {
-        let contest = strip_round(contest);
-        let key = (contest.to_owned(), revision);
+        let Some((stored_name, _)) = parse_log_name(contest) else { return Ok(None) };
+        let Some((contest, edition)) = parse_stored_name(stored_name) else { return Ok(None) };
+        let key = (stored_name.to_owned(), revision);
         if let Some(kept) = self.revisions.lock().get(&key) {
             return Ok(Some(kept.clone()));
         }
         self.check_readable(&key)?;
-        let read = self.records.read_definition(contest, revision).await;
+        let read = self.records.in_edition(edition).read_definition(contest, revision).await;
         if let Err(blobs::Error::Corrupt { key: record, reason }) = &read {
             self.note_unreadable(key.clone(), record, reason);
         }
@@ -132,42 +138,55 @@ impl DefinitionCache {
         Ok(found)
     }
 
-    /// Returns true if any revision of the contest deletes ballots from the log after some time.
-    pub(crate) async fn deletes_old_ballots(&self, contest: &str) -> Result<bool, blobs::Error> {
-        for revision in self.records.list_revisions(contest).await? {
-            if self.read_definition(contest, revision).await?.is_some_and(|definition| definition.retention.is_some()) {
-                return Ok(true);
-            }
+    /// Returns all revisions of the contest with this stored name.
+    pub(crate) async fn read_revisions(&self, stored_name: &str) -> Result<Vec<Arc<Definition>>, blobs::Error> {
+        let Some((contest, edition)) = parse_stored_name(stored_name) else { return Ok(vec![]) };
+        let mut revisions = Vec::new();
+        for revision in self.records.in_edition(edition).list_revisions(contest).await? {
+            revisions.extend(self.read_definition(stored_name, revision).await?);
         }
-        Ok(false)
+        Ok(revisions)
     }
 
-    /// Returns the contests of organizers, as far as needed to know the owners of these existing contests. An owner is
-    /// stored before its contest and never changes, so only new names cause a read.
-    pub(crate) async fn read_owners(&self, names: &[&String]) -> Result<Arc<OrganizedContests>, blobs::Error> {
-        let (owners, known) = &mut *self.owners.lock().await;
-        if names.iter().any(|name| !known.contains(*name)) {
-            self.records.follow_organized(Arc::make_mut(owners)).await?;
-            known.extend(names.iter().map(|name| (*name).clone()));
+    /// Returns a catalog that has the owners of these existing contests. An owner is stored before its contest, so only
+    /// new names cause a read.
+    pub(crate) async fn read_owners(&self, names: &[&String]) -> Result<Arc<Catalog>, blobs::Error> {
+        let last = self.catalog.log.last();
+        let stored_names = || names.iter().map(|name| last.find_edition(name).qualify(name));
+        if stored_names().any(|name| !self.with_known_owner.lock().contains(&name)) {
+            self.catalog.log.read().await?;
+            self.with_known_owner.lock().extend(stored_names());
         }
-        Ok(owners.clone())
+        Ok(self.catalog.log.last())
     }
 
     /// Returns when the contest was last changed, at most 1 s out of date.
-    pub(crate) async fn read_changes(&self, contest: &str) -> Result<ContestChanges, blobs::Error> {
-        if let Some(changes) = self.changes.lock().get(contest).and_then(Cached::recent_value) {
+    pub(crate) async fn read_changes(&self, contest: &str, edition: Edition) -> Result<ContestChanges, blobs::Error> {
+        let stored_name = edition.qualify(contest);
+        if let Some(changes) = self.changes.lock().get(&stored_name).and_then(Cached::recent_value) {
             return Ok(*changes);
         }
         let read_at = Instant::now();
-        let changes = self.records.find_contest_changes(contest).await?;
-        self.changes.lock().insert(contest.to_owned(), Cached { read_at, value: changes });
+        let changes = self.records.in_edition(edition).find_contest_changes(contest).await?;
+        self.changes.lock().insert(stored_name, Cached { read_at, value: changes });
         Ok(changes)
     }
 
     /// Returns the contest in the round of a log name.
     pub(crate) async fn read_round(&self, log_name: &str) -> Result<Option<CurrentContest>, blobs::Error> {
-        let Some((contest, round)) = parse_log_name(log_name) else { return Ok(None) };
-        Ok(self.read_current(contest).await?.and_then(|current| current.select_round(round)))
+        let Some((_, round)) = parse_log_name(log_name) else { return Ok(None) };
+        let current = self.read_current(strip_round(log_name)).await?;
+        Ok(current.and_then(|current| current.select_round(round)).filter(|current| current.log_name() == log_name))
+    }
+
+    /// Frees the memory of the contests that `keep` does not select by a stored name.
+    pub(crate) fn retain_contests(&self, keep: &dyn Fn(&str) -> bool) {
+        self.revisions.lock().retain(|(name, _), _| keep(name));
+        self.changes.lock().retain(|name, _| keep(name));
+        self.with_known_owner.lock().retain(|name| keep(name));
+        let mut current = self.current.lock();
+        current.retain(|_, cached| keep(&cached.value.log_name()));
+        self.reads.lock().retain(|name, _| current.contains_key(name));
     }
 
     /// Makes the next call read the contest again.
@@ -180,7 +199,10 @@ impl DefinitionCache {
         if !contests::definition::is_contest_name(contest) {
             return Ok(None);
         }
-        let find_recent = || self.current.lock().get(contest).and_then(Cached::recent_value).cloned();
+        let find_recent = || {
+            let current = self.current.lock().get(contest).and_then(Cached::recent_value).cloned();
+            current.filter(|current| current.gate.edition == self.catalog.log.last().find_edition(contest))
+        };
         if let Some(current) = find_recent() {
             return Ok(Some(current));
         }
@@ -196,9 +218,12 @@ impl DefinitionCache {
             return Ok(Some(current));
         }
         let read_at = Instant::now();
-        let records = &self.records;
+        let edition = self.catalog.read_recent().await?.find_edition(contest);
+        let records = self.records.in_edition(edition);
         let Some(revision) = records.read_current_revision(contest).await? else { return Ok(None) };
-        let Some(definition) = self.read_definition(contest, revision).await? else { return Ok(None) };
+        let Some(definition) = self.read_definition(&edition.qualify(contest), revision).await? else {
+            return Ok(None);
+        };
         let read_gate = async {
             match definition.has_reveal() {
                 true => Ok(records.read_revealed_gate(&definition).await?.gate),

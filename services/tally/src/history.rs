@@ -10,6 +10,7 @@ use std::{
 };
 
 use ballots::{BallotLog, LedgerContest, StoredEntry};
+use contests::round::strip_round;
 use contests::{
     ContestRevision, Definition, Standings,
     gate::ContestState,
@@ -69,6 +70,7 @@ pub async fn record_regularly(histories: &Histories, shutdown: CancellationToken
         tokio::select! {
             () = shutdown.cancelled() => return,
             () = tokio::time::sleep(SAMPLE_PAUSE) => {}
+            () = histories.definitions.catalog.needs_history.notified() => {}
         }
         tokio::select! {
             () = shutdown.cancelled() => return,
@@ -118,11 +120,18 @@ impl Histories {
         contests: &mut HashMap<String, RecordedContest>,
         due: &mut DueContests,
     ) -> Result<(), StoreError> {
-        let known = self.ballots.list_contests().await?;
+        let catalog = &self.definitions.catalog;
+        catalog.log.read_once().await?;
+        let mut known = self.ballots.list_contests().await?;
+        known.retain(|contest| catalog.is_active(&contest.name));
+        contests.retain(|name, _| catalog.is_active(name));
+        self.by_contest.lock().retain(|name, _| contests.contains_key(name));
         let began = Instant::now();
         due.start_sample(&self.processes.read_reports().await.unwrap_or_default());
         for LedgerContest { name, .. } in known {
-            if !due.is_due(&name) && !self.redefined.lock().contains(&name) {
+            let was_resting =
+                !contests.contains_key(&name) && catalog.log.last().find_rest(strip_round(&name)).is_some();
+            if !due.is_due(&name) && !was_resting && !self.redefined.lock().contains(&name) {
                 // Nothing was counted until now, so the next rate is the average since this sample.
                 if let Some(quiet) = contests.get_mut(&name) {
                     quiet.sampled = began;

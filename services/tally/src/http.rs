@@ -3,8 +3,10 @@
 pub mod admin;
 pub mod audience;
 pub mod contests;
+pub mod deletion;
 pub mod log;
 pub mod organizers;
+pub mod orphans;
 mod public_contest;
 pub mod receipts;
 pub mod standings;
@@ -23,10 +25,14 @@ use crate::{
 /// Returns a contest's current definition and gate, or status 404.
 async fn find_contest(definitions: &DefinitionCache, name: &str) -> Result<CurrentContest, HttpError> {
     let found = definitions.read_current(name).await?;
-    found.ok_or_else(|| {
-        let shown: String = name.chars().take(40).collect();
-        HttpError::not_found(format!("there is no contest `{shown}`; GET /contests lists all"))
-    })
+    let found = found.ok_or_else(|| explain_missing(name))?;
+    definitions.catalog.note_use(name);
+    Ok(found)
+}
+
+fn explain_missing(name: &str) -> HttpError {
+    let shown: String = name.chars().take(40).collect();
+    HttpError::not_found(format!("there is no contest `{shown}`; GET /contests lists all"))
 }
 
 /// Selects a round.

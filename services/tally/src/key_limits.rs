@@ -87,6 +87,11 @@ impl KeyLimits {
         self.by_tally.lock().clear();
     }
 
+    /// Frees the memory of the rounds that `keep` does not select.
+    pub(crate) fn retain_rounds(&self, keep: &dyn Fn(&str) -> bool) {
+        self.by_tally.lock().retain(|(contest, _), _| keep(contest));
+    }
+
     /// Registers new keys. Moves the increments of keys that do not fit to the "others" of their tally.
     pub(crate) async fn limit_keys(&self, definition: &Definition, entry: &mut LedgerEntry) -> Result<(), Error> {
         if definition.voters.corrections {

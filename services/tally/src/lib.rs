@@ -6,7 +6,8 @@
 //!
 //! `batch_handler` receives batches, and `batch_counter` counts them. `sweep` repeats ledger entries until the counters
 //! hold them permanently. `audit` sums up the ledger, and `completeness` proves that it has every accepted ballot.
-//! `standings` combines the audits with `counter_cache`, and `history` records how standings change.
+//! `standings` combines the audits with `counter_cache`, and `history` records how standings change. `resting` ends all
+//! that for contests that are over, `erasure` removes deleted ones, and `forgetting` removes a voter.
 //!
 //! Below the HTTP handlers, a `contest` is the [log name](contests::round) of one of its rounds.
 //!
@@ -17,11 +18,14 @@ mod audit;
 mod batch_counter;
 mod batch_handler;
 mod best_values;
+mod catalog;
 mod completeness;
 mod contest_close;
 mod counter_cache;
 mod definitions;
+mod erasure;
 mod error;
+mod forgetting;
 mod history;
 mod http;
 mod key_limits;
@@ -29,6 +33,7 @@ mod ledger_contests;
 mod rebuild;
 mod regular_audits;
 mod replacements;
+mod resting;
 mod standings;
 mod stores;
 mod sweep;
@@ -71,12 +76,15 @@ use crate::{
     completeness::{CompletenessProver, CountingProcesses, InFlightTracker, ReportPublisher},
     counter_cache::CounterCache,
     definitions::DefinitionCache,
+    erasure::{ContestEraser, RoundEraser},
+    forgetting::VoterForgetter,
     history::Histories,
     http::standings::{SharedStreams, StandingsCache},
     key_limits::KeyLimits,
     ledger_contests::LedgerContestCache,
     rebuild::Rebuilder,
     regular_audits::RegularAudits,
+    resting::RestKeeper,
     standings::{StandingsData, StandingsReader},
     sweep::{SweepResult, Sweeper},
     verdicts::VerdictReader,
@@ -106,6 +114,9 @@ bootstrap::settings! {
 /// Maximum time between reading an entry that is not durable and counting it.
 const MAX_COUNT_DELAY: SignedDuration = SignedDuration::from_secs(60);
 
+/// Interval at which unused contests are dropped from memory.
+const MEMORY_INTERVAL: Duration = Duration::from_secs(10);
+
 /// Stores that only tally uses.
 #[derive(Clone)]
 pub struct Stores {
@@ -129,6 +140,8 @@ struct ServiceParts {
     batch_counter: BatchCounter,
     sweeper: Sweeper,
     rebuilder: Arc<Rebuilder>,
+    eraser: Arc<ContestEraser>,
+    forgetter: Arc<VoterForgetter>,
     verifier: ContestVerifier,
     verdicts: VerdictReader,
     auditor: Arc<Auditor>,
@@ -150,7 +163,8 @@ impl TallyService {
         let definitions = Arc::new(DefinitionCache::new(&context.contest_records()));
         let ledger_contests = Arc::new(LedgerContestCache::new(ballots));
         let counter_cache = Arc::new(CounterCache::new(&stores, &ledger_contests));
-        let rebuilder = Arc::new(Rebuilder::new(&stores, settle_time));
+        let eraser = RoundEraser { stores: stores.clone(), catalog: definitions.catalog.clone() };
+        let rebuilder = Arc::new(Rebuilder::new(&eraser, settle_time));
 
         let in_flight = Arc::new(InFlightTracker::default());
         let processes = Arc::new(CountingProcesses::new(ballots, bus, &in_flight, gone_after));
@@ -181,9 +195,18 @@ impl TallyService {
                 ledger_contests: ledger_contests.clone(),
                 key_limits: Arc::new(KeyLimits::new(ballots)),
                 counter_cache: counter_cache.clone(),
+                eraser: eraser.clone(),
                 settle_time,
             },
-            sweeper: Sweeper::new(&stores, &definitions, &rebuilder, settle_time),
+            eraser: Arc::new(ContestEraser::new(context, &eraser)),
+            forgetter: Arc::new(VoterForgetter {
+                context: context.clone(),
+                stores: stores.clone(),
+                definitions: definitions.clone(),
+                rebuilder: rebuilder.clone(),
+                turn: tokio::sync::Mutex::default(),
+            }),
+            sweeper: Sweeper::new(&eraser, &definitions, &rebuilder, settle_time),
             verifier: ContestVerifier { stores: stores.clone(), ledger_contests, processes, auditor: auditor.clone() },
             regular_audits: RegularAudits {
                 ballots: ballots.clone(),
@@ -191,7 +214,14 @@ impl TallyService {
                 definitions: definitions.clone(),
                 auditor: auditor.clone(),
                 standings: standings.clone(),
+                rests: RestKeeper {
+                    ballots: ballots.clone(),
+                    definitions: definitions.clone(),
+                    auditor: auditor.clone(),
+                    standings: standings.clone(),
+                },
                 due: Notify::new(),
+                stored: parking_lot::Mutex::default(),
             },
             shared_streams: Arc::new(SharedStreams::new(
                 &standings_cache,
@@ -289,6 +319,21 @@ impl TallyService {
     }
 }
 
+/// Drops the cached data of deleted and resting contests. Never returns.
+async fn free_memory_regularly(parts: &ServiceParts) {
+    let keep = &|log_name: &str| parts.definitions.catalog.is_active(log_name);
+    loop {
+        tokio::time::sleep(MEMORY_INTERVAL).await;
+        parts.definitions.retain_contests(keep);
+        parts.auditor.retain_rounds(keep);
+        parts.counter_cache.retain_rounds(keep);
+        parts.batch_counter.key_limits.retain_rounds(keep);
+        parts.verdicts.retain_rounds(keep);
+        parts.standings.announcer.retain_rounds(keep);
+        parts.standings_cache.retain_rounds(keep);
+    }
+}
+
 /// Returns the deadline for counting entries that are read after this call: see [`choose_count_delay`].
 fn counting_deadline(settle_time: Duration) -> Timestamp {
     Timestamp::now() + choose_count_delay(settle_time, MAX_COUNT_DELAY)
@@ -318,6 +363,9 @@ pub fn routes(tally: &TallyService) -> OpenApiRouter {
         .routes(routes!(http::organizers::put_loss))
         .routes(routes!(http::admin::verify_contest))
         .routes(routes!(http::admin::rebuild_contest))
+        .routes(routes!(http::deletion::plan_deletion, http::deletion::delete_contest))
+        .routes(routes!(http::deletion::forget_voter))
+        .route_layer(axum::middleware::from_fn_with_state(tally.clone(), http::orphans::hide_orphans))
         .with_state(tally.clone())
         .merge(audience_routes(tally).into())
 }
@@ -360,7 +408,15 @@ pub async fn run_counting(tally: &TallyService, config: &Config, shutdown: Cance
     let sweeping = sweep::sweep_regularly(&parts.sweeper, Duration::from_secs(config.sweep_seconds), shutdown.clone());
     let auditing = Box::pin(parts.regular_audits.audit_regularly(shutdown.clone()));
     let recording = history::record_regularly(&parts.histories, shutdown.clone());
-    let following = Box::pin(shutdown.run_until_cancelled(replacements::follow_replacements(parts)));
+    let following = Box::pin(shutdown.run_until_cancelled(async {
+        tokio::join!(
+            replacements::follow_replacements(parts),
+            parts.definitions.catalog.follow_changes(),
+            Box::pin(parts.eraser.erase_regularly()),
+            Box::pin(parts.forgetter.continue_regularly()),
+            free_memory_regularly(parts)
+        )
+    }));
     if !parts.report_publisher.publish_first_report(&shutdown).await {
         return;
     }

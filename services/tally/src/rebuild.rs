@@ -18,6 +18,7 @@ use uuid::Uuid;
 
 use crate::{
     StoreError, Stores, counting_deadline,
+    erasure::RoundEraser,
     ledger_contests::{MAX_CACHE_AGE, counter_slot},
 };
 
@@ -39,6 +40,7 @@ pub struct RebuildResult {
 /// Runs rebuilds, one per contest at a time.
 pub struct Rebuilder {
     stores: Stores,
+    eraser: RoundEraser,
     /// The setting `settle_seconds`.
     settle_time: Duration,
     /// Running rebuilds by contest.
@@ -61,8 +63,8 @@ struct RebuildProgress {
 }
 
 impl Rebuilder {
-    pub(crate) fn new(stores: &Stores, settle_time: Duration) -> Self {
-        Self { stores: stores.clone(), settle_time, running: Mutex::default() }
+    pub(crate) fn new(eraser: &RoundEraser, settle_time: Duration) -> Self {
+        Self { stores: eraser.stores.clone(), eraser: eraser.clone(), settle_time, running: Mutex::default() }
     }
 
     /// Rebuilds the counters from the whole ledger, or waits for a running rebuild in this process. Continues even if
@@ -107,6 +109,7 @@ impl Rebuilder {
             tracing::info!(contest, generation, entries, "counters rebuilt from the ledger");
             metrics::counter!("tally_rebuilds_total", "contest" => contest.to_owned()).increment(1);
         }
+        self.eraser.erase_if_deleted(&known).await?;
         Ok(RebuildResult { generation, entries })
     }
 

@@ -1,14 +1,16 @@
 //! Audits all contests without a request, and finds out which closed ones are final.
 
 use std::{
+    collections::BTreeSet,
     sync::Arc,
     time::{Duration, Instant},
 };
 
 use ballots::BallotLog;
 use contest_records::{ContestRecords, CountSource};
-use contests::audit::Signal;
+use contests::{audit::Signal, round::strip_round};
 use jiff::Timestamp;
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
@@ -16,6 +18,7 @@ use crate::{
     StoreError,
     audit::{Auditor, TimedAudit},
     definitions::{CurrentContest, DefinitionCache},
+    resting::RestKeeper,
     standings::StandingsReader,
 };
 
@@ -23,6 +26,8 @@ use crate::{
 const REGULAR_AUDIT_PAUSE: Duration = Duration::from_mins(1);
 /// Interval of these audits while it is open whether missing ballots are lost.
 const REPEAT_PAUSE: Duration = Duration::from_secs(10);
+/// Number of contests whose records fill about one page of a list.
+const CONTESTS_PER_LIST: usize = 200;
 /// All audits log under one target, so that one filter selects them.
 const LOG_TARGET: &str = "tally::audit";
 
@@ -33,8 +38,22 @@ pub struct RegularAudits {
     pub(crate) definitions: Arc<DefinitionCache>,
     pub(crate) auditor: Arc<Auditor>,
     pub(crate) standings: Arc<StandingsReader>,
+    pub(crate) rests: RestKeeper,
     /// Starts the next audits at once.
     pub(crate) due: Notify,
+    /// Result of the last lists of object storage.
+    pub(crate) stored: Mutex<Option<StoredContests>>,
+}
+
+/// Contests that do not rest, as object storage has them.
+#[derive(Clone)]
+pub(crate) struct StoredContests {
+    /// Log names of the rounds with accepted ballots.
+    rounds: BTreeSet<String>,
+    /// Stored names.
+    contests: BTreeSet<String>,
+    /// Time of the next lists.
+    due: Instant,
 }
 
 impl RegularAudits {
@@ -58,8 +77,12 @@ impl RegularAudits {
     /// whether they are lost.
     async fn audit_all(&self) -> Result<bool, StoreError> {
         let asked = Instant::now();
-        let mut counted = self.records.list_accepted_rounds().await?;
-        counted.extend(self.ballots.list_contests().await?.into_iter().map(|contest| contest.name));
+        let catalog = &self.definitions.catalog;
+        let organized = catalog.read_recent().await?;
+        let in_ledger = self.ballots.list_contests().await?.into_iter().map(|contest| contest.name).collect();
+        let StoredContests { rounds: mut counted, mut contests, .. } = self.list_stored(&in_ledger).await?;
+        counted.extend(in_ledger);
+        counted.retain(|name| catalog.is_active(name));
         // The ledger entries that older releases wrote for signals.
         counted.remove(Signal::CONTEST);
         let mut is_conclusive = true;
@@ -76,13 +99,36 @@ impl RegularAudits {
         }
         // A contest without ballots is not in the ledger, but becomes final too. One that is already final is checked
         // again: a new definition or a command may have opened it or changed its close, and only its records show that.
-        for name in self.records.list_contests().await.unwrap_or_default() {
-            let Ok(Some(current)) = self.definitions.read_current(&name).await else { continue };
+        contests.extend(organized.by_name.keys().map(|name| organized.find_edition(name).qualify(name)));
+        let active = contests.iter().filter(|name| catalog.is_active(name)).chain(&counted);
+        for name in active.map(|name| strip_round(name)).collect::<BTreeSet<_>>() {
+            let Ok(Some(current)) = self.definitions.read_current(name).await else { continue };
             if !counted.contains(&current.log_name()) {
                 self.check_final(&current.log_name(), asked).await;
             }
+            if let Err(error) = self.rests.update_rest(name).await {
+                tracing::debug!(target: LOG_TARGET, %error, contest = name, "could not find out whether the contest rests");
+            }
         }
         Ok(is_conclusive)
+    }
+
+    /// Lists object storage, less often the more it has, so that the rate of requests stays the same.
+    async fn list_stored(&self, in_ledger: &BTreeSet<String>) -> Result<StoredContests, blobs::Error> {
+        if let Some(last) = self.stored.lock().as_ref().filter(|last| Instant::now() < last.due) {
+            return Ok(last.clone());
+        }
+        let catalog = &self.definitions.catalog;
+        let mut rounds = self.records.list_accepted_rounds().await?;
+        let mut contests = BTreeSet::from_iter(self.records.list_contests().await?);
+        let pages = u32::try_from(contests.len() / CONTESTS_PER_LIST).unwrap_or(u32::MAX);
+        // A restored database may lack a resting contest.
+        rounds.difference(in_ledger).for_each(|lost| catalog.note_use(lost));
+        rounds.retain(|name| catalog.is_active(name));
+        contests.retain(|name| catalog.is_active(name));
+        let stored = StoredContests { rounds, contests, due: Instant::now() + REGULAR_AUDIT_PAUSE * pages };
+        *self.stored.lock() = Some(stored.clone());
+        Ok(stored)
     }
 
     /// Stores the counts that only the ledger knows, so that later audits notice if it loses these ballots.

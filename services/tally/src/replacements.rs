@@ -24,6 +24,10 @@ pub(crate) async fn follow_replacements(parts: &ServiceParts) {
         parts.auditor.forget_final_contests();
         parts.batch_counter.key_limits.forget_keys();
         parts.sweeper.forget_earlier_sweeps();
+        for contest in parts.stores.ballots.list_contests().await.unwrap_or_default() {
+            parts.definitions.catalog.note_use(&contest.name);
+        }
+        *parts.regular_audits.stored.lock() = None;
         parts.regular_audits.due.notify_one();
         if let Err(error) = parts.sweeper.sweep_unless_recent(true, Duration::ZERO).await {
             tracing::warn!(%error, "could not fit the counters to the ledger; the next sweep tries again");

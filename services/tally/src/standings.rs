@@ -37,6 +37,8 @@ enum Finality {
 pub struct StandingsData {
     /// Current definition.
     pub definition: Arc<Definition>,
+    /// Log name of the round.
+    pub(crate) log_name: String,
     /// Rankings of the sum over all slots.
     rankings: Arc<SharedRankings>,
     /// State of the contest, whether it is settled, and the number of batches as `version`.
@@ -85,11 +87,14 @@ impl StandingsReader {
         definition: Arc<Definition>,
         gate: &Gate,
     ) -> Result<StandingsData, StoreError> {
-        let log_name = gate.round.name_log(&definition.name);
+        let log_name = gate.name_log(&definition.name);
         let sum = self.counter_cache.read_counts(&log_name).await?;
         let batches = sum.counts.totals.batches;
         let now = Timestamp::now();
         let close = ContestClose::find(&self.definitions, &definition, gate, now).await;
+        if let Some(close) = close {
+            self.auditor.recall_rest(&log_name, close);
+        }
         let is_closing = close.is_some() && !self.is_known_final(&log_name, batches, close);
         let audited = self.auditor.read_last_audit(&log_name, batches, is_closing).await;
         let finality = self.find_finality(&log_name, batches, close, audited.as_deref(), now);
@@ -108,7 +113,7 @@ impl StandingsReader {
             revealed_from: gate.revealed_from,
         };
         let rankings = sum.rank(&definition);
-        Ok(StandingsData { definition, rankings, status, is_final, took: sum.took, history: None })
+        Ok(StandingsData { definition, log_name, rankings, status, is_final, took: sum.took, history: None })
     }
 
     fn is_known_final(&self, contest: &str, batches: u64, close: Option<ContestClose>) -> bool {

@@ -14,6 +14,7 @@ use contests::LedgerEntry;
 use counters::{CounterSlot, EntryOutcome};
 use futures::{StreamExt, TryStreamExt, stream::TryChunksError};
 use jiff::{SignedDuration, Timestamp};
+use parking_lot::Mutex;
 use tokio::time::{Instant, MissedTickBehavior, interval};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
@@ -24,8 +25,10 @@ use crate::{
     batch_counter::{record_finished, record_lag},
     counting_deadline,
     definitions::DefinitionCache,
+    erasure::RoundEraser,
     ledger_contests::counter_slot,
     rebuild::Rebuilder,
+    resting::{EXPIRY_CHECK_INTERVAL, has_expiring_ballots},
 };
 
 /// Interval of checks whether a server of the counters was replaced.
@@ -33,6 +36,8 @@ const CHECK_PAUSE: Duration = Duration::from_secs(1);
 const MAX_PAGE_ENTRIES: usize = 500;
 /// Maximum time per sweep for deleting a contest's old ballots. The counters of other contests wait meanwhile.
 const MAX_DELETION_TIME: Duration = Duration::from_secs(5);
+/// Time for the sweeps between the three waits of `settle_seconds` after which batch ids are forgotten.
+const REST_MARGIN: Duration = Duration::from_mins(1);
 /// Number of earlier generations whose leftovers are deleted.
 const MAX_OLD_GENERATIONS: u32 = 16;
 
@@ -62,6 +67,9 @@ pub struct Sweeper {
     /// Time for which the counters must have had a batch before it is durable: the setting `settle_seconds`.
     settle_time: Duration,
     earlier_sweeps: EarlierSweeps,
+    eraser: RoundEraser,
+    /// Time of the last look at resting contests.
+    rests_checked_at: Mutex<Option<Instant>>,
 }
 
 /// Sweeps at this interval until `shutdown`. If it is 0, sweeps only after fail-overs.
@@ -79,7 +87,8 @@ pub async fn sweep_regularly(sweeper: &Sweeper, every: Duration, shutdown: Cance
         }
         let Ok(now) = sweeper.stores.counters.read_incarnation().await else { continue };
         let replaced = incarnation.as_ref().is_some_and(|before| *before != now);
-        let due = !every.is_zero() && Instant::now() >= next;
+        let is_requested = sweeper.definitions.catalog.take_sweep_request();
+        let due = !every.is_zero() && (is_requested || Instant::now() >= next);
         if !replaced && !due {
             incarnation.get_or_insert(now);
             continue;
@@ -91,7 +100,7 @@ pub async fn sweep_regularly(sweeper: &Sweeper, every: Duration, shutdown: Cance
         }
         tokio::select! {
             () = shutdown.cancelled() => return,
-            swept = sweeper.sweep_unless_recent(replaced, every) => match swept {
+            swept = sweeper.sweep_unless_recent(replaced, if is_requested { Duration::ZERO } else { every }) => match swept {
                 // Some entries were read too long ago to be counted, so sweep again.
                 Ok(swept) if replaced && swept.late => {}
                 Ok(_) => incarnation = Some(now),
@@ -104,13 +113,15 @@ pub async fn sweep_regularly(sweeper: &Sweeper, every: Duration, shutdown: Cance
 
 impl Sweeper {
     pub(crate) fn new(
-        stores: &Stores,
+        eraser: &RoundEraser,
         definitions: &Arc<DefinitionCache>,
         rebuilder: &Arc<Rebuilder>,
         settle_time: Duration,
     ) -> Self {
         Self {
-            stores: stores.clone(),
+            stores: eraser.stores.clone(),
+            eraser: eraser.clone(),
+            rests_checked_at: Mutex::default(),
             definitions: definitions.clone(),
             rebuilder: rebuilder.clone(),
             settle_time,
@@ -130,7 +141,7 @@ impl Sweeper {
         every: Duration,
     ) -> Result<SweepResult, StoreError> {
         let (mut swept, mut failed) = (SweepResult::default(), None);
-        for contest in self.stores.ballots.list_contests().await? {
+        for contest in self.list_due_contests(after_loss).await? {
             metrics::counter!("tally_rebuilds_total", "contest" => contest.name.clone()).increment(0);
             if !after_loss && !every.is_zero() && !self.stores.ballots.claim_sweep(&contest.name, every).await? {
                 // The process that sweeps reports the backlog.
@@ -138,7 +149,12 @@ impl Sweeper {
                 continue;
             }
             // Continues after a contest that fails.
-            if let Err(error) = self.sweep_contest(&contest, after_loss, &mut swept).await {
+            let mut result = Ok(());
+            if !self.definitions.catalog.is_deleted(&contest.name) {
+                result = self.sweep_contest(&contest, after_loss, &mut swept).await;
+            }
+            // Afterwards, because the sweep may have restored counters of a contest that was deleted meanwhile.
+            if let Err(error) = result.and(self.eraser.erase_if_deleted(&contest).await) {
                 tracing::warn!(%error, contest = contest.name, "could not sweep a contest");
                 failed.get_or_insert(error);
             }
@@ -148,6 +164,37 @@ impl Sweeper {
             metrics::counter!("tally_restored_entries_total").increment(swept.restored);
         }
         failed.map_or(Ok(swept), Err)
+    }
+
+    /// Returns the rounds to sweep. Those of a resting contest are due until the counters have forgotten their batch
+    /// ids, after a loss, and while ballots expire.
+    async fn list_due_contests(&self, after_loss: bool) -> Result<Vec<LedgerContest>, StoreError> {
+        let catalog = &self.definitions.catalog;
+        // Without object storage, all contests are swept.
+        let _ = tokio::time::timeout(CHECK_PAUSE, catalog.log.read_once()).await;
+        let checks_rests = self.rests_checked_at.lock().is_none_or(|at| at.elapsed() >= EXPIRY_CHECK_INTERVAL);
+        let mut due = Vec::new();
+        for contest in self.stores.ballots.list_contests().await? {
+            let rest =
+                catalog.find_unused_rest(&contest.name).filter(|_| !after_loss && !catalog.is_deleted(&contest.name));
+            if let Some(rest) = rest.filter(|rest| Timestamp::now() > rest.since + 3 * self.settle_time + REST_MARGIN) {
+                if !checks_rests {
+                    continue;
+                }
+                self.stores.ballots.delete_expired_places(&contest.name).await?;
+                if !has_expiring_ballots(&*self.stores.ballots, &contest.name, rest.retention).await? {
+                    continue;
+                }
+                // The next regular audit wakes it.
+                catalog.note_use(&contest.name);
+            }
+            due.push(contest);
+        }
+        if checks_rests {
+            *self.rests_checked_at.lock() = Some(Instant::now());
+        }
+        self.earlier_sweeps.retain_contests(&due);
+        Ok(due)
     }
 
     async fn sweep_contest(
@@ -296,6 +343,9 @@ impl Sweeper {
 
     /// Deletes ballots that are older than the contest's retention.
     async fn delete_old_ballots(&self, contest: &str) -> Result<(), StoreError> {
+        if self.definitions.catalog.find_unused_rest(contest).is_some() {
+            return Ok(());
+        }
         // If the records do not answer, this is done at a later sweep.
         let Ok(Some(current)) = self.definitions.read_round(contest).await else { return Ok(()) };
         let Some(before) = current.definition.retention.and_then(|kept| Timestamp::now().checked_sub(kept).ok()) else {

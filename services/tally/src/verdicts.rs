@@ -36,6 +36,11 @@ impl VerdictReader {
         Self { ballots: ballots.clone(), counter_cache: counter_cache.clone(), without_rulings: Mutex::default() }
     }
 
+    /// Frees the memory of the rounds that `keep` does not select.
+    pub(crate) fn retain_rounds(&self, keep: &dyn Fn(&str) -> bool) {
+        self.without_rulings.lock().retain(|contest, _| keep(contest));
+    }
+
     /// Returns the counts of a round with corrections or rulings.
     pub(crate) async fn read_counts(&self, contest: &CurrentContest) -> Result<Option<Arc<Counts>>, StoreError> {
         let log_name = contest.log_name();

@@ -37,6 +37,9 @@ impl SubmissionHandler {
             tracing::debug!(task.revision = revision, "revision superseded; skipped");
             return Ok(());
         }
+        if command.is_none() && history.is_removed(revision).await? {
+            return Ok(());
+        }
         let command = command.ok_or_else(|| HandlerError::fail(format!("task {key} has no command {revision}")))?;
         // A revision is rendered only once.
         let existing = match history.existing_records(revision).report {
@@ -184,6 +187,7 @@ impl SubmissionHandler {
                 "no_such_revision",
                 format!("revision {to} was never accepted; choose another one"),
             ))),
+            _ if records.lacks_key(key, to).await? => Ok(rejected_rendering(tasks::missing_key_problem(to))),
             (Some(tenant), Some(earlier)) => Ok(self.recheck_permissions(earlier, tenant, to).await),
         }
     }

@@ -94,8 +94,8 @@ pub async fn run(client: &Client, options: &CastOptions, ui: &mut Ui) -> Command
     }
     let refused = options.rejected.as_deref().map(|path| RefusedRows::new(path, &records)).transpose()?;
     // After the votes were cleared, the file counts as never cast.
-    let round = contest.as_ref().map(|contest| contest.gate().round).unwrap_or_default();
-    let mut journal = Journal::open(&file, &round.name_log(&name), &installation)?;
+    let log = contest.as_ref().map_or_else(|| name.clone(), |contest| contest.gate().name_log(&name));
+    let mut journal = Journal::open(&file, &log, &installation)?;
     if options.rows != Some(RowSelection::All)
         && let Some(cast_before) = journal.count_cast_before(&file)?
     {
@@ -112,7 +112,7 @@ pub async fn run(client: &Client, options: &CastOptions, ui: &mut Ui) -> Command
     let retrying = client.clone().retry_for(RETRY_TIME);
     let mut casting = BallotSender::new(retrying, &name, contest.clone(), &file, &records, journal, refused)?;
     casting.cast_all(records).await?;
-    check_installation(client, &name, &installation, round).await?;
+    check_installation(client, &name, &installation, &log).await?;
     let summary = casting.finish()?;
     if summary.is_empty() {
         return Err(empty_file(&options.file, format));
@@ -251,13 +251,13 @@ fn suggest_correction(summary: &Summary, contest: &str, format: FileFormat, opti
 }
 
 /// Fails if another installation answers now: each of the two has only a part of the file.
-async fn check_installation(client: &Client, name: &str, installation: &str, round: Round) -> CommandResult {
+async fn check_installation(client: &Client, name: &str, installation: &str, log: &str) -> CommandResult {
     match client.contest(name).await {
         Ok(contest) if contest.installation().unwrap_or_default() != installation => {
             Err(Failure::failed("the server lost its records, or is another one, since the cast began")
                 .hint("run the same command again: it starts from the first row"))
         }
-        Ok(contest) if contest.gate().round != round && !installation.is_empty() => Err(Failure::failed(
+        Ok(contest) if contest.gate().name_log(name) != log && !installation.is_empty() => Err(Failure::failed(
             "the votes were cleared during the cast, so the new round has only some of these ballots",
         )
         .hint("run the same command again: it starts from the first row")),

@@ -6,6 +6,7 @@ mod codes;
 mod counters;
 mod csv;
 mod dashboard;
+mod deletion;
 mod evening;
 mod files;
 mod fit;
@@ -58,16 +59,11 @@ pub async fn run(command: ContestCommand, global: &GlobalOptions, ui: &mut Ui) -
         ContestCommand::Verify { contest } => counters::verify(&create_client(global)?, &contest, ui).await,
         ContestCommand::Rebuild { contest } => counters::rebuild(&create_client(global)?, &contest, ui).await,
         ContestCommand::Export(options) => log::export(&create_client(global)?, &options, ui).await,
-        ContestCommand::Delete { contests } => Err(refuse_deletion(&contests)),
+        ContestCommand::Forget { contest, voter } => {
+            deletion::forget(&create_client(global)?, &contest, &voter, ui).await
+        }
+        ContestCommand::Delete { contest, yes } => deletion::delete(&create_client(global)?, &contest, yes, ui).await,
     }
-}
-
-fn refuse_deletion(contests: &[String]) -> Failure {
-    let name = escape_controls(contests.first().map_or("NAME", String::as_str));
-    Failure::usage("contests cannot be deleted, because their ballots are kept for audits").hint(format_args!(
-        "to take no more ballots, run `{{marea}} contest close {name}`; to begin again, `{{marea}} contest clear \
-         {name}`. To delete all data, stop `{{marea}} up` and start it with --reset"
-    ))
 }
 
 /// Returns the answer to a request about a contest, or converts its error. `contest` is the name that the user gave.

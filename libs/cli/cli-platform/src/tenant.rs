@@ -1,5 +1,6 @@
 //! `tenant`: commands for tenants and their permissions.
 
+mod deletion;
 mod uses;
 
 use cli_base::{CommandResult, failure::Failure, options::OutputFormat, report, table::Table, ui::Ui};
@@ -7,6 +8,7 @@ use client::Client;
 use domain::{ExtraKind, Tenant, TenantName, access::Policy};
 use serde_json::json;
 
+use self::deletion::Purge;
 use crate::options::{TenantCommand, TenantOptions, WITHDRAW_ALL};
 
 /// Runs the command `tenant`.
@@ -15,9 +17,13 @@ pub async fn run(client: &Client, command: TenantCommand, ui: &mut Ui) -> Comman
         TenantCommand::List => list(&client.tenants().await?, ui),
         TenantCommand::Show { name } => show_tenant(client, &name, ui).await,
         TenantCommand::Set { name, fields } => set_tenant(client, name, *fields, ui).await,
-        TenantCommand::Delete { name } => {
-            client.delete_tenant(name.as_str()).await.map_err(|e| Failure::with_list_hint(e, "tenant list"))?;
-            Ok(ui.print_result(&json!({ "deleted": name }), &name, format_args!("deleted tenant {name}"))?)
+        TenantCommand::Delete { name, purge, yes } => {
+            let purge = match (purge, yes) {
+                (false, _) => Purge::No,
+                (true, false) => Purge::Unconfirmed,
+                (true, true) => Purge::Confirmed,
+            };
+            deletion::delete_tenant(client, &name, purge, ui).await
         }
     }
 }

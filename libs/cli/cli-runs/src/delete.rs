@@ -39,7 +39,15 @@ pub async fn run(client: &Client, options: &DeleteOptions, ui: &mut Ui) -> Comma
             ui.print_line(format_args!("task {}", accepted.name))?;
         }
         let what = wait::Wait { objects, resumed, ..wait::Wait::new(&accepted, options.waiting.timeout) };
-        let failure = wait::run_until_interrupt(&client, &what, ui).await.err();
+        let mut failure = wait::run_until_interrupt(&client, &what, ui).await.err();
+        if options.purge && failure.is_none() {
+            failure = client.purge_task(&accepted.id.to_string()).await.err().map(Failure::from);
+        }
+        match (options.purge, &failure) {
+            (true, None) => report!("purged task {}", accepted.name),
+            (true, Some(_)) => report!("note: task {} is not purged; repeat this command", accepted.name),
+            (false, _) => {}
+        }
         let is_interrupted = failure.as_ref().is_some_and(Failure::is_interrupt);
         failures.extend(failure);
         if is_interrupted {
@@ -73,11 +81,15 @@ async fn request_deletion(
 ) -> Result<Option<SentDeletion>, Failure> {
     let (client, status) = find::find_task_to_change(client, task).await?;
     let name = &status.name;
+    let id = status.id.to_string();
     if status.state == State::RolledBack {
-        ui.print_result(&accepted_deletion(&status), name, format_args!("task {name} was deleted already"))?;
+        let text = match options.purge {
+            true => client.purge_task(&id).await.map(|()| format!("purged task {name}"))?,
+            false => format!("task {name} was deleted already"),
+        };
+        ui.print_result(&accepted_deletion(&status), name, text)?;
         return Ok(None);
     }
-    let id = status.id.to_string();
     if options.dry_run {
         if options.tasks.len() > 1 && matches!(ui.format, OutputFormat::Table | OutputFormat::Wide) {
             ui.print_line(format_args!("task {name}"))?;
@@ -89,7 +101,7 @@ async fn request_deletion(
     } else {
         client.delete_task(&id).await?
     };
-    if options.waiting.wait {
+    if options.waiting.wait || options.purge {
         // Only in the state DONE does the status list all objects of the task. After a failure, for example, those of
         // earlier revisions may be missing.
         let objects =

@@ -183,6 +183,14 @@ impl UploadStore {
         if is_shared { self.delete_lists(&self.list_uses().await?, is_released).await } else { Ok(()) }
     }
 
+    /// Deletes everything, because the tenant is deleted.
+    pub async fn delete_all(&self) -> io::Result<()> {
+        for folder in ["lists", "parts", "uses", "claims", "sweeps"] {
+            self.0.retain(folder, |_| false).await?;
+        }
+        Ok(())
+    }
+
     /// Deletes the uploads that no task has used since a day before `now`.
     pub async fn delete_expired(&self, now: Timestamp) -> Result<(), UploadError> {
         self.delete_lists(&self.list_uses().await?, |list| list.modified < now - UNUSED_LIFETIME).await

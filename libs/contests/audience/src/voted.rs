@@ -1,6 +1,6 @@
 //! The cookie in which a browser remembers that it has voted, so that `ingest` can say so without asking a store.
 
-use contests::Round;
+use std::fmt::Display;
 
 use crate::Identity;
 
@@ -14,7 +14,8 @@ const MAX_MARKS: usize = 256;
 /// Ballots that one voter has sent from a browser in one round. It only decides what the page shows.
 #[derive(Debug, Clone)]
 pub struct SentBallots {
-    round: Round,
+    /// Number of the round, with the edition of the contest.
+    round: String,
     voter: Identity,
     /// One per ballot: a digest of its id, or of the choice that it rates.
     marks: Vec<String>,
@@ -22,8 +23,8 @@ pub struct SentBallots {
 
 impl SentBallots {
     /// Reads the cookie. The result is empty if that belongs to another round or voter.
-    pub fn read(cookie: &str, round: Round, voter: Identity) -> Self {
-        let mut sent = Self { round, voter, marks: vec![] };
+    pub fn read(cookie: &str, round: impl Display, voter: Identity) -> Self {
+        let mut sent = Self { round: round.to_string(), voter, marks: vec![] };
         let marks = cookie.strip_prefix(&sent.to_cookie()).unwrap_or_default().split('.');
         let is_mark = |mark: &&str| mark.len() == DIGITS && mark.bytes().all(|byte| byte.is_ascii_hexdigit());
         sent.marks = marks.filter(is_mark).take(MAX_MARKS).map(str::to_owned).collect();
@@ -31,8 +32,8 @@ impl SentBallots {
     }
 
     /// Returns true if the cookie says that anybody has voted from this browser in this round.
-    pub fn is_from_round(cookie: &str, round: Round) -> bool {
-        cookie.split_once('.').is_some_and(|(number, _)| number.parse() == Ok(round))
+    pub fn is_from_round(cookie: &str, round: impl Display) -> bool {
+        cookie.split_once('.').is_some_and(|(number, _)| number == round.to_string())
     }
 
     /// Returns true if the voter has sent nothing.

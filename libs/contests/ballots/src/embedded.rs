@@ -4,6 +4,7 @@
 //! queries. Generated ids sort by time, so the rows of new ballots are stored next to each other.
 
 mod claims;
+mod erasure;
 mod insert;
 mod ledger;
 mod log;
@@ -13,7 +14,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use ::embedded::Database;
 use async_trait::async_trait;
-use contests::{BallotVerdict, LedgerEntry};
+use contests::{BallotVerdict, LedgerEntry, forgetting::Forgetting};
 use futures::{
     StreamExt, TryStreamExt,
     stream::{self, BoxStream},
@@ -263,6 +264,18 @@ impl BallotLog for EmbeddedBallots {
 
     async fn delete_expired_places(&self, contest: &str) -> Result<(), Error> {
         claims::delete_expired_places(self, contest).await
+    }
+
+    async fn delete_round(&self, contest: &str) -> Result<(), Error> {
+        erasure::delete_round(self, contest).await
+    }
+
+    async fn forget_voter(&self, contest: &str, voter: &Forgetting) -> Result<u64, Error> {
+        erasure::forget_voter(self, contest, voter).await
+    }
+
+    async fn replace_increments(&self, entry: &LedgerEntry) -> Result<(), Error> {
+        erasure::replace_increments(self, entry).await
     }
 
     async fn check_ready(&self) -> Result<(), Error> {

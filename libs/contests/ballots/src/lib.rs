@@ -21,7 +21,9 @@ use std::{collections::BTreeMap, time::Duration};
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use contests::{BallotVerdict, Batch, Definition, LedgerEntry, audit::ProducerSummary, standings::Totals};
+use contests::{
+    BallotVerdict, Batch, Definition, LedgerEntry, audit::ProducerSummary, forgetting::Forgetting, standings::Totals,
+};
 use futures::stream::BoxStream;
 use jiff::Timestamp;
 pub use key::KeyDigest;
@@ -161,6 +163,16 @@ pub trait BallotLog: Send + Sync + 'static {
     async fn delete_expired_places(&self, _contest: &str) -> Result<(), Error> {
         Ok(())
     }
+
+    /// Deletes everything of a round: log, ledger, places and registered keys.
+    async fn delete_round(&self, contest: &str) -> Result<(), Error>;
+
+    /// Removes a voter from the log of a round, and deletes the voter's places. Returns the number of changed rows. Reads
+    /// the whole log.
+    async fn forget_voter(&self, contest: &str, voter: &Forgetting) -> Result<u64, Error>;
+
+    /// Replaces the increments of a stored entry, after a voter was removed from them.
+    async fn replace_increments(&self, entry: &LedgerEntry) -> Result<(), Error>;
 
     /// Publishes this process's batches in flight and replaces its previous report. The report need not survive a
     /// crash. Stores of a single process ignore it.

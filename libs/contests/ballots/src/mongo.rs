@@ -2,13 +2,14 @@
 //!
 //! Writes use `w: majority, j: true` and reads go to the primary with read concern `majority`, so confirmed data
 //! survives every fail-over. No transactions are needed: unique keys decide between concurrent writers. Collections:
-//! `ballots`, `claims` (places of voters), `keys` (of tallies), `ledger`, `contests`, `producers`, and `hands` for
-//! reports, which need not be durable.
+//! `ballots`, `claims` (places of voters), `keys` (of tallies), `ledger`, `contests`, `producers`, `deleted`, and `hands`
+//! for reports, which need not be durable.
 
 mod claims;
 mod collections;
 mod connect;
 mod connect_error;
+mod erasure;
 mod errors;
 mod indexes;
 mod insert;
@@ -30,7 +31,7 @@ use std::{
 
 use async_trait::async_trait;
 pub use connect_error::ConnectError;
-use contests::{BallotVerdict, LedgerEntry};
+use contests::{BallotVerdict, LedgerEntry, forgetting::Forgetting};
 use futures::{
     StreamExt, TryFutureExt, TryStreamExt,
     future::BoxFuture,
@@ -52,6 +53,8 @@ use crate::{
 const OPERATION_TIMEOUT: Duration = Duration::from_secs(8);
 /// Timeout of long reads, which no consumer waits for, and of each part of a stream.
 const LONG_TIMEOUT: Duration = Duration::from_secs(60);
+/// Timeout of changes that go through the whole log of a round, which may have a hundred million ballots.
+const ERASURE_TIMEOUT: Duration = Duration::from_mins(30);
 /// Rows per part of a stream.
 const STREAM_BATCH_ROWS: u32 = 500;
 /// Error code for an `_id` or unique key that exists already.
@@ -230,6 +233,18 @@ impl BallotLog for MongoBallots {
 
     async fn delete_expired(&self, contest: &str, before: Timestamp) -> Result<u64, Error> {
         self.run_operation("expire", log::delete_expired(&self.0, contest, before)).await
+    }
+
+    async fn delete_round(&self, contest: &str) -> Result<(), Error> {
+        self.run_within(ERASURE_TIMEOUT, "erase", erasure::delete_round(&self.0, contest)).await
+    }
+
+    async fn forget_voter(&self, contest: &str, voter: &Forgetting) -> Result<u64, Error> {
+        self.run_within(ERASURE_TIMEOUT, "erase", erasure::forget_voter(&self.0, contest, voter)).await
+    }
+
+    async fn replace_increments(&self, entry: &LedgerEntry) -> Result<(), Error> {
+        self.run_operation("erase", erasure::replace_increments(&self.0, entry)).await
     }
 
     async fn publish_report(&self, report: &InFlightReport) -> Result<(), Error> {

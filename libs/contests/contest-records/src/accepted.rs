@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ContestRecords;
 
-const ACCEPTED: &str = "_accepted/";
+pub(crate) const ACCEPTED: &str = "_accepted/";
 const LOSS: &str = "loss";
 /// Stores show the time of a write in whole seconds. So a record may change for this long without showing it.
 const TIME_RESOLUTION: Duration = Duration::from_secs(2);

@@ -1,6 +1,8 @@
 //! Stores contests: a definition per revision, the current revision, the gate, and the withdrawal after the contest's
 //! file was removed.
 
+use std::collections::HashSet;
+
 use blobs::Error;
 use bytes::Bytes;
 use contests::{ContestRevision, Definition, Gate, NumberedGate};
@@ -9,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::ContestRecords;
 
-const CONTESTS: &str = "_contests/";
+pub(crate) const CONTESTS: &str = "_contests/";
 const CURRENT: &str = "current";
 const WITHDRAWN: &str = "withdrawn";
 /// Exists until the first ballot. Contests of earlier versions lack it, because they may have ballots.
@@ -18,10 +20,6 @@ const REVEALED: &str = "revealed";
 const GATE_CHANGES: &str = "gates/";
 /// Maximum number of attempts to change a gate. Concurrent changes are rare, because people send the commands.
 const MAX_ATTEMPTS: usize = 32;
-
-fn contest_key(name: &str, part: &str) -> String {
-    format!("{CONTESTS}{name}/{part}")
-}
 
 /// Times of the last changes of a contest, by the store's clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -66,12 +64,12 @@ impl ContestRecords {
         self.refuse_changed_rules(definition, current).await?;
         self.store_revision(definition).await?;
         if is_new {
-            self.blobs.create_json(&contest_key(name, UNVOTED), &true).await?;
+            self.blobs.create_json(&self.key(name, UNVOTED)?, &true).await?;
         }
         if current == Some(revision) {
             return Ok(());
         }
-        self.blobs.put_json(&contest_key(name, CURRENT), &revision).await
+        self.blobs.put_json(&self.key(name, CURRENT)?, &revision).await
     }
 
     /// Fails with [`Error::Refused`] if a tally had another meaning in an earlier revision, because the counters keep
@@ -84,7 +82,7 @@ impl ContestRecords {
     /// Stores a definition without making it the current revision. Fails if it redefines a tally.
     pub async fn store_revision(&self, definition: &Definition) -> Result<(), Error> {
         let (name, revision) = (definition.name.as_str(), definition.revision());
-        let key = contest_key(check_name(name)?, &revision.to_string());
+        let key = self.key(name, &revision.to_string())?;
         let body = Bytes::copy_from_slice(definition.canonical_json().as_bytes());
         match self.blobs.get(&key).await? {
             None => {
@@ -100,7 +98,7 @@ impl ContestRecords {
 
     /// Records that a contest has accepted a ballot.
     pub async fn note_first_ballot(&self, name: &str) -> Result<(), Error> {
-        self.blobs.delete(&contest_key(check_name(name)?, UNVOTED)).await
+        self.blobs.delete(&self.key(name, UNVOTED)?).await
     }
 
     async fn refuse_changed_rules(
@@ -115,7 +113,7 @@ impl ContestRecords {
             read => read?,
         };
         match earlier.and_then(|earlier| definition.find_changed_rule(&earlier)) {
-            Some(key) if self.blobs.get(&contest_key(&definition.name, UNVOTED)).await?.is_none() => {
+            Some(key) if self.blobs.get(&self.key(&definition.name, UNVOTED)?).await?.is_none() => {
                 Err(Error::Refused(format!(
                     "`{key}` cannot change like this after the first ballot; keep it as it was, or create another contest"
                 )))
@@ -134,7 +132,7 @@ impl ContestRecords {
         {
             return Ok(());
         }
-        let prefix = contest_key(check_name(&definition.name)?, "");
+        let prefix = self.key(&definition.name, "")?;
         for entry in self.blobs.list(&prefix, None, usize::MAX).await? {
             let Some(revision) = entry.key.strip_prefix(&prefix).and_then(|part| part.parse().ok()) else { continue };
             let Some(earlier) = self.read_definition(&definition.name, revision).await? else { continue };
@@ -150,7 +148,7 @@ impl ContestRecords {
 
     /// Returns the definition of a contest at a revision.
     pub async fn read_definition(&self, name: &str, revision: ContestRevision) -> Result<Option<Definition>, Error> {
-        let key = contest_key(check_name(name)?, &revision.to_string());
+        let key = self.key(name, &revision.to_string())?;
         let Some(body) = self.blobs.get(&key).await? else { return Ok(None) };
         let text = String::from_utf8_lossy(&body);
         let definition = Definition::parse_canonical_json(&text).map_err(|_| Error::Corrupt {
@@ -162,19 +160,19 @@ impl ContestRecords {
 
     /// Returns the current revision of a contest.
     pub async fn read_current_revision(&self, name: &str) -> Result<Option<ContestRevision>, Error> {
-        self.blobs.read_json(&contest_key(check_name(name)?, CURRENT)).await
+        self.blobs.read_json(&self.key(name, CURRENT)?).await
     }
 
     /// Returns every stored revision of a contest.
     pub async fn list_revisions(&self, name: &str) -> Result<Vec<ContestRevision>, Error> {
-        let prefix = contest_key(check_name(name)?, "");
+        let prefix = self.key(name, "")?;
         let entries = self.blobs.list(&prefix, None, usize::MAX).await?;
         Ok(entries.iter().filter_map(|entry| entry.key.strip_prefix(&prefix)?.parse().ok()).collect())
     }
 
     /// Returns the times of a contest's last changes.
     pub async fn find_contest_changes(&self, name: &str) -> Result<ContestChanges, Error> {
-        let prefix = contest_key(check_name(name)?, "");
+        let prefix = self.key(name, "")?;
         let entries = self.blobs.list(&prefix, None, usize::MAX).await?;
         let parts = || entries.iter().filter_map(|entry| Some((entry.key.strip_prefix(&prefix)?, entry.modified)));
         let revisions = parts().filter(|(part, _)| part.parse::<ContestRevision>().is_ok()).count();
@@ -183,11 +181,21 @@ impl ContestRecords {
         Ok(ContestChanges { redefined: current.filter(|_| revisions > 1), commanded })
     }
 
-    /// Returns the names of all contests with a current revision.
+    /// Returns the stored names of all contests with a current revision, in all editions.
     pub async fn list_contests(&self) -> Result<Vec<String>, Error> {
+        Ok(self.list_withdrawals().await?.into_iter().map(|(name, _)| name).collect())
+    }
+
+    /// Returns the same names, each with true if the contest is withdrawn.
+    pub async fn list_withdrawals(&self) -> Result<Vec<(String, bool)>, Error> {
         let entries = self.blobs.list(CONTESTS, None, usize::MAX).await?;
-        let name = |key: &str| Some(key.strip_prefix(CONTESTS)?.strip_suffix(CURRENT)?.strip_suffix('/')?.to_owned());
-        Ok(entries.iter().filter_map(|entry| name(&entry.key)).collect())
+        let list_names = |part: &'static str| {
+            entries
+                .iter()
+                .filter_map(move |entry| entry.key.strip_prefix(CONTESTS)?.strip_suffix(part)?.strip_suffix('/'))
+        };
+        let withdrawn: HashSet<&str> = list_names(WITHDRAWN).collect();
+        Ok(list_names(CURRENT).map(|name| (name.to_owned(), withdrawn.contains(name))).collect())
     }
 
     /// Returns the gate of a contest. Empty before the first command.
@@ -198,7 +206,7 @@ impl ContestRecords {
     /// Returns the gate with the progress of the reveal.
     pub async fn read_revealed_gate(&self, definition: &Definition) -> Result<NumberedGate, Error> {
         let name = &definition.name;
-        let key = contest_key(check_name(name)?, REVEALED);
+        let key = self.key(name, REVEALED)?;
         let (mut last, record) =
             futures::try_join!(self.read_last_gate(name), self.blobs.read_json::<RevealRecord>(&key))?;
         let is_current =
@@ -210,7 +218,7 @@ impl ContestRecords {
     /// Records the best revealed place. It applies until the gate with this number changes.
     pub async fn put_reveal(&self, definition: &Definition, gate: u32, place: u64) -> Result<(), Error> {
         let record = RevealRecord { gate, scheduled_end: definition.open.to, place };
-        self.blobs.put_json(&contest_key(check_name(&definition.name)?, REVEALED), &record).await
+        self.blobs.put_json(&self.key(&definition.name, REVEALED)?, &record).await
     }
 
     /// Returns the gate if there are changes after number `known`. Without changes, needs only a single read.
@@ -226,7 +234,7 @@ impl ContestRecords {
     /// Returns the gate with the number after `known`, if it was stored already. Needs a single read.
     pub async fn read_next_gate(&self, name: &str, known: u32) -> Result<Option<NumberedGate>, Error> {
         let number = known + 1;
-        let gate = self.blobs.read_json(&gate_key(check_name(name)?, number)).await?;
+        let gate = self.blobs.read_json(&self.gate_key(name, number)?).await?;
         Ok(gate.map(|gate| NumberedGate { number, gate }))
     }
 
@@ -241,7 +249,7 @@ impl ContestRecords {
             let NumberedGate { number: last, mut gate } = self.read_last_gate(name).await?;
             command(&mut gate).map_err(GateChangeError::Refused)?;
             let number = last + 1;
-            if self.blobs.create_json(&gate_key(name, number), &gate).await? {
+            if self.blobs.create_json(&self.gate_key(name, number)?, &gate).await? {
                 return Ok(NumberedGate { number, gate });
             }
         }
@@ -251,40 +259,43 @@ impl ContestRecords {
 
     /// Records when a contest stopped taking ballots because its file was removed. The first record wins.
     pub async fn withdraw_contest(&self, name: &str, since: Timestamp) -> Result<(), Error> {
-        self.blobs.create_json(&contest_key(check_name(name)?, WITHDRAWN), &since).await.map(drop)
+        self.blobs.create_json(&self.key(name, WITHDRAWN)?, &since).await.map(drop)
     }
 
     /// Records that the file of a contest exists again.
     pub async fn restore_contest(&self, name: &str) -> Result<(), Error> {
-        self.blobs.delete(&contest_key(check_name(name)?, WITHDRAWN)).await
+        self.blobs.delete(&self.key(name, WITHDRAWN)?).await
     }
 
     /// Returns when a contest stopped taking ballots because its file was removed. `None` if the file exists.
     pub async fn read_withdrawal(&self, name: &str) -> Result<Option<Timestamp>, Error> {
-        self.blobs.read_json(&contest_key(check_name(name)?, WITHDRAWN)).await
+        self.blobs.read_json(&self.key(name, WITHDRAWN)?).await
     }
 
-    async fn read_last_gate(&self, name: &str) -> Result<NumberedGate, Error> {
-        let changes = contest_key(check_name(name)?, GATE_CHANGES);
+    /// Returns the gate of a contest with its number.
+    pub async fn read_last_gate(&self, name: &str) -> Result<NumberedGate, Error> {
+        let changes = self.key(name, GATE_CHANGES)?;
         let entries = self.blobs.list(&changes, None, usize::MAX).await?;
         let parse_number = |key: &str| key.strip_prefix(&changes)?.parse().ok();
         let Some(number) = entries.last().and_then(|entry| parse_number(&entry.key)) else {
-            return Ok(NumberedGate::default());
+            return Ok(self.create_first_gate());
         };
-        Ok(NumberedGate { number, gate: self.blobs.read_json(&gate_key(name, number)).await?.unwrap_or_default() })
+        let gate = self.blobs.read_json(&self.gate_key(name, number)?).await?;
+        Ok(NumberedGate { number, gate: gate.unwrap_or_else(|| self.create_first_gate().gate) })
     }
-}
 
-/// Returns the key of the gate with this number. Each change creates a record with the whole gate, and the last record
-/// is valid.
-fn gate_key(name: &str, number: u32) -> String {
-    contest_key(name, &format!("{GATE_CHANGES}{number:06}"))
-}
-
-/// Checks a name, which may come from any caller, before it becomes part of a key.
-fn check_name(name: &str) -> Result<&str, Error> {
-    if contests::definition::is_contest_name(name) {
-        return Ok(name);
+    /// Returns the gate of a contest before its first command.
+    pub fn create_first_gate(&self) -> NumberedGate {
+        NumberedGate { number: 0, gate: Gate { edition: self.edition, ..Gate::default() } }
     }
-    Err(Error::Corrupt { key: CONTESTS.to_owned(), reason: "not the name of a contest".to_owned() })
+
+    fn key(&self, name: &str, part: &str) -> Result<String, Error> {
+        Ok(format!("{CONTESTS}{}/{part}", self.qualify(name)?))
+    }
+
+    /// Returns the key of the gate with this number. Each change creates a record with the whole gate, and the last
+    /// record is valid.
+    fn gate_key(&self, name: &str, number: u32) -> Result<String, Error> {
+        self.key(name, &format!("{GATE_CHANGES}{number:06}"))
+    }
 }

@@ -1,6 +1,7 @@
 //! Messages of the HTTP interface for contests. The conventions of `domain::api` apply.
 
 mod ballots;
+mod deletion;
 mod organizers;
 
 use std::collections::BTreeMap;
@@ -11,6 +12,7 @@ use utoipa::ToSchema;
 
 pub(crate) use ballots::is_zero;
 pub use ballots::{CastAnswer, Ids, Rejected};
+pub use deletion::{DeletionCommand, DeletionPlan, DeletionProgress, ForgetCommand, ForgottenVoter};
 pub use organizers::{
     Codes, ContestFiles, GateChange, GateCommand, LossCommand, RevealCommand, RoundCommand, SharedAddress,
     StoredContest,

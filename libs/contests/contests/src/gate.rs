@@ -4,7 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::{Round, definition::OpenPeriod};
+use crate::{Edition, Round, definition::OpenPeriod};
 
 #[cfg(test)]
 mod tests;
@@ -65,6 +65,9 @@ pub struct Gate {
     /// Round that accepts the ballots; absent for the first.
     #[serde(default, skip_serializing_if = "Round::is_first")]
     pub round: Round,
+    /// Number of contests that have had this name, including deleted ones; absent for the first.
+    #[serde(default, skip_serializing_if = "Edition::is_first")]
+    pub edition: Edition,
     /// Best place that the organizer has revealed since the last command.
     // A record of its own, too, because final standings stop being final for some seconds after each change of the gate.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -91,6 +94,11 @@ pub struct NumberedGate {
 }
 
 impl Gate {
+    /// Returns the [log name](crate::round) of the gate's round.
+    pub fn name_log(&self, contest: &str) -> String {
+        self.round.name_log(&self.edition.qualify(contest))
+    }
+
     /// Adds a command. Drops commands for the same time or later, because the newest command applies until the next one:
     /// a contest that was closed today must not open tomorrow by an older plan. Also drops past commands that no longer
     /// apply.
@@ -125,7 +133,8 @@ impl Gate {
         }
         // A command at the start of the schedule overrides that start.
         let times = [Timestamp::UNIX_EPOCH].into_iter().chain(period.from);
-        Some(Self { steps: times.map(|at| GateStep { open: false, at }).collect(), round, ..Self::default() })
+        let steps = times.map(|at| GateStep { open: false, at }).collect();
+        Some(Self { steps, round, edition: self.edition, ..Self::default() })
     }
 
     /// Returns the state at `now`. The latest step decides: the schedule's start or end, or a command. If a command has

@@ -8,7 +8,7 @@ use std::{fmt, num::NonZeroU32, str::FromStr};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use crate::definition::is_contest_name;
+use crate::edition::{self, parse_stored_name};
 
 /// Separates the contest from the round in a log name. No contest's name contains it.
 const SEPARATOR: char = '~';
@@ -38,7 +38,13 @@ impl Round {
         NonZeroU32::new(self.0.get() - 1).map(Self)
     }
 
-    /// Returns the log name of this round of a contest: `songs` for the first, then `songs~2`.
+    /// Returns this round and all earlier ones, the latest first.
+    pub fn list_up_to(self) -> impl Iterator<Item = Self> {
+        std::iter::successors(Some(self), |round| round.previous())
+    }
+
+    /// Returns the log name of this round: `songs` for the first, then `songs~2`. `contest` is a
+    /// [stored name](crate::edition).
     pub fn name_log(self, contest: &str) -> String {
         if self.is_first() { contest.to_owned() } else { format!("{contest}{SEPARATOR}{self}") }
     }
@@ -64,7 +70,7 @@ impl FromStr for Round {
     }
 }
 
-/// Returns the contest and the round of a log name; `None` for any other text.
+/// Returns the stored name and the round of a log name; `None` for any other text.
 pub fn parse_log_name(name: &str) -> Option<(&str, Round)> {
     let (contest, round) = match name.split_once(SEPARATOR) {
         None => (name, Round::FIRST),
@@ -72,12 +78,12 @@ pub fn parse_log_name(name: &str) -> Option<(&str, Round)> {
             (contest, number.parse().ok().filter(|round: &Round| round.name_log(contest) == name)?)
         }
     };
-    is_contest_name(contest).then_some((contest, round))
+    parse_stored_name(contest).map(|_| (contest, round))
 }
 
-/// Returns the contest of a log name.
+/// Returns the contest of a log name, without round and edition.
 pub fn strip_round(name: &str) -> &str {
-    name.split_once(SEPARATOR).map_or(name, |(contest, _)| contest)
+    name.split_once([SEPARATOR, edition::SEPARATOR]).map_or(name, |(contest, _)| contest)
 }
 
 #[cfg(test)]
@@ -89,7 +95,11 @@ mod tests {
         let second = Round::FIRST.next();
         assert_eq!([Round::FIRST, second].map(|round| round.name_log("songs")), ["songs", "songs~2"]);
         assert_eq!(parse_log_name("songs~2"), Some(("songs", second)));
-        for name in ["songs~1", "songs~0", "songs~02", "songs~+2", "songs~", "~2", "songs~2~2", "Songs"] {
+        let later = second.name_log(&crate::Edition::FIRST.next().qualify("songs"));
+        assert_eq!((parse_log_name(&later), strip_round(&later)), (Some(("songs_2", second)), "songs"));
+        for name in
+            ["songs~1", "songs~0", "songs~02", "songs~+2", "songs~", "~2", "songs~2~2", "Songs", "songs_1", "songs~2_2"]
+        {
             assert_eq!(parse_log_name(name), None, "{name}");
         }
     }

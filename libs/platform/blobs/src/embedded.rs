@@ -4,7 +4,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use embedded::Database;
 use jiff::Timestamp;
-use rusqlite::{Connection, OptionalExtension, Row, params};
+use rusqlite::{Connection, OptionalExtension, Row, Transaction, params};
 
 use crate::{BlobEntry, Blobs, Error};
 
@@ -27,6 +27,9 @@ const DELETE: &str = "DELETE FROM blobs WHERE key = ?1";
 /// Number of entries that a list reads on the caller's thread. A task has fewer records, and a short read is faster
 /// than a switch to another thread.
 const MAX_INLINE_ENTRIES: usize = 64;
+
+/// Prefix of the autoscaler's records, which it deletes all the time. They are no reason to write a large file again.
+const ROTATING_PREFIX: &str = "_scaling/";
 
 /// Blobs in a data folder.
 #[derive(Debug, Clone)]
@@ -96,7 +99,10 @@ impl Blobs for EmbeddedBlobs {
 
     async fn delete(&self, key: &str) -> Result<(), Error> {
         let key = key.to_owned();
-        self.0.write_statement(move |tx| tx.prepare_cached(DELETE)?.execute([key])).await?;
-        Ok(())
+        let delete = move |tx: &Transaction<'_>| {
+            let has_deleted = tx.prepare_cached(DELETE)?.execute([&key])? > 0;
+            if has_deleted && !key.starts_with(ROTATING_PREFIX) { embedded::note_erasure(tx) } else { Ok(()) }
+        };
+        Ok(self.0.write(delete).await?)
     }
 }

@@ -11,9 +11,13 @@ pub mod object;
 
 use async_trait::async_trait;
 use bytes::Bytes;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
 pub use measured_blobs::MeasuredBlobs;
 pub use object::conditional::PROBE_KEY;
+
+/// Number of blobs that are deleted at the same time.
+const CONCURRENT_DELETIONS: usize = 16;
 
 /// Error of a blob store.
 #[derive(Debug, thiserror::Error)]
@@ -92,4 +96,17 @@ pub trait Blobs: Send + Sync + 'static {
 
     /// Deletes a blob if it exists. Durable on return.
     async fn delete(&self, key: &str) -> Result<(), Error>;
+}
+
+impl dyn Blobs {
+    /// Deletes all blobs that begin with `prefix`, which ends with `/`.
+    pub async fn delete_folder(&self, prefix: &str) -> Result<(), Error> {
+        self.delete_all(self.list(prefix, None, usize::MAX).await?.into_iter().map(|entry| entry.key).collect()).await
+    }
+
+    /// Deletes blobs, several at the same time.
+    pub async fn delete_all(&self, keys: Vec<String>) -> Result<(), Error> {
+        let deletions = stream::iter(keys).map(|key| async move { self.delete(&key).await });
+        deletions.buffer_unordered(CONCURRENT_DELETIONS).try_collect().await
+    }
 }

@@ -7,6 +7,7 @@
 //! Each user of the database creates its own tables with [`Database::create_tables`] and never opens SQLite itself.
 
 mod checkpointer;
+mod compaction;
 mod database;
 mod error;
 mod fault;
@@ -16,6 +17,7 @@ mod lock;
 mod readers;
 mod writer;
 
+pub use compaction::{compact, note_erasure};
 pub use database::Database;
 pub use error::{Error, Fault};
 pub use lock::FolderLock;

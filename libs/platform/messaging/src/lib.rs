@@ -13,12 +13,16 @@ pub mod topology;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use futures::future::try_join_all;
 pub use handler::{Delivery, DeliveryGuard, Handler, HandlerError};
 pub use message::{DeadLetter, MAX_MESSAGE_BYTES, Message, Route};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::topology::{QueueSet, delay_queue_name, suspects_queue_name};
+
+/// Number of dead letters that a search keeps in memory.
+const MAX_SEARCHED_LETTERS: usize = 10_000;
 
 /// Error of a publish.
 #[derive(Debug, thiserror::Error)]
@@ -153,4 +157,20 @@ pub trait Bus: Send + Sync + 'static {
 
     /// Deletes a dead letter, by message id. Returns `false` if there is no such letter.
     async fn delete_dead_letter(&self, id: &str) -> Result<bool, DeadLetterError>;
+
+    /// Deletes the selected ones among the oldest 10,000 dead letters, until none of those is selected.
+    async fn delete_dead_letters(
+        &self,
+        is_selected: &(dyn for<'a> Fn(&'a DeadLetter) -> bool + Sync),
+    ) -> Result<(), DeadLetterError> {
+        loop {
+            let mut letters = self.list_dead_letters(MAX_SEARCHED_LETTERS).await?;
+            let is_all = letters.len() < MAX_SEARCHED_LETTERS;
+            letters.retain(is_selected);
+            try_join_all(letters.iter().map(|letter| self.delete_dead_letter(&letter.id))).await?;
+            if is_all || letters.is_empty() {
+                return Ok(());
+            }
+        }
+    }
 }

@@ -128,6 +128,12 @@ impl Recording {
         self.series.retain(|query, _| matches(query));
     }
 
+    /// Removes the decisions that do not match.
+    pub fn retain_decisions(&mut self, matches: impl Fn(&RecordedDecision) -> bool) {
+        self.last.clear();
+        std::mem::take(&mut self.decisions).into_iter().filter(matches).for_each(|kept| self.add_decision(kept));
+    }
+
     /// Returns the approximate size in memory, in bytes.
     pub fn size(&self) -> usize {
         const DECISION_BYTES: usize = 600;

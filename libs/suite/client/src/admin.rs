@@ -16,7 +16,7 @@ use crate::{Client, CreatedToken, DeadLetter, Error, TokenRequest};
 const PROBE_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Client {
-    async fn send_command(&self, method: Method, url: Url) -> Result<(), Error> {
+    pub(crate) async fn send_command(&self, method: Method, url: Url) -> Result<(), Error> {
         self.send(&method, &url, |r| r).await.map(drop)
     }
 

@@ -8,6 +8,8 @@ mod admin;
 mod computations;
 #[cfg(feature = "platform")]
 mod contest;
+#[cfg(feature = "platform")]
+mod deletion;
 mod error;
 mod history;
 mod lines;

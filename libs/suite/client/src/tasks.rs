@@ -217,6 +217,11 @@ impl Client {
         self.request_json(Method::DELETE, url, |r| r.header("idempotency-key", &key)).await
     }
 
+    /// Removes the records, logs and state of a deleted task.
+    pub async fn purge_task(&self, task: &str) -> Result<(), Error> {
+        self.send_command(Method::POST, self.build_url(&["yaml", task, "purge"], &[])?).await
+    }
+
     /// Returns the objects that a deletion would remove or keep, without changing anything.
     pub async fn plan_deletion(&self, task: &str, keep_objects: bool) -> Result<DryRunResult, Error> {
         let query = [("dry_run", Some("true")), ("keep_objects", keep_objects.then_some("true"))];

@@ -31,6 +31,7 @@ mod health;
 mod job_ttl;
 mod jobs;
 mod kind_lookup;
+mod left_objects;
 mod logs;
 mod manual_fields;
 mod namespace_state;

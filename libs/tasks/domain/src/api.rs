@@ -10,6 +10,7 @@ mod history;
 mod plan;
 mod queue;
 mod receivers;
+mod remains;
 mod session;
 mod usage;
 
@@ -25,6 +26,7 @@ pub use history::{
 pub use plan::{Change, ChangeKind, DryRunResult, FieldChange, PlanSummary, PlannedTrial};
 pub use queue::{Priority, QueuedTask};
 pub use receivers::{CreatedReceiver, DeliveryAttempt, EventFormat, Receiver, ReceiverRequest};
+pub use remains::{KeptObjects, LeftObject, LeftState, PurgeProgress, TenantRemains};
 pub use session::{
     BrowserLogin, CurrentSession, DeviceLogin, LoginProof, LoginProvider, RedirectRequest, Session, SessionRequest,
 };

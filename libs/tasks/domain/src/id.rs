@@ -36,6 +36,12 @@ impl TaskId {
         self.0
     }
 
+    /// Returns the time at which the id was made.
+    pub fn find_time(&self) -> Option<jiff::Timestamp> {
+        let (seconds, nanoseconds) = self.0.get_timestamp()?.to_unix();
+        jiff::Timestamp::new(seconds.try_into().ok()?, nanoseconds.try_into().ok()?).ok()
+    }
+
     /// Returns the last twelve hexadecimal digits. They are random, and enough for a person to identify a task.
     pub fn suffix(&self) -> String {
         self.0.as_simple().to_string().split_off(20)

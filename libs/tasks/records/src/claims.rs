@@ -4,7 +4,7 @@
 //! claim with the next number. If several processes try this at the same time, only one can create it.
 
 use blobs::Error;
-use domain::{Revision, TaskId, TaskName, TenantName};
+use domain::{Revision, TaskId, TaskKey, TaskName, TenantName};
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 
@@ -51,7 +51,8 @@ pub enum IdempotencyClaim {
     OtherRequest,
 }
 
-/// Stored claim of a name. Claims are never changed or deleted. So creating claim 1 fails if the name was ever claimed.
+/// Stored claim of a name. Claims are never changed, and only a purge deletes them. So creating claim 1 fails if the
+/// name has any claim.
 #[derive(Serialize, Deserialize)]
 struct StoredNameClaim {
     /// Task that has the name. `None` if the sweep released the name.
@@ -175,10 +176,38 @@ impl Records {
                 .create_json(&keys::name_claim_key(tenant, name, number), &StoredNameClaim { task: Some(id) })
                 .await?
             {
+                self.restore_first_claim(tenant, name).await?;
                 return Ok(NameClaim::Claimed);
             }
         }
         Err(Error::Unavailable(format!("the name `{name}` is being claimed by others; try again")))
+    }
+
+    /// Deletes all claims of a name, whose keys contain it, unless a task other than this purged one has it.
+    pub(crate) async fn erase_name_claims(&self, key: &TaskKey, name: &TaskName) -> Result<(), Error> {
+        let tenant = &key.tenant;
+        let Some(last) = self.read_last_name_claim(tenant, name).await? else { return Ok(()) };
+        if last.holder.is_some_and(|holder| holder != key.id) {
+            return self.restore_first_claim(tenant, name).await;
+        }
+        let to_key = |number| keys::name_claim_key(tenant, name, number);
+        self.blobs.delete_all((2..last.number).map(to_key).collect()).await?;
+        if last.number > 1 {
+            self.blobs.delete(&to_key(last.number)).await?;
+        }
+        self.blobs.delete(&to_key(1)).await?;
+        match self.find_last_claim(tenant, name).await? {
+            Some(_) => self.restore_first_claim(tenant, name).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Makes sure that claim 1 exists, after a purge and a later claim may have overlapped. Both sides do this.
+    async fn restore_first_claim(&self, tenant: &TenantName, name: &TaskName) -> Result<(), Error> {
+        self.blobs
+            .create(&keys::name_claim_key(tenant, name, 1), encode(&StoredNameClaim { task: None }))
+            .await
+            .map(drop)
     }
 
     async fn is_old_claim(&self, tenant: &TenantName, name: &TaskName) -> Result<bool, Error> {

@@ -9,6 +9,14 @@ pub(crate) const TOKENS: &str = "_access/tokens/";
 pub(crate) const NAMESPACES: &str = "_access/namespaces/";
 pub(crate) const LOGINS: &str = "_access/logins/";
 pub(crate) const REVOKED_NOTES: &str = "_access/revoked/";
+/// Ids of each tenant's revoked tokens that have a note.
+pub(crate) const REVOKED_TOKENS: &str = "_access/revoked-of/";
+pub(crate) const DELETED_TENANTS: &str = "_access/deleted/";
+pub(crate) const KEPT_OBJECTS: &str = "_kept/";
+pub(crate) const PURGED: &str = "_purged/";
+pub(crate) const LOGS: &str = "_logs/";
+/// Changes whenever usage is deleted.
+pub(crate) const USAGE_DELETION: &str = "_usage-deletion";
 pub(crate) const AUDIT_LOG: &str = "_audit/";
 pub(crate) const USAGE: &str = "_usage/";
 pub(crate) const SECRETS: &str = "_secrets/";
@@ -54,7 +62,7 @@ pub(crate) fn record_key(key: &TaskKey, revision: Revision, part: &str) -> Strin
 }
 
 pub(crate) fn log_excerpts_key(key: &TaskKey) -> String {
-    format!("_logs/{}/{}", key.tenant, key.id)
+    format!("{LOGS}{}/{}", key.tenant, key.id)
 }
 
 /// Returns a key after every record of the task, and before the next task.

@@ -10,6 +10,7 @@
 //! _scaling/rules    _scaling/states/<number>    _scaling/recordings/<start>-<bytes>
 //! _versions/<tenant>/<service>/<number>    _expiries/<second>/<tenant>/<id>/<revision>    _follows/<tenant>/<id>
 //! _notify/receivers|secrets|attempts/<tenant>/<receiver>    _notify/contests/<round>    _announced/<tenant>/<id>
+//! _purged/<id>    _kept/<tenant>/<id>    _access/deleted/<tenant>    _access/revoked-of/<tenant>/<token id>
 //! ```
 //!
 //! A note is data that a consumer stores while it processes a command.
@@ -21,12 +22,14 @@
 mod access;
 mod audit_log;
 mod claims;
+mod deleted_tenants;
 mod expiries;
 mod follows;
 mod keys;
 mod log_excerpts;
 mod logins;
 mod namespaces;
+mod purge;
 mod receivers;
 mod scaling;
 mod sealed;
@@ -41,13 +44,14 @@ use std::sync::Arc;
 
 use blobs::{Blobs, Error, MeasuredBlobs, PROBE_KEY, json::encode};
 pub use claims::{IdempotencyClaim, NameClaim};
+pub use deleted_tenants::DeletedTenant;
 pub use expiries::Expiry;
 pub use logins::{Login, Membership};
 pub use namespaces::{CLAIM_TAKEOVER_AGE, NamespaceClaim};
 pub use receivers::{AnnouncedStates, ContestEnd, ReceiverSecret};
-pub use scaling::RecordingBlock;
+pub use scaling::{KEPT_SCALING_STATES, RecordingBlock};
 pub use secrets::SealedSecrets;
-pub use sweep::{IDEMPOTENCY_KEY_LIFETIME, SweepReport};
+pub use sweep::{IDEMPOTENCY_KEY_LIFETIME, SweepLimits, SweepReport};
 pub use task_keys::{RewrapReport, WrappingKeys};
 pub use tasks::{ABANDONED_AFTER, DELETION_TIMEOUT, ExistingRecords, LOST_AFTER, find_lost, find_unprocessed};
 pub use usage::{PodEnd, PodUsage, USAGE_BACKFILL_DAYS, find_day};

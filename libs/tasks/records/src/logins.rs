@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use crate::{
     Records,
     access::key_of_token,
-    keys::{LOGINS, REVOKED_NOTES},
+    keys::{LOGINS, REVOKED_NOTES, REVOKED_TOKENS},
     skip_invalid,
 };
 
@@ -75,6 +75,7 @@ impl Records {
     pub async fn revoke_token(&self, id: &str) -> Result<(), Error> {
         let Some(login) = key_of_token(LOGINS, id) else { return Ok(()) };
         if let Some(token) = skip_invalid(self.read_token(id).await)?.flatten().filter(|token| !token.note.is_empty()) {
+            self.blobs.put_json(&format!("{REVOKED_TOKENS}{}/{id}", token.tenant), &true).await?;
             self.blobs.put_json(&format!("{REVOKED_NOTES}{id}"), &token.note).await?;
         }
         // A renewal writes the login, then the token, and then deletes both if the login is gone.

@@ -114,6 +114,31 @@ impl Records {
         }
     }
 
+    /// Removes a deleted tenant from all claims, and deletes those of the namespaces that nobody has claimed since.
+    pub(crate) async fn erase_namespace_claims(&self, tenant: &TenantName) -> Result<(), Error> {
+        let all = self.blobs.list(keys::NAMESPACES, None, usize::MAX).await?;
+        for claims in all.chunk_by(|one, other| one.key.split('/').nth(2) == other.key.split('/').nth(2)) {
+            let mut holders = Vec::new();
+            for claim in claims {
+                let stored = crate::skip_invalid(self.blobs.read_json::<StoredNamespaceClaim>(&claim.key).await)?;
+                holders.push(stored.flatten().and_then(|stored| stored.tenant));
+            }
+            let Some(own) = holders.iter().rposition(|holder| holder.as_ref() == Some(tenant)) else { continue };
+            if holders[own + 1..].iter().all(Option::is_none) {
+                // The tenant's claim goes last, so that a repetition finds the others.
+                let mut others: Vec<String> = claims.iter().map(|claim| claim.key.clone()).collect();
+                let own = others.remove(own);
+                self.blobs.delete_all(others).await?;
+                self.blobs.delete(&own).await?;
+                continue;
+            }
+            for (claim, _) in claims.iter().zip(&holders).filter(|(_, holder)| holder.as_ref() == Some(tenant)) {
+                self.blobs.put_json(&claim.key, &new_claim(None)).await?;
+            }
+        }
+        Ok(())
+    }
+
     async fn read_last_namespace_claim(&self, namespace: &str) -> Result<Option<LastNamespaceClaim>, Error> {
         let claims = self.blobs.list(&keys::namespace_claims_prefix(namespace), None, usize::MAX).await?;
         let Some(entry) = claims.last() else { return Ok(None) };

@@ -152,6 +152,11 @@ impl Records {
         Ok(skip_invalid(self.blobs.read_json(&format!("{ANNOUNCED_CONTESTS}{log_name}")).await)?.flatten())
     }
 
+    /// Deletes that end.
+    pub async fn delete_announced_end(&self, log_name: &str) -> Result<(), Error> {
+        self.blobs.delete(&format!("{ANNOUNCED_CONTESTS}{log_name}")).await
+    }
+
     /// Replaces that end.
     pub async fn put_announced_end(&self, log_name: &str, end: ContestEnd) -> Result<(), Error> {
         self.blobs.put_json(&format!("{ANNOUNCED_CONTESTS}{log_name}"), &end).await

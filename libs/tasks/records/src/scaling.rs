@@ -1,7 +1,7 @@
 //! Stores the autoscaler's state and recordings.
 //!
 //! ```text
-//! _scaling/rules    _scaling/states/<number>    _scaling/recordings/<start>-<bytes>
+//! _scaling/rules    _scaling/states/<number>    _scaling/recordings/<start>-<bytes>    _scaling/erasures/<namespace>
 //! ```
 //!
 //! States form a chain: each state is created once, and the last is valid. So a process that lost the leadership cannot
@@ -19,8 +19,9 @@ use crate::Records;
 const RULES: &str = "_scaling/rules";
 const STATES: &str = "_scaling/states/";
 const RECORDINGS: &str = "_scaling/recordings/";
+const ERASURES: &str = "_scaling/erasures/";
 /// Number of last states to keep, because another process may still be reading an older one.
-const KEPT_STATES: u64 = 10;
+pub const KEPT_SCALING_STATES: u64 = 10;
 /// Maximum number of attempts to read the last state while another process replaces it.
 const MAX_ATTEMPTS: usize = 5;
 
@@ -79,11 +80,30 @@ impl Records {
         if !self.blobs.create_json(&state_key(number), state).await? {
             return Ok(false);
         }
-        if let Some(old) = number.checked_sub(KEPT_STATES) {
+        if let Some(old) = number.checked_sub(KEPT_SCALING_STATES) {
             // The new state is stored, so a failure here must not count. An old state does no harm.
             let _ = self.blobs.delete(&state_key(old)).await;
         }
         Ok(true)
+    }
+
+    /// Asks the autoscaler, if there has ever been one, to erase the history of the rules in a tenant's namespace.
+    pub async fn add_scaling_erasure(&self, namespace: &str) -> Result<(), Error> {
+        if self.blobs.list(STATES, None, 1).await?.is_empty() {
+            return Ok(());
+        }
+        self.blobs.put_json(&format!("{ERASURES}{namespace}"), &true).await
+    }
+
+    /// Returns these namespaces, with the times of the requests.
+    pub async fn list_scaling_erasures(&self) -> Result<Vec<(String, Timestamp)>, Error> {
+        let entries = self.blobs.list(ERASURES, None, usize::MAX).await?;
+        Ok(entries.into_iter().map(|entry| (entry.key[ERASURES.len()..].to_owned(), entry.modified)).collect())
+    }
+
+    /// Records that the history of a namespace is erased.
+    pub async fn delete_scaling_erasure(&self, namespace: &str) -> Result<(), Error> {
+        self.blobs.delete(&format!("{ERASURES}{namespace}")).await
     }
 
     /// Stores a recording.

@@ -5,11 +5,15 @@ use blobs::{
     Error,
     json::{decode, encode},
 };
-use domain::TaskKey;
-use serde::{Deserialize, Serialize, de::DeserializeOwned};
+use domain::{Revision, TaskKey};
+use serde::{
+    Deserialize, Serialize,
+    de::{DeserializeOwned, IgnoredAny},
+};
 use tls::SealingKey;
 
 use crate::Records;
+use crate::keys;
 
 /// Beginning of every [`SealedRecord`], and of no other record.
 const SEALED_START: &[u8] = br#"{"sealed":"#;
@@ -36,6 +40,16 @@ impl Records {
         let Some((key, secret)) = task_key else { return self.blobs.create_json(name, record).await };
         let sealed = SealingKey::derive(&secret, name).seal(encode(record).into());
         self.blobs.create_json(name, &SealedRecord { sealed, key, hidden }).await
+    }
+
+    /// Returns true if a revision has encrypted Secrets, and no entry of `secrets_key` opens them.
+    pub async fn lacks_key(&self, task: &TaskKey, revision: Revision) -> Result<bool, Error> {
+        let name = keys::record_key(task, revision, keys::RENDERED);
+        let Some(body) = self.blobs.get(&name).await?.filter(|body| body.starts_with(SEALED_START)) else {
+            return Ok(false);
+        };
+        let record: SealedRecord<IgnoredAny> = decode(&name, &body)?;
+        Ok(self.read_task_key(task, record.key).await?.is_none())
     }
 
     /// Reads a record. Returns its hidden form if it is encrypted and the task's key is not available.

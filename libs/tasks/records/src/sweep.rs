@@ -1,6 +1,6 @@
 //! Deletes records of commands that no service has processed, and old idempotency keys.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, HashMap};
 
 use blobs::{BlobEntry, Error};
 use domain::{Action, Revision, TaskId, TaskKey, TaskName, TenantName};
@@ -18,6 +18,18 @@ const MAX_CHECKED_CLAIM_AGE: SignedDuration = SignedDuration::from_hours(9 * 24)
 /// Age after which an idempotency key can be used for another request. The next sweep deletes its record.
 pub const IDEMPOTENCY_KEY_LIFETIME: SignedDuration = SignedDuration::from_hours(24);
 
+/// Time for which the marker of a purged task stays. Longer than any message waits.
+const PURGE_MARKER_LIFETIME: SignedDuration = SignedDuration::from_hours(8 * 24);
+
+/// Limits beyond which a sweep reports tasks.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct SweepLimits {
+    /// Time before which deleted tasks are due to be purged.
+    pub deleted_before: Option<Timestamp>,
+    /// Number of revisions that a task keeps.
+    pub revisions: Option<usize>,
+}
+
 /// Result of a sweep.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct SweepReport {
@@ -33,6 +45,10 @@ pub struct SweepReport {
     pub idempotency_keys: u64,
     /// Number of names that were released because their tasks do not exist.
     pub names: u64,
+    /// Tasks that the caller must purge if they are deleted, and those whose purge was interrupted.
+    pub purges: Vec<TaskKey>,
+    /// Tasks with more revisions than the limit.
+    pub long_histories: Vec<TaskKey>,
 }
 
 impl Records {
@@ -51,13 +67,24 @@ impl Records {
     /// If the store fails in the middle, logs the error and returns the report so far, because the caller has to act on
     /// the deletions in it. The next sweep continues.
     pub async fn sweep(&self, now: Timestamp) -> Result<SweepReport, Error> {
+        self.sweep_with_limits(now, SweepLimits::default()).await
+    }
+
+    /// Like [`Self::sweep`], and reports the tasks that are beyond these limits.
+    pub async fn sweep_with_limits(&self, now: Timestamp, limits: SweepLimits) -> Result<SweepReport, Error> {
         let mut report = SweepReport::default();
+        let mut purged = self.list_purged().await?;
         for tenant in self.list_tenants_with_task_records().await? {
-            let mut sweep = Sweep { records: self, tenant, now, report: &mut report };
+            let mut sweep = Sweep { records: self, tenant, now, limits, purged: &mut purged, report: &mut report };
             if let Err(error) = sweep.run().await {
                 tracing::warn!(%error, "sweep interrupted; the next one continues");
+                purged.clear();
                 break;
             }
+        }
+        let expired = purged.into_iter().filter(|(_, marked)| is_older(now, *marked, PURGE_MARKER_LIFETIME));
+        if let Err(error) = self.unmark_purged(expired.map(|(id, _)| id)).await {
+            tracing::warn!(%error, "could not delete the markers of purged tasks; the next sweep tries again");
         }
         for prefix in [keys::SECRETS, keys::TASK_KEYS, keys::FOLLOWS, keys::ANNOUNCED_TASKS] {
             if let Err(error) = self.sweep_secrets(prefix, now).await {
@@ -72,6 +99,9 @@ struct Sweep<'a> {
     records: &'a Records,
     tenant: TenantName,
     now: Timestamp,
+    limits: SweepLimits,
+    /// Markers of purged tasks, without those that still have records.
+    purged: &'a mut HashMap<TaskId, Timestamp>,
     report: &'a mut SweepReport,
 }
 
@@ -128,6 +158,9 @@ impl Sweep<'_> {
     }
 
     async fn sweep_task(&mut self, id: TaskId, existing: &BTreeMap<Revision, ExistingRecords>) -> Result<(), Error> {
+        if self.report_limits(id, existing) {
+            return Ok(());
+        }
         let abandoned = |c: &ExistingRecords| c.is_unprocessed() && is_older(self.now, c.modified, ABANDONED_AFTER);
         let Some((last, true)) = existing.last_key_value().map(|(revision, c)| (*revision, abandoned(c))) else {
             self.report_lost(id, existing);
@@ -154,6 +187,22 @@ impl Sweep<'_> {
                 Ok(())
             }
         }
+    }
+
+    /// Reports a task that is beyond a limit. Returns true if it is to be purged.
+    fn report_limits(&mut self, id: TaskId, existing: &BTreeMap<Revision, ExistingRecords>) -> bool {
+        let key = || TaskKey { tenant: self.tenant.clone(), id };
+        // Only a deletion has an outcome and no report.
+        let deletion = existing.values().next_back().filter(|last| last.outcome && !last.report);
+        let is_due = deletion.is_some_and(|deletion| Some(deletion.modified) < self.limits.deleted_before);
+        if self.purged.remove(&id).is_some() || is_due {
+            self.report.purges.push(key());
+            return true;
+        }
+        if self.limits.revisions.is_some_and(|limit| existing.len() > limit) {
+            self.report.long_histories.push(key());
+        }
+        false
     }
 
     fn report_lost(&mut self, id: TaskId, existing: &BTreeMap<Revision, ExistingRecords>) {

@@ -11,7 +11,13 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
 use serde::{Deserialize, Serialize};
 
-use crate::{Records, access::CONCURRENT_READS, keys::USAGE, skip_invalid};
+use crate::{
+    Records,
+    access::CONCURRENT_READS,
+    keys::{USAGE, USAGE_DELETION},
+    skip_invalid,
+    tasks::MAX_KEYS_PER_LIST,
+};
 
 /// Number of days before today for which pages are still written, for example after an outage.
 pub const USAGE_BACKFILL_DAYS: i32 = 3;
@@ -64,6 +70,29 @@ impl Records {
     /// Writes a page, or replaces it. Its name must be unique to this process.
     pub async fn put_usage(&self, day: Date, tenant: &TenantName, page: &str, pods: &[&PodUsage]) -> Result<(), Error> {
         self.blobs.put_json(&format!("{USAGE}{day}/{tenant}/{page}"), &pods).await
+    }
+
+    /// Deletes the usage of all days before this one.
+    pub async fn delete_usage_before(&self, day: Date) -> Result<(), Error> {
+        let end = format!("{USAGE}{day}/");
+        loop {
+            let oldest = self.blobs.list(USAGE, None, MAX_KEYS_PER_LIST).await?;
+            let old: Vec<String> = oldest.into_iter().map(|blob| blob.key).filter(|key| *key < end).collect();
+            if old.is_empty() {
+                return Ok(());
+            }
+            self.delete_usage(old).await?;
+        }
+    }
+
+    pub(crate) async fn delete_usage(&self, keys: Vec<String>) -> Result<(), Error> {
+        self.blobs.delete_all(keys).await?;
+        self.blobs.put_json(USAGE_DELETION, &Timestamp::now()).await
+    }
+
+    /// Returns when usage was last deleted. If that changes, remembered days are outdated.
+    pub async fn read_usage_deletion(&self) -> Result<Option<Timestamp>, Error> {
+        self.blobs.read_json(USAGE_DELETION).await
     }
 
     /// Returns each pod of a day once: those of one tenant, or of all.

@@ -2,14 +2,11 @@
 
 use blobs::Error;
 use domain::TenantName;
-use futures::{StreamExt, TryStreamExt, stream};
 
 use crate::Records;
 
 /// Prefix of the histories of all tenants.
 pub const VERSION_HISTORIES: &str = "_versions/";
-/// Number of histories that are deleted at the same time. A tenant may have thousands.
-const CONCURRENT_DELETIONS: usize = 16;
 
 impl Records {
     /// Returns the keys of a tenant's histories.
@@ -20,7 +17,6 @@ impl Records {
 
     /// Deletes histories by their keys.
     pub async fn delete_version_histories(&self, keys: Vec<String>) -> Result<(), Error> {
-        let deletions = keys.into_iter().map(|key| async move { self.blobs.delete(&key).await });
-        stream::iter(deletions).buffer_unordered(CONCURRENT_DELETIONS).try_collect::<()>().await
+        self.blobs.delete_all(keys).await
     }
 }

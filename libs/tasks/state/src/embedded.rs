@@ -15,7 +15,7 @@ use std::{
 
 use ::embedded::Database;
 use async_trait::async_trait;
-use domain::{Fact, State, TaskId, TaskKey, TaskName, TaskStatus, TenantName};
+use domain::{Fact, Revision, State, TaskId, TaskKey, TaskName, TaskStatus, TenantName};
 use state_base::measure;
 use tokio::time::Instant;
 
@@ -198,6 +198,19 @@ impl StateStore for EmbeddedStateStore {
     async fn remove_task(&self, key: &TaskKey) -> Result<(), Error> {
         let key = key.clone();
         measure("forget", self.write_and_invalidate(move |tx| table::delete_task(tx, &key).map(|()| vec![key]))).await
+    }
+
+    async fn purge_task(&self, key: &TaskKey, _name: Option<&TaskName>) -> Result<(), Error> {
+        let key = key.clone();
+        measure("forget", self.write_and_invalidate(move |tx| table::purge_task(tx, &key).map(|()| vec![key]))).await
+    }
+
+    async fn remove_revisions(&self, key: &TaskKey, revisions: &[Revision]) -> Result<(), Error> {
+        let key = key.clone();
+        let revisions = revisions.to_vec();
+        let remove =
+            move |tx: &rusqlite::Transaction<'_>| table::delete_revisions(tx, &key, &revisions).map(|()| vec![key]);
+        measure("forget", self.write_and_invalidate(remove)).await
     }
 
     async fn acquire_lease(&self, key: &TaskKey, holder: &str, ttl: Duration) -> Result<Option<Lease>, Error> {

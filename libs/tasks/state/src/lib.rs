@@ -13,10 +13,13 @@ mod status_json;
 use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
-use domain::{Fact, State, TaskId, TaskKey, TaskName, TaskStatus, TenantName};
+use domain::{Fact, Revision, State, TaskId, TaskKey, TaskName, TaskStatus, TenantName};
 pub use service_lease::ServiceLease;
 pub use state_base::Error;
 pub use status_json::StatusJson;
+
+/// Time for which a store ignores the facts of a purged task. Callers must compare older facts with the records.
+pub const PURGE_MEMORY: Duration = Duration::from_hours(1);
 
 /// Right to work on a task for a while.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -83,6 +86,12 @@ pub trait StateStore: Send + Sync + 'static {
 
     /// Removes a task from the store.
     async fn remove_task(&self, key: &TaskKey) -> Result<(), Error>;
+
+    /// Removes a task, and ignores its facts for [`PURGE_MEMORY`]. `name` is needed to find all its entries.
+    async fn purge_task(&self, key: &TaskKey, name: Option<&TaskName>) -> Result<(), Error>;
+
+    /// Removes the facts about some revisions of a task, but not its last one.
+    async fn remove_revisions(&self, key: &TaskKey, revisions: &[Revision]) -> Result<(), Error>;
 
     /// Acquires the lease of a task for `ttl`. Returns `None` if the lease is taken, even by a holder with the same
     /// name.

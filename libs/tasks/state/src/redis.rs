@@ -22,7 +22,7 @@ use std::{
 
 use async_trait::async_trait;
 use back_off::Backoff;
-use domain::{Fact, State, TaskId, TaskKey, TaskName, TaskStatus, TenantName};
+use domain::{Fact, Revision, State, TaskId, TaskKey, TaskName, TaskStatus, TenantName};
 use futures::future::{BoxFuture, try_join_all};
 use redis::cmd;
 use redis_client::Client;
@@ -95,8 +95,13 @@ impl RedisStateStore {
         index::add_tasks(&self.client, &first_facts).await?;
         let added = task::add_facts(&self.client, facts).await;
         self.changes.wake(facts.iter().map(|fact| fact.task));
+        let (ignored, unlisted): (Vec<_>, Vec<_>) = added?.into_iter().partition(|lone| lone.is_purged);
+        for task::LoneFact { fact, .. } in ignored {
+            let key = TaskKey { tenant: fact.tenant.clone(), id: fact.task };
+            index::remove_task(&self.client, &key, Some(&fact.name)).await?;
+        }
         // These facts overtook the first one of their task, or Redis has lost that one.
-        let mut unlisted = added?;
+        let mut unlisted: Vec<&Fact> = unlisted.into_iter().map(|lone| lone.fact).collect();
         unlisted.retain(|fact| first_facts.iter().all(|first| first.task != fact.task));
         index::add_tasks(&self.client, &unlisted).await
     }
@@ -105,6 +110,12 @@ impl RedisStateStore {
         let name = task::read_status(&self.client, key).await?.map(|status| status.name.clone());
         task::delete_facts(&self.client, key).await?;
         index::remove_task(&self.client, key, name.as_ref()).await
+    }
+
+    async fn purge_with_indexes(&self, key: &TaskKey, name: Option<&TaskName>) -> Result<(), Error> {
+        task::mark_purged(&self.client, key.id).await?;
+        index::remove_task(&self.client, key, name).await?;
+        self.remove_with_indexes(key).await
     }
 
     async fn ping_all(&self) -> Result<(), Error> {
@@ -177,6 +188,14 @@ impl StateStore for RedisStateStore {
 
     async fn remove_task(&self, key: &TaskKey) -> Result<(), Error> {
         self.run_operation("forget", self.remove_with_indexes(key)).await
+    }
+
+    async fn purge_task(&self, key: &TaskKey, name: Option<&TaskName>) -> Result<(), Error> {
+        self.run_operation("forget", self.purge_with_indexes(key, name)).await
+    }
+
+    async fn remove_revisions(&self, key: &TaskKey, revisions: &[Revision]) -> Result<(), Error> {
+        self.run_operation("forget", task::delete_revisions(&self.client, key.id, revisions)).await
     }
 
     async fn acquire_lease(&self, key: &TaskKey, holder: &str, ttl: Duration) -> Result<Option<Lease>, Error> {

@@ -149,6 +149,11 @@ impl<'a> History<'a> {
         Ok(outcomes.into_iter().flatten().collect())
     }
 
+    /// Returns true if a command is missing because its task was purged, or because it was removed as an old one.
+    pub async fn is_removed(&self, revision: Revision) -> Result<bool, Error> {
+        Ok(self.last_revision() > Some(revision) || self.records.is_purged(self.key.id).await?)
+    }
+
     /// Returns true if the last command has deleted the task completely.
     pub async fn is_deleted(&self) -> Result<bool, Error> {
         let Some(last) = self.last_revision() else { return Ok(false) };

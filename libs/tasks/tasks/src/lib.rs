@@ -6,6 +6,7 @@ mod facts;
 mod find;
 mod history;
 mod kind_definitions;
+mod old_revisions;
 mod outcome;
 mod publish;
 mod record_reader;
@@ -18,7 +19,7 @@ pub use facts::{
 pub use find::{FindError, TaskFinder, compute_lowest_task_id};
 pub use history::{History, SupersedingCommand};
 pub use kind_definitions::KindDefinitions;
-pub use outcome::{create_outcome, create_outcome_at, create_rejection, missing_tenant_problem};
+pub use outcome::{create_outcome, create_outcome_at, create_rejection, missing_key_problem, missing_tenant_problem};
 pub use publish::{RepublishError, publish_command, publish_fact, republish_commands, republish_lost, to_message};
 pub use record_reader::RecordReader;
 pub use target::Remains;

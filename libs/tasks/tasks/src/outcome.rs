@@ -33,6 +33,15 @@ pub fn missing_tenant_problem() -> Problem {
     Problem::error("tenant_gone", "the tenant was deleted; ask an administrator")
 }
 
+/// Returns the problem of a command that needs the Secrets of a revision, which cannot be decrypted.
+pub fn missing_key_problem(revision: Revision) -> Problem {
+    let message = format!(
+        "the Secrets of revision {revision} cannot be decrypted, because the setting `secrets_key` has changed or is \
+         missing: apply the files again, or ask an administrator to restore it"
+    );
+    Problem::error("secrets_unavailable", message)
+}
+
 /// Creates the outcome of a rejected revision. The live revision and its objects stay unchanged.
 pub async fn create_rejection(
     records: &Records,

@@ -39,6 +39,11 @@ impl RecentDecisions {
         self.included_since = Some(since);
     }
 
+    /// Changes the decisions.
+    pub fn edit(&mut self, edit: impl Fn(&mut Recording)) {
+        edit(&mut self.decisions);
+    }
+
     /// Marks a stored block whose decisions were already added.
     pub fn mark_included(&mut self, block: RecordingBlock) {
         self.blocks.insert(block.start, block.bytes);

@@ -1,4 +1,4 @@
-//! Reads what a tenant has in the clusters: its namespaces, and its tasks that run or wait.
+//! Reads what a tenant has in the clusters: its namespaces, its tasks that run or wait, and what deleted ones have left.
 
 use std::{
     collections::HashMap,
@@ -13,7 +13,7 @@ use bootstrap::{
 };
 use domain::{
     TaskKey, Tenant, TenantName,
-    api::{NamespaceState, QueuedTask},
+    api::{KeptObjects, LeftObject, LeftState, NamespaceState, QueuedTask},
 };
 use parking_lot::Mutex;
 
@@ -36,6 +36,32 @@ pub(super) async fn read_namespaces(
     http::Json(tenant): http::Json<Tenant>,
 ) -> Result<Json<Vec<NamespaceState>>, HttpError> {
     api.clusters.default_engine().read_namespaces(&tenant).await.map(Json).map_err(convert_error)
+}
+
+pub(super) async fn find_left_objects(
+    State(api): Shared,
+    http::Json(kept): http::Json<KeptObjects>,
+) -> Result<Json<Vec<LeftObject>>, HttpError> {
+    visit_left_objects(&api, &kept, false).await
+}
+
+pub(super) async fn delete_left_objects(
+    State(api): Shared,
+    http::Json(kept): http::Json<KeptObjects>,
+) -> Result<Json<Vec<LeftObject>>, HttpError> {
+    visit_left_objects(&api, &kept, true).await
+}
+
+async fn visit_left_objects(
+    api: &InternalApi,
+    kept: &KeptObjects,
+    deletes: bool,
+) -> Result<Json<Vec<LeftObject>>, HttpError> {
+    let Some(engine) = api.clusters.get_engine(&kept.target) else {
+        let denied = |object| LeftObject { object, target: kept.target.clone(), state: LeftState::Denied };
+        return Ok(Json(kept.objects.iter().cloned().map(denied).collect()));
+    };
+    engine.find_left_objects(kept, deletes).await.map(Json).map_err(convert_error)
 }
 
 pub(super) async fn read_queue(

@@ -72,6 +72,18 @@ pub(super) async fn read_upload_state(
     Ok(Json(UploadState { free_bytes, ..state }))
 }
 
+/// Deletes all uploads of a tenant.
+pub(super) async fn delete_uploads(
+    State(api): Shared,
+    Path(tenant): Path<TenantName>,
+) -> Result<StatusCode, HttpError> {
+    api.known_uploads.0.lock().retain(|(owner, ..)| *owner != tenant);
+    if let Some(uploads) = api.servers.open_uploads(&tenant) {
+        uploads.delete_all().await.map_err(storage_unavailable)?;
+    }
+    Ok(StatusCode::NO_CONTENT)
+}
+
 /// Stores a part that an upload names.
 pub(super) async fn store_part(
     State(api): Shared,

@@ -3,7 +3,7 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use domain::TenantName;
 use jiff::{SignedDuration, Timestamp, ToSpan as _, civil::Date, tz::TimeZone};
@@ -56,6 +56,15 @@ impl UsagePages {
                 }
             }
         }
+    }
+
+    pub(super) fn list_tenants(&self) -> BTreeSet<TenantName> {
+        self.0.keys().map(|(_, tenant)| tenant.clone()).collect()
+    }
+
+    /// Forgets the written pages of a tenant, so that further pods get new ones.
+    pub(super) fn close_pages(&mut self, tenant: &TenantName) {
+        self.0.retain(|(_, owner), page| owner != tenant || page.is_outdated);
     }
 
     /// Writes the pages that are due, or all that have changed.

@@ -1,5 +1,5 @@
 //! Stores tenants. Each namespace belongs to only one. A new tenant gets no tokens of a deleted one with the same name,
-//! and its tasks and the histories of its services only on request.
+//! and everything else only on request.
 //!
 //! A tenant's namespaces are claimed before its record is written. Until the record lists a namespace, another tenant
 //! may take over the claim. So the claims are checked again after the write, and the record loses the namespaces that
@@ -35,28 +35,37 @@ impl From<Refusal> for HttpError {
 }
 
 impl EntrypointService {
-    /// Writes a tenant if no other tenant owns its namespaces. Returns true if the tenant existed before. A new tenant
-    /// can read the tasks of a deleted one of the same name only if `inherit_tasks` is true.
+    /// Writes a tenant if no other tenant owns its namespaces. Returns true if the tenant existed before. It gets what
+    /// deleted tenants have left only if `inherit_tasks` is true.
     pub async fn write_tenant(&self, tenant: &Tenant, inherit_tasks: bool) -> Result<bool, HttpError> {
         let before = self.read_namespaces(&tenant.name).await?;
+        let old_namespaces = before.as_deref().unwrap_or_default();
+        if tenant.namespaces.iter().any(|namespace| !old_namespaces.contains(namespace)) {
+            self.retire_missing_tenants().await?;
+        }
         if before.is_none() {
             self.prepare_creation(&tenant.name, inherit_tasks).await?;
+        }
+        if !inherit_tasks {
+            self.check_left_objects(tenant, old_namespaces).await?;
         }
         self.claim_namespaces(tenant).await?;
         self.context.records.put_tenant(tenant).await?;
         self.verify_claims(tenant).await?;
-        let old_namespaces = before.as_deref().unwrap_or_default();
+        self.adopt_remains(&tenant.name).await?;
         self.release_namespaces(&tenant.name, old_namespaces.iter().filter(|n| !tenant.namespaces.contains(n))).await?;
         Ok(before.is_some())
     }
 
     /// Separates a new tenant from a deleted one of the same name. Deletes the tokens that the deleted tenant has left.
     /// Unless `inherit_tasks` is true, also deletes the histories of its services, and refuses the name if it has left
-    /// tasks, whose manifests may contain secrets.
+    /// tasks, usage or contests.
     async fn prepare_creation(&self, name: &TenantName, inherit_tasks: bool) -> Result<(), HttpError> {
         let records = &self.context.records;
-        let (tasks, tokens, histories) = tokio::try_join!(
-            records.list_tasks(name, None, 1),
+        let (deleted, remains, kept, tokens, histories) = tokio::try_join!(
+            records.read_deleted_tenant(name),
+            self.count_remains(name),
+            records.list_kept_objects(name),
             records.list_tokens_of(name),
             records.list_version_histories(name)
         )?;
@@ -65,8 +74,12 @@ impl EntrypointService {
         if self.read_namespaces(name).await?.is_some() {
             return Ok(());
         }
+        if deleted.is_some_and(|deleted| deleted.is_purging) {
+            let detail = format!("the deleted tenant `{name}` is being purged; try again when that has finished");
+            return Err(HttpError::conflict("tenant-name-used", detail));
+        }
         if !inherit_tasks {
-            if !tasks.is_empty() {
+            if remains.tasks > 0 || remains.usage_days > 0 || !remains.contests.is_empty() || !kept.is_empty() {
                 return Err(name_used_error(name));
             }
             // `versions` deletes them only if it runs while the tenant does not exist.
@@ -86,6 +99,9 @@ impl EntrypointService {
     pub async fn delete_tenant(&self, name: &TenantName, namespaces: &[String]) -> Result<(), HttpError> {
         self.delete_tokens(&self.context.records.list_tokens_of(name).await?).await?;
         self.context.records.delete_receivers(name).await?;
+        for namespace in namespaces {
+            self.context.records.add_scaling_erasure(namespace).await?;
+        }
         self.context.records.delete_tenant(name).await?;
         self.release_namespaces(name, namespaces.iter()).await
     }
@@ -192,8 +208,9 @@ impl EntrypointService {
 
 fn name_used_error(name: &TenantName) -> HttpError {
     let detail = format!(
-        "a deleted tenant had the name `{name}`, and its tasks are still stored; choose another name, or let the new \
-         tenant read these tasks: `?inherit_tasks=true`, or `--inherit-tasks` on the command line"
+        "a deleted tenant had the name `{name}`, and its tasks, usage or contests are still stored; choose another name, \
+         remove them with `marea tenant delete {name} --purge`, or give them to the new tenant: `?inherit_tasks=true`, \
+         or `--inherit-tasks` on the command line"
     );
     HttpError::conflict("tenant-name-used", detail)
 }

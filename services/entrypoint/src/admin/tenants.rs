@@ -34,7 +34,8 @@ const MAX_EXTRA_KINDS: usize = 20;
 #[serde(default, deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub struct PutTenantQuery {
-    /// Let a new tenant read the tasks of a deleted tenant of the same name.
+    /// Give the tenant what deleted tenants have left: the tasks, usage and contests under its name, and the objects in
+    /// its new namespaces.
     #[param(value_type = Option<bool>, nullable = false)]
     inherit_tasks: bool,
 }
@@ -114,7 +115,7 @@ pub async fn put_tenant(
     let records = &service.context.records;
     // An invalid record may be replaced.
     let before = records.read_tenant(&name).await.ok().flatten();
-    let existed = service.write_tenant(&tenant, query.inherit_tasks).await;
+    let existed = Box::pin(service.write_tenant(&tenant, query.inherit_tasks)).await;
     service.context.access.refresh();
     let existed = existed?;
     tracing::info!(tenant = %name, actor = caller.actor, "tenant saved");
@@ -128,6 +129,9 @@ pub async fn put_tenant(
 }
 
 /// Delete a tenant
+///
+/// Revokes its tokens, deletes its receivers and uploads, and closes its contests. Everything else stays until the
+/// tenant is purged.
 #[utoipa::path(
     delete, path = "/tenants/{name}", tag = "administration", operation_id = "delete_tenant",
     params(("name" = String, Path, description = "Name of the tenant.")),
@@ -163,7 +167,16 @@ pub async fn delete_tenant(
     service.context.access.refresh();
     tracing::info!(tenant = %name, actor = caller.actor, "tenant deleted");
     caller.record_change(&service.context.records, "tenant.deleted", name.as_str(), "").await;
+    Box::pin(service.retire_tenant(&name)).await?;
+    if let Err(error) = service.delete_uploads(&name).await {
+        tracing::warn!(tenant = %name, error = error.detail(), "uploads not deleted; they expire, or go with a purge");
+    }
     Ok(StatusCode::NO_CONTENT)
+}
+
+/// Returns true for a tenant that has no record, and cannot be created or deleted.
+pub fn is_reserved_tenant(name: &TenantName) -> bool {
+    RESERVED_NAMES.contains(&name.as_str())
 }
 
 fn check_tenant(name: &TenantName, tenant: &Tenant) -> Result<(), HttpError> {
@@ -189,7 +202,7 @@ fn find_name_problems(name: &TenantName, tenant: &Tenant) -> Vec<Problem> {
     if tenant.name != *name {
         problems.push(problem_at("name", format!("expected `{name}`, as in the path")));
     }
-    if RESERVED_NAMES.contains(&name.as_str()) {
+    if is_reserved_tenant(name) {
         problems.push(problem_at("name", format!("`{name}` is reserved; choose another name")));
     }
     problems

@@ -47,11 +47,13 @@ type KnownDays = HashMap<(Date, Option<TenantName>), Arc<[Share]>>;
 pub struct Meter {
     records: Records,
     known_days: Mutex<KnownDays>,
+    /// Last deletion of usage before these days were read.
+    known_deletion: Mutex<Option<Timestamp>>,
 }
 
 impl Meter {
     pub fn new(records: Records) -> Self {
-        Self { records, known_days: Mutex::default() }
+        Self { records, known_days: Mutex::default(), known_deletion: Mutex::default() }
     }
 
     /// Calls `visit` for each share of one tenant, or of all, from the first day to the last.
@@ -62,6 +64,10 @@ impl Meter {
         to: Date,
         mut visit: impl FnMut(&Share),
     ) -> Result<(), blobs::Error> {
+        let deletion = self.records.read_usage_deletion().await?;
+        if std::mem::replace(&mut *self.known_deletion.lock(), deletion) != deletion {
+            self.known_days.lock().clear();
+        }
         let now = Timestamp::now();
         let days: Vec<_> = from.series(1.day()).take_while(|day| *day <= to.min(find_day(now))).collect();
         let mut read = stream::iter(days).map(|day| self.read_day(day, tenant, now)).buffered(CONCURRENT_DAYS);

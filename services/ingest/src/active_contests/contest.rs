@@ -11,7 +11,7 @@ use std::{
 
 use arc_swap::ArcSwap;
 use audience::{Identity, Signer};
-use contests::{Definition, NumberedGate, Round, batch::BatchHeader, gate::ContestState};
+use contests::{Definition, Edition, NumberedGate, Round, batch::BatchHeader, gate::ContestState};
 use domain::TenantName;
 use jiff::Timestamp;
 use messaging::topology;
@@ -31,6 +31,8 @@ pub struct ActiveContest {
     pub definition: Definition,
     /// Round that its ballots enter. If the gate names another one, the contest is replaced within a second.
     pub round: Round,
+    /// Edition of its name.
+    pub edition: Edition,
     /// Codes that have voted in this round through this process's form.
     pub(crate) spent_codes: Arc<Mutex<HashSet<Identity>>>,
     /// One for each [`LaneDefinition`](contests::definition::LaneDefinition) of the definition, in the same order.
@@ -79,23 +81,26 @@ impl ActiveContest {
     ) -> Self {
         let ActiveContests { commit, draw_key, .. } = contests;
         let round = gate.gate.round;
-        let earlier = contests.find_contest(&definition.name).filter(|earlier| earlier.round == round);
+        let edition = gate.gate.edition;
+        let log_name = gate.gate.name_log(&definition.name);
+        let earlier = contests.find_contest(&definition.name).filter(|earlier| earlier.log_name() == log_name);
         let spent_codes = earlier.map(|earlier| earlier.spent_codes.clone()).unwrap_or_default();
         let lanes_ended = CancellationToken::new();
         let lane = |lane: &contests::definition::LaneDefinition| {
             let group = topology::find_group(&lane.group).expect("`check_settings` has found it");
-            let header = batch_header(&definition, round, lane.words.clone());
+            let header = batch_header(&definition, &log_name, lane.words.clone());
             Lane::new(commit, batch_numbers, &lane.key, group, header, &lanes_ended)
         };
         let lanes = definition.lanes.iter().map(lane).collect();
         let gate = ArcSwap::from_pointee(KnownGate::new(gate, &definition, Timestamp::now()));
-        let signer = Signer::new(draw_key.expose().as_bytes(), &definition.name);
+        let signer = Signer::new(draw_key.expose().as_bytes(), &edition.qualify(&definition.name));
         let [ballot_limit, identity_limit] = [definition.address_limit(); 2].map(RateLimit::new);
         let voter_limit = RateLimit::new(find_voter_limit(&definition));
         let gate_read_at = read_at.as_millisecond().into();
         Self {
             definition,
             round,
+            edition,
             spent_codes,
             lanes,
             owner,
@@ -111,7 +116,12 @@ impl ActiveContest {
 
     /// Returns the name of its round in batches.
     pub fn log_name(&self) -> String {
-        self.round.name_log(&self.definition.name)
+        self.round.name_log(&self.edition.qualify(&self.definition.name))
+    }
+
+    /// Returns the text by which cookies tell its round from all others at its address.
+    pub fn label_round(&self) -> String {
+        self.edition.qualify(&self.round.to_string())
     }
 
     /// Returns the current state by this process's clock.
@@ -164,10 +174,10 @@ impl ActiveContest {
 }
 
 /// Returns the header fields that all batches of a lane share; the rest is set per batch.
-fn batch_header(definition: &Definition, round: Round, words: Vec<String>) -> BatchHeader {
+fn batch_header(definition: &Definition, log_name: &str, words: Vec<String>) -> BatchHeader {
     BatchHeader {
         batch: Uuid::nil(),
-        contest: round.name_log(&definition.name),
+        contest: log_name.to_owned(),
         kind: definition.kind,
         revision: definition.revision(),
         words,

@@ -144,8 +144,9 @@ impl ActiveContests {
 
     /// Applies the new commands of a gate. `began` is the time at which this read begins.
     async fn read_gate(&self, contest: &ActiveContest, began: Timestamp) -> Result<(), blobs::Error> {
+        let records = self.records.in_edition(contest.edition);
         loop {
-            let read = self.records.read_next_gate(&contest.definition.name, contest.known_gate().number);
+            let read = records.read_next_gate(&contest.definition.name, contest.known_gate().number);
             match tokio::time::timeout(READ_TIMEOUT, read).await {
                 // Applied at once, because a slow store may not return the next change before the attempt ends.
                 Ok(Ok(Some(changed))) => contest.set_gate(&changed),

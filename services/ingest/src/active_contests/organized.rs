@@ -1,17 +1,18 @@
-//! Contests that organizers create through the API. A name has one owner for ever: the folder, or one tenant.
+//! Contests that organizers create through the API. A name has one owner until its contest is deleted: the folder, or
+//! one tenant.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use bootstrap::{Caller, HttpError};
-use contest_records::{OrganizedContest, OrganizedContests};
-use contests::{Definition, definition::is_contest_name, round::strip_round};
+use contest_records::{Catalog, CatalogChange, ContestRecords, OrganizedContest, Rest};
+use contests::{Definition, definition::is_contest_name, edition::parse_stored_name, round::parse_log_name};
 use domain::{Problem, TenantName};
 use futures::{StreamExt as _, stream};
 use http::StatusCode;
 
 use super::{ActiveContests, CONCURRENT_CALLS, problem::RefreshProblems};
 
-/// Maximum number of a tenant's contests that are not withdrawn. Every process reads the gate of each once per second.
+/// Maximum number of a tenant's contests that neither rest nor are withdrawn. Every process reads the gate of each once per second.
 const MAX_TENANT_CONTESTS: usize = 200;
 /// Maximum number of a tenant's contests including the withdrawn ones, which keep their names and their data.
 const MAX_TENANT_NAMES: usize = 5_000;
@@ -40,39 +41,51 @@ pub(crate) fn refuse_contest(problems: Vec<Problem>) -> HttpError {
 }
 
 impl ActiveContests {
-    /// Adds the contests of organizers to those of files, and removes files whose names belong to an organizer. Returns
-    /// false if changes may be missing.
-    pub(super) async fn add_organized(
-        &self,
-        definitions: &mut Vec<OwnedDefinition>,
-        problems: &mut RefreshProblems,
-    ) -> bool {
-        let (followed, known) = {
-            let mut known = self.organized.lock().await;
-            (self.records.follow_organized(&mut known).await, known.clone())
-        };
-        let is_complete = followed.is_ok();
-        match followed {
+    /// Reads the changes of the catalog. Returns false if some may be missing.
+    pub(super) async fn follow_catalog(&self, problems: &mut RefreshProblems) -> bool {
+        match self.catalog.read().await {
             Err(blobs::Error::Unavailable(reason)) => drop(problems.outage.get_or_insert(reason)),
             Err(error) => problems.add("contests of organizers".to_owned(), error.into()),
-            Ok(()) => {}
+            Ok(_) => return true,
         }
-        let has_failed_at_start = !is_complete && !self.is_loaded() && problems.outage.is_some();
-        definitions.retain(|(Definition { name, .. }, _)| {
-            let is_taken = known.by_name.contains_key(name);
+        false
+    }
+
+    /// Adds the contests of organizers to those of files, and removes files whose names belong to an organizer. Leaves
+    /// out the contests that need not be loaded, and returns them.
+    pub(super) async fn select_contests(
+        &self,
+        definitions: &mut Vec<OwnedDefinition>,
+        catalog: &Catalog,
+        problems: &mut RefreshProblems,
+    ) -> BTreeMap<String, Rest> {
+        let mut resting = BTreeMap::new();
+        let mut is_needed = |name: &String, revision| {
+            let rest = self.find_unused_rest(name, revision, catalog);
+            resting.extend(rest.map(|rest| (name.clone(), rest)));
+            rest.is_none()
+        };
+        definitions.retain(|(definition, _)| {
+            let name = &definition.name;
+            let is_taken = catalog.by_name.contains_key(name);
             if is_taken {
                 let problem = format!("ignored because an organizer has created `{name}`; choose another name");
                 problems.texts.insert(format!("{name}.yaml"), problem);
             }
-            // Otherwise a file could replace a contest that this process has not read yet.
-            !is_taken && !has_failed_at_start
+            !is_taken && is_needed(name, definition.revision())
         });
-        let wanted = known.by_name.into_values().filter_map(|contest| Some((contest.revision?, contest)));
+        let owned = catalog.by_name.values().filter(|contest| !contest.is_orphaned);
+        let in_force = owned.filter_map(|contest| Some((contest.revision?, contest)));
+        let wanted = in_force.filter(|(revision, contest)| is_needed(&contest.name, *revision));
+        let wanted: Vec<_> = wanted.map(|(revision, contest)| (revision, contest.clone())).collect();
         let reads = stream::iter(wanted).map(async |(revision, contest)| {
-            let read = match self.find_contest(&contest.name).filter(|active| active.definition.revision() == revision)
-            {
+            let active = self.find_in_edition(&contest.name, catalog);
+            let read = match active.filter(|active| active.definition.revision() == revision) {
                 Some(active) => Ok(Some(active.definition.clone())),
-                None => self.records.read_definition(&contest.name, revision).await,
+                None => {
+                    let records = self.records.in_edition(catalog.find_edition(&contest.name));
+                    records.read_definition(&contest.name, revision).await
+                }
             };
             (contest, read)
         });
@@ -80,11 +93,12 @@ impl ActiveContests {
         {
             let definition = read.unwrap_or_else(|error| {
                 problems.add(name.clone(), error.into());
-                self.find_contest(&name).map(|last| last.definition.clone())
+                resting.extend(catalog.find_rest(&name).map(|rest| (name.clone(), *rest)));
+                self.find_in_edition(&name, catalog).map(|last| last.definition.clone())
             });
             definitions.extend(definition.map(|definition| (definition, Some(tenant))));
         }
-        is_complete
+        resting
     }
 
     /// Stores a contest and puts it in force, or withdraws it if there is no definition. Returns true if it is new.
@@ -113,9 +127,10 @@ impl ActiveContests {
         definition: Option<&Definition>,
         change: ContestChange<'_>,
     ) -> Result<bool, HttpError> {
-        let mut known = self.organized.lock().await;
+        let _turn = self.organizing.lock().await;
         for _ in 0..MAX_ATTEMPTS {
-            self.records.follow_organized(&mut known).await?;
+            let known = self.catalog.read().await?;
+            let records = self.records.in_edition(known.find_edition(name));
             let is_new = !known.by_name.contains_key(name);
             let tenant = self.check_owner(&known, name, definition.is_some(), change).await?;
             let current = known.by_name.get(name).and_then(|contest| contest.revision);
@@ -129,12 +144,12 @@ impl ActiveContests {
                 return Err(HttpError::new(StatusCode::PRECONDITION_FAILED, "contest-edited", detail));
             }
             if let Some(definition) = definition {
-                self.check_and_store(definition, change.is_dry_run).await?;
+                self.check_and_store(&records, definition, change.is_dry_run).await?;
             }
-            let changed =
-                OrganizedContest { name: name.to_owned(), tenant, revision: definition.map(Definition::revision) };
+            let revision = definition.map(Definition::revision);
+            let changed = OrganizedContest { name: name.to_owned(), tenant, revision, is_orphaned: false };
             let is_done = change.is_dry_run || known.by_name.get(name) == Some(&changed);
-            if is_done || self.records.add_organized(&mut known, changed).await? {
+            if is_done || self.catalog.try_change(&known, CatalogChange::Organized(changed)).await? {
                 return Ok(is_new);
             }
         }
@@ -144,42 +159,55 @@ impl ActiveContests {
     /// Returns the tenant that owns the name after the change.
     async fn check_owner(
         &self,
-        known: &OrganizedContests,
+        known: &Catalog,
         name: &str,
         is_put: bool,
         ContestChange { caller, must_be_new, .. }: ContestChange<'_>,
     ) -> Result<TenantName, HttpError> {
         let taken = |owner: &str| HttpError::conflict("name-taken", format!("the name `{name}` belongs to {owner}"));
+        let records = self.records.in_edition(known.find_edition(name));
         let tenant = match known.by_name.get(name) {
             Some(contest) if !caller.may_manage(Some(&contest.tenant)) => return Err(taken("another tenant")),
+            Some(contest) if contest.is_orphaned => return Err(taken("a deleted tenant; delete the contest first")),
             Some(_) if must_be_new => return Err(taken("an existing contest")),
             Some(contest) => contest.tenant.clone(),
-            None if is_contest_name(name) && self.records.read_current_revision(name).await?.is_some() => {
+            None if is_contest_name(name) && records.read_current_revision(name).await?.is_some() => {
                 return Err(taken("a contest file, so only that file can change the contest"));
             }
             None if is_put => caller.tenant.name.clone(),
             None => return Err(HttpError::not_found("there is no such contest; GET /contests lists all")),
         };
-        let others = known.by_name.values().filter(|other| other.tenant == tenant && other.name != name);
+        let others = known.list_owned(&tenant).filter(|other| other.name != name);
         if is_put && others.clone().count() >= MAX_TENANT_NAMES {
-            let detail = format!("a tenant has at most {MAX_TENANT_NAMES} contests, including the withdrawn ones");
+            let detail = format!(
+                "a tenant has at most {MAX_TENANT_NAMES} contests, including closed and withdrawn ones; delete one first"
+            );
             return Err(HttpError::new(StatusCode::FORBIDDEN, "quota-exceeded", detail));
         }
-        if is_put && others.filter(|other| other.revision.is_some()).count() >= MAX_TENANT_CONTESTS {
-            let detail = format!("a tenant has at most {MAX_TENANT_CONTESTS} contests; withdraw one first");
+        let active = others.filter(|other| other.revision.is_some() && known.find_rest(&other.name).is_none()).count();
+        if is_put && active >= MAX_TENANT_CONTESTS {
+            let detail = format!(
+                "a tenant has at most {MAX_TENANT_CONTESTS} contests that have not ended; withdraw one, or close one and \
+                 wait two minutes"
+            );
             return Err(HttpError::new(StatusCode::FORBIDDEN, "quota-exceeded", detail));
         }
         Ok(tenant)
     }
 
     /// Checks what a file cannot show by itself, and stores the revision without putting it in force.
-    async fn check_and_store(&self, definition: &Definition, is_dry_run: bool) -> Result<(), HttpError> {
+    async fn check_and_store(
+        &self,
+        records: &ContestRecords,
+        definition: &Definition,
+        is_dry_run: bool,
+    ) -> Result<(), HttpError> {
         let refuse = |message: String| refuse_contest(vec![Problem::error("not_possible", message)]);
         self.check_settings(definition).map_err(refuse)?;
         let checked = async {
             self.note_first_ballots().await?;
-            self.records.check_definition(definition).await?;
-            if is_dry_run { Ok(()) } else { self.records.store_revision(definition).await }
+            records.check_definition(definition).await?;
+            if is_dry_run { Ok(()) } else { records.store_revision(definition).await }
         };
         checked.await.map_err(|error| match error {
             blobs::Error::Refused(message) => refuse(message),
@@ -195,7 +223,9 @@ impl ActiveContests {
             new.map(|(name, _)| name.clone()).collect()
         };
         for name in voted {
-            self.records.note_first_ballot(strip_round(&name)).await?;
+            if let Some((contest, edition)) = parse_log_name(&name).and_then(|(stored, _)| parse_stored_name(stored)) {
+                self.records.in_edition(edition).note_first_ballot(contest).await?;
+            }
             self.with_noted_ballots.lock().insert(name);
         }
         Ok(())

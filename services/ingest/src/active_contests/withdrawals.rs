@@ -10,7 +10,8 @@ use std::{
 };
 
 use blobs::Error;
-use contest_records::ContestRecords;
+use contest_records::{Catalog, ContestRecords};
+use contests::round::strip_round;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
 use parking_lot::Mutex;
@@ -35,75 +36,93 @@ enum Mark {
     Absent,
 }
 
+/// Names of the contests that have a file, or an organizer who has not withdrawn them.
+#[derive(Clone, Copy)]
+pub(super) struct PresentContests<'a> {
+    pub(super) in_force: &'a BTreeSet<String>,
+    pub(super) resting: &'a BTreeSet<String>,
+    pub(super) catalog: &'a Catalog,
+}
+
 /// Marks of all stored contests as this process last saw or set them.
 #[derive(Default)]
 pub(super) struct Withdrawals {
-    /// `None` until the stored contests are listed.
+    /// By stored name; `None` until the stored contests are listed.
     marks: Mutex<Option<BTreeMap<String, Mark>>>,
     /// Time of the last check for marks by other processes.
     checked_others_at: Mutex<Option<Instant>>,
 }
 
 impl Withdrawals {
-    /// Returns true if this process marked the contest.
-    pub(super) fn is_withdrawn(&self, name: &str) -> bool {
-        self.marks.lock().as_ref().is_some_and(|marks| marks.get(name) == Some(&Mark::Withdrawn))
+    /// Returns true if this process knows the contest with this stored name to be marked.
+    pub(super) fn is_withdrawn(&self, stored_name: &str) -> bool {
+        self.find_mark(stored_name) == Some(Mark::Withdrawn)
     }
 
-    /// Removes marks from contests that are in force and marks the others, except those `in_doubt`.
+    /// Removes marks from contests that are present and marks the others, except those `in_doubt`.
     pub(super) async fn update_marks(
         &self,
         records: &ContestRecords,
-        in_force: &BTreeSet<String>,
+        PresentContests { in_force, resting, catalog }: PresentContests<'_>,
         in_doubt: impl Fn(&str) -> bool,
     ) -> Result<(), Error> {
         if self.marks.lock().is_none() {
-            let stored = records.list_contests().await?;
-            *self.marks.lock() = Some(stored.into_iter().map(|name| (name, Mark::Unknown)).collect());
+            // Only the marks of resting contests are taken from the list, because there may be thousands.
+            let to_mark = |(name, is_withdrawn): (String, bool)| match catalog.find_rest(strip_round(&name)) {
+                Some(_) => (name, if is_withdrawn { Mark::Withdrawn } else { Mark::Absent }),
+                None => (name, Mark::Unknown),
+            };
+            let stored = records.list_withdrawals().await?;
+            *self.marks.lock() = Some(stored.into_iter().map(to_mark).collect());
         }
+        self.marks.lock().iter_mut().for_each(|marks| marks.retain(|name, _| !catalog.is_deleted(name)));
         let restore = async |name: &String| {
-            if records.read_withdrawal(name).await?.is_some() {
-                records.restore_contest(name).await?;
+            let edition = catalog.find_edition(name);
+            if records.in_edition(edition).read_withdrawal(name).await?.is_some() {
+                records.in_edition(edition).restore_contest(name).await?;
             }
-            self.set_mark(name, Mark::Absent);
+            self.set_mark(&edition.qualify(name), Mark::Absent);
             Ok::<_, Error>(())
         };
         let withdraw = async |name: &String| {
-            records.withdraw_contest(name, Timestamp::now()).await?;
+            let edition = catalog.find_edition(name);
+            records.in_edition(edition).withdraw_contest(name, Timestamp::now()).await?;
             tracing::warn!(contest = name, "contest withdrawn: {WITHDRAWAL_REASON}");
-            self.set_mark(name, Mark::Withdrawn);
+            self.set_mark(&edition.qualify(name), Mark::Withdrawn);
             Ok::<_, Error>(())
         };
-        let restored = self.find_contests_to_restore(in_force);
+        let checks_others = self.begin_check_of_others();
+        let may_have_mark =
+            |name: &&String| self.find_mark(&catalog.find_edition(name).qualify(name)) != Some(Mark::Absent);
+        let loaded = in_force.iter().filter(|name| checks_others || may_have_mark(name));
+        let restored: Vec<String> = loaded.chain(resting.iter().filter(may_have_mark)).cloned().collect();
         stream::iter(&restored).map(restore).buffer_unordered(CONCURRENT_CALLS).try_collect::<()>().await?;
-        let mut withdrawn = self.find_contests_to_withdraw(in_force);
-        withdrawn.retain(|name| !in_doubt(name));
+        let mut withdrawn = self.list_unmarked();
+        withdrawn.retain(|name| !in_force.contains(name) && !resting.contains(name) && !in_doubt(name));
         stream::iter(&withdrawn).map(withdraw).buffer_unordered(CONCURRENT_CALLS).try_collect::<()>().await
     }
 
-    /// Returns the contests that are in force but might have a mark, because this process has not yet checked or
-    /// removed it. At intervals, returns all that are in force, because other processes may have marked them.
-    fn find_contests_to_restore(&self, in_force: &BTreeSet<String>) -> Vec<String> {
+    /// Returns true at intervals, when the marks of all contests in force must be read, because other processes may have
+    /// set them.
+    fn begin_check_of_others(&self) -> bool {
         let mut checked_at = self.checked_others_at.lock();
-        if checked_at.is_none_or(|at| at.elapsed() >= OTHERS_INTERVAL) {
-            // Set before the marks are read. Otherwise, every refresh would try to read all of them while the store is
-            // down.
+        let is_due = checked_at.is_none_or(|at| at.elapsed() >= OTHERS_INTERVAL);
+        // Set before the marks are read. Otherwise, every refresh would try to read all of them while the store is down.
+        if is_due {
             *checked_at = Some(Instant::now());
-            return in_force.iter().cloned().collect();
         }
-        let marks = self.marks.lock();
-        let has_no_mark = |name: &String| marks.as_ref().is_some_and(|marks| marks.get(name) == Some(&Mark::Absent));
-        in_force.iter().filter(|name| !has_no_mark(name)).cloned().collect()
+        is_due
     }
 
-    fn find_contests_to_withdraw(&self, in_force: &BTreeSet<String>) -> Vec<String> {
-        let mut found = Vec::new();
-        for (name, mark) in self.marks.lock().iter().flatten() {
-            if *mark != Mark::Withdrawn && !in_force.contains(name) {
-                found.push(name.clone());
-            }
-        }
-        found
+    /// Returns the names of the stored contests that this process does not know to be marked.
+    fn list_unmarked(&self) -> Vec<String> {
+        let marks = self.marks.lock();
+        let unmarked = marks.iter().flatten().filter(|(_, mark)| **mark != Mark::Withdrawn);
+        unmarked.map(|(name, _)| strip_round(name).to_owned()).collect()
+    }
+
+    fn find_mark(&self, stored_name: &str) -> Option<Mark> {
+        self.marks.lock().as_ref()?.get(stored_name).copied()
     }
 
     fn set_mark(&self, name: &str, mark: Mark) {

@@ -112,6 +112,13 @@ impl BatchNumbers {
         is_confirmed && !is_reported && state.last_at.is_some_and(|at| at.elapsed() >= quiet)
     }
 
+    /// Returns true if all batches are confirmed and reported, and their count is stored.
+    pub fn is_idle(&self) -> bool {
+        let state = self.0.lock();
+        let is_stored = state.storing_since.or(state.uncounted_since).is_none();
+        is_stored && state.confirmed_up_to == state.last && state.last_with_ballots <= state.reported
+    }
+
     /// Returns true if there was any batch.
     pub fn has_batches(&self) -> bool {
         self.0.lock().last > 0

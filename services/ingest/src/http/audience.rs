@@ -35,15 +35,19 @@ impl Ingest {
     /// Returns the start page of a listener for phones: the open contests, or a redirect if there is only one.
     pub fn show_open_contests(&self, headers: &HeaderMap) -> Response {
         let mut all = self.0.contests.list_public_contests();
+        let resting = self.0.contests.list_resting_public();
         // The audience of another contest must not be led into a jury that asks for no code.
-        if all.iter().any(|contest| !contest.definition.voters.is_jury) {
+        if all.iter().any(|contest| !contest.definition.voters.is_jury) || resting.iter().any(|(_, is_jury)| !is_jury) {
             all.retain(|contest| !contest.definition.has_open_jury());
         }
         let open = all.iter().filter(|contest| contest.current_state() == ContestState::Open);
         match open.map(|contest| &contest.definition).collect::<Vec<_>>().as_slice() {
             [only] => Redirect::to(&vote_path(&only.name)).into_response(),
             // Its page says whether it has ended, and leads to the results.
-            [] if all.len() == 1 => Redirect::to(&vote_path(&all[0].definition.name)).into_response(),
+            [] if all.len() == 1 && resting.is_empty() => {
+                Redirect::to(&vote_path(&all[0].definition.name)).into_response()
+            }
+            [] if all.is_empty() && resting.len() == 1 => Redirect::to(&vote_path(&resting[0].0)).into_response(),
             open => show_choice_of_contests(Texts::for_request(headers), open).into_response(),
         }
     }
@@ -66,6 +70,7 @@ async fn show_form(
     // For a link, a contest that is not open is no error.
     let keep_link_valid =
         |page: Page| if page.status == StatusCode::CONFLICT { page.with_status(StatusCode::OK) } else { page };
+    ingest.0.contests.wake_contest(&name).await;
     let visit = Visit::begin(&ingest, &name, peer, &headers, None).map_err(keep_link_valid)?;
     let parameters = Answers::parse(query.unwrap_or_default().as_bytes());
     let show = if has_sheet(&visit.contest.definition) { sheet::open } else { ballot::show_form };
@@ -82,6 +87,7 @@ async fn cast_form(
     // First, because the contest may close while the body arrives.
     let body = axum::body::to_bytes(body, MAX_FORM_BYTES).await;
     let answers = body.as_deref().map(Answers::parse).unwrap_or_default();
+    ingest.0.contests.wake_contest(&name.to_ascii_lowercase()).await;
     let visit = Visit::begin(&ingest, &name, peer, &headers, Some(&answers))?;
     let Ok(body) = body else {
         return Ok(ballot::show_again(

@@ -1,5 +1,7 @@
 //! Lets organizers create, change and withdraw contests, and get their codes.
 
+use std::sync::Arc;
+
 use axum::{
     Json,
     extract::{Request, State},
@@ -25,8 +27,7 @@ use utoipa::IntoParams;
 
 use super::gate::PROPAGATION_TIME;
 use crate::{
-    active_contests::ContestAbsence,
-    active_contests::{ContestChange, refuse_contest},
+    active_contests::{ActiveContest, ContestAbsence, ContestChange, refuse_contest},
     admission::explain_absence,
     service::Ingest,
 };
@@ -84,10 +85,11 @@ pub(super) async fn put_contest(
     let expected =
         request.headers().get(header::IF_MATCH).map(|tag| String::from_utf8_lossy(tag.as_bytes()).into_owned());
     let expected_revision = expected.as_deref().map(|tag| tag.trim_matches('"')).filter(|tag| *tag != "*");
-    let (mut definition, mut warnings) = read_definition(&ingest, &name, options.create, request).await?;
+    let existing = ingest.load_contest(&name).await?;
+    let (mut definition, mut warnings) = read_definition(&existing, &name, options.create, request).await?;
     // A sender that names the revision knows its edits.
     if expected_revision.is_none()
-        && let Ok(existing) = ingest.0.contests.look_up(&name)
+        && let Ok(existing) = existing
         && let Some(kept) = definition.keep_edited_texts(&existing.definition).map_err(refuse_contest)?
     {
         definition = kept;
@@ -107,7 +109,7 @@ pub(super) async fn put_contest(
 }
 
 async fn read_definition(
-    ingest: &Ingest,
+    existing: &Result<Arc<ActiveContest>, ContestAbsence>,
     name: &str,
     must_be_new: bool,
     request: Request,
@@ -124,12 +126,12 @@ async fn read_definition(
     let parsed = if is_template {
         let answers = serde_json::from_str::<TemplateAnswers>(text);
         let mut answers = answers.map_err(|error| HttpError::bad_request("invalid-json", error.to_string()))?;
-        match ingest.0.contests.look_up(name) {
+        match existing {
             _ if must_be_new => {}
             Ok(existing) => answers.keep_rules_of(&existing.definition),
             // The contest may exist, and would lose its rules.
             Err(ContestAbsence::Loading) => return Err(explain_absence(name, ContestAbsence::Loading)),
-            Err(ContestAbsence::Withdrawn | ContestAbsence::Missing) => {}
+            Err(_) => {}
         }
         answers.to_definition(name).map(|definition| (definition, vec![]))
     } else {
@@ -199,7 +201,7 @@ pub(super) async fn list_codes(
     Path(name): Path<String>,
     Query(CodeRange { from, count }): Query<CodeRange>,
 ) -> Result<([(&'static str, &'static str); 1], Json<Codes>), HttpError> {
-    let (contest, from) = (ingest.find_managed_contest(&name, &caller)?, from.unwrap_or(1));
+    let (contest, from) = (ingest.find_managed_contest(&name, &caller).await?, from.unwrap_or(1));
     if contest.definition.audience.is_none_or(|audience| audience.voters != VoterProof::Code) {
         return Err(HttpError::not_found(format!(
             "`{name}` has no codes, because its `audience.voters` is not `code`"

@@ -48,8 +48,8 @@ pub(super) async fn put_round(
     Query(NoParameters {}): Query<NoParameters>,
     Body(RoundCommand { round }): Body<RoundCommand>,
 ) -> Result<Json<GateChange>, HttpError> {
-    let contest = ingest.find_managed_contest(&name, &caller)?;
-    let records = ingest.0.context.contest_records();
+    let contest = ingest.find_managed_contest(&name, &caller).await?;
+    let records = ingest.0.context.contest_records().in_edition(contest.edition);
     let start = |gate: &mut Gate| match gate.round.next() == round {
         true => {
             gate.start_round(round, &contest.definition.open, Timestamp::now());
@@ -73,7 +73,7 @@ pub(super) async fn put_round(
     ingest.0.contests.refresh_contests().await;
     // Other processes first read the gate, and then replace the contest.
     tokio::time::sleep(2 * PROPAGATION_TIME).await;
-    let contest = ingest.find_managed_contest(&name, &caller)?;
+    let contest = ingest.find_managed_contest(&name, &caller).await?;
     let gate = contest.known_gate().gate;
     Ok(Json(GateChange { contest: name, state: contest.current_state(), gate, removed_steps: vec![], opens_at: None }))
 }

@@ -49,7 +49,7 @@ pub(super) async fn post_strike(
     Query(NoParameters {}): Query<NoParameters>,
     Body(command): Body<StrikeCommand>,
 ) -> Result<(StatusCode, Json<CastAnswer>), HttpError> {
-    let contest = ingest.find_managed_contest(&name, &caller)?;
+    let contest = ingest.find_managed_contest(&name, &caller).await?;
     if command.round.is_some_and(|round| round != contest.round) {
         let detail = format!("`{name}` is in round {}; only its ballots can be struck", contest.round);
         return Err(HttpError::conflict("wrong-round", detail));

@@ -232,6 +232,7 @@ Examples:
   marea delete shop --wait
   marea delete shop --dry-run              show what would be deleted
   marea delete shop --keep-objects         undo a take-over
+  marea delete shop --purge                also remove its manifests, history and logs
   marea delete 4be1c2 9a77d0               by the end of their ids";
 
 const REVERT: &str = "\

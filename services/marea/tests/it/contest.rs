@@ -51,16 +51,6 @@ fn accept_all(body: &str, _: usize) -> (u16, String) {
 }
 
 #[test]
-fn deleting_a_contest_is_refused_with_what_to_do_instead() {
-    let refused = marea(&["contest", "delete", "lunch"]);
-    assert_eq!(refused.code, 2, "{}", refused.err);
-    for part in ["ballots are kept for audits", "contest close lunch`", "--reset"] {
-        assert!(refused.err.contains(part), "{part}: {}", refused.err);
-    }
-    assert!(!marea(&["contest", "--help"]).out.contains("delete"), "the help lists only what works");
-}
-
-#[test]
 fn a_new_contest_file_is_valid_and_never_overwritten() {
     let dir = tempfile::tempdir().expect("a folder");
     for (kind, name) in [("votes", "my-votes"), ("scores", "my-scores"), ("votes", "2026"), ("scores", "true")] {

@@ -24,18 +24,21 @@ pub(super) struct CheckedBatch<'a> {
 }
 
 impl BatchCounter {
-    /// Checks the ballots of a batch against the definition that ingest used.
+    /// Checks the ballots of a batch against the definition that ingest used. `None` if its contest is deleted.
     pub(super) async fn check_batch<'a>(
         &self,
         source: &'a DeliveredBatch,
         batch: Batch<'a>,
-    ) -> Result<CheckedBatch<'a>, RoundError> {
+    ) -> Result<Option<CheckedBatch<'a>>, RoundError> {
         let header = &batch.header;
         let definition = self.definitions.read_definition(&header.contest, header.revision).await?;
+        if definition.is_none() && self.definitions.catalog.log.read().await?.is_deleted(&header.contest) {
+            return Ok(None);
+        }
         let Some(definition) = definition.filter(|definition| definition.matches_header(header)) else {
             let dead = (0..batch.ballots.len()).collect();
             let reason = "this contest has no such revision".to_owned();
-            return Ok(CheckedBatch { source, batch, definition: None, dead, reason });
+            return Ok(Some(CheckedBatch { source, batch, definition: None, dead, reason }));
         };
         let (mut dead, mut reason) = (Vec::new(), String::new());
         for (position, ballot) in batch.ballots.iter().enumerate() {
@@ -45,7 +48,7 @@ impl BatchCounter {
             }
             dead.push(position);
         }
-        Ok(CheckedBatch { source, batch, definition: Some(definition), dead, reason })
+        Ok(Some(CheckedBatch { source, batch, definition: Some(definition), dead, reason }))
     }
 
     /// Publishes invalid ballots to the dead letters, as batches with ids derived from this one's. Does nothing if the

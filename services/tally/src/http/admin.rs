@@ -34,10 +34,11 @@ pub async fn verify_contest(
     Query(asked): Query<RoundQuery>,
 ) -> Result<Json<VerifyResult>, HttpError> {
     caller.require_scope(Scope::Admin)?;
-    let log_name = find_round(&tally.0.definitions, &name, asked.round).await?.log_name();
+    let contest = find_round(&tally.0.definitions, &name, asked.round).await?;
     // Ballots deleted under an earlier revision remain missing.
-    let expires = tally.0.definitions.deletes_old_ballots(&name).await?;
-    Ok(Json(tally.verify(&log_name, expires).await.map_err(store_unavailable)?))
+    let revisions = tally.0.definitions.read_revisions(&contest.gate.edition.qualify(&name)).await?;
+    let expires = revisions.iter().any(|revision| revision.retention.is_some());
+    Ok(Json(tally.verify(&contest.log_name(), expires).await.map_err(store_unavailable)?))
 }
 
 /// Rebuild a contest's counters

@@ -8,10 +8,11 @@ use bootstrap::{
         error_responses::{Absent, Denied, Invalid},
     },
 };
-use contest_records::OrganizedContests;
+use contest_records::Catalog;
+use contests::round::strip_round;
 use contests::{Audit, ContestKind, Gate, api::SharedAddress, corrections::Corrections, gate};
 use domain::{TenantName, access::Scope};
-use futures::future::{join_all, try_join_all};
+use futures::{StreamExt as _, TryStreamExt as _, future::join_all, stream};
 use jiff::Timestamp;
 use serde::Serialize;
 use serde_json::value::RawValue;
@@ -24,6 +25,9 @@ use crate::{
     audit::Auditor,
     definitions::{CurrentContest, DefinitionCache},
 };
+
+/// Number of contests that a list reads at the same time.
+const CONCURRENT_READS: usize = 64;
 
 /// A contest in a list.
 #[derive(Debug, Serialize, ToSchema)]
@@ -78,7 +82,7 @@ pub struct ContestDetails {
     definition: Box<RawValue>,
 }
 
-async fn summarize(auditor: &Auditor, contest: &CurrentContest, owners: &OrganizedContests) -> ContestSummary {
+async fn summarize(auditor: &Auditor, contest: &CurrentContest, owners: &Catalog) -> ContestSummary {
     let CurrentContest { definition, gate } = contest;
     ContestSummary {
         name: definition.name.clone(),
@@ -117,8 +121,14 @@ pub async fn list_contests(
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<Json<Vec<ContestSummary>>, HttpError> {
     caller.require_contest_reader()?;
-    let names = tally.0.context.contest_records().list_contests().await?;
-    let found = try_join_all(names.iter().map(|name| read_listed(&tally.0.definitions, name))).await?;
+    let stored_names = tally.0.context.contest_records().list_contests().await?;
+    let catalog = tally.0.definitions.catalog.read_recent().await?;
+    let current = stored_names.iter().filter(|name| !catalog.is_deleted(name)).map(|name| strip_round(name));
+    let is_visible = |name: &&str| caller.scopes.contains(&Scope::Admin) || !catalog.is_orphaned(name);
+    let mut names: Vec<String> = current.filter(is_visible).map(str::to_owned).collect();
+    names.sort();
+    let reads: Vec<_> = names.iter().map(|name| read_listed(&tally.0.definitions, name)).collect();
+    let found: Vec<_> = stream::iter(reads).buffered(CONCURRENT_READS).try_collect().await?;
     let owners = tally.0.definitions.read_owners(&Vec::from_iter(&names)).await?;
     Ok(Json(join_all(found.iter().flatten().map(|contest| summarize(&tally.0.auditor, contest, &owners))).await))
 }

@@ -17,6 +17,9 @@ pub(super) async fn find_public_contest(
     texts: &Texts,
 ) -> Result<CurrentContest, Page> {
     let found = definitions.read_current(name).await.map_err(|_| show_outage(texts))?;
-    let public = found.filter(|contest| contest.definition.audience.is_some());
-    public.ok_or_else(|| show_message(texts, StatusCode::NOT_FOUND))
+    let is_orphaned = definitions.catalog.log.last().is_orphaned(name);
+    let public = found.filter(|contest| contest.definition.audience.is_some() && !is_orphaned);
+    let public = public.ok_or_else(|| show_message(texts, StatusCode::NOT_FOUND))?;
+    definitions.catalog.note_use(name);
+    Ok(public)
 }

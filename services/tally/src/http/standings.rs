@@ -140,12 +140,17 @@ impl StandingsCache {
         }
     }
 
+    /// Frees the memory of the standings whose rounds `keep` does not select.
+    pub(crate) fn retain_rounds(&self, keep: &dyn Fn(&str) -> bool) {
+        self.by_request.lock().retain(|_, cached| keep(&cached.data.log_name));
+    }
+
     async fn encode_standings(&self, request: &StandingsRequest) -> Result<Arc<EncodedStandings>, HttpError> {
         let StandingsRequest { contest, part } = request;
         let CurrentContest { definition, gate } = find_round(&self.definitions, contest, part.round).await?;
         let filter = part.to_filter(&definition)?;
         let mut data = self.reader.read_standings_data(definition.clone(), &gate).await.map_err(store_unavailable)?;
-        let find_history = || self.histories.find_history(&gate.round.name_log(contest), &definition);
+        let find_history = || self.histories.find_history(&gate.name_log(contest), &definition);
         data.history = part.history.then(find_history).flatten();
         let cache = &self.by_request;
         if let Some(cached) = cache.lock().get(request)

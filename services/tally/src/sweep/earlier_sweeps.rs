@@ -1,7 +1,7 @@
 //! Remembers earlier sweeps, by which the next one decides what to compare and what to forget.
 
 use std::{
-    collections::{BTreeMap, HashMap, VecDeque},
+    collections::{BTreeMap, HashMap, HashSet, VecDeque},
     time::Duration,
 };
 
@@ -45,6 +45,11 @@ pub(super) struct CompleteSweep {
 impl EarlierSweeps {
     pub(super) fn clear(&self) {
         self.0.lock().clear();
+    }
+
+    pub(super) fn retain_contests(&self, kept: &[LedgerContest]) {
+        let names: HashSet<&String> = kept.iter().map(|contest| &contest.name).collect();
+        self.0.lock().retain(|name, _| names.contains(name));
     }
 
     pub(super) fn with_contest<T>(&self, contest: &LedgerContest, work: impl FnOnce(&mut ContestSweeps) -> T) -> T {

@@ -90,6 +90,21 @@ impl BallotLog for FlakyLog {
         self.inner.register_keys(contest, tally, from, keys).await
     }
 
+    async fn delete_round(&self, contest: &str) -> Result<(), Error> {
+        self.check_call("delete_round", contest)?;
+        self.inner.delete_round(contest).await
+    }
+
+    async fn forget_voter(&self, contest: &str, voter: &contests::forgetting::Forgetting) -> Result<u64, Error> {
+        self.check_call("forget_voter", contest)?;
+        self.inner.forget_voter(contest, voter).await
+    }
+
+    async fn replace_increments(&self, entry: &LedgerEntry) -> Result<(), Error> {
+        self.check_call("replace_increments", &entry.contest)?;
+        self.inner.replace_increments(entry).await
+    }
+
     async fn has_keys(&self, contest: &str, tally: &str) -> Result<bool, Error> {
         self.inner.has_keys(contest, tally).await
     }

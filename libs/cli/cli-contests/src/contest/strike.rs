@@ -116,7 +116,11 @@ impl Strike<'_> {
         let Self { client, definition, .. } = *self;
         let contest = definition.name.as_str();
         let jury = check_answer(client, contest, client.jury(contest).await).await?;
-        let (name, voter) = find_judge(&jury, contest, typed.voter.as_deref().unwrap_or_default().trim())?;
+        let judge = typed.voter.as_deref().unwrap_or_default().trim();
+        let (name, voter) = find_judge(&jury, contest, judge)?.ok_or_else(|| {
+            Failure::failed(escape_controls(&format!("{contest} has no judge `{judge}`")))
+                .hint(format_args!("list them with `{{marea}} contest jury {contest}`"))
+        })?;
         let choices = definition.voters.per.map(|per| definition.fields[per].field_type.values()).unwrap_or_default();
         let find_choice = |typed: &String| {
             let found = definition.voters.per.and_then(|per| definition.fields[per].guess_choice(typed));
@@ -155,13 +159,17 @@ impl Strike<'_> {
 }
 
 /// Returns the name and the voter of the judge whom the user means.
-fn find_judge<'j>(jury: &'j Jury, contest: &str, typed: &str) -> Result<(&'j str, &'j str), Failure> {
+pub(super) fn find_judge<'j>(
+    jury: &'j Jury,
+    contest: &str,
+    typed: &str,
+) -> Result<Option<(&'j str, &'j str)>, Failure> {
     let present = jury.judges.iter().map(|judge| (judge.name.as_str(), judge.voter.as_str()));
     let all: BTreeSet<_> =
         present.chain(jury.struck.iter().map(|struck| (struck.name.as_str(), struck.voter.as_str()))).collect();
     // Anybody can type any name, also another judge's voter.
     if let Some(exact) = all.iter().find(|(_, voter)| *voter == typed) {
-        return Ok(*exact);
+        return Ok(Some(*exact));
     }
     let is_meant = |(name, voter): &&(&str, &str)| {
         let typed_name = name.rsplit_once(" (code ").map_or(*name, |(typed_name, _)| typed_name);
@@ -169,9 +177,8 @@ fn find_judge<'j>(jury: &'j Jury, contest: &str, typed: &str) -> Result<(&'j str
             || [*name, typed_name].iter().any(|name| fold_case(name) == fold_case(typed))
     };
     match all.iter().filter(is_meant).collect::<Vec<_>>()[..] {
-        [only] => Ok(*only),
-        [] => Err(Failure::failed(escape_controls(&format!("{contest} has no judge `{typed}`")))
-            .hint(format_args!("list them with `{{marea}} contest jury {contest}`"))),
+        [only] => Ok(Some(*only)),
+        [] => Ok(None),
         ref several => {
             let voters: Vec<_> = several.iter().map(|(_, voter)| *voter).collect();
             Err(Failure::usage(escape_controls(&format!(

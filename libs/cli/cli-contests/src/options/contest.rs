@@ -145,11 +145,21 @@ pub enum ContestCommand {
     },
     /// Print every ballot in the log.
     Export(ExportOptions),
-    /// Explain how to end a contest. Contests cannot be deleted, because their ballots are kept for audits.
-    #[command(hide = true)]
+    /// Replace one voter's name by a random one in a closed contest, and erase their hidden fields.
+    Forget {
+        /// Name of the contest.
+        contest: String,
+        /// The voter, as in the log; or a judge's name.
+        #[arg(long, value_name = "VOTER", allow_hyphen_values = true)]
+        voter: String,
+    },
+    /// Remove a closed contest for good, with the ballots of all its rounds.
     Delete {
-        /// Names of contests.
-        contests: Vec<String>,
+        /// Name of the contest.
+        contest: String,
+        /// Confirm the deletion. Without this option, only say what would be removed.
+        #[arg(long, short)]
+        yes: bool,
     },
 }
 

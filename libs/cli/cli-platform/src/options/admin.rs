@@ -78,10 +78,16 @@ pub enum TenantCommand {
         #[command(flatten)]
         fields: Box<TenantOptions>,
     },
-    /// Delete a tenant that has no tasks left.
+    /// Delete a tenant that has no tasks left, close its contests, and list what it leaves.
     Delete {
         /// Name of the tenant.
         name: TenantName,
+        /// Also remove its contests, kept Secrets and volume claims, records and usage. Works for a deleted tenant, too.
+        #[arg(long)]
+        purge: bool,
+        /// Confirm the purge, which cannot be undone.
+        #[arg(long, short, requires = "purge")]
+        yes: bool,
     },
 }
 
@@ -139,10 +145,8 @@ pub struct TenantOptions {
     /// limit. 0 refuses all.
     #[arg(long, value_name = "AMOUNT", value_parser = parse_budget)]
     pub monthly_budget: Option<Budget>,
-    /// Let a new tenant read the tasks of a deleted tenant of the same name.
-    ///
-    /// Marea keeps the records of deleted tasks. Their manifests may contain secrets, so the name cannot be used again
-    /// without this option.
+    /// Give the tenant what deleted tenants have left: the tasks, usage and contests under its name, and the objects in
+    /// its new namespaces. Without this option, such a name or namespace is refused.
     #[arg(long)]
     pub inherit_tasks: bool,
 }

@@ -179,6 +179,9 @@ pub struct DeleteOptions {
     /// Leave all objects in the cluster, for example to undo a take-over.
     #[arg(long, conflicts_with = "local")]
     pub keep_objects: bool,
+    /// Wait for the deletion, then remove the task's manifests, history, logs and state for good.
+    #[arg(long, conflicts_with_all = ["local", "dry_run"])]
+    pub purge: bool,
     /// Show what would be deleted, without changing anything.
     #[arg(long, conflicts_with = "local")]
     pub dry_run: bool,

@@ -114,6 +114,7 @@ fn list_expired_places(
 }
 
 fn delete_places(tx: &Transaction<'_>, contest: i64, expired: &[VoterPeriod]) -> rusqlite::Result<()> {
+    ::embedded::note_erasure(tx)?;
     let mut delete = tx.prepare_cached("DELETE FROM claim WHERE contest = ?1 AND voter = ?2 AND period = ?3")?;
     expired.iter().try_for_each(|of| delete.execute(params![contest, of.voter, of.period]).map(drop))
 }

@@ -122,8 +122,8 @@ fn find_batches_with_id(db: &Connection, contest: i64, id: &str) -> rusqlite::Re
     Ok(numbers)
 }
 
-fn decode_batch(body: &[u8]) -> rusqlite::Result<Batch<'_>> {
-    Batch::decode(body).map_err(|e| rusqlite::Error::FromSqlConversionFailure(2, Type::Blob, Box::new(e)))
+pub(super) fn decode_batch(body: &[u8]) -> rusqlite::Result<Batch<'_>> {
+    Batch::decode_logged(body).map_err(|e| rusqlite::Error::FromSqlConversionFailure(2, Type::Blob, Box::new(e)))
 }
 
 pub(super) fn count_ballots(db: &Connection, contest: &str) -> rusqlite::Result<BallotCounts> {
@@ -148,6 +148,10 @@ pub(super) fn delete_expired(tx: &Transaction<'_>, contest: &str, before: Timest
             delete_key.execute(params![contest, key, number])?;
         }
         deleted += u64::try_from(delete_batch.execute([number])?).unwrap_or(0);
+    }
+    drop(found);
+    if deleted > 0 {
+        ::embedded::note_erasure(tx)?;
     }
     Ok(deleted)
 }

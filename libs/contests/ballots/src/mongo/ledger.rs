@@ -76,7 +76,7 @@ pub(super) fn read_time(row: &Document, field: &str) -> Result<Timestamp, Error>
 
 /// Encodes increments as one JSON text. An entry can have a hundred of them, and as documents they would cost more than
 /// all ballots of the batch.
-fn encode_increments(increments: &[Increment]) -> String {
+pub(super) fn encode_increments(increments: &[Increment]) -> String {
     let pairs: Vec<(String, i64)> = increments.iter().map(|i| (i.counter_name(), i.amount)).collect();
     serde_json::to_string(&pairs).expect("texts and numbers")
 }
@@ -124,21 +124,22 @@ pub(super) fn write_entries<'a>(
 ) -> BoxFuture<'a, Result<Vec<StoredEntry>, Error>> {
     Box::pin(async move {
         let memory = store.memory();
-        let witness = *memory.last_written.lock();
+        let witness = memory.last_written.lock().clone();
         register_sources(store, &memory, entries).await?;
         let rows: Vec<Document> = entries.iter().map(entry_document).collect();
         let refused = insert_new(&store.collections().ledger, rows.iter().collect()).await?;
         let is_new = |at: usize| refused.binary_search(&at).is_err();
-        let has_written_witness = (0..entries.len()).any(|at| Some(entries[at].batch) == witness && is_new(at));
+        let is_witness = |at: usize| witness.as_ref().is_some_and(|(_, batch)| *batch == entries[at].batch);
+        let has_written_witness = (0..entries.len()).any(|at| is_witness(at) && is_new(at));
         if has_written_witness {
             store.note_missing_witness(&memory).await?;
         }
-        if has_written_witness || !store.check_batch(&memory, witness).await? {
+        if has_written_witness || !store.check_batch(&memory, witness.as_ref()).await? {
             // Their ballots may be gone, too, and their slots and producers are not registered.
             return Err(Error("the database was replaced during a write".into()));
         }
         let newest = entries.iter().enumerate().rfind(|(at, _)| witness.is_none() || is_new(*at));
-        remember_sources(&memory, entries, newest.map(|(_, entry)| entry.batch));
+        remember_sources(&memory, entries, newest.map(|(_, entry)| (entry.contest.clone(), entry.batch)));
         let ids: Vec<Bson> = refused.iter().map(|at| to_binary(entries[*at].batch).into()).collect();
         let mut stored = HashMap::new();
         for chunk in ids.chunks(MAX_COMMAND_DOCUMENTS) {
@@ -178,7 +179,7 @@ async fn register_sources(store: &Store, memory: &DatabaseMemory, entries: &[Led
 }
 
 /// Remembers the registrations of written entries, with a new witness if there is one.
-fn remember_sources(memory: &DatabaseMemory, entries: &[LedgerEntry], witness: Option<Uuid>) {
+fn remember_sources(memory: &DatabaseMemory, entries: &[LedgerEntry], witness: Option<(String, Uuid)>) {
     if witness.is_some() {
         *memory.last_written.lock() = witness;
     }

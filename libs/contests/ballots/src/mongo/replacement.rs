@@ -1,8 +1,8 @@
 //! Notices that the database was emptied, or replaced by an older copy, while this process runs.
 //!
 //! The process remembers what it has registered and summed. With that, it remembers *witnesses*: the newest ledger
-//! entries that it knows. Entries are never removed, so if a witness is gone, all that it remembers is void. A witness
-//! is checked after the work that relies on it, so that no replacement slips in between.
+//! entries that it knows. Entries are removed only with their round. So if a witness of any other round is gone, all
+//! that it remembers is void. A witness is checked after the work that relies on it, so that no replacement slips in between.
 
 use std::{
     collections::HashSet,
@@ -13,7 +13,7 @@ use mongodb::bson::{Document, doc};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-use super::{Store, indexes, sums::CachedSums, to_binary};
+use super::{Store, erasure, indexes, sums::CachedSums, to_binary};
 use crate::Error;
 
 /// What this process remembers of the database.
@@ -25,8 +25,8 @@ pub(super) struct DatabaseMemory {
     pub(super) slots: Mutex<HashSet<(String, u16)>>,
     /// Contests and producers that are already registered.
     pub(super) producers: Mutex<HashSet<(String, Uuid)>>,
-    /// Witness for these registrations: the batch of the entry that this process wrote last.
-    pub(super) last_written: Mutex<Option<Uuid>>,
+    /// Witness for these registrations: round and batch of the entry that this process wrote last.
+    pub(super) last_written: Mutex<Option<(String, Uuid)>>,
     /// Sums of the audit, with their witnesses.
     pub(super) sums: CachedSums,
 }
@@ -38,15 +38,20 @@ impl Store {
     }
 
     /// Returns true if the entry of this batch still exists, or if there is no such witness.
-    pub(super) async fn check_batch(&self, memory: &DatabaseMemory, batch: Option<Uuid>) -> Result<bool, Error> {
-        let Some(batch) = batch else { return Ok(true) };
-        self.check_witness(memory, doc! { "_id": to_binary(batch) }, None).await
+    pub(super) async fn check_batch(
+        &self,
+        memory: &DatabaseMemory,
+        witness: Option<&(String, Uuid)>,
+    ) -> Result<bool, Error> {
+        let Some((contest, batch)) = witness else { return Ok(true) };
+        self.check_witness(memory, contest, doc! { "_id": to_binary(*batch) }, None).await
     }
 
-    /// Returns true if an entry matches. Otherwise, begins a new memory and creates the indexes.
+    /// Returns true if an entry of a round matches, or the round is deleted. Otherwise, begins a new memory and creates the indexes.
     pub(super) async fn check_witness(
         &self,
         memory: &DatabaseMemory,
+        contest: &str,
         witness: Document,
         order: Option<Document>,
     ) -> Result<bool, Error> {
@@ -54,11 +59,19 @@ impl Store {
         if let Some(order) = order {
             find = find.sort(order);
         }
-        let exists = find.await?.is_some();
-        if !exists {
-            self.note_missing_witness(memory).await?;
+        if find.await?.is_some() {
+            return Ok(true);
         }
-        Ok(exists)
+        if !erasure::is_deleted(self, contest).await? {
+            self.note_missing_witness(memory).await?;
+            return Ok(false);
+        }
+        // The registrations may have lost their witness.
+        *memory.last_written.lock() = None;
+        memory.slots.lock().clear();
+        memory.producers.lock().clear();
+        memory.sums.forget(contest);
+        Ok(true)
     }
 
     pub(super) async fn note_missing_witness(&self, memory: &DatabaseMemory) -> Result<(), Error> {
@@ -90,9 +103,9 @@ impl Store {
 pub(super) async fn check_for_replacement(store: &Store) -> Result<(), Error> {
     store.restore_indexes().await?;
     let memory = store.memory();
-    let last_written = *memory.last_written.lock();
+    let last_written = memory.last_written.lock().clone();
     // A process that has written nothing has no witness.
-    if store.check_batch(&memory, last_written).await? && !indexes::has_ledger_indexes(store).await? {
+    if store.check_batch(&memory, last_written.as_ref()).await? && !indexes::has_ledger_indexes(store).await? {
         store.forget_memory(&memory, "indexes of the ledger are gone");
         store.restore_indexes().await?;
     }

@@ -36,6 +36,10 @@ impl CachedSums {
         self.0.lock().entry(contest.to_owned()).or_default().by_producer.insert(producer, sums.clone());
     }
 
+    pub(super) fn forget(&self, contest: &str) {
+        self.0.lock().remove(contest);
+    }
+
     fn find_witness(&self, contest: &str) -> Option<(Timestamp, Uuid)> {
         self.0.lock().get(contest)?.witness
     }
@@ -125,7 +129,7 @@ pub(super) async fn sum_ledger(store: &Store, contest: &str) -> Result<LedgerSum
         let sums = sum_producers(store, &memory.sums, contest).await?;
         if let Some((added, producer)) = witness {
             let entry = doc! { "contest": contest, "producer": to_binary(producer), "added": to_date(added) };
-            if !store.check_witness(&memory, entry, Some(order_newest_first())).await? {
+            if !store.check_witness(&memory, contest, entry, Some(order_newest_first())).await? {
                 continue;
             }
         }

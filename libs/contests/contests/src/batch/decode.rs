@@ -25,6 +25,22 @@ impl<'a> Batch<'a> {
         if body.len() > MAX_BYTES {
             return Err(DecodeError::Long);
         }
+        Self::decode_logged(body)
+    }
+
+    /// Decodes only the header of a body.
+    ///
+    /// # Errors
+    /// If the body begins with no valid header.
+    pub fn decode_header(body: &[u8]) -> Result<BatchHeader, DecodeError> {
+        read_header(&mut Cursor(body))
+    }
+
+    /// Decodes a body from the log, which may have outgrown [`MAX_BYTES`] when a voter was forgotten.
+    ///
+    /// # Errors
+    /// If the body is not a valid batch.
+    pub fn decode_logged(body: &'a [u8]) -> Result<Self, DecodeError> {
         let mut cursor = Cursor(body);
         let header = read_header(&mut cursor)?;
         let mut batch = Self { header, ballots: Vec::new(), values: Vec::new() };

@@ -5,7 +5,7 @@ use jiff::Timestamp;
 use uuid::Uuid;
 
 use super::{
-    BallotId, Batch, BatchHeader,
+    BallotId, Batch, BatchHeader, DecodedBallot,
     wire::{put_integer, put_number, put_text},
 };
 use crate::{
@@ -123,7 +123,7 @@ impl Segment {
     }
 }
 
-impl Batch<'_> {
+impl<'a> Batch<'a> {
     /// Extracts ballots for the dead letters, as batches of at most `bytes` bytes each unless a single ballot is
     /// larger. Ids derived from a request are written out, so the result can be larger than the original batch.
     pub fn extract_within(&self, positions: &[usize], bytes: usize) -> Vec<Vec<u8>> {
@@ -146,20 +146,7 @@ impl Batch<'_> {
         let ballots = u32::try_from(chosen.len()).expect("a body has fewer bytes than that");
         let first = positions.first().copied().unwrap_or_default();
         let batch = Uuid::new_v5(&self.header.batch, format!("dead {first}").as_bytes());
-        let mut segments = Vec::new();
-        for decoded in chosen {
-            let voter = decoded.voter.map(Into::into);
-            let (request, id) = match decoded.id {
-                BallotId::Request(request) => (request, None),
-                BallotId::Client(_) | BallotId::Indexed(..) => (Uuid::nil(), Some(decoded.id.to_string().into())),
-            };
-            append_single_ballot(
-                &mut segments,
-                decoded.tenant,
-                request,
-                &Ballot { id, voter, values: self.values(decoded).to_vec() },
-            );
-        }
+        let segments = self.encode_singly(chosen, |_, _| {});
         let cumulative = ballots.into();
         let header = BatchHeader {
             batch,
@@ -172,5 +159,32 @@ impl Batch<'_> {
             ..self.header.clone()
         };
         header.encode(&segments)
+    }
+
+    /// Encodes the batch again, after `edit` has got the tenant and the content of each ballot.
+    pub(crate) fn encode_edited(&self, edit: impl Fn(&str, &mut Ballot<'_>)) -> Vec<u8> {
+        self.header.encode(&self.encode_singly(&self.ballots, edit))
+    }
+
+    /// Encodes ballots of this batch, each as a segment of its own.
+    fn encode_singly<'b>(
+        &self,
+        ballots: impl IntoIterator<Item = &'b DecodedBallot<'a>>,
+        edit: impl Fn(&str, &mut Ballot<'_>),
+    ) -> Vec<u8>
+    where
+        'a: 'b,
+    {
+        let mut segments = Vec::new();
+        for decoded in ballots {
+            let (request, id) = match decoded.id {
+                BallotId::Request(request) => (request, None),
+                BallotId::Client(_) | BallotId::Indexed(..) => (Uuid::nil(), Some(decoded.id.to_string().into())),
+            };
+            let mut ballot = Ballot { id, voter: decoded.voter.map(Into::into), values: self.values(decoded).to_vec() };
+            edit(decoded.tenant, &mut ballot);
+            append_single_ballot(&mut segments, decoded.tenant, request, &ballot);
+        }
+        segments
     }
 }

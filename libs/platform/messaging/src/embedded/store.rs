@@ -240,6 +240,7 @@ pub(super) fn requeue_dead_letter(
 
 /// Deletes the oldest dead letter with this id.
 pub(super) fn delete_dead_letter(tx: &Transaction<'_>, id: &str) -> rusqlite::Result<bool> {
+    ::embedded::note_erasure(tx)?;
     let sql = "DELETE FROM bus_dead_letters WHERE seq = (SELECT min(seq) FROM bus_dead_letters WHERE id = ?)";
     Ok(tx.prepare_cached(sql)?.execute([id])? > 0)
 }

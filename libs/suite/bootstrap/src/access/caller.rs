@@ -49,16 +49,20 @@ impl Caller {
     /// Adds a change that the caller has made to the audit log. The change has happened, so a failure is only logged,
     /// with the whole entry.
     pub async fn record_change(&self, records: &Records, action: &str, subject: &str, detail: &str) {
-        let entry = AuditEntry {
+        if let Err(error) = records.add_audit_entry(&self.describe_change(action, subject, detail)).await {
+            tracing::error!(%error, actor = self.actor, action, subject, detail, "change missing in the audit log");
+        }
+    }
+
+    /// Returns the entry of the audit log for a change that the caller makes now.
+    pub fn describe_change(&self, action: &str, subject: &str, detail: &str) -> AuditEntry {
+        AuditEntry {
             time: Timestamp::now(),
             actor: self.actor.clone(),
             tenant: self.tenant.name.clone(),
             action: action.to_owned(),
             subject: subject.to_owned(),
             detail: detail.to_owned(),
-        };
-        if let Err(error) = records.add_audit_entry(&entry).await {
-            tracing::error!(%error, actor = self.actor, action, subject, detail, "change missing in the audit log");
         }
     }
 

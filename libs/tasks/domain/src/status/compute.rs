@@ -29,7 +29,8 @@ pub fn compute_status<'a>(facts: impl IntoIterator<Item = &'a Fact>) -> Option<T
         // Only the number of facts. Callers replace it with the store's version, which also grows when a fact is
         // replaced.
         version: u64::try_from(set.len()).unwrap_or(u64::MAX),
-        created: first.time,
+        // The first revisions may have been removed.
+        created: first.task.find_time().filter(|_| first.revision > 1).map_or(first.time, |made| made.min(first.time)),
         updated: set.values().map(|fact| fact.time).max().unwrap_or(first.time),
         delete_at: set.values().find_map(|fact| match &fact.body {
             FactBody::Submitted { context, .. } if fact.revision == desired.revision => context.delete_at,

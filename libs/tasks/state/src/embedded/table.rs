@@ -1,9 +1,9 @@
 //! Tables of task states, and their queries.
 
-use domain::{Fact, TaskId, TaskKey, TaskName, TaskStatus, TenantName, status};
+use domain::{Fact, Revision, TaskId, TaskKey, TaskName, TaskStatus, TenantName, status};
 use rusqlite::{Connection, OptionalExtension, Transaction, params};
 
-use crate::{fact_json, id_suffix};
+use crate::{PURGE_MEMORY, fact_json, id_suffix};
 
 /// The key order stores the facts of a task together, so that a single look-up reads all.
 pub(super) const SCHEMA: &str = "
@@ -23,9 +23,12 @@ pub(super) const SCHEMA: &str = "
         precedence INTEGER NOT NULL,
         body TEXT NOT NULL,
         PRIMARY KEY (task, member)
-    ) WITHOUT ROWID;";
+    ) WITHOUT ROWID;
+    CREATE TABLE IF NOT EXISTS state_purged (task BLOB NOT NULL PRIMARY KEY, until INTEGER NOT NULL) WITHOUT ROWID;
+    CREATE INDEX IF NOT EXISTS state_purged_until ON state_purged (until);";
 
-const INSERT_FACT: &str = "INSERT INTO state_facts (task, member, precedence, body) VALUES (?1, ?2, ?3, ?4)
+const INSERT_FACT: &str = "INSERT INTO state_facts (task, member, precedence, body)
+    SELECT ?1, ?2, ?3, ?4 WHERE NOT EXISTS (SELECT 1 FROM state_purged WHERE task = ?1)
     ON CONFLICT DO UPDATE SET precedence = excluded.precedence, body = excluded.body
     WHERE excluded.precedence > precedence";
 const INCREASE_VERSION: &str =
@@ -130,6 +133,30 @@ pub(super) fn list_ids(
     let before = before.map_or_else(|| AFTER_IDS.to_vec(), |id| id.uuid().as_bytes().to_vec());
     let limit = i64::try_from(limit).unwrap_or(i64::MAX);
     db.prepare_cached(SELECT_IDS)?.query_map(params![tenant.as_str(), before, limit], read_id)?.collect()
+}
+
+pub(super) fn purge_task(tx: &Transaction<'_>, key: &TaskKey) -> rusqlite::Result<()> {
+    tx.prepare_cached("DELETE FROM state_purged WHERE until < unixepoch()")?.execute([])?;
+    let remember = "INSERT OR REPLACE INTO state_purged (task, until) VALUES (?1, unixepoch() + ?2)";
+    tx.prepare_cached(remember)?.execute(params![key.id.uuid().as_bytes(), PURGE_MEMORY.as_secs_f64()])?;
+    ::embedded::note_erasure(tx)?;
+    delete_task(tx, key)
+}
+
+pub(super) fn delete_revisions(tx: &Transaction<'_>, key: &TaskKey, revisions: &[Revision]) -> rusqlite::Result<()> {
+    let task = key.id.uuid();
+    // `0` follows the slash after the revision.
+    let mut delete =
+        tx.prepare_cached("DELETE FROM state_facts WHERE task = ?1 AND member > ?2 AND member < ?2 || '0'")?;
+    let mut deleted = 0;
+    for revision in revisions {
+        deleted += delete.execute(params![task.as_bytes(), format!("{revision:06}")])?;
+    }
+    if deleted > 0 {
+        let sql = "UPDATE state_tasks SET version = version + 1 WHERE tenant = ?1 AND task = ?2";
+        tx.execute(sql, params![key.tenant.as_str(), task.as_bytes()])?;
+    }
+    Ok(())
 }
 
 pub(super) fn delete_task(tx: &Transaction<'_>, key: &TaskKey) -> rusqlite::Result<()> {

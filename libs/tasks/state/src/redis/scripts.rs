@@ -5,9 +5,11 @@ use redis_client::Script;
 /// Adds facts to a task and increases its version by the number of changes. Arguments: alternating members and values.
 /// A value is a precedence of 20 digits, followed by the fact. The value with the higher precedence is kept; if equal,
 /// the stored value. Redis does not undo a failed script, so this script reads first and writes once at the end.
-/// Returns 1 if the task has no other facts than these, also if they are repeated, otherwise 0.
+/// Returns 1 if the task has no other facts than these, also if they are repeated, otherwise 0. Returns 2 and changes
+/// nothing if the task is purged. Keys: facts, marker of the purge.
 pub(super) static ADD_FACTS: Script = Script::new(
     "
+if redis.call('EXISTS', KEYS[2]) == 1 then return 2 end
 local best, changed, stored = {}, 0, {}
 for i = 1, #ARGV, 2 do
   local member, value = ARGV[i], ARGV[i + 1]
@@ -32,6 +34,19 @@ for member, value in pairs(best) do
 end
 redis.call('HSET', KEYS[1], unpack(fields))
 return has_only_these()
+",
+);
+
+/// Removes the facts about some revisions. Arguments: the revisions, with six digits each.
+pub(super) static REMOVE_REVISIONS: Script = Script::new(
+    "
+local revisions, removed = {}, 0
+for _, revision in ipairs(ARGV) do revisions[revision] = true end
+for _, member in ipairs(redis.call('HKEYS', KEYS[1])) do
+  if revisions[string.sub(member, 1, 6)] then removed = removed + redis.call('HDEL', KEYS[1], member) end
+end
+if removed > 0 then redis.call('HINCRBY', KEYS[1], 'version', 1) end
+return removed
 ",
 );
 

@@ -5,13 +5,13 @@ use std::{
     sync::Arc,
 };
 
-use domain::{Fact, TaskId, TaskKey, TaskStatus, status};
+use domain::{Fact, Revision, TaskId, TaskKey, TaskStatus, status};
 use futures::future::try_join_all;
 use redis::cmd;
 use redis_client::Client;
 
 use super::scripts;
-use crate::{Error, fact_json};
+use crate::{Error, PURGE_MEMORY, fact_json};
 
 /// Length of the precedence in a value: digits of the largest `u64`.
 const PRECEDENCE_DIGITS: usize = 20;
@@ -25,9 +25,20 @@ pub(super) fn hash_key(id: TaskId) -> String {
     format!("marea:{{{id}}}")
 }
 
+fn purge_key(id: TaskId) -> String {
+    format!("marea:{{{id}}}:purged")
+}
+
+/// Fact of a task that has no others.
+pub(super) struct LoneFact<'a> {
+    pub fact: &'a Fact,
+    /// True if the fact was ignored, because its task is purged.
+    pub is_purged: bool,
+}
+
 /// Adds facts to all their tasks concurrently. Up to 500 facts of a task are added atomically. Returns one fact
 /// of each task that has no others.
-pub(super) async fn add_facts<'a>(client: &Client, facts: &'a [Fact]) -> Result<Vec<&'a Fact>, Error> {
+pub(super) async fn add_facts<'a>(client: &Client, facts: &'a [Fact]) -> Result<Vec<LoneFact<'a>>, Error> {
     let mut by_task = BTreeMap::<TaskId, Vec<&Fact>>::new();
     for fact in facts {
         by_task.entry(fact.task).or_default().push(fact);
@@ -42,14 +53,14 @@ pub(super) async fn add_facts<'a>(client: &Client, facts: &'a [Fact]) -> Result<
 }
 
 /// Adds facts of one task. Returns the first one if the task has no others.
-async fn add_task_facts<'a>(client: &Client, id: TaskId, facts: &[&'a Fact]) -> Result<Option<&'a Fact>, Error> {
+async fn add_task_facts<'a>(client: &Client, id: TaskId, facts: &[&'a Fact]) -> Result<Option<LoneFact<'a>>, Error> {
     let mut arguments = Vec::with_capacity(2 * facts.len());
     for fact in facts {
         arguments.push(fact.set_member().into_bytes());
         arguments.push(encode_value(fact).into_bytes());
     }
-    let has_no_others: bool = scripts::ADD_FACTS.run(client, &[hash_key(id)], &arguments).await?;
-    Ok(facts.first().copied().filter(|_| has_no_others))
+    let answer: u8 = scripts::ADD_FACTS.run(client, &[hash_key(id), purge_key(id)], &arguments).await?;
+    Ok(facts.first().filter(|_| answer > 0).map(|fact| LoneFact { fact, is_purged: answer == 2 }))
 }
 
 fn encode_value(fact: &Fact) -> String {
@@ -83,4 +94,15 @@ pub(super) async fn read_version(client: &Client, key: &TaskKey) -> Result<u64, 
 pub(super) async fn delete_facts(client: &Client, key: &TaskKey) -> Result<(), Error> {
     let hash = hash_key(key.id);
     Ok(client.run(&hash, cmd("DEL").arg(&hash)).await?)
+}
+
+pub(super) async fn mark_purged(client: &Client, id: TaskId) -> Result<(), Error> {
+    let key = purge_key(id);
+    Ok(client.run(&key, cmd("SET").arg(&key).arg(1).arg("EX").arg(PURGE_MEMORY.as_secs())).await?)
+}
+
+pub(super) async fn delete_revisions(client: &Client, id: TaskId, revisions: &[Revision]) -> Result<(), Error> {
+    let arguments: Vec<_> = revisions.iter().map(|revision| format!("{revision:06}").into_bytes()).collect();
+    let _removed: u64 = scripts::REMOVE_REVISIONS.run(client, &[hash_key(id)], &arguments).await?;
+    Ok(())
 }

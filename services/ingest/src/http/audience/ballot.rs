@@ -20,7 +20,10 @@ struct KnownVoter {
 impl KnownVoter {
     fn find(visit: &Visit<'_>, proof: &str) -> Option<Self> {
         let identity = visit.verify(proof)?.identity;
-        Some(Self { identity, sent: SentBallots::read(read_voted_cookie(visit), visit.contest.round, identity) })
+        Some(Self {
+            identity,
+            sent: SentBallots::read(read_voted_cookie(visit), visit.contest.label_round(), identity),
+        })
     }
 
     /// Returns the choices that the voter cannot rate again.
@@ -62,7 +65,7 @@ pub(super) fn show_form(visit: &Visit<'_>, parameters: &Answers) -> Response {
     let has_voted_here = match &voter {
         Some(voter) if voter.has_finished(visit) => return show_voted_before(visit),
         Some(voter) => !voter.sent.is_empty() && visit.contest.definition.voters.per.is_none(),
-        None => SentBallots::is_from_round(read_voted_cookie(visit), visit.contest.round),
+        None => SentBallots::is_from_round(read_voted_cookie(visit), visit.contest.label_round()),
     };
     let notice = match (code, &voter) {
         (Some(_), None) => Some(Notice::WrongCode),

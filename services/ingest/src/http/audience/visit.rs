@@ -47,7 +47,7 @@ impl<'a> Visit<'a> {
         let (texts, contests) = (Texts::for_request(headers), &ingest.0.contests);
         let refuse = |status| show_message(texts, status);
         let contest = contests.look_up(&name.to_ascii_lowercase()).map_err(|absence| match absence {
-            ContestAbsence::Loading => refuse(StatusCode::SERVICE_UNAVAILABLE),
+            ContestAbsence::Loading | ContestAbsence::Resting => refuse(StatusCode::SERVICE_UNAVAILABLE),
             ContestAbsence::Withdrawn | ContestAbsence::Missing => refuse(StatusCode::NOT_FOUND),
         })?;
         let proof = contest.definition.audience.ok_or_else(|| refuse(StatusCode::NOT_FOUND))?.voters;

@@ -1,0 +1,117 @@
+//! `contest delete` and `forget`.
+
+use std::time::{Duration, Instant};
+
+use cli_base::{
+    CommandResult,
+    failure::Failure,
+    report,
+    ui::{Ui, escape_controls},
+};
+use client::Client;
+use contests::api::ForgottenVoter;
+use document::amounts::{format_count, format_phrase};
+use serde_json::json;
+
+use super::{check_answer, strike::find_judge};
+
+/// Time for which `delete` waits until all stores have erased the contest.
+const ERASURE_TIMEOUT: Duration = Duration::from_mins(15);
+/// Time for which `forget` waits until the standings are final. After a changed file, that takes two minutes.
+const FINAL_TIMEOUT: Duration = Duration::from_secs(150);
+/// Pause between two requests meanwhile.
+const PAUSE: Duration = Duration::from_secs(1);
+
+pub async fn delete(client: &Client, name: &str, is_confirmed: bool, ui: &mut Ui) -> CommandResult {
+    let plan = ask_about_ended(client, name, client.plan_contest_deletion(name).await).await?;
+    let rounds = plan.rounds.list_up_to().count();
+    let logged = format_phrase(plan.logged, "logged ballot", "logged ballots");
+    let content =
+        format!("{logged} in {}, its definition, ledger, voters and standings", format_count(rounds, "round"));
+    if !is_confirmed {
+        return Err(Failure::usage(format!("this would delete {name} for good: {content}")).hint(format_args!(
+            "confirm with --yes. To keep the ballots, first run `{{marea}} contest export {name} > {name}.ndjson`"
+        )));
+    }
+    report!("deleting {name}: {content}");
+    let deadline = Instant::now() + ERASURE_TIMEOUT;
+    while !check_answer(client, name, client.delete_contest(name, &plan).await).await?.erased {
+        if Instant::now() > deadline {
+            return Err(Failure::failed(format!("{name} is deleted, but a store still has its data"))
+                .hint("the server keeps trying, and the log of tally names the store"));
+        }
+        report!("waiting until all stores have erased {name}");
+        tokio::time::sleep(PAUSE).await;
+    }
+    let result = json!({ "deleted": name, "rounds": rounds, "logged": plan.logged });
+    Ok(ui.print_result(&result, name, format_args!("deleted {name}"))?)
+}
+
+pub async fn forget(client: &Client, name: &str, typed: &str, ui: &mut Ui) -> CommandResult {
+    let (_, definition) = check_answer(client, name, client.contest_defined(name).await).await?;
+    let mut voter = typed.trim().to_owned();
+    if definition.voters.is_jury {
+        let jury = check_answer(client, name, client.jury(name).await).await?;
+        // Otherwise it may be a voter of an earlier round.
+        if let Some((_, judge)) = find_judge(&jury, name, &voter)? {
+            voter = judge.to_owned();
+        }
+    }
+    let deadline = Instant::now() + FINAL_TIMEOUT;
+    let mut has_waited = false;
+    let forgotten = loop {
+        match client.forget_voter(name, &voter).await {
+            Err(error) if error.has_code("not-final") && Instant::now() < deadline => {
+                if !std::mem::replace(&mut has_waited, true) {
+                    report!("waiting until the standings of {name} are final");
+                }
+                tokio::time::sleep(PAUSE).await;
+            }
+            answer => break ask_about_ended(client, name, answer).await?,
+        }
+    };
+    let Some(forgotten) = forgotten else {
+        return Err(Failure::failed(format!("{name} has not forgotten the voter yet, and the server carries on"))
+            .hint("`{marea} audit-log` shows `contest.voter_forgotten` when it has finished"));
+    };
+    if forgotten.logged == 0 {
+        let hint = match definition.voters.is_jury {
+            true => format!(
+                "`{{marea}} contest jury {name}` lists the judges. For an earlier round, give the voter from its log"
+            ),
+            false => "check the spelling. If `retention` has deleted the ballots, the name is gone now".to_owned(),
+        };
+        return Err(
+            Failure::failed(escape_controls(&format!("the log of {name} has no ballot of `{typed}`"))).hint(hint)
+        );
+    }
+    Ok(ui.print_result(&forgotten, name, describe_forgotten(name, &forgotten))?)
+}
+
+fn describe_forgotten(
+    contest: &str,
+    ForgottenVoter { logged, erased_fields, counted_fields }: &ForgottenVoter,
+) -> String {
+    let entries = format_phrase(*logged, "entry", "entries");
+    let mut lines = vec![format!("replaced the name by a random one in {entries} of the log of {contest}")];
+    if !erased_fields.is_empty() {
+        lines.push(format!("erased the hidden fields: {}", erased_fields.join(", ")));
+    }
+    if !counted_fields.is_empty() {
+        lines.push(format!("kept the hidden fields that the standings count: {}", counted_fields.join(", ")));
+    }
+    lines.join("\n")
+}
+
+/// Like [`check_answer`], with hints for a contest that has not ended.
+async fn ask_about_ended<T>(client: &Client, name: &str, answer: Result<T, client::Error>) -> Result<T, Failure> {
+    match answer {
+        Err(error) if error.has_code("contest-not-closed") => {
+            Err(Failure::from(error).hint(format_args!("`{{marea}} contest close {name}` closes it")))
+        }
+        Err(error) if error.has_code("contest-has-file") => Err(Failure::from(error).hint(format_args!(
+            "remove {name}.yaml from the folder of `--contests`. The samples go when `{{marea}} up` has such a folder"
+        ))),
+        answer => check_answer(client, name, answer).await,
+    }
+}

@@ -1,0 +1,94 @@
+//! Deletes a round, or removes a voter from its log.
+
+use contests::{LedgerEntry, definition::JUDGE_FIELD, forgetting::Forgetting};
+use futures::{TryStreamExt as _, future::BoxFuture};
+use mongodb::{
+    Collection,
+    bson::{Document, doc},
+};
+use sha2::{Digest as _, Sha256};
+
+use super::{Store, invalid_field, ledger::encode_increments, to_binary};
+use crate::Error;
+
+/// Has a digest of the name of each deleted round, so that no process takes its missing entries for a lost database.
+fn marker_collection(store: &Store) -> Collection<Document> {
+    store.collections().database.collection("deleted")
+}
+
+fn marker(contest: &str) -> Document {
+    doc! { "_id": format!("{:x}", u128::from_be_bytes(*Sha256::digest(contest).first_chunk().expect("32 bytes"))) }
+}
+
+pub(super) async fn is_deleted(store: &Store, contest: &str) -> Result<bool, Error> {
+    Ok(marker_collection(store).find_one(marker(contest)).await?.is_some())
+}
+
+/// Matches the texts that begin with the name of a round and a slash, after which `0` sorts.
+fn match_prefix(contest: &str) -> Document {
+    doc! { "$gte": format!("{contest}/"), "$lt": format!("{contest}0") }
+}
+
+pub(super) fn delete_round<'a>(store: &'a Store, contest: &'a str) -> BoxFuture<'a, Result<(), Error>> {
+    Box::pin(async move {
+        marker_collection(store).replace_one(marker(contest), marker(contest)).upsert(true).await?;
+        let all = store.collections();
+        for collection in [&all.ballots, &all.ledger, &all.producers] {
+            collection.delete_many(doc! { "contest": contest }).await?;
+        }
+        for collection in [&all.claims, &all.keys] {
+            collection.delete_many(doc! { "_id": match_prefix(contest) }).await?;
+        }
+        // Last, so that sweeps find a round whose deletion was interrupted.
+        all.contests.delete_one(doc! { "_id": contest }).await?;
+        Ok(())
+    })
+}
+
+pub(super) fn forget_voter<'a>(
+    store: &'a Store,
+    contest: &'a str,
+    voter: &'a Forgetting,
+) -> BoxFuture<'a, Result<u64, Error>> {
+    Box::pin(async move {
+        let ballots = &store.collections().ballots;
+        let names: Vec<&String> = voter.pseudonyms.keys().collect();
+        let mut rows = ballots.find(doc! { "contest": contest, "voter": { "$in": names } }).await?;
+        let mut forgotten = 0;
+        while let Some(row) = rows.try_next().await? {
+            if let Some(change) = describe_change(&row, voter)? {
+                forgotten += ballots.update_one(doc! { "_id": row.get("_id") }, change).await?.modified_count;
+            }
+        }
+        // The voter of a place is the round, the period and the name.
+        let claims = &store.collections().claims;
+        let name = doc! { "$substrBytes": ["$voter", { "$add": [
+            { "$indexOfBytes": ["$voter", "/", i64::try_from(contest.len() + 1).unwrap_or_default()] }, 1,
+        ] }, -1] };
+        let names: Vec<&String> = voter.pseudonyms.keys().collect();
+        let is_own = doc! { "$in": [name, { "$literal": names }] };
+        claims.delete_many(doc! { "voter": match_prefix(contest), "$expr": is_own }).await?;
+        Ok(forgotten)
+    })
+}
+
+/// Returns the update of a ballot's document; `None` if it is not the voter's.
+fn describe_change(row: &Document, voter: &Forgetting) -> Result<Option<Document>, Error> {
+    let text = |field| row.get_str(field).map_err(|_| invalid_field(field));
+    let Some(pseudonym) = voter.find_pseudonym(text("caller")?, text("voter")?) else { return Ok(None) };
+    let mut fields = row.get_document("fields").map_err(|_| invalid_field("fields"))?.clone();
+    for name in &voter.erased_fields {
+        fields.remove(name);
+    }
+    if voter.renames_judge && fields.get_str(JUDGE_FIELD).is_ok() {
+        fields.insert(JUDGE_FIELD, pseudonym);
+    }
+    // The digest would confirm a guess of the name.
+    Ok(Some(doc! { "$set": { "voter": pseudonym, "fields": fields, "digest": 0_i64 } }))
+}
+
+pub(super) async fn replace_increments(store: &Store, entry: &LedgerEntry) -> Result<(), Error> {
+    let change = doc! { "$set": { "increments": encode_increments(&entry.increments) } };
+    store.collections().ledger.update_one(doc! { "_id": to_binary(entry.batch) }, change).await?;
+    Ok(())
+}

@@ -1,0 +1,49 @@
+//! Removes what the rules of deleted tenants have left: measurements, decisions, pauses and other memories.
+
+use std::{collections::HashSet, time::Duration};
+
+use scaling::{Query, Recording};
+
+use super::{Controller, RELOAD_INTERVAL, STORE_TIMEOUT};
+
+/// Time between two searches for such namespaces.
+const SEARCH_INTERVAL: Duration = Duration::from_secs(10);
+
+impl Controller {
+    /// Never returns.
+    pub(super) async fn erase_regularly(&self) {
+        loop {
+            tokio::time::sleep(SEARCH_INTERVAL).await;
+            for (namespace, _) in self.dependencies.context.records.list_scaling_erasures().await.unwrap_or_default() {
+                if let Err(error) = self.erase_namespace(&namespace).await {
+                    tracing::warn!(%error, namespace, "history of a deleted tenant not erased; trying again");
+                }
+            }
+        }
+    }
+
+    async fn erase_namespace(&self, namespace: &str) -> Result<(), blobs::Error> {
+        // Its last rules may just have been deleted.
+        tokio::time::sleep(RELOAD_INTERVAL + RELOAD_INTERVAL / 2).await;
+        let is_own = |name: &str| name.split_once('/').is_some_and(|(owner, _)| owner == namespace);
+        let rules = self.rules();
+        let definitions = rules.set.rules.values().map(|rule| &rule.definition);
+        let used: HashSet<&Query> = definitions.flat_map(|rule| rule.queries()).map(AsRef::as_ref).collect();
+        // A query does not say who has sent it to a shared source.
+        let may_be_own = |query: &Query| {
+            let source = rules.set.sources.get(&query.source);
+            is_own(&query.source)
+                || query.workload.as_ref().is_some_and(|workload| workload.namespace == namespace)
+                || source.is_some_and(|(source, _)| source.shared_with.iter().any(|name| name == namespace))
+        };
+        let erase = |recording: &mut Recording| {
+            recording.retain_queries(|query| used.contains(query) || !may_be_own(query));
+            recording.retain_decisions(|decision| !is_own(&decision.rule));
+        };
+        self.dependencies.recorder.edit_recordings(erase).await?;
+        if !self.memories.erase_removed(is_own, STORE_TIMEOUT).await {
+            return Err(blobs::Error::Unavailable("the state of the rules was not stored".to_owned()));
+        }
+        self.dependencies.context.records.delete_scaling_erasure(namespace).await
+    }
+}

@@ -1,0 +1,230 @@
+//! Finds what a tenant leaves, and keeps it from later tenants: `GET /tenants/{name}/remains`.
+
+use std::collections::BTreeSet;
+
+use axum::{Json, extract::State};
+use bootstrap::{
+    Caller, HttpError,
+    http::{
+        NoParameters, Path, Query,
+        error_responses::{Absent, Denied, Invalid},
+    },
+};
+use contest_records::{Catalog, CatalogChange, GateChangeError, OrganizedContest};
+use contests::{Gate, gate::GateStep};
+use domain::{
+    Problem, TaskKey, Tenant, TenantName,
+    access::Scope,
+    api::{KeptObjects, LeftObject, LeftState, TenantRemains},
+};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use jiff::Timestamp;
+use tasks::History;
+
+use super::is_reserved_tenant;
+use crate::{EntrypointService, purge::find_kept_objects, visible::tenant_not_found};
+
+/// Number of tasks that are read at the same time.
+const CONCURRENT_READS: usize = 32;
+/// Maximum number of objects that a refusal names.
+const MAX_NAMED_OBJECTS: usize = 5;
+
+/// List what a tenant leaves
+///
+/// Lists what stays when the tenant is deleted, until it is purged. Also works for a deleted tenant.
+#[utoipa::path(
+    get, path = "/tenants/{name}/remains", tag = "administration", operation_id = "tenant_remains",
+    params(("name" = String, Path, description = "Name of the tenant.")),
+    responses((status = 200, description = "What it leaves.", body = TenantRemains), Invalid, Denied, Absent),
+)]
+pub async fn list_remains(
+    State(service): State<EntrypointService>,
+    caller: Caller,
+    Path(name): Path<TenantName>,
+    Query(NoParameters {}): Query<NoParameters>,
+) -> Result<Json<TenantRemains>, HttpError> {
+    caller.require_scope(Scope::Admin)?;
+    let records = &service.context.records;
+    let deleted = service.read_namespaces(&name).await?.is_none();
+    let mut kept = Vec::new();
+    if deleted {
+        service.retire_missing_tenants().await?;
+        records.read_deleted_tenant(&name).await?.ok_or_else(|| tenant_not_found(&name))?;
+    } else {
+        kept = service.search_kept_objects(&name).await?;
+    }
+    kept.extend(records.list_kept_objects(&name).await?);
+    let objects = service.describe_left_objects(&name, kept).await?;
+    Ok(Json(TenantRemains { deleted, objects, ..service.count_remains(&name).await? }))
+}
+
+impl EntrypointService {
+    /// Returns what a tenant has in the records, which is everything but its objects.
+    pub(super) async fn count_remains(&self, name: &TenantName) -> Result<TenantRemains, blobs::Error> {
+        let records = &self.context.records;
+        let (catalog, tasks, usage_days, versions, receivers) = tokio::try_join!(
+            self.catalog.read(),
+            records.list_tasks(name, None, usize::MAX),
+            records.count_usage_days(name),
+            records.list_version_histories(name),
+            records.list_receivers(name)
+        )?;
+        Ok(TenantRemains {
+            contests: catalog.list_owned(name).map(|contest| contest.name.clone()).collect(),
+            tasks: tasks.len() as u64,
+            usage_days: usage_days as u64,
+            version_records: versions.len() as u64,
+            receivers: receivers.len() as u64,
+            ..TenantRemains::default()
+        })
+    }
+
+    /// Reads from all tasks of a tenant which objects they have left.
+    async fn search_kept_objects(&self, tenant: &TenantName) -> Result<Vec<KeptObjects>, blobs::Error> {
+        let records = &self.context.records;
+        let reads = stream::iter(records.list_tasks(tenant, None, usize::MAX).await?).map(|id| async move {
+            find_kept_objects(&History::read(records, &TaskKey { tenant: tenant.clone(), id }).await?).await
+        });
+        reads.buffer_unordered(CONCURRENT_READS).try_filter_map(futures::future::ok).try_collect().await
+    }
+
+    /// Asks the clusters which of the objects exist, and lists them as unknown without an answer.
+    async fn describe_left_objects(
+        &self,
+        tenant: &TenantName,
+        kept: Vec<KeptObjects>,
+    ) -> Result<Vec<LeftObject>, HttpError> {
+        let mut left = BTreeSet::new();
+        let mut has_answered = true;
+        for kept in self.drop_inherited(tenant, kept).await? {
+            let found = if has_answered { self.find_left_objects(&kept, false).await.ok() } else { None };
+            has_answered = found.is_some();
+            let unknown = |object| LeftObject { object, target: kept.target.clone(), state: LeftState::Unknown };
+            left.extend(found.unwrap_or_else(|| kept.objects.iter().cloned().map(unknown).collect()));
+        }
+        Ok(left.into_iter().collect())
+    }
+
+    /// Leaves out the objects in namespaces that an administrator has given to another tenant.
+    pub(super) async fn drop_inherited(
+        &self,
+        tenant: &TenantName,
+        mut kept: Vec<KeptObjects>,
+    ) -> Result<Vec<KeptObjects>, blobs::Error> {
+        let mut others = self.context.records.list_tenants().await?;
+        others.retain(|other| other.name != *tenant);
+        for one in &mut kept {
+            one.objects.retain(|object| !others.iter().any(|other| other.namespaces.contains(&object.namespace)));
+        }
+        kept.retain(|one| !one.objects.is_empty());
+        Ok(kept)
+    }
+
+    pub(super) async fn find_left_objects(
+        &self,
+        kept: &KeptObjects,
+        deletes: bool,
+    ) -> Result<Vec<LeftObject>, HttpError> {
+        let path = if deletes { "/internal/left-objects/deletion" } else { "/internal/left-objects" };
+        bootstrap::read_answer(self.applier.post(path, kept).await?).await
+    }
+
+    /// Closes the contests of a deleted tenant, and records what it has left. May be repeated.
+    pub(super) async fn retire_tenant(&self, name: &TenantName) -> Result<(), HttpError> {
+        let records = &self.context.records;
+        let catalog = self.catalog.read().await?;
+        for contest in catalog.list_owned(name).filter(|contest| !contest.is_orphaned) {
+            self.close_contest(contest, &catalog).await?;
+        }
+        self.set_orphaned(name, true).await?;
+        if records.read_deleted_tenant(name).await?.is_none() {
+            for kept in self.search_kept_objects(name).await? {
+                records.put_kept_objects(&kept).await?;
+            }
+            records.create_deleted_tenant(name).await?;
+        }
+        // An administrator may have created it again meanwhile.
+        if self.read_namespaces(name).await?.is_some() {
+            self.adopt_remains(name).await?;
+        }
+        Ok(())
+    }
+
+    /// Retires the tenants whose deletion was interrupted, or was made by an earlier version.
+    pub async fn retire_missing_tenants(&self) -> Result<(), HttpError> {
+        let records = &self.context.records;
+        let mut names = BTreeSet::from_iter(records.list_tenants_with_task_records().await?);
+        for retired in records.list_deleted_tenants().await? {
+            names.remove(&retired.name);
+        }
+        let catalog = self.catalog.read().await?;
+        names.extend(catalog.by_name.values().filter(|contest| !contest.is_orphaned).map(|one| one.tenant.clone()));
+        for name in names.iter().filter(|name| !is_reserved_tenant(name)) {
+            if self.read_namespaces(name).await?.is_none() {
+                self.retire_tenant(name).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives a tenant what a deleted one of its name has left. Its contests stay closed.
+    pub(super) async fn adopt_remains(&self, name: &TenantName) -> Result<(), blobs::Error> {
+        self.set_orphaned(name, false).await?;
+        self.context.records.forget_deleted_tenant(name).await
+    }
+
+    async fn set_orphaned(&self, tenant: &TenantName, is_orphaned: bool) -> Result<(), blobs::Error> {
+        let find_change = |catalog: &Catalog| {
+            let contest = catalog.list_owned(tenant).find(|contest| contest.is_orphaned != is_orphaned)?;
+            Some(CatalogChange::Organized(OrganizedContest { is_orphaned, ..contest.clone() }))
+        };
+        while find_change(&*self.catalog.read().await?).is_some() {
+            self.catalog.change(find_change).await?;
+        }
+        Ok(())
+    }
+
+    async fn close_contest(&self, contest: &OrganizedContest, catalog: &Catalog) -> Result<(), blobs::Error> {
+        let records = self.context.contest_records().in_edition(catalog.find_edition(&contest.name));
+        let Some(revision) = records.read_current_revision(&contest.name).await? else { return Ok(()) };
+        let period = records.read_definition(&contest.name, revision).await?.map(|one| one.open).unwrap_or_default();
+        let close = |gate: &mut Gate| {
+            let now = Timestamp::now();
+            if gate.is_closed_by_command(&period, now) {
+                return Err(());
+            }
+            // A command at the start of the schedule overrides that start.
+            let times = [now].into_iter().chain(period.from.filter(|from| *from > now));
+            gate.steps = times.map(|at| GateStep { open: false, at }).collect();
+            Ok(())
+        };
+        match records.change_gate(&contest.name, close).await {
+            Err(GateChangeError::Store(error)) => Err(error),
+            Ok(_) | Err(GateChangeError::Refused(())) => Ok(()),
+        }
+    }
+
+    /// Fails if a namespace that is new to a tenant has objects of a deleted one.
+    pub(super) async fn check_left_objects(&self, tenant: &Tenant, before: &[String]) -> Result<(), HttpError> {
+        let records = &self.context.records;
+        let is_new = |namespace: &String| tenant.namespaces.contains(namespace) && !before.contains(namespace);
+        for deleted in records.list_deleted_tenants().await? {
+            let mut kept = records.list_kept_objects(&deleted.name).await?;
+            kept.iter_mut().for_each(|one| one.objects.retain(|object| is_new(&object.namespace)));
+            let left = self.describe_left_objects(&deleted.name, kept).await?;
+            let Some(first) = left.first() else { continue };
+            let named: Vec<String> = left.iter().take(MAX_NAMED_OBJECTS).map(|one| one.object.to_string()).collect();
+            let detail = format!(
+                "the deleted tenant `{name}` has left {} in the namespace `{}`; remove that with `marea tenant delete \
+                 {name} --purge`, or let this tenant have it: `?inherit_tasks=true`, or `--inherit-tasks` on the \
+                 command line",
+                named.join(", "),
+                first.object.namespace,
+                name = deleted.name,
+            );
+            let problem = Problem::error("namespace_taken", detail.clone()).at("namespaces");
+            return Err(HttpError::conflict("namespace-taken", detail).with_problems(vec![problem]));
+        }
+        Ok(())
+    }
+}

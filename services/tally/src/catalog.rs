@@ -1,0 +1,92 @@
+//! Follows the catalog of contests, and decides which rounds this process works on without a request.
+
+use std::{
+    collections::HashMap,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::{Duration, Instant},
+};
+
+use contest_records::{Catalog, CatalogLog, ContestRecords, Rest};
+use contests::round::strip_round;
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+
+/// Interval between two reads of the catalog.
+pub(crate) const FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
+/// Time for which a resting contest is swept and audited after a request or a batch. Longer than the pause between two
+/// regular audits.
+const ATTENTION_TIME: Duration = Duration::from_secs(70);
+
+/// The catalog, and the resting contests that are in use all the same.
+pub(crate) struct ContestCatalog {
+    pub(crate) log: CatalogLog,
+    /// Time of the last use of resting contests, by name.
+    used: Mutex<HashMap<String, Instant>>,
+    /// True if such a contest has come into use since the last sweep. Its counters may have been lost.
+    needs_sweep: AtomicBool,
+    /// Notified at the same time, because the contest has no history.
+    pub(crate) needs_history: Notify,
+}
+
+impl ContestCatalog {
+    pub(crate) fn new(records: &ContestRecords) -> Self {
+        Self {
+            log: CatalogLog::new(records),
+            used: Mutex::default(),
+            needs_sweep: AtomicBool::default(),
+            needs_history: Notify::new(),
+        }
+    }
+
+    /// Returns a catalog that is as recent as following keeps it.
+    pub(crate) async fn read_recent(&self) -> Result<Arc<Catalog>, blobs::Error> {
+        self.log.read_recent(FOLLOW_INTERVAL + FOLLOW_INTERVAL / 10).await
+    }
+
+    /// Reads the catalog regularly. Never returns.
+    pub(crate) async fn follow_changes(&self) {
+        loop {
+            if let Err(error) = self.log.read().await {
+                tracing::debug!(%error, "could not read the catalog of contests");
+            }
+            self.used.lock().retain(|_, at| at.elapsed() < ATTENTION_TIME);
+            tokio::time::sleep(FOLLOW_INTERVAL).await;
+        }
+    }
+
+    /// Returns true if a round belongs to a contest that is known to be deleted.
+    pub(crate) fn is_deleted(&self, log_name: &str) -> bool {
+        self.log.last().is_deleted(log_name)
+    }
+
+    /// Notes a request for a contest, or a batch. Takes log names, too.
+    pub(crate) fn note_use(&self, contest: &str) {
+        let name = strip_round(contest);
+        if self.log.last().find_rest(name).is_some()
+            && self.used.lock().insert(name.to_owned(), Instant::now()).is_none()
+        {
+            self.needs_sweep.store(true, Ordering::Relaxed);
+            self.needs_history.notify_one();
+        }
+    }
+
+    /// Returns true once after a resting contest has come into use.
+    pub(crate) fn take_sweep_request(&self) -> bool {
+        self.needs_sweep.swap(false, Ordering::Relaxed)
+    }
+
+    /// Returns the rest of a round's contest, unless that is in use.
+    pub(crate) fn find_unused_rest(&self, log_name: &str) -> Option<Rest> {
+        let name = strip_round(log_name);
+        let rest = self.log.last().find_rest(name).copied();
+        rest.filter(|_| !self.used.lock().contains_key(name))
+    }
+
+    /// Returns true if this process audits a round, and keeps it in memory.
+    pub(crate) fn is_active(&self, log_name: &str) -> bool {
+        !self.is_deleted(log_name) && self.find_unused_rest(log_name).is_none()
+    }
+}

@@ -1,0 +1,152 @@
+//! Removes a voter's name from the log, the ledger, the counters and the audit log of a closed contest.
+//!
+//! A record has the old and the new name until all of that is done, so any process can continue after a crash.
+
+use std::{sync::Arc, time::Duration};
+
+use audience::{Identity, name_voter};
+use bootstrap::CoreContext;
+use contest_records::PendingVoter;
+use contests::{
+    Definition,
+    api::ForgottenVoter,
+    edition::parse_stored_name,
+    forgetting::Forgetting,
+    spelling::{fold_case, normalized, stored_spellings},
+};
+use document::amounts::format_phrase;
+use domain::api::AuditEntry;
+use futures::TryStreamExt as _;
+use jiff::Timestamp;
+
+use crate::{Stores, definitions::DefinitionCache, rebuild::Rebuilder};
+
+/// Interval of searches for voters that another process has not finished.
+const SEARCH_INTERVAL: Duration = Duration::from_mins(1);
+
+/// Forgets voters, one at a time.
+pub(crate) struct VoterForgetter {
+    pub(crate) context: CoreContext,
+    pub(crate) stores: Stores,
+    pub(crate) definitions: Arc<DefinitionCache>,
+    pub(crate) rebuilder: Arc<Rebuilder>,
+    pub(crate) turn: tokio::sync::Mutex<()>,
+}
+
+impl VoterForgetter {
+    /// Continues the work of processes that have crashed. Never returns.
+    pub(crate) async fn continue_regularly(&self) {
+        loop {
+            let turn = self.turn.lock().await;
+            for pending in self.context.contest_records().list_pending_voters().await.unwrap_or_default() {
+                if let Err(error) = self.finish_voter(&pending).await {
+                    tracing::warn!(%error, contest = pending.contest, "voter not forgotten; trying again");
+                }
+            }
+            drop(turn);
+            tokio::time::sleep(SEARCH_INTERVAL).await;
+        }
+    }
+
+    /// Forgets a voter, after any other one of the contest that is unfinished.
+    pub(crate) async fn forget_voter(&self, wanted: &PendingVoter) -> anyhow::Result<ForgottenVoter> {
+        let _turn = self.turn.lock().await;
+        loop {
+            let Some(pending) = self.context.contest_records().add_pending_voter(wanted).await? else { continue };
+            let forgotten = self.finish_voter(&pending).await?;
+            if pending.voter == wanted.voter {
+                return Ok(forgotten);
+            }
+        }
+    }
+
+    async fn finish_voter(&self, pending: &PendingVoter) -> anyhow::Result<ForgottenVoter> {
+        let mut forgotten = ForgottenVoter::default();
+        if let Some((name, edition)) = parse_stored_name(&pending.contest) {
+            self.definitions.forget_current(name);
+            let contest = self.definitions.read_current(name).await?.filter(|contest| contest.gate.edition == edition);
+            if let Some(contest) = contest {
+                let revisions = self.definitions.read_revisions(&pending.contest).await?;
+                let revisions: Vec<&Definition> = revisions.iter().map(Arc::as_ref).collect();
+                let names = list_names(&contest.definition, &pending.voter);
+                let voter = Forgetting::new(&revisions, names, &pending.pseudonym);
+                for round in contest.gate.round.list_up_to() {
+                    let log_name = round.name_log(&pending.contest);
+                    forgotten.logged += self.stores.ballots.forget_voter(&log_name, &voter).await?;
+                    if revisions.iter().any(|revision| revision.voters.corrections) {
+                        self.rewrite_ledger(&log_name, &voter, &pending.pseudonym).await?;
+                    }
+                }
+                self.update_audit_log(name, pending, forgotten.logged).await?;
+                forgotten.erased_fields = voter.erased_fields.into_iter().collect();
+                forgotten.counted_fields = voter.counted_fields.into_iter().collect();
+            }
+        }
+        self.context.contest_records().remove_pending_voter(pending).await?;
+        Ok(forgotten)
+    }
+
+    /// With corrections, ledger and counters contain each ballot with its voter.
+    async fn rewrite_ledger(&self, log_name: &str, voter: &Forgetting, pseudonym: &str) -> anyhow::Result<()> {
+        let mut has_voter = false;
+        let mut entries = self.stores.ballots.stream_entries(log_name, None);
+        while let Some(mut stored) = entries.try_next().await? {
+            if voter.rewrite_entry(&mut stored.entry) {
+                self.stores.ballots.replace_increments(&stored.entry).await?;
+            }
+            // Also if an earlier attempt has rewritten the entry.
+            has_voter |= stored.entry.increments.iter().any(|increment| increment.key.contains(pseudonym));
+        }
+        if has_voter {
+            // The first rebuild may continue a generation that has the old entries.
+            self.rebuilder.rebuild(log_name).await?;
+            self.rebuilder.rebuild(log_name).await?;
+        }
+        Ok(())
+    }
+
+    /// Replaces the name in the lines about strikes, and adds a line without it.
+    async fn update_audit_log(&self, contest: &str, pending: &PendingVoter, logged: u64) -> Result<(), blobs::Error> {
+        let records = &self.context.records;
+        records.edit_audit_log(&|entry| rename_struck_voter(entry, contest, pending)).await?;
+        let entry = AuditEntry {
+            time: Timestamp::now(),
+            actor: pending.actor.clone(),
+            tenant: pending.tenant.clone(),
+            action: "contest.voter_forgotten".to_owned(),
+            subject: contest.to_owned(),
+            detail: format_phrase(logged, "entry of the log", "entries of the log"),
+        };
+        records.add_audit_entry(&entry).await
+    }
+}
+
+/// Returns the names under which `ingest` may have logged the ballots of a voter.
+fn list_names(definition: &Definition, voter: &str) -> Vec<String> {
+    let rules = definition.voters;
+    let given = if rules.ignores_case { fold_case(voter) } else { normalized(voter).into_owned() };
+    let mut names = vec![voter.to_owned()];
+    names.extend(stored_spellings(voter));
+    names.extend(stored_spellings(&given));
+    if definition.needs_proof() {
+        // Anybody who guesses the name can compute these.
+        let field = rules.per.map(|field| &definition.fields[field]);
+        let choices =
+            field.into_iter().flat_map(|field| field.field_type.values().iter().map(|one| field.original_name(one)));
+        names.extend(choices.map(Some).chain([None]).map(|choice| name_voter(Identity::of_name(&given), choice)));
+    }
+    names
+}
+
+/// Returns true if the entry was about a strike of the voter, and now has the new name.
+fn rename_struck_voter(entry: &mut AuditEntry, contest: &str, pending: &PendingVoter) -> bool {
+    let is_strike = entry.subject == contest && ["contest.struck", "contest.restored"].contains(&entry.action.as_str());
+    let Some((subject, id)) = entry.detail.rsplit_once(", entry ").filter(|_| is_strike) else { return false };
+    let named = fold_case(subject.split_once(" of ").map_or("", |(_, named)| named).trim());
+    let rest = named.strip_prefix(&fold_case(&pending.voter));
+    if !rest.is_some_and(|rest| rest.is_empty() || rest.starts_with(" for ")) {
+        return false;
+    }
+    entry.detail = format!("ballots of {}, entry {id}", pending.pseudonym);
+    true
+}

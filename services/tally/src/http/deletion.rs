@@ -1,0 +1,203 @@
+//! `GET` and `POST /contests/{contest}/deletion`, and `POST /contests/{contest}/forget`.
+
+use std::time::Duration;
+
+use axum::{Json, extract::State, http::StatusCode};
+use bootstrap::{
+    Caller, HttpError,
+    http::{
+        Json as Body, NoParameters, Path, Query,
+        error_responses::{Absent, Denied, Invalid},
+    },
+};
+use contest_records::{CatalogChange, CatalogEvent, NameDigest, PendingVoter};
+use contests::{
+    Gate,
+    api::{DeletionCommand, DeletionPlan, DeletionProgress, ForgetCommand, ForgottenVoter},
+    forgetting::FORGOTTEN_PREFIX,
+    gate::ContestState,
+};
+use document::amounts::format_count;
+use jiff::Timestamp;
+use tokio::time::timeout;
+
+use super::{find_contest, organizers::require_manager, store_unavailable};
+use crate::{TallyService, definitions::CurrentContest};
+
+/// Time for which a request waits for work that continues without it. Below the time-outs of proxies.
+const RESPONSE_TIME: Duration = Duration::from_secs(12);
+/// Longest name of a voter, in bytes.
+const MAX_VOTER_BYTES: usize = 1_000;
+
+/// Show what deleting a contest removes
+///
+/// Refuses a contest that cannot be deleted. Needs the scope `admin`, or `contests` for a contest of the token's tenant.
+#[utoipa::path(
+    get, path = "/contests/{contest}/deletion", tag = "contests", operation_id = "plan_contest_deletion",
+    params(("contest" = String, Path, description = "Name of the contest.")),
+    responses(
+        (status = 200, description = "What would be removed.", body = DeletionPlan),
+        Invalid,
+        Denied,
+        Absent,
+        (status = 409, description = "The contest is not closed, or its file exists."),
+    ),
+)]
+pub async fn plan_deletion(
+    State(tally): State<TallyService>,
+    caller: Caller,
+    Path(name): Path<String>,
+    Query(NoParameters {}): Query<NoParameters>,
+) -> Result<Json<DeletionPlan>, HttpError> {
+    let gate = find_deletable(&tally, &caller, &name).await?.gate;
+    let mut logged = 0;
+    for round in gate.round.list_up_to() {
+        let log_name = Gate { round, ..gate.clone() }.name_log(&name);
+        let counts = tally.0.stores.ballots.count_ballots(&log_name).await.map_err(store_unavailable)?;
+        logged += counts.counted + counts.over_limit;
+    }
+    Ok(Json(DeletionPlan { edition: gate.edition, rounds: gate.round, logged }))
+}
+
+/// Delete a contest
+///
+/// Removes a closed or withdrawn contest from every store, with all rounds and queued ballots. The name becomes free,
+/// and a new contest of that name refuses the old codes. To delete a contest from a file, remove the file first.
+///
+/// Needs the scope `admin`, or `contests` for a contest of the token's tenant.
+#[utoipa::path(
+    post, path = "/contests/{contest}/deletion", tag = "contests", operation_id = "delete_contest",
+    params(("contest" = String, Path, description = "Name of the contest.")),
+    request_body(content = DeletionCommand, description = "The edition to delete, or an empty object."),
+    responses(
+        (status = 200, description = "The contest is deleted, and its data is erased.", body = DeletionProgress),
+        (status = 202, description = "The contest is deleted, and its data is being erased. To wait, repeat the request with the edition.", body = DeletionProgress),
+        Invalid,
+        Denied,
+        Absent,
+        (status = 409, description = "The contest is not closed, or its file exists."),
+        (status = 413, description = "The body is too large."),
+        (status = 415, description = "The body is not JSON."),
+    ),
+)]
+pub async fn delete_contest(
+    State(tally): State<TallyService>,
+    caller: Caller,
+    Path(name): Path<String>,
+    Query(NoParameters {}): Query<NoParameters>,
+    Body(command): Body<DeletionCommand>,
+) -> Result<(StatusCode, Json<DeletionProgress>), HttpError> {
+    caller.require_organizer()?;
+    let log = &tally.0.definitions.catalog.log;
+    let current = log.read().await?.find_edition(&name);
+    let edition = command.edition.unwrap_or(current);
+    if edition >= current {
+        let gate = find_deletable(&tally, &caller, &name).await?.gate;
+        if gate.edition != edition {
+            return Err(HttpError::not_found(format!("`{name}` has no such edition")));
+        }
+        // First, so that no crash leaves a deletion without its line.
+        let rounds = format_count(gate.round.list_up_to().count(), "round");
+        tally.0.context.records.add_audit_entry(&caller.describe_change("contest.deleted", &name, &rounds)).await?;
+        let event = || CatalogChange::Event(CatalogEvent::Deleted(NameDigest::of(&name)));
+        log.change(|catalog| (catalog.find_edition(&name) == edition).then(event)).await?;
+    }
+    let eraser = tally.0.eraser.clone();
+    // After a failure or the time-out, the regular search continues.
+    let _ = timeout(RESPONSE_TIME, tokio::spawn(async move { eraser.finish_deletions().await })).await;
+    let erased = !log.last().is_being_erased(&name);
+    Ok((if erased { StatusCode::OK } else { StatusCode::ACCEPTED }, Json(DeletionProgress { edition, erased })))
+}
+
+async fn find_deletable(tally: &TallyService, caller: &Caller, name: &String) -> Result<CurrentContest, HttpError> {
+    let contest = find_ended(tally, caller, name).await?;
+    let is_organized = tally.0.definitions.read_owners(&[name]).await?.by_name.contains_key(name);
+    if !is_organized && contest.gate.withdrawn.is_none() {
+        let detail =
+            format!("`{name}` comes from a file or is a sample, and would return; remove it from the server first");
+        return Err(HttpError::conflict("contest-has-file", detail));
+    }
+    Ok(contest)
+}
+
+/// Returns a contest that the caller manages, and that takes no more ballots.
+async fn find_ended(tally: &TallyService, caller: &Caller, name: &String) -> Result<CurrentContest, HttpError> {
+    caller.require_organizer()?;
+    tally.0.definitions.forget_current(name);
+    let contest = find_contest(&tally.0.definitions, name).await?;
+    require_manager(tally, caller, name).await?;
+    match contest.gate.state_at(&contest.definition.open, Timestamp::now()) {
+        ContestState::Closed | ContestState::Withdrawn => Ok(contest),
+        state => {
+            Err(HttpError::conflict("contest-not-closed", format!("`{name}` is {}; close it first", state.as_str())))
+        }
+    }
+}
+
+/// Forget a voter
+///
+/// Replaces the voter's name by a random one in all rounds of a closed contest, and erases the hidden fields of the
+/// voter's ballots. In a jury, the field `judge` gets the new name too. Counts, corrections and strikes stay.
+///
+/// Needs the scope `admin`, or `contests` for a contest of the token's tenant.
+#[utoipa::path(
+    post, path = "/contests/{contest}/forget", tag = "contests", operation_id = "forget_voter",
+    params(("contest" = String, Path, description = "Name of the contest.")),
+    request_body(content = ForgetCommand, description = "The voter."),
+    responses(
+        (status = 200, description = "No store has the name any more.", body = ForgottenVoter),
+        (status = 202, description = "The log is long, and the work continues. The audit log shows its end."),
+        Invalid,
+        Denied,
+        Absent,
+        (status = 409, description = "The contest is not closed, or its last ballots are still being counted."),
+        (status = 413, description = "The body is too large."),
+        (status = 415, description = "The body is not JSON."),
+    ),
+)]
+pub async fn forget_voter(
+    State(tally): State<TallyService>,
+    caller: Caller,
+    Path(name): Path<String>,
+    Query(NoParameters {}): Query<NoParameters>,
+    Body(ForgetCommand { voter }): Body<ForgetCommand>,
+) -> Result<(StatusCode, Json<Option<ForgottenVoter>>), HttpError> {
+    let contest = find_ended(&tally, &caller, &name).await?;
+    let voter = voter.trim().to_owned();
+    if !(1..=MAX_VOTER_BYTES).contains(&voter.len()) {
+        return Err(HttpError::bad_request("invalid-json", format!("`voter`: expected 1 to {MAX_VOTER_BYTES} bytes")));
+    }
+    check_all_counted(&tally, &contest).await?;
+    let pending = PendingVoter {
+        contest: contest.gate.edition.qualify(&name),
+        voter,
+        pseudonym: format!("{FORGOTTEN_PREFIX}{}", hex::encode(rand::random::<[u8; 6]>())),
+        actor: caller.actor,
+        tenant: caller.tenant.name.clone(),
+    };
+    let records = tally.0.context.contest_records();
+    if records.add_pending_voter(&pending).await?.is_none_or(|stored| stored.voter != pending.voter) {
+        return Err(HttpError::unavailable("the contest is still forgetting another voter; try again in a minute"));
+    }
+    let forgetter = tally.0.forgetter.clone();
+    match timeout(2 * RESPONSE_TIME, tokio::spawn(async move { forgetter.forget_voter(&pending).await })).await {
+        Ok(Ok(Ok(forgotten))) => Ok((StatusCode::OK, Json(Some(forgotten)))),
+        _ => Ok((StatusCode::ACCEPTED, Json(None))),
+    }
+}
+
+/// Fails while a queued ballot could bring the name back.
+async fn check_all_counted(tally: &TallyService, contest: &CurrentContest) -> Result<(), HttpError> {
+    let CurrentContest { definition, gate } = contest;
+    let mut is_counted = true;
+    for round in gate.round.list_up_to() {
+        let log_name = Gate { round, ..gate.clone() }.name_log(&definition.name);
+        let audited = tally.0.auditor.audit_since(&log_name, None).await.map_err(store_unavailable)?;
+        is_counted &= audited.is_proven && audited.audit.in_flight.at_least == 0;
+    }
+    let data = tally.read_standings_data(definition.clone(), gate).await.map_err(store_unavailable)?;
+    if is_counted && (data.is_final || data.status.lost > 0 || data.status.state == ContestState::Withdrawn) {
+        return Ok(());
+    }
+    Err(HttpError::conflict("not-final", "the last ballots are still being counted; try again in a moment"))
+}

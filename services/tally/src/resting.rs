@@ -1,0 +1,107 @@
+//! Decides when a contest comes to rest: it has ended, and nothing is left to do for it. Services then leave it alone
+//! until a request names it, so their idle work does not grow with the number of contests.
+
+use std::{sync::Arc, time::Duration};
+
+use ballots::{BallotLog, LogQuery};
+use contest_records::{Catalog, CatalogChange, CatalogEvent, NameDigest, Rest};
+use contests::{Gate, NumberedGate, gate::ContestState};
+use jiff::{SignedDuration, Timestamp};
+
+use crate::{
+    StoreError,
+    audit::Auditor,
+    contest_close::ContestClose,
+    definitions::{CurrentContest, DefinitionCache},
+    standings::StandingsReader,
+};
+
+/// Interval at which sweeps look for expiring ballots in resting contests.
+pub(crate) const EXPIRY_CHECK_INTERVAL: Duration = Duration::from_hours(1);
+/// Time after which no process accepts ballots for a withdrawn contest any more, even if its folder is slow.
+const WITHDRAWAL_TIME: SignedDuration = SignedDuration::from_mins(2);
+
+/// Records in the catalog which contests rest.
+pub(crate) struct RestKeeper {
+    pub(crate) ballots: Arc<dyn BallotLog>,
+    pub(crate) definitions: Arc<DefinitionCache>,
+    pub(crate) auditor: Arc<Auditor>,
+    pub(crate) standings: Arc<StandingsReader>,
+}
+
+impl RestKeeper {
+    /// Lets a contest rest or wakes it, by the last audits of its rounds.
+    pub(crate) async fn update_rest(&self, name: &str) -> Result<(), StoreError> {
+        let Some(contest) = self.definitions.read_current(name).await? else { return Ok(()) };
+        let wanted = self.find_rest(&contest).await?;
+        let log = &self.definitions.catalog.log;
+        let without_time = |rest: Rest| Rest { since: Timestamp::UNIX_EPOCH, ..rest };
+        let differs = |known: Option<&Rest>| known.copied().map(without_time) != wanted.map(without_time);
+        if !differs(log.last().find_rest(name)) {
+            return Ok(());
+        }
+        let event = match wanted {
+            Some(rest) => CatalogEvent::Rested(NameDigest::of(name), rest),
+            None => CatalogEvent::Woken(NameDigest::of(name)),
+        };
+        let decide = |catalog: &Catalog| {
+            let is_needed = catalog.find_edition(name) == contest.gate.edition && differs(catalog.find_rest(name));
+            is_needed.then(|| CatalogChange::Event(event.clone()))
+        };
+        Ok(log.change(decide).await?)
+    }
+
+    async fn find_rest(
+        &self,
+        CurrentContest { definition, gate }: &CurrentContest,
+    ) -> Result<Option<Rest>, StoreError> {
+        let now = Timestamp::now();
+        let close = ContestClose::find(&self.definitions, definition, gate, now).await;
+        let log_name = gate.name_log(&definition.name);
+        let batches = match (gate.state_at(&definition.open, now), close) {
+            (ContestState::Closed, Some(close)) if !self.standings.announcer.is_pending(&log_name) => {
+                self.auditor.find_final_batches(&log_name, close)
+            }
+            (ContestState::Withdrawn, _)
+                if gate.withdrawn.is_some_and(|at| now.duration_since(at) > WITHDRAWAL_TIME) =>
+            {
+                Some(self.auditor.find_latest_audit(&log_name).map_or(0, |latest| latest.audit.totals.batches))
+            }
+            _ => None,
+        };
+        let Some(batches) = batches else { return Ok(None) };
+        for round in gate.round.list_up_to() {
+            let log_name = Gate { round, ..gate.clone() }.name_log(&definition.name);
+            // A round without an audit has no ballots.
+            let is_settled = self.auditor.find_latest_audit(&log_name).is_none_or(|latest| latest.audit.settled);
+            if !is_settled || has_expiring_ballots(&*self.ballots, &log_name, definition.retention).await? {
+                return Ok(None);
+            }
+        }
+        let records = self.definitions.records.in_edition(gate.edition);
+        let NumberedGate { number, gate: stored } = records.read_last_gate(&definition.name).await?;
+        let rest = Rest {
+            revision: gate.withdrawn.is_none().then(|| definition.revision()),
+            gate: number,
+            closed: close.map(|close| close.at),
+            batches,
+            retention: definition.retention,
+            has_audience: definition.audience.is_some(),
+            is_jury: definition.voters.is_jury,
+            since: now,
+        };
+        Ok((stored.steps == gate.steps && stored.round == gate.round).then_some(rest))
+    }
+}
+
+/// Returns true if `retention` is due for a ballot of a round before the next check but one.
+pub(crate) async fn has_expiring_ballots(
+    ballots: &dyn BallotLog,
+    log_name: &str,
+    retention: Option<Duration>,
+) -> Result<bool, ballots::Error> {
+    let horizon = Timestamp::now() + 2 * EXPIRY_CHECK_INTERVAL;
+    let Some(until) = retention.and_then(|kept| horizon.checked_sub(kept).ok()) else { return Ok(false) };
+    let page = ballots.query_log(log_name, &LogQuery { until: Some(until), limit: 1, ..LogQuery::default() }).await?;
+    Ok(!page.rows.is_empty())
+}

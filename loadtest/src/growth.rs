@@ -2,6 +2,7 @@
 
 mod ballots;
 mod data;
+mod ended;
 mod figure;
 mod server;
 mod tasks;
@@ -24,9 +25,12 @@ const PARTS: usize = 10;
 /// Time after the last item until only regular work is left.
 const QUIET_AFTER: Duration = Duration::from_secs(5);
 
-/// Measures a server with this many ballots, and then another one with this many tasks. 0 skips a measurement.
-pub async fn measure(ballots: usize, tasks: usize) -> Result<Vec<Row>> {
+/// Measures a server each with this many closed contests, ballots and tasks. 0 skips a measurement.
+pub async fn measure(ended: usize, ballots: usize, tasks: usize) -> Result<Vec<Row>> {
     let mut rows = vec![];
+    if ended > 0 {
+        rows.extend(ended::measure(ended).await?);
+    }
     if ballots > 0 {
         rows.extend(compare_sizes(CastBallots::generate(), ballots).await?);
     }

@@ -60,6 +60,9 @@ struct Cli {
     /// Number of tasks in the scenario `growth`, rounded up to tens; 0 skips them.
     #[arg(long, default_value_t = 100_000)]
     growth_tasks: usize,
+    /// Number of closed contests in the scenario `growth`, each with ten deleted tasks; 0 skips them.
+    #[arg(long, default_value_t = 1_000)]
+    ended: usize,
     /// Number of broker nodes for votes.
     #[arg(long, default_value_t = 1)]
     nodes: usize,
@@ -133,7 +136,7 @@ enum Scenario {
     SystemPage,
     /// Only if named: a computation of 10,000 chunks on 10 workers, compared with the same processes started by hand.
     Computation,
-    /// Only if named: `marea up` with a tenth of `--ballots` and `--growth-tasks`, compared with all of them.
+    /// Only if named: `marea up` as `--ended`, `--ballots` and `--growth-tasks` add data to it.
     Growth,
     /// Only if named: scale every service up and down, on a real control plane; 20 minutes.
     Scaling,
@@ -227,7 +230,7 @@ async fn measure(scenario: Scenario, cli: &Cli) -> Result<Vec<Row>> {
         Scenario::PiecesScale => pieces::scale::measure().await,
         Scenario::Installation => installation::measure(cli.seconds, cli.rounds.get()).await,
         Scenario::Computation => computation::measure().await,
-        Scenario::Growth => growth::measure(cli.ballots, cli.growth_tasks).await,
+        Scenario::Growth => growth::measure(cli.ended, cli.ballots, cli.growth_tasks).await,
         Scenario::Scaling => Box::pin(scaling::measure(&cli.service)).await.map(|()| vec![]),
         Scenario::Study => Box::pin(scaling::study::measure(cli.step_seconds, &cli.think)).await.map(|()| vec![]),
         Scenario::Autoscaler => Box::pin(scaling::comparison::measure(cli.step_seconds, &cli.think)).await,

@@ -17,7 +17,7 @@ use crate::{Config, retention::remove_old_data};
 const LEASE_DURATION: Duration = Duration::from_hours(1);
 
 /// Time before the first sweep if a setting limits the data. A process on a laptop may never run for an hour.
-const FIRST_LIMITING_SWEEP: Duration = Duration::from_mins(1);
+const FIRST_LIMITING_SWEEP: Duration = Duration::from_secs(10);
 
 /// Sweeps at the configured interval until `shutdown`. Disabled if that is zero.
 pub async fn sweep_regularly(context: &Context, config: &Config, shutdown: CancellationToken) {

@@ -31,7 +31,6 @@ use cli_base::{
     ui::Ui,
 };
 use client::{Client, Contest};
-use contests::Round;
 use document::amounts::{choose_form, format_phrase};
 use serde_json::{Map, Value, json};
 

@@ -76,6 +76,18 @@ async fn requests_without_the_internal_token_are_refused() {
 }
 
 #[tokio::test]
+async fn every_entry_of_the_internal_token_is_accepted() {
+    let world = World::without_service().await;
+    let mut context = world.context.clone();
+    context.internal_token = "new, old".into();
+    let app = bootstrap::app(&context, cluster_applier::routes(&context, &world.clusters, &world.servers));
+    for (token, is_accepted) in [("new", true), ("old", true), ("", false), ("new,", false)] {
+        let (status, _) = send(&app, token, "POST", "/internal/why", &json!({})).await;
+        assert_eq!(status != StatusCode::UNAUTHORIZED, is_accepted, "{token}");
+    }
+}
+
+#[tokio::test]
 async fn a_plan_contains_no_secret_values() {
     let world = World::without_service().await;
     let content = "apiVersion: v1\nkind: Secret\nmetadata: {name: login}\nstringData: {password: planted-value-7431}\n";

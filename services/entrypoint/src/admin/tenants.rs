@@ -1,5 +1,7 @@
 //! Routes under `/tenants`.
 
+use std::time::Duration;
+
 use axum::{Json, extract::State, http::StatusCode};
 use bootstrap::{
     Caller, HttpError,
@@ -23,6 +25,8 @@ use crate::{EntrypointService, visible::tenant_not_found};
 /// Names that no other tenant may have: those of the tenants of `marea up` and of the configured administrator, and
 /// those in the keys of [leases](state::ServiceLease), also of earlier versions.
 const RESERVED_NAMES: [&str; 4] = ["local", "platform", "marea-sweep", "marea-refold"];
+/// Time within which every `ingest` and `tally` learns that a contest is closed. They read that every second.
+const CLOSE_TIME: Duration = Duration::from_millis(1_500);
 /// Maximum number of tasks that the refusal to delete a tenant names.
 const MAX_NAMED_TASKS: usize = 20;
 
@@ -168,6 +172,9 @@ pub async fn delete_tenant(
     tracing::info!(tenant = %name, actor = caller.actor, "tenant deleted");
     caller.record_change(&service.context.records, "tenant.deleted", name.as_str(), "").await;
     Box::pin(service.retire_tenant(&name)).await?;
+    if service.catalog.last().list_owned(&name).next().is_some() {
+        tokio::time::sleep(CLOSE_TIME).await;
+    }
     if let Err(error) = service.delete_uploads(&name).await {
         tracing::warn!(tenant = %name, error = error.detail(), "uploads not deleted; they expire, or go with a purge");
     }

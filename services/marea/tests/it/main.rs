@@ -12,6 +12,7 @@ mod corpus;
 mod data_folder;
 mod dead_letters;
 mod doctor;
+mod erasure;
 mod hooks;
 mod killed;
 mod large;

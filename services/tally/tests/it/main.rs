@@ -4,6 +4,7 @@ mod audit_totals;
 mod backlog;
 mod broker_harness;
 mod cleared_votes;
+mod deleted_contests;
 mod final_standings;
 mod flaky_log;
 mod harness;

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use blobs::Blobs;
-use contest_records::{AcceptedBallots, ContestRecords, CountSource};
+use contest_records::{
+    AcceptedBallots, CatalogChange, CatalogEvent, CatalogLog, ContestRecords, CountSource, NameDigest, OrganizedContest,
+};
 use contests::{Definition, Gate, NumberedGate, audit::AcceptedCount, gate::GateStep};
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
@@ -117,4 +119,30 @@ pub async fn a_reveal_ends_when_the_schedule_is_extended(store: Store) {
     assert_eq!(records.read_revealed_gate(&contest).await.expect("a read").gate.revealed_from, Some(1));
     contest.open.to = Some(Timestamp::now());
     assert_eq!(records.read_revealed_gate(&contest).await.expect("a read").gate.revealed_from, None);
+}
+
+pub async fn an_erased_contest_leaves_no_name_and_every_reader_finds_its_next_edition(store: Store) {
+    let records = ContestRecords::new(store.clone());
+    let (writer, follower) = (CatalogLog::new(&records), CatalogLog::new(&records));
+    let organize = |name: &str| {
+        let tenant = "shop".parse().expect("a name");
+        CatalogChange::Organized(OrganizedContest { name: name.to_owned(), tenant, revision: None, is_orphaned: false })
+    };
+    let deletion = CatalogChange::Event(CatalogEvent::Deleted(NameDigest::of("gala")));
+    for change in [organize("gala"), organize("kept"), organize("gala"), deletion] {
+        writer.change(|_| Some(change.clone())).await.expect("stored");
+        follower.read().await.expect("a read");
+    }
+    writer.finish_erasures(&writer.last()).await.expect("erased");
+    for entry in store.list("_organized/", None, usize::MAX).await.expect("a list") {
+        let body = store.get(&entry.key).await.expect("a read").expect("listed");
+        assert!(!String::from_utf8_lossy(&body).contains("gala"), "{}", entry.key);
+    }
+    let expected = writer.last();
+    assert_eq!(expected.find_edition("gala").qualify("gala"), "gala_2");
+    assert!(expected.is_deleted("gala") && !expected.is_deleted("gala_2") && !expected.has_erasures());
+    assert_eq!(follower.read().await.expect("a read"), expected);
+    assert_eq!(CatalogLog::new(&records).read().await.expect("a read"), expected);
+    store.delete("_organized/snapshot").await.expect("deleted");
+    assert_eq!(CatalogLog::new(&records).read().await.expect("a read"), expected);
 }

@@ -4,6 +4,7 @@ mod contract;
 
 testkit_blobs::contract! {
     contract:
+        an_erased_contest_leaves_no_name_and_every_reader_finds_its_next_edition,
         concurrent_changes_of_a_gate_are_all_kept,
         a_contest_is_withdrawn_once_and_restored,
         counts_of_a_producer_and_of_the_ledger_are_merged_and_followed,

@@ -274,3 +274,25 @@ pub async fn a_removed_task_can_be_added_again(store: Store) {
     store.add_facts(&[task.submitted()]).await.expect("an answer");
     assert_eq!(status(&store, &task).await.state, State::Pending);
 }
+
+pub async fn late_facts_do_not_revive_a_purged_task(store: Store) {
+    let task = Task::new();
+    store.add_facts(&[task.submitted(), task.applied()]).await.expect("an answer");
+    store.purge_task(&task.key, Some(&task.name)).await.expect("an answer");
+    for late in [task.applied(), task.submitted()] {
+        store.add_facts(&[late]).await.expect("an answer");
+        assert_eq!(store.read_status(&task.key).await.expect("an answer"), None);
+        assert_eq!(store.find_by_name(&task.key.tenant, &task.name).await.expect("an answer"), None);
+        assert!(store.find_by_suffix(&task.key.tenant, &task.key.id.suffix()).await.expect("an answer").is_empty());
+    }
+}
+
+pub async fn removed_revisions_leave_the_status(store: Store) {
+    let task = Task::new();
+    let facts = [1, 2, 10, 11].map(|revision| task.fact(revision, task.submitted().body));
+    store.add_facts(&facts).await.expect("an answer");
+    store.remove_revisions(&task.key, &[1, 10]).await.expect("an answer");
+    let status = status(&store, &task).await;
+    assert_eq!(status.revisions.iter().map(|one| one.revision).collect::<Vec<_>>(), [11, 2]);
+    assert!(status.version > 4);
+}

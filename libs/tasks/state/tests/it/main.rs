@@ -51,6 +51,8 @@ contract! {
         a_task_is_listed_whichever_fact_arrives_first,
         tasks_are_listed_by_state,
         a_list_by_state_examines_a_limited_number_of_tasks,
+        late_facts_do_not_revive_a_purged_task,
+        removed_revisions_leave_the_status,
         a_removed_task_can_be_added_again;
     random:
         facts_in_any_order_from_concurrent_writers_give_the_same_status;

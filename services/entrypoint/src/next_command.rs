@@ -286,6 +286,9 @@ fn check_revert(history: &History<'_>, to: Revision) -> Result<(), HttpError> {
     }
     let known = list_accepted(history);
     let message = match (existing.command, known.is_empty()) {
+        (false, _) if to > 0 && history.last_revision() > Some(to) => {
+            format!("the setting `keep_revisions` has removed revision {to}; expected one of: {known}")
+        }
         (false, true) => format!("revision {to} does not exist, and no revision has been accepted yet"),
         (false, false) => format!("revision {to} does not exist; expected one of: {known}"),
         (true, true) => format!("revision {to} was never accepted, and neither was any other"),

@@ -45,11 +45,13 @@ pub async fn purge_task(
     // A repeated request finds only the marker.
     if !records.is_purged(key.id).await? {
         let history = History::read(records, &key).await?;
-        history.last_revision().ok_or_else(|| FindError::missing(&id))?;
+        let last = history.last_command().await?.ok_or_else(|| FindError::missing(&id))?;
         if !history.is_deleted().await? {
             return Err(HttpError::conflict("not-deleted", "the task is not deleted; delete it, and wait for the end"));
         }
-        records.add_audit_entry(&caller.describe_change("task.purged", &key.id.to_string(), "")).await?;
+        records
+            .add_audit_entry(&caller.describe_change("task.purged", &key.id.to_string(), last.name.as_str()))
+            .await?;
     }
     purge_tasks(&service.context, vec![key]).await?;
     Ok(StatusCode::NO_CONTENT)

@@ -7,6 +7,7 @@ use axum::{
 use bootstrap::{Caller, HttpError, http::Query};
 use computation::SecretValues;
 use domain::{Action, Command, Options, Revision, SourceFile, TaskId, TaskKey, TaskName, access::Scope, api::Accepted};
+use tasks::History;
 
 use crate::{
     EntrypointService,
@@ -105,7 +106,8 @@ impl EntrypointService {
                 if let Some(stored) = self.read_first_command(origin, id).await? {
                     return self.publish_and_wait(&stored).await;
                 }
-                if self.context.records.is_purged(id).await? {
+                let key = TaskKey { tenant: tenant.name.clone(), id };
+                if History::read(&self.context.records, &key).await?.is_removed(FIRST_REVISION).await? {
                     return Err(explain_removed_request());
                 }
                 // This task gets the older id of the first request, and would be missing in the list of new tasks that

@@ -61,12 +61,15 @@ async fn sweep_once(context: &Context, config: &Config, shutdown: &CancellationT
     let _ = context.states.release_lease(&lease).await;
 }
 
-/// Completes a rotation of the setting `secrets_key`.
+/// Completes a rotation of the setting `secrets_key`, or reports its loss.
 async fn rewrap_task_keys(context: &Context) {
-    if !context.records.encrypts_secrets() {
-        return;
-    }
     match context.records.rewrap_task_keys().await {
+        Ok(RewrapReport { unreadable: 0, .. }) if !context.records.encrypts_secrets() => {}
+        Ok(RewrapReport { unreadable, .. }) if !context.records.encrypts_secrets() => tracing::warn!(
+            unreadable,
+            "the setting `secrets_key` is lost; stored Secrets cannot be read, and new ones are not encrypted. Restore it, \
+             or set a new one. For `marea up`, it is the file secrets.key in the data folder"
+        ),
         Ok(RewrapReport { rewrapped, unreadable: 0 }) => {
             tracing::info!(rewrapped, unreadable = 0, "keys of tasks checked")
         }

@@ -313,11 +313,22 @@ impl ActiveContests {
                 Ok(contest) => drop(next.insert(name, contest)),
                 Err(problem) => {
                     problems.add(name.clone(), problem);
-                    next.extend(self.find_in_edition(&name, catalog).map(|last| (name, self.follow_round(last))));
+                    let last = match self.find_in_edition(&name, catalog) {
+                        Some(last) => Some(self.follow_round(last)),
+                        None => Box::pin(self.activate_resting(&name, catalog)).await,
+                    };
+                    next.extend(last.map(|last| (name, last)));
                 }
             }
         }
         next
+    }
+
+    /// Returns a resting contest with its stored definition, because its changed file was refused.
+    async fn activate_resting(&self, name: &str, catalog: &Catalog) -> Option<Arc<ActiveContest>> {
+        catalog.find_rest(name).filter(|_| !catalog.by_name.contains_key(name))?;
+        let stored = self.read_stored_definition(name, catalog).await.ok()??;
+        self.activate_contest(&stored, None, catalog).await.ok()
     }
 
     /// Reads the definition that was stored last.

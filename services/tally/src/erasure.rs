@@ -14,6 +14,7 @@ use bootstrap::CoreContext;
 use contest_records::Catalog;
 use contests::{Batch, Round, batch::EVENT_TYPE, edition::parse_stored_name};
 use counters::CounterSlot;
+use domain::api::AuditEntry;
 use messaging::DeadLetter;
 
 use crate::{StoreError, Stores, catalog::ContestCatalog};
@@ -69,14 +70,14 @@ impl ContestEraser {
 
     /// Continues the deletions of other processes. Never returns.
     pub(crate) async fn erase_regularly(&self) {
-        let mut searched_at = Instant::now();
+        let mut searched_at = None::<Instant>;
         loop {
             tokio::time::sleep(TAKEOVER_TIME).await;
             let catalog = self.rounds.catalog.log.last();
             let erased = if catalog.has_erasures() {
                 self.finish_deletions().await
-            } else if searched_at.elapsed() >= SEARCH_INTERVAL {
-                searched_at = Instant::now();
+            } else if catalog.has_deletions() && searched_at.is_none_or(|at| at.elapsed() >= SEARCH_INTERVAL) {
+                searched_at = Some(Instant::now());
                 self.erase_records(&catalog).await
             } else {
                 self.rounds.catalog.log.write_snapshot_if_due().await.map_err(Into::into)
@@ -107,6 +108,7 @@ impl ContestEraser {
         }
         self.erase_records(&catalog).await?;
         self.context.bus.delete_dead_letters(&|letter| is_about_deleted(letter, &catalog)).await?;
+        self.context.records.edit_audit_log(&|entry| erase_detail(entry, &catalog)).await?;
         log.finish_erasures(&catalog).await?;
         tracing::info!(rounds = rounds.len(), "deleted contests erased");
         Ok(())
@@ -131,6 +133,12 @@ impl ContestEraser {
         }
         Ok(())
     }
+}
+
+/// Erases the detail of a line about a deleted contest, because it may name a voter. Returns true if it did.
+fn erase_detail(entry: &mut AuditEntry, catalog: &Catalog) -> bool {
+    let is_about_contest = entry.action.starts_with("contest.") && entry.action != "contest.deleted";
+    is_about_contest && catalog.is_being_erased(&entry.subject) && !std::mem::take(&mut entry.detail).is_empty()
 }
 
 /// Returns true for a batch of a deleted contest.

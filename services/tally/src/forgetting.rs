@@ -72,7 +72,11 @@ impl VoterForgetter {
                 let voter = Forgetting::new(&revisions, names, &pending.pseudonym);
                 for round in contest.gate.round.list_up_to() {
                     let log_name = round.name_log(&pending.contest);
-                    forgotten.logged += self.stores.ballots.forget_voter(&log_name, &voter).await?;
+                    let logged = self.stores.ballots.forget_voter(&log_name, &voter).await?;
+                    if logged > 0 {
+                        self.context.contest_records().in_edition(edition).mark_forgetful(name, round).await?;
+                    }
+                    forgotten.logged += logged;
                     if revisions.iter().any(|revision| revision.voters.corrections) {
                         self.rewrite_ledger(&log_name, &voter, &pending.pseudonym).await?;
                     }

@@ -1,16 +1,17 @@
 //! Decides when a contest comes to rest: it has ended, and nothing is left to do for it. Services then leave it alone
 //! until a request names it, so their idle work does not grow with the number of contests.
 
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use ballots::{BallotLog, LogQuery};
+use ballots::{BallotLog, LedgerContest, LogQuery};
 use contest_records::{Catalog, CatalogChange, CatalogEvent, NameDigest, Rest};
-use contests::{Gate, NumberedGate, gate::ContestState};
+use contests::{Gate, NumberedGate, gate::ContestState, round::strip_round};
 use jiff::{SignedDuration, Timestamp};
 
 use crate::{
     StoreError,
     audit::Auditor,
+    catalog::ContestCatalog,
     contest_close::ContestClose,
     definitions::{CurrentContest, DefinitionCache},
     standings::StandingsReader,
@@ -92,6 +93,24 @@ impl RestKeeper {
         };
         Ok((stored.steps == gate.steps && stored.round == gate.round).then_some(rest))
     }
+}
+
+/// Has the resting contests audited whose ledger lacks batches, for example because it was restored from a backup.
+pub(crate) async fn check_resting_ledgers(
+    ballots: &dyn BallotLog,
+    catalog: &ContestCatalog,
+    rounds: &[LedgerContest],
+) -> Result<(), ballots::Error> {
+    // The rest has only the number of the last round, and does not say which one that is.
+    let mut is_complete = BTreeMap::<&str, bool>::new();
+    for round in rounds {
+        if let Some(rest) = catalog.find_unused_rest(&round.name).filter(|rest| rest.batches > 0) {
+            let batches: u64 = ballots.count_durable_entries(&round.name, round.generation).await?.values().sum();
+            *is_complete.entry(strip_round(&round.name)).or_default() |= batches == rest.batches;
+        }
+    }
+    is_complete.into_iter().filter(|(_, is_complete)| !is_complete).for_each(|(name, _)| catalog.note_use(name));
+    Ok(())
 }
 
 /// Returns true if `retention` is due for a ballot of a round before the next check but one.

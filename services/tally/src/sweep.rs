@@ -28,7 +28,7 @@ use crate::{
     erasure::RoundEraser,
     ledger_contests::counter_slot,
     rebuild::Rebuilder,
-    resting::{EXPIRY_CHECK_INTERVAL, has_expiring_ballots},
+    resting::{EXPIRY_CHECK_INTERVAL, check_resting_ledgers, has_expiring_ballots},
 };
 
 /// Interval of checks whether a server of the counters was replaced.
@@ -174,7 +174,11 @@ impl Sweeper {
         let _ = tokio::time::timeout(CHECK_PAUSE, catalog.log.read_once()).await;
         let checks_rests = self.rests_checked_at.lock().is_none_or(|at| at.elapsed() >= EXPIRY_CHECK_INTERVAL);
         let mut due = Vec::new();
-        for contest in self.stores.ballots.list_contests().await? {
+        let rounds = self.stores.ballots.list_contests().await?;
+        if checks_rests {
+            check_resting_ledgers(&*self.stores.ballots, catalog, &rounds).await?;
+        }
+        for contest in rounds {
             let rest =
                 catalog.find_unused_rest(&contest.name).filter(|_| !after_loss && !catalog.is_deleted(&contest.name));
             if let Some(rest) = rest.filter(|rest| Timestamp::now() > rest.since + 3 * self.settle_time + REST_MARGIN) {

@@ -156,6 +156,11 @@ impl Catalog {
         !self.erasures.is_empty()
     }
 
+    /// Returns true if any contest was ever deleted.
+    pub fn has_deletions(&self) -> bool {
+        !self.editions.is_empty()
+    }
+
     /// Returns the state in which a contest rests.
     pub fn find_rest(&self, name: &str) -> Option<&Rest> {
         self.rests.get(&NameDigest::of(name))

@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use blobs::Error;
+use contests::Round;
 use domain::TenantName;
 use serde::{Deserialize, Serialize};
 
@@ -64,6 +65,20 @@ impl ContestRecords {
             pending.extend(self.blobs.read_json::<PendingVoter>(&entry.key).await?);
         }
         Ok(pending)
+    }
+
+    /// Records that a round can no longer recognize one of its voters.
+    pub async fn mark_forgetful(&self, name: &str, round: Round) -> Result<(), Error> {
+        self.blobs.put_json(&self.forgetful_key(name, round)?, &true).await
+    }
+
+    /// Returns true if a round has forgotten a voter.
+    pub async fn is_forgetful(&self, name: &str, round: Round) -> Result<bool, Error> {
+        Ok(self.blobs.get(&self.forgetful_key(name, round)?).await?.is_some())
+    }
+
+    fn forgetful_key(&self, name: &str, round: Round) -> Result<String, Error> {
+        Ok(format!("{CONTESTS}{}/forgotten-{round}", self.qualify(name)?))
     }
 
     /// Records that a voter is forgotten.

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use blobs::Error;
-use domain::{ObjectRef, Outcome, Rendered, Revision, record::Ending};
+use domain::{Action, ObjectRef, Outcome, Rendered, Revision, record::Ending};
 use serde_json::Value;
 
 use crate::{History, RecordReader};
@@ -31,6 +31,7 @@ impl History<'_> {
         kept.extend(self.find_healthy_below(live).await?);
         // The passwords of the task follow from its last rotation.
         kept.extend(Some(self.credentials_generation(last).await?).filter(|rotation| *rotation > 1));
+        kept.extend(self.find_followed(&all).await?);
         self.add_lasting(&mut kept, &pruned.kept).await?;
         for revision in kept.clone() {
             if let Some(command) = self.command(revision).await? {
@@ -52,6 +53,25 @@ impl History<'_> {
             }
         }
         Ok(None)
+    }
+
+    /// Returns the last files that `marea follow` has sent, and a revert that has taken them back. Without them, it would
+    /// send a failed or reverted commit again.
+    async fn find_followed(&self, newest_first: &[Revision]) -> Result<Vec<Revision>, Error> {
+        let mut reverts = Vec::new();
+        for revision in newest_first {
+            let Some(command) = self.command(*revision).await? else { continue };
+            match command.action {
+                Action::Revert { .. } => reverts.push((*revision, self.follow_reverts(command).await?.0.revision)),
+                Action::Apply { .. } if !command.options.provenance.followed_path.is_empty() => {
+                    // The oldest one has taken it back; later ones may only be restarts.
+                    let back = reverts.iter().rev().find(|(_, files)| files < revision);
+                    return Ok(back.map(|(revert, _)| *revert).into_iter().chain([*revision]).collect());
+                }
+                Action::Apply { .. } | Action::Delete => {}
+            }
+        }
+        Ok(vec![])
     }
 
     async fn find_healthy_below(&self, revision: Revision) -> Result<Option<Revision>, Error> {

@@ -37,7 +37,7 @@ pub fn missing_tenant_problem() -> Problem {
 pub fn missing_key_problem(revision: Revision) -> Problem {
     let message = format!(
         "the Secrets of revision {revision} cannot be decrypted, because the setting `secrets_key` has changed or is \
-         missing: apply the files again, or ask an administrator to restore it"
+         missing: ask an administrator to restore it, or to set a new one and then apply the files again"
     );
     Problem::error("secrets_unavailable", message)
 }

@@ -105,7 +105,8 @@ impl EntrypointService {
         Ok(left.into_iter().collect())
     }
 
-    /// Leaves out the objects in namespaces that an administrator has given to another tenant.
+    /// Leaves out the objects in namespaces that an administrator has given to another tenant. An object that any task
+    /// has handed over stays only in that task's record.
     pub(super) async fn drop_inherited(
         &self,
         tenant: &TenantName,
@@ -113,7 +114,12 @@ impl EntrypointService {
     ) -> Result<Vec<KeptObjects>, blobs::Error> {
         let mut others = self.context.records.list_tenants().await?;
         others.retain(|other| other.name != *tenant);
+        let handed_over = kept.iter().filter(|one| one.is_handed_over);
+        let handed_over: BTreeSet<_> =
+            handed_over.flat_map(|one| one.objects.iter().map(|object| (one.target.clone(), object.clone()))).collect();
         for one in &mut kept {
+            one.objects
+                .retain(|object| one.is_handed_over || !handed_over.contains(&(one.target.clone(), object.clone())));
             one.objects.retain(|object| !others.iter().any(|other| other.namespaces.contains(&object.namespace)));
         }
         kept.retain(|one| !one.objects.is_empty());

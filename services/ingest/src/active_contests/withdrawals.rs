@@ -87,7 +87,11 @@ impl Withdrawals {
         let withdraw = async |name: &String| {
             let edition = catalog.find_edition(name);
             records.in_edition(edition).withdraw_contest(name, Timestamp::now()).await?;
-            tracing::warn!(contest = name, "contest withdrawn: {WITHDRAWAL_REASON}");
+            if catalog.by_name.contains_key(name) {
+                tracing::info!(contest = name, "contest withdrawn");
+            } else {
+                tracing::warn!(contest = name, "contest withdrawn: {WITHDRAWAL_REASON}");
+            }
             self.set_mark(&edition.qualify(name), Mark::Withdrawn);
             Ok::<_, Error>(())
         };

@@ -38,7 +38,7 @@ pub(super) const PROPAGATION_TIME: Duration = Duration::from_millis(1_200);
         Invalid,
         Denied,
         Absent,
-        (status = 409, description = "The gate would have too many commands."),
+        (status = 409, description = "The gate would have too many commands, or the round has forgotten a voter."),
         (status = 413, description = "The body is too large."),
         (status = 415, description = "The body is not JSON."),
     ),
@@ -60,6 +60,15 @@ pub(super) async fn put_gate(
     // A failure of this read proves that nothing was written.
     let later = records.read_gate_after(&name, known.number).await.map_err(|error| gate_not_changed(&name, error))?;
     let current = later.unwrap_or(known);
+    let rules = contest.definition.voters;
+    let must_know_voters = rules.corrections || rules.max_ballots.is_some();
+    if step.open && must_know_voters && records.is_forgetful(&name, current.gate.round).await? {
+        let detail = format!(
+            "`{name}` has forgotten a voter, who could then count twice; to vote again, first start a new round with \
+             `marea contest clear {name}`"
+        );
+        return Err(HttpError::conflict("voter-forgotten", detail));
+    }
     // If a command has already closed the contest, another one is not stored, because final standings would stop being
     // final for some seconds. If only the schedule closed it, the command is stored, because the schedule may be
     // extended.

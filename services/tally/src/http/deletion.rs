@@ -110,22 +110,27 @@ pub async fn delete_contest(
 }
 
 async fn find_deletable(tally: &TallyService, caller: &Caller, name: &String) -> Result<CurrentContest, HttpError> {
-    let contest = find_ended(tally, caller, name).await?;
+    let contest = find_managed(tally, caller, name).await?;
     let is_organized = tally.0.definitions.read_owners(&[name]).await?.by_name.contains_key(name);
     if !is_organized && contest.gate.withdrawn.is_none() {
         let detail =
             format!("`{name}` comes from a file or is a sample, and would return; remove it from the server first");
         return Err(HttpError::conflict("contest-has-file", detail));
     }
-    Ok(contest)
+    require_ended(contest)
 }
 
-/// Returns a contest that the caller manages, and that takes no more ballots.
-async fn find_ended(tally: &TallyService, caller: &Caller, name: &String) -> Result<CurrentContest, HttpError> {
+async fn find_managed(tally: &TallyService, caller: &Caller, name: &String) -> Result<CurrentContest, HttpError> {
     caller.require_organizer()?;
     tally.0.definitions.forget_current(name);
     let contest = find_contest(&tally.0.definitions, name).await?;
     require_manager(tally, caller, name).await?;
+    Ok(contest)
+}
+
+/// Fails unless the contest takes no more ballots.
+fn require_ended(contest: CurrentContest) -> Result<CurrentContest, HttpError> {
+    let name = &contest.definition.name;
     match contest.gate.state_at(&contest.definition.open, Timestamp::now()) {
         ContestState::Closed | ContestState::Withdrawn => Ok(contest),
         state => {
@@ -162,7 +167,7 @@ pub async fn forget_voter(
     Query(NoParameters {}): Query<NoParameters>,
     Body(ForgetCommand { voter }): Body<ForgetCommand>,
 ) -> Result<(StatusCode, Json<Option<ForgottenVoter>>), HttpError> {
-    let contest = find_ended(&tally, &caller, &name).await?;
+    let contest = require_ended(find_managed(&tally, &caller, &name).await?)?;
     let voter = voter.trim().to_owned();
     if !(1..=MAX_VOTER_BYTES).contains(&voter.len()) {
         return Err(HttpError::bad_request("invalid-json", format!("`voter`: expected 1 to {MAX_VOTER_BYTES} bytes")));

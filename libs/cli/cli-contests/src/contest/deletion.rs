@@ -1,6 +1,9 @@
 //! `contest delete` and `forget`.
 
-use std::time::{Duration, Instant};
+use std::{
+    collections::BTreeSet,
+    time::{Duration, Instant},
+};
 
 use cli_base::{
     CommandResult,
@@ -9,11 +12,11 @@ use cli_base::{
     ui::{Ui, escape_controls},
 };
 use client::Client;
-use contests::api::ForgottenVoter;
+use contests::{Round, api::ForgottenVoter, definition::JUDGE_FIELD, jury::find_code_number, spelling::fold_case};
 use document::amounts::{format_count, format_phrase};
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::{check_answer, strike::find_judge};
+use super::{check_answer, log::pages::Pages, strike::find_judge};
 
 /// Time for which `delete` waits until all stores have erased the contest.
 const ERASURE_TIMEOUT: Duration = Duration::from_mins(15);
@@ -48,14 +51,14 @@ pub async fn delete(client: &Client, name: &str, is_confirmed: bool, ui: &mut Ui
 }
 
 pub async fn forget(client: &Client, name: &str, typed: &str, ui: &mut Ui) -> CommandResult {
-    let (_, definition) = check_answer(client, name, client.contest_defined(name).await).await?;
+    let (contest, definition) = check_answer(client, name, client.contest_defined(name).await).await?;
     let mut voter = typed.trim().to_owned();
     if definition.voters.is_jury {
         let jury = check_answer(client, name, client.jury(name).await).await?;
-        // Otherwise it may be a voter of an earlier round.
-        if let Some((_, judge)) = find_judge(&jury, name, &voter)? {
-            voter = judge.to_owned();
-        }
+        voter = match find_judge(&jury, name, &voter)? {
+            Some((_, judge)) => judge.to_owned(),
+            None => search_judge(client, name, contest.gate().round, &voter).await?.unwrap_or(voter),
+        };
     }
     let deadline = Instant::now() + FINAL_TIMEOUT;
     let mut has_waited = false;
@@ -75,17 +78,41 @@ pub async fn forget(client: &Client, name: &str, typed: &str, ui: &mut Ui) -> Co
             .hint("`{marea} audit-log` shows `contest.voter_forgotten` when it has finished"));
     };
     if forgotten.logged == 0 {
-        let hint = match definition.voters.is_jury {
-            true => format!(
-                "`{{marea}} contest jury {name}` lists the judges. For an earlier round, give the voter from its log"
-            ),
-            false => "check the spelling. If `retention` has deleted the ballots, the name is gone now".to_owned(),
+        let hint = if definition.voters.is_jury {
+            format!("`{{marea}} contest jury {name}` lists the judges")
+        } else if definition.is_secret() {
+            "a secret vote stores no names, and devices and codes only as digests; to remove those, delete the contest"
+                .to_owned()
+        } else {
+            "check the spelling. If `retention` has deleted the ballots, the name is gone now".to_owned()
         };
         return Err(
             Failure::failed(escape_controls(&format!("the log of {name} has no ballot of `{typed}`"))).hint(hint)
         );
     }
     Ok(ui.print_result(&forgotten, name, describe_forgotten(name, &forgotten))?)
+}
+
+/// Returns the voter in the logs of all rounds who has ever used this name, or has the code with this number.
+async fn search_judge(client: &Client, contest: &str, last: Round, typed: &str) -> Result<Option<String>, Failure> {
+    let mut voters = BTreeSet::new();
+    for round in last.list_up_to().map(|round| round.to_string()) {
+        let mut pages = Pages::new(client, contest, vec![("round".to_owned(), round)], usize::MAX, false);
+        while let Some(rows) = pages.read_next().await? {
+            for row in &rows {
+                let Some(voter) = row.get("voter").and_then(Value::as_str) else { continue };
+                let name = row.get("fields").and_then(|fields| fields[JUDGE_FIELD].as_str());
+                if find_code_number(voter) == Some(typed) || name.map(fold_case) == Some(fold_case(typed)) {
+                    voters.insert(voter.to_owned());
+                }
+            }
+        }
+    }
+    if voters.len() > 1 && !voters.contains(typed) {
+        let list = Vec::from_iter(voters).join(", ");
+        return Err(Failure::usage(escape_controls(&format!("`{typed}` fits several judges; name one of {list}"))));
+    }
+    Ok(voters.pop_first().filter(|_| voters.is_empty()))
 }
 
 fn describe_forgotten(

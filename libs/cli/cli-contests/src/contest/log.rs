@@ -1,6 +1,6 @@
 //! `contest log` and `contest export`: print ballots as rows.
 
-mod pages;
+pub(super) mod pages;
 mod printer;
 
 use cli_base::{CommandResult, connect::RETRY_TIME, failure::Failure, options::OutputFormat, ui::Ui};

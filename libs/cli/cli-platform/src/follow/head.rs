@@ -71,11 +71,13 @@ pub(super) struct HeadFollower<'a> {
     unchanged: Option<(String, TaskId, Revision)>,
     /// Last held commit that was compared with the running revision, and whether their objects are the same.
     compared: Option<((String, TaskId, Revision), bool)>,
+    /// Newest commit at the last check that found the task. A purged task has no history that would hold it back.
+    seen_with_task: Option<String>,
 }
 
 impl<'a> HeadFollower<'a> {
     pub(super) fn new(client: &'a Client, options: &'a FollowOptions, repository: Repository<'a>) -> Self {
-        Self { client, options, repository, unchanged: None, compared: None }
+        Self { client, options, repository, unchanged: None, compared: None, seen_with_task: None }
     }
 
     /// Fails only if the server does not answer.
@@ -121,6 +123,12 @@ impl<'a> HeadFollower<'a> {
             Ok(commit) => Provenance { commit, ..Provenance::default() },
             Err(failure) => return Ok(unreadable(failure)),
         };
+        if task.is_some() {
+            self.seen_with_task = Some(commit.commit.clone());
+        } else if self.seen_with_task.as_ref() == Some(&commit.commit) {
+            let detail = "the task is gone; waiting for a commit, or for a restart of this command".to_owned();
+            return Ok(HeadCheck { commit, state: HeadState::Held, detail });
+        }
         if let Some((state, detail)) = self.recall_commit(task, &commit.commit, &judge(&commit.commit)) {
             return Ok(HeadCheck { commit, state, detail });
         }

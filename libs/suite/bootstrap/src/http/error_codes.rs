@@ -90,6 +90,7 @@ pub const ERROR_CODES: &[ErrorCode] = &[
         "The message came from a queue that no longer exists. `detail` says how to bring the queue back.",
     ),
     code(409, "wrong-round", "The round is not the current one, nor the next one when the votes are cleared."),
+    code(409, "voter-forgotten", "The round has forgotten a voter, who could count twice. Start a new round."),
     code(412, "contest-edited", "The contest no longer has the revision in `If-Match`. Read it again."),
     code(412, "precondition-failed", "The task has a newer revision than `If-Match` names. Read it again."),
     code(413, "too-large", "The body is above the limit. `detail` names the limit."),

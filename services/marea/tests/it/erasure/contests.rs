@@ -78,7 +78,6 @@ async fn a_contest_from_a_file_is_deleted_only_after_its_file() {
     let site = Site::start(&[], &[]).await;
     let voters = site.create_tenant("voters", "voters");
     ok(site.run_as(&voters, "vote poll name=Moonbeam"));
-    ok(site.run("contest close poll"));
     assert_refused(&site.run("contest delete poll --yes"), &["comes from a file", "poll.yaml"]);
     fs::remove_file(site.folder.path().join("contests/poll.yaml")).expect("removed");
     site.await_output(&site.admin, "contest delete poll --yes", |_| true).await;
@@ -115,6 +114,7 @@ async fn forget_voters(site: &Site) {
     assert!(ok(site.run("contest forget meet --voter yatzil")).contains("erased the hidden fields: mail"));
     assert_refused(&site.run("contest forget meet --voter xilonen"), &["no ballot of `xilonen`"]);
     assert_eq!(list_verdicts(), verdicts);
+    assert_refused(&site.run("contest open meet"), &["could then count twice", "contest clear meet"]);
     ok(site.run("contest rebuild meet"));
     ok(site.run("contest verify meet"));
     assert!(ok(site.run("contest standings meet -o csv")).contains("Luna,14"));
@@ -127,6 +127,28 @@ async fn a_forgotten_voter_leaves_the_data_folder_and_the_counts_stay() {
     let files = site.stop_and_read_files().await;
     assert!(files.contains("zazil@mail.example"));
     assert_lacks(&files, &["xilonen", "yatzil"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_judge_is_forgotten_by_an_earlier_name_and_a_deletion_erases_struck_names() {
+    let site = Site::start(&[], &[]).await;
+    let code = create_jury(&site, &site.admin, "gala", "Luna");
+    let ballot = json!({ "voter": code, "judge": "Xilonen", "choice": "Luna", "score": 8 });
+    assert_eq!(site.post("/scores/gala", &ballot).await, 202);
+    await_logged(&site, "gala", 1).await;
+    ok(site.run("contest clear gala --yes"));
+    ok(site.run("contest close gala --yes"));
+    ok(site.run("contest forget gala --voter xilonen"));
+
+    let voters = site.create_tenant("voters", "voters");
+    site.write("meet.yaml", MEET);
+    ok(site.run_as(&voters, "contest apply meet.yaml"));
+    ok(site.run_as(&voters, "score meet band=Luna score=1 mail=none --voter yatzil"));
+    await_logged(&site, "meet", 1).await;
+    for command in ["contest strike meet yatzil --yes", "contest close meet", "contest delete meet --yes"] {
+        ok(site.run(command));
+    }
+    assert_lacks(&site.stop_and_read_files().await, &["Xilonen", "yatzil"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -150,14 +172,20 @@ async fn a_resting_contest_is_readable_and_opens_at_once_also_after_a_restart() 
     let site = Site::start(&[], &["--blobs", &format!("file://{}", records.path().display())]).await;
     let code = create_jury(&site, &site.admin, "gala", "Luna");
     assert_eq!(score(&site, "gala", &code, "Luna").await, 202);
+    ok(site.run_as(&site.create_tenant("voters", "voters"), "vote poll name=Luna"));
+    ok(site.run("contest close poll"));
     ok(site.run("contest close gala --yes"));
     let is_final = |json: &str| json.contains("\"final\": true");
     site.await_output(&site.admin, "contest standings gala -o json", is_final).await;
     let has_rested = async || {
-        let last = stores::read_files(&records.path().join("_organized")).into_values().last();
-        last.as_ref().filter(|change| change.contains("rested")).map(drop).ok_or(format!("{last:?}"))
+        let changes = stores::read_files(&records.path().join("_organized"));
+        (changes.values().filter(|change| change.contains("rested")).count() == 2)
+            .then_some(())
+            .ok_or(format!("{changes:?}"))
     };
     until("a rest", PATIENCE, has_rested).await.expect("in time");
+    // A change that is refused leaves the stored definition in force.
+    site.write("contests/poll.yaml", &FROM_FILE.replace("by: [name]", "by: [name], where: {name: Sol}"));
     site.up.process.restart();
     site.up.ready().await;
     assert!(ok(site.run("contest list")).contains("gala"));
@@ -166,6 +194,33 @@ async fn a_resting_contest_is_readable_and_opens_at_once_also_after_a_restart() 
     await_logged(&site, "gala", 1).await;
     ok(site.run("contest open gala"));
     assert_eq!(score(&site, "gala", &code, "Sol").await, 202);
+    ok(site.run("contest open poll"));
     await_logged(&site, "gala", 2).await;
     assert!(!is_final(&ok(site.run("contest standings gala -o json"))));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "long"]
+async fn a_resting_contest_is_no_longer_final_after_an_older_ledger_is_restored() {
+    let records = tempfile::tempdir().expect("a folder");
+    let site = Site::start(&[], &["--blobs", &format!("file://{}", records.path().display())]).await;
+    let code = create_jury(&site, &site.admin, "gala", "Luna");
+    let [database, backup] = ["data/marea.db", "backup.db"].map(|name| site.folder.path().join(name));
+    assert_eq!(score(&site, "gala", &code, "Luna").await, 202);
+    await_logged(&site, "gala", 1).await;
+    let connection = rusqlite::Connection::open(&database).expect("a database");
+    connection.execute("VACUUM INTO ?", [backup.to_str()]).expect("a backup");
+    drop(connection);
+    assert_eq!(score(&site, "gala", &code, "Sol").await, 202);
+    ok(site.run("contest close gala --yes"));
+    let has_rested = async || {
+        let changes = stores::read_files(&records.path().join("_organized"));
+        changes.values().any(|change| change.contains("rested")).then_some(()).ok_or("none")
+    };
+    until("a rest", PATIENCE, has_rested).await.expect("in time");
+    site.await_output(&site.admin, "contest list", |list| list.contains("final")).await;
+    site.stop_and_read_files().await;
+    fs::rename(backup, database).expect("restored");
+    site.up.process.restart();
+    site.await_output(&site.admin, "contest list", |list| list.contains("gala") && !list.contains("final")).await;
 }

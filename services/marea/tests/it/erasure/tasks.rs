@@ -6,7 +6,7 @@ use rand::{RngExt as _, rngs::StdRng, seq::IndexedRandom as _};
 use testkit::until;
 
 use super::{PATIENCE, Site, assert_lacks, assert_refused};
-use crate::{plan::seeded, program::ok};
+use crate::{plan::seeded, program::ok, team::commit_all};
 
 fn apply(site: &Site, name: &str, value: &str) {
     let manifest = format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: {name}}}, data: {{a: {value}}}}}");
@@ -54,7 +54,7 @@ async fn settings_remove_old_data_and_spare_the_running_and_the_last_healthy_rev
     site.await_output(&site.admin, "list -o name", |names| names == "web\n").await;
     site.await_output(&site.admin, "history web -o json", |json| json.matches("\"revision\":").count() == 3).await;
 
-    assert_refused(&site.run("revert web --to 1"), &["3, 4"]);
+    assert_refused(&site.run("revert web --to 1"), &["keep_revisions", "3, 4"]);
     ok(site.run("revert web --to 3 --wait"));
     assert!(ok(site.run("get web")).contains("value-3"));
     assert_lacks(&site.stop_and_read_files().await, &["gone-value", "value-1", "value-2", "tenant.created"]);
@@ -122,4 +122,48 @@ impl Site {
     fn count_sweeps(&self) -> usize {
         fs::read_to_string(self.folder.path().join("data.log")).expect("a log").matches("sweep ended").count()
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_limit_on_revisions_does_not_make_follow_send_a_reverted_commit_again() {
+    let site = start(&[("MAREA_KEEP_REVISIONS", "1")]).await;
+    let repository = site.folder.path().join("repository");
+    fs::create_dir(&repository).expect("made");
+    let follow = "follow repository --name web --once --wait";
+    for value in ["first", "good", "bad"] {
+        site.write(
+            "repository/web.yaml",
+            &format!("{{apiVersion: v1, kind: ConfigMap, metadata: {{name: web}}, data: {{a: {value}}}}}"),
+        );
+        commit_all(&repository, value);
+        ok(site.run(follow));
+    }
+    ok(site.run("revert web --wait"));
+    for value in ["fix", "second-fix", "third-fix"] {
+        apply(&site, "web", value);
+    }
+    site.up.process.restart();
+    site.await_output(&site.admin, "history web -o json", |json| json.matches("\"revision\":").count() < 7).await;
+    assert_refused(&site.run(follow), &["somebody has reverted"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_purge_of_a_tenant_keeps_an_object_that_any_task_has_handed_over() {
+    let site = Site::start(&[], &[]).await;
+    let token = site.create_tenant("shop", "default");
+    let metadata = "{name: volume, annotations: {marea.dev/on-delete: keep}}";
+    site.write(
+        "task.yaml",
+        &format!("{{apiVersion: v1, kind: ConfigMap, metadata: {metadata}, data: {{a: precious}}}}"),
+    );
+    for words in [
+        "apply -f task.yaml --name one",
+        "delete one",
+        "apply -f task.yaml --name two --take-over",
+        "delete two --keep-objects",
+    ] {
+        ok(site.run_as(&token, &format!("{words} --wait")));
+    }
+    assert!(ok(site.run("tenant delete shop --purge --yes")).contains("a purge keeps it"));
+    assert!(site.stop_and_read_files().await.contains("precious"));
 }

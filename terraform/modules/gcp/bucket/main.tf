@@ -1,4 +1,11 @@
-# A private bucket with its readers and writers, which keeps earlier versions of objects.
+# A private bucket with its readers and writers, which keeps earlier versions of objects for at most 30 days.
+
+locals {
+  # Days for which an administrator can still restore what a lifecycle rule has deleted.
+  soft_delete_days = 7
+  # Days until a rule deletes an earlier version. Leaves one day, because Google applies rules with a delay.
+  version_days = 30 - local.soft_delete_days - 1
+}
 
 resource "google_storage_bucket" "this" {
   name                        = var.name
@@ -22,7 +29,7 @@ resource "google_storage_bucket" "this" {
   }
 
   soft_delete_policy {
-    retention_duration_seconds = 604800
+    retention_duration_seconds = local.soft_delete_days * 24 * 60 * 60
   }
 
   lifecycle_rule {
@@ -32,6 +39,17 @@ resource "google_storage_bucket" "this" {
     condition {
       num_newer_versions = var.versions
       with_state         = "ARCHIVED"
+    }
+  }
+
+  # The rule above never deletes the last versions of a deleted object, because they get no newer ones.
+  lifecycle_rule {
+    action {
+      type = "Delete"
+    }
+    condition {
+      days_since_noncurrent_time = local.version_days
+      with_state                 = "ARCHIVED"
     }
   }
 

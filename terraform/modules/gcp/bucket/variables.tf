@@ -16,13 +16,13 @@ variable "location" {
 }
 
 variable "versions" {
-  description = "Number of earlier versions that are kept per object."
+  description = "Highest number of earlier versions that are kept per object."
   type        = number
   nullable    = false
 }
 
 variable "expire_days" {
-  description = "Days until objects are deleted; null for never."
+  description = "Days until live objects are deleted; null for never."
   type        = number
   default     = null
 }

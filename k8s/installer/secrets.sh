@@ -1,11 +1,14 @@
-# shellcheck shell=bash disable=SC2154 # k8s/install sets the variables
-# Part of k8s/install: creates the Secrets that are missing, and never changes one. Passwords do not appear in the
-# arguments of programs, which other users of the computer can read.
+# shellcheck shell=bash disable=SC2154 # the scripts set the variables
+# Part of k8s/install and k8s/change-password: reads and writes Secrets. An installation creates those that are missing,
+# and never changes a password. Passwords do not appear in the arguments of programs, which other users of the computer
+# can read.
 
 # Secrets with public passwords in the overlay, where Kustomize appends a hash to their names.
 OVERLAY_SECRETS='stores marea-platform marea-tally marea-ingest rabbitmq-definitions'
 # Password of the stores in the overlay.
 PUBLIC_PASSWORD=single
+# Secret that exists while k8s/change-password has not finished.
+CHANGE_SECRET=marea-password-change
 
 random() { od -An -N"$1" -tx1 /dev/urandom | tr -d ' \n'; }
 
@@ -22,6 +25,12 @@ create_secret() {
 }
 
 ensure_secret() { has_secret "$1" || create_secret "$@"; }
+
+# write_secret NAME KEY VALUE: sets one key of an existing Secret.
+write_secret() {
+  printf '{"data": {"%s": "%s"}}' "$2" "$(printf %s "$3" | base64 | tr -d '\n')" >"$work/secret"
+  in_marea patch secret "$1" --type merge --patch-file "$work/secret" >/dev/null
+}
 
 # find_overlay_secret NAME: prints the name with a hash that the workloads use, if the overlay was applied by hand.
 find_overlay_secret() {
@@ -95,7 +104,12 @@ fingerprint_secrets() {
     -o 'jsonpath={..metadata.uid} {.items[*].metadata.resourceVersion}' | cksum | cut -d' ' -f1
 }
 
+warn_of_unfinished_change() {
+  ! has_secret "$CHANGE_SECRET" ||
+    say "Warning: a change of passwords is not complete. Run k8s/change-password $(read_secret "$CHANGE_SECRET" part)."
+}
+
 warn_of_public_passwords() {
   [[ $(read_secret stores password) != "$PUBLIC_PASSWORD" ]] ||
-    say 'Warning: the stores keep the public passwords of the overlay, so only the network policies protect them.'
+    say 'Warning: the stores keep the public passwords of the overlay, so only the network policies protect them. Run k8s/change-password for stores, s3 and internal-token.'
 }

@@ -1,5 +1,5 @@
-# shellcheck shell=bash disable=SC2154 # k8s/install and k8s/team set the variables
-# Part of k8s/install and k8s/team: reaches the cluster, and Marea's services as their administrator.
+# shellcheck shell=bash disable=SC2154 # the scripts set the variables
+# Part of k8s/install, team and change-password: reaches the cluster, and Marea's services as their administrator.
 
 # Storage for the runs of a tenant on one cluster. Below the 4 GiB of the volume in task-servers/servers.yaml.
 # shellcheck disable=SC2034 # both scripts use it
@@ -17,15 +17,20 @@ create_work_folder() {
   trap '[[ -z $forwarder ]] || kill "$forwarder" 2>/dev/null || true; rm -rf "$work"' EXIT
 }
 
+# Sets `context` unless an option has.
+find_context() {
+  command -v kubectl >/dev/null || fail 'kubectl is not installed'
+  [[ -n $context ]] || context=$(kubectl config current-context 2>/dev/null) ||
+    fail 'your kubeconfig has no current context; create a cluster, for example with: kind create cluster'
+}
+
 find_programs() {
   local target=${CARGO_TARGET_DIR:-$here/../target}
   local advice='in this repository, run: cargo install --locked --path services/marea'
-  command -v kubectl >/dev/null || fail 'kubectl is not installed'
+  find_context
   marea=$(PATH=$PATH:$target/release:$target/debug && command -v marea) ||
     fail "the command marea is not installed; $advice"
   "$marea" tenant --help >/dev/null 2>&1 || fail "$marea is the light program, which cannot create tenants; $advice"
-  [[ -n $context ]] || context=$(kubectl config current-context 2>/dev/null) ||
-    fail 'your kubeconfig has no current context; create a cluster, for example with: kind create cluster'
 }
 
 # Forwards a free port to `front`, and sets `server`.

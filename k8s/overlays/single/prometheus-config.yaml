@@ -2,6 +2,8 @@ global:
   scrape_interval: 10s
   evaluation_interval: 10s
 rule_files: [/etc/prometheus/rules/*.yaml]
+# The file exists only with `../../monitoring/alertmanager`.
+alerting: {alertmanagers: [{file_sd_configs: [{files: [/etc/prometheus/rules/alertmanagers.json]}]}]}
 scrape_configs:
   - job_name: marea
     kubernetes_sd_configs:

@@ -32,6 +32,8 @@ spec:
             - --storage.tsdb.path=/prometheus
             - --storage.tsdb.retention.time=2d
             - --storage.tsdb.retention.size=1GB
+            # Address for links in alerts: that of `kubectl port-forward`.
+            - --web.external-url=http://localhost:9090
           ports: [{name: http, containerPort: 9090}]
           resources:
             requests: {cpu: 100m, memory: 192Mi}

@@ -64,6 +64,16 @@ front:
   # By default the nginx image in k8s/front.
   image: ""
 
+# With a webhook, the chart adds Prometheus and Alertmanager, which send alerts to it (docs/guides/alerts.md).
+alerts:
+  url: ""
+  # Secret with the key `url`, instead of its value here.
+  existingSecret: ""
+  # HOST:PORT of the plugin rabbitmq_prometheus on each node of your broker. Alerts on queues need it.
+  rabbitmq: []
+  # By default the images in k8s. Both pods also get `defaults.pod`.
+  images: {prometheus: "", alertmanager: ""}
+
 # Rules of Marea's autoscaler, with the keys `sources` and `rules` (docs/reference/scaling-rules.md).
 scalingRules: {}
 

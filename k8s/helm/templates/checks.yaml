@@ -38,6 +38,15 @@
     {{- fail (printf "services.front.%s has no effect: front is nginx, which reads no variables" .) -}}
   {{- end -}}
 {{- end -}}
+{{- with .Values.alerts -}}
+  {{- if and .url (not (regexMatch `^https?://([^/?#@\s]+@)?([A-Za-z0-9][\w.-]*|\[[0-9A-Fa-f:]+\])(:[1-9][0-9]{0,4})?([/?]\S*)?$` .url)) -}}
+    {{- fail "alerts.url is not a valid URL: expected one such as https://alerts.example/hook" -}}
+  {{- else if and .url .existingSecret -}}
+    {{- fail "alerts.url has no effect with alerts.existingSecret: put it into that Secret" -}}
+  {{- else if and .rabbitmq (not (or .url .existingSecret)) -}}
+    {{- fail "alerts.rabbitmq has no effect without a webhook: set alerts.url or alerts.existingSecret" -}}
+  {{- end -}}
+{{- end -}}
 {{- if not .Values.tenants -}}
   {{- fail "tenants is empty: name at least one new namespace, such as tenants: {demo: {}}" -}}
 {{- end -}}

@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
-# Usage: stand-ins.sh [--monitoring]
+# Usage: stand-ins.sh [--monitoring | --mongosh]
 # Builds stand-ins for the images of other projects, for machines that reach no registry. A stand-in has the name, the
 # user, the paths and the start-up behaviour of the official image, but its programs come from Debian and conda-forge,
 # so their versions differ. Prints the path of an archive for `docker load` or `ctr images import`. It contains
-# RabbitMQ, Valkey, MongoDB, nginx, versitygw and curl; with `--monitoring`, Prometheus and, if `install.sh` has built
-# it, its adapter. Builds again only when an input has changed. Needs root, Debian, and `install.sh` before it.
+# RabbitMQ, Valkey, MongoDB, nginx, versitygw and curl; with `--monitoring`, Prometheus, Alertmanager and, if
+# `install.sh` has built it, the adapter; with `--mongosh`, MongoDB with its real shell from npm.
+# Builds again only when an input has changed. Needs root, Debian, and `install.sh` before it.
 set -euo pipefail
 shopt -s inherit_errexit
 case ${1:-} in
   '') archive=images ;;
-  --monitoring) archive=monitoring ;;
+  --monitoring | --mongosh) archive=${1#--} ;;
   -h | --help) sed -n '2,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"; exit 0 ;;
   *) echo "stand-ins.sh: unknown option $1; try --help" >&2; exit 2 ;;
 esac
@@ -20,6 +21,7 @@ folder=$cache/stand-ins
 release=trixie
 # Debian's nginx is older than 1.27.3, so it lacks `resolve`, which the gateway of Compose needs.
 nginx=1.29.7
+mongosh=2.12.0
 search_path=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 
 say() { printf '[stand-ins] %s\n' "$*" >&2; }
@@ -167,6 +169,14 @@ build_valkey() {
     WorkingDir: "/data"}'
 }
 
+# Replaces the script that can only ping. Node.js and the shell would double the size of the image for all other tests.
+add_mongosh() {
+  add_packages mongo nodejs
+  PATH=$PATH:$cache/nodejs/links npm install --prefix mongo/opt/mongosh --ignore-scripts --omit optional --no-audit \
+    --no-fund --loglevel error "mongosh@$mongosh"
+  ln -sf /opt/mongosh/node_modules/mongosh/bin/mongosh.js mongo/usr/local/bin/mongosh
+}
+
 build_mongo() {
   local prefix library
   prefix=$(dirname "$(dirname "$mongod")")
@@ -179,6 +189,7 @@ build_mongo() {
   done
   ln -s /opt/mongodb/bin/mongod mongo/usr/local/bin/
   install "$here"/stand-ins/{mongosh,mongo-command} mongo/usr/local/bin/
+  [[ $archive != mongosh ]] || add_mongosh
   add_user mongo mongodb 999 999 /data/db
   install -d -o 999 -g 999 mongo/data/{db,configdb}
   add_entry_point mongo
@@ -224,6 +235,16 @@ build_prometheus() {
     WorkingDir: "/prometheus", Volumes: {"/prometheus": {}}}'
 }
 
+build_alertmanager() {
+  new_layer alertmanager
+  add_package_alone alertmanager prometheus-alertmanager
+  mv alertmanager/usr/bin/{prometheus-,}alertmanager
+  install -d -o 65534 -g 65534 alertmanager/alertmanager
+  add_image prom/alertmanager:v0.28.1 alertmanager '{Entrypoint: ["/bin/alertmanager"], User: "nobody",
+    Cmd: ["--config.file=/etc/alertmanager/alertmanager.yml", "--storage.path=/alertmanager"],
+    WorkingDir: "/alertmanager", Volumes: {"/alertmanager": {}}}'
+}
+
 build_adapter() {
   new_layer adapter
   install "$cache/bin/prometheus-adapter" adapter/adapter
@@ -233,14 +254,15 @@ build_adapter() {
 
 # --- Main ---------------------------------------------------------------------------------------
 programs=()
-if [[ $archive == images ]]; then
+if [[ $archive != monitoring ]]; then
   images=(rabbitmq valkey mongo nginx versitygw curl)
+  [[ $archive != mongosh ]] || images=(mongo)
   mongod=$(PATH=$cache/bin:$PATH command -v mongod) || fail "mongod is missing; run $here/install.sh"
   mongod=$(realpath "$mongod")
   [[ -x $cache/bin/versitygw ]] || fail "versitygw is missing; run $here/install.sh"
   programs=("$mongod" "$cache/bin/versitygw")
 else
-  images=(prometheus)
+  images=(prometheus alertmanager)
   [[ ! -x $cache/bin/prometheus-adapter ]] || { images+=(adapter); programs=("$cache/bin/prometheus-adapter"); }
 fi
 stamp=$({

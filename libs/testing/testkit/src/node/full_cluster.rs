@@ -60,7 +60,7 @@ impl FullCluster {
         Some(cluster)
     }
 
-    /// Loads an archive of `servers/stand-ins.sh`: `images` or `monitoring`.
+    /// Loads an archive of `servers/stand-ins.sh`: `images`, `monitoring` or `mongosh`.
     ///
     /// # Panics
     /// If the script has not built it. That needs the network, which a test does not have.

@@ -33,6 +33,35 @@ spec:
           expr: |
             sum by (namespace, pod, service) (rate(http_requests_total{job="marea", path!~"/livez|/readyz|/metrics"}[1m]))
             or sum by (namespace, pod, service) (up{job="marea"} == 1) * 0
+    # Needs no kube-state-metrics, unlike PodsUnavailable. A service without pods has no series, so each is named here.
+    - name: marea-services
+      rules:
+        - alert: ServiceIsDown
+          expr: |
+            max by (service) (up{job="marea"}
+              or 0 * absent(up{job="marea", service="entrypoint"})
+              or 0 * absent(up{job="marea", service="yaml-manager"})
+              or 0 * absent(up{job="marea", service="cluster-applier"})
+              or 0 * absent(up{job="marea", service="status-worker"})
+              or 0 * absent(up{job="marea", service="ingest"})
+              or 0 * absent(up{job="marea", service="tally"})
+              or 0 * absent(up{job="marea", service="console"})
+              or 0 * absent(up{job="marea", service="autoscaler"})
+              or 0 * absent(up{job="marea", service="versions"})) == 0
+          for: 2m
+          labels: {severity: critical}
+          annotations:
+            summary: "No replica of {{ $labels.service }} has answered for 2 minutes"
+            runbook: docs/runbooks/pods-unavailable.md
+        # One replica that reaches the part is enough. `/readyz` names the parts.
+        - alert: DependencyIsDown
+          expr: max by (dependency) (marea_dependency_up{job="marea"}) == 0
+          for: 2m
+          labels: {severity: critical}
+          annotations:
+            summary: "No service has reached its dependency {{ $labels.dependency }} for 2 minutes"
+            runbook: docs/runbooks/pods-unavailable.md
+
     - name: marea-queues
       rules:
         # The age of an event is recorded when it is handled, so this alert cannot notice a queue that nobody handles.

@@ -356,9 +356,34 @@ services:
     <<: *server
     image: prom/prometheus:v3.5.0
     command: [--config.file=/etc/prometheus/prometheus.yaml, --storage.tsdb.path=/prometheus,
-      --storage.tsdb.retention.time=7d]
+      --storage.tsdb.retention.time=7d, "--web.external-url=http://127.0.0.1:9090"]
     volumes: ["./prometheus:/etc/prometheus:ro", "../k8s/monitoring/rules:/etc/marea-rules:ro", "prometheus:/prometheus"]
     ports: ["127.0.0.1:9090:9090"]
+
+  # Sends alerts to the webhook in ALERTS_URL. Without that variable, it has no container.
+  alertmanager:
+    <<: *server
+    image: prom/alertmanager:v0.28.1
+    deploy: {replicas: "0${ALERTS_URL:+1}"}
+    environment:
+      ALERTS_URL: ${ALERTS_URL:-}
+    entrypoint: [sh, -ec]
+    command:
+      - |
+        printf %s "$$ALERTS_URL" >/run/webhook/url
+        grep -Eq '^https?://[^/?#[:space:]]+([/?][^[:space:]]*)?$$' /run/webhook/url ||
+          { echo 'ALERTS_URL is not a valid URL; expected one such as https://alerts.example/hook' >&2; exit 2; }
+        exec alertmanager --config.file=/etc/alertmanager/alertmanager.yml --storage.path=/alertmanager \
+          --cluster.listen-address= --web.external-url=http://127.0.0.1:9093
+    tmpfs: ["/run/webhook:uid=65534"]
+    volumes: ["../k8s/monitoring/alertmanager/config.yaml:/etc/alertmanager/alertmanager.yml:ro"]
+    ports: ["127.0.0.1:9093:9093"]
+    networks: {default: {aliases: [alertmanager.marea.invalid]}}
+    healthcheck:
+      test: [CMD, wget, -q, -Y, "off", -O, /dev/null, "http://127.0.0.1:9093/-/ready"]
+      interval: 5s
+      timeout: 5s
+      retries: 12
 
   grafana:
     <<: *server

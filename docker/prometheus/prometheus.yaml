@@ -2,8 +2,14 @@ global:
   scrape_interval: 5s
   evaluation_interval: 5s
 
-# The page /system reads the results of these rules.
-rule_files: [/etc/marea-rules/scaling.yaml]
+# The page /system reads the results of scaling.yaml. The other files have the alerts.
+rule_files: [/etc/marea-rules/scaling.yaml, /etc/marea-rules/marea.yaml, /etc/marea-rules/logs.yaml]
+
+# Finds nothing without ALERTS_URL. No other DNS server knows this name, so alerts never go to a stranger.
+alerting:
+  alertmanagers:
+    - dns_sd_configs:
+        - {names: [alertmanager.marea.invalid.], type: A, port: 9093, refresh_interval: 5s}
 
 scrape_configs:
   # Finds every replica of a service: Docker's DNS server returns one address per replica.

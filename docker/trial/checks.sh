@@ -118,6 +118,40 @@ prometheus_sees_all_services() {
     jq --exit-status '.data.result[0].value[1] == "9"'
 }
 
+gateway_is_healthy() { [[ $(compose ps --format '{{.Health}}' gateway) == healthy ]]; }
+
+# Sets ALERTS_URL to a server on this machine that appends each request to a file, and stops tally.
+check_alerts() {
+  local address webhook
+  expect 'Alertmanager without ALERTS_URL' '' "$(compose ps --all --quiet alertmanager)"
+  address=$(docker network inspect marea_default | jq -r '.[0].Id[:12]' |
+    xargs -I ID ip -json -4 address show br-ID | jq -r '.[0].addr_info[0].local')
+  python3 -c '
+import http.server, sys
+class Webhook(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        print(self.rfile.read(int(self.headers["content-length"])).decode(), flush=True)
+        self.send_response(200)
+        self.end_headers()
+http.server.HTTPServer((sys.argv[1], 9999), Webhook).serve_forever()' "$address" >"$work/alerts" 2>/dev/null &
+  webhook=$!
+  echo "ALERTS_URL='http://$address:9999/hook?a=b&c=d'" >>docker/.env
+  start_project
+  quietly compose stop tally
+  step 'waiting for the alerts'
+  WAIT_SECONDS=300 wait_for 'the alerts about tally' jq --exit-status --slurp \
+    '[.[].alerts[].labels | .alertname + " " + (.service // "")] | unique | debug == ["NoConsumer ", "ServiceIsDown tally"]' \
+    "$work/alerts"
+  kill "$webhook"
+  # `up --wait` fails at once while a container is unhealthy.
+  quietly compose start tally
+  wait_for 'the gateway' gateway_is_healthy
+  sed -i /^ALERTS_URL=/d docker/.env
+  start_project
+  expect 'Alertmanager after the removal of ALERTS_URL' '' "$(compose ps --all --quiet alertmanager)"
+  step 'a stopped tally was reported at the webhook'
+}
+
 check_clusters() {
   expect 'RabbitMQ nodes' 3 "$(compose exec --no-TTY --user rabbitmq rabbitmq rabbitmqctl cluster_status --formatter json |
     jq '.running_nodes | length')"
@@ -153,6 +187,7 @@ run_checks() {
   check_servers_for_tasks
   wait_for 'Prometheus to see all services' prometheus_sees_all_services
   check_containers
+  check_alerts
 
   use_compose "$new_compose"
   restart_project

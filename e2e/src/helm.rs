@@ -7,6 +7,7 @@ use serde_json::json;
 use testkit::{cache_folder, workspace};
 
 use crate::{
+    alerts::Webhook,
     installer::TAG,
     step,
     tasks::{SQUARES, run_printed_commands},
@@ -36,6 +37,7 @@ pub async fn check_helm(user: &User, programs: &Path) {
     assert_eq!(read_keys(user).await, keys, "a new installation has changed the generated Secrets");
     let token = create_token(user, "physics").await;
     assert_eq!(marea(user, &token, "result squares").await, SQUARES);
+    step("with the value alerts, a stopped tally is reported", check_alerts(user)).await;
 }
 
 async fn kubectl(user: &User, words: &str) -> String {
@@ -123,6 +125,17 @@ async fn check_upgrade(user: &User) {
     let new_token = create_token(user, "biology").await;
     let computation = "run numbers --range 1..3 --image busybox:1 --timeout 5m -- echo";
     assert_eq!(marea(user, &new_token, computation).await, "1\n2\n3\n");
+}
+
+async fn check_alerts(user: &User) {
+    user.cluster.load_stand_ins("monitoring");
+    let webhook = Webhook::start().await;
+    let values = json!({"alerts": {"url": webhook.build_url("helm"), "rabbitmq": ["rabbitmq.marea:15692"]}});
+    user.write("alerts.json", &values.to_string());
+    deploy(user, "upgrade --values alerts.json", &["values.yaml"]).await;
+    kubectl(user, "scale deployment tally --replicas 0").await;
+    webhook.await_alert("helm", "ServiceIsDown", "tally").await;
+    webhook.await_alert("helm", "NoConsumer", "marea.ballots.").await;
 }
 
 async fn check_uninstallation(user: &User) {

@@ -3,11 +3,13 @@
 //! It is a program and not a test binary, because it needs both cores, and images that `make e2e` builds first. A check
 //! that fails panics.
 
+mod alerts;
 mod contests;
 mod faults;
 mod helm;
 mod installer;
 mod load;
+mod passwords;
 mod system_page;
 mod tasks;
 mod teams;
@@ -50,6 +52,10 @@ enum Part {
     Teams,
     /// An installation by the Helm chart, with stores that exist already.
     Helm,
+    /// An installation with Alertmanager, which reports a stopped service to a webhook.
+    Alerts,
+    /// An installation whose passwords change under load.
+    Passwords,
 }
 
 fn main() -> ExitCode {
@@ -71,6 +77,8 @@ fn main() -> ExitCode {
                 Part::Upgrade => Box::pin(upgrades::check_upgrades(&user, &other, &own)).await,
                 Part::Teams => Box::pin(teams::check_teams(&user, &own)).await,
                 Part::Helm => Box::pin(helm::check_helm(&user, &own)).await,
+                Part::Alerts => Box::pin(alerts::check_alerts(&user, &own)).await,
+                Part::Passwords => Box::pin(passwords::check_passwords(&user, &own)).await,
             }
             Some(())
         });

@@ -65,6 +65,16 @@ pub fn assert_says(text: &str, part: &str) {
     assert!(text.contains(part), "no `{part}` in:\n{text}");
 }
 
+/// Returns the lines of the shell blocks in a section of a page in `docs/guides`.
+pub fn read_commands(page: &str, heading: &str) -> Vec<String> {
+    let text = std::fs::read_to_string(workspace().join("docs/guides").join(page)).expect("the guide exists");
+    let section = text.split("\n## ").find(|section| section.starts_with(heading)).expect("it has the section");
+    let blocks = section.split("```").filter_map(|block| block.strip_prefix("sh\n"));
+    let commands: Vec<_> = blocks.flat_map(str::lines).map(str::to_owned).collect();
+    assert!(!commands.is_empty(), "{page} has no commands under {heading}");
+    commands
+}
+
 impl User {
     pub async fn start() -> Option<Self> {
         Some(Self { cluster: FullCluster::start().await?, http: testkit::http(), login: OnceLock::new() })
@@ -96,6 +106,13 @@ impl User {
     /// Returns a command that runs a script of the repository.
     pub fn script(&self, path: &str, words: &str) -> Command {
         self.command(&workspace().join(path).to_string_lossy(), words)
+    }
+
+    /// Runs a line of shell in the root of the repository, as the guides expect.
+    pub async fn run_in_repository(&self, line: &str) -> Ran {
+        let mut shell = self.command("bash", "-ec");
+        shell.arg(line).current_dir(workspace());
+        run(shell).await
     }
 
     pub async fn marea(&self, words: &str) -> Ran {

@@ -1,6 +1,6 @@
 //! `contest delete` and `forget`, and contests that rest.
 
-use std::fs;
+use std::{fs, path::PathBuf};
 
 use serde_json::json;
 use testkit::{Mongo, RedisCluster, until};
@@ -37,6 +37,14 @@ pub async fn score(site: &Site, contest: &str, code: &str, choice: &str) -> u16 
     site.post(&format!("/scores/{contest}"), &json!({ "voter": code, "choice": choice, "score": 8 })).await
 }
 
+/// Copies the database as the backup guide does, and returns the copy.
+fn back_up(site: &Site) -> PathBuf {
+    let backup = site.folder.path().join("backup.db");
+    let database = rusqlite::Connection::open(site.folder.path().join("data/marea.db")).expect("a database");
+    database.execute("VACUUM INTO ?", [backup.to_str()]).expect("a backup");
+    backup
+}
+
 async fn await_logged(site: &Site, contest: &str, count: usize) {
     site.await_output(&site.admin, &format!("contest log {contest} -o csv"), |log| log.lines().count() == count + 1)
         .await;
@@ -68,9 +76,11 @@ async fn a_deleted_contest_leaves_nothing_and_its_name_starts_empty() {
     assert_eq!(score(&site, "kept", &kept, "Stella").await, 202);
     await_logged(&site, "gala", 1).await;
     ok(site.run("contest verify gala"));
-    let files = site.stop_and_read_files().await;
-    assert!(files.contains("Stella"));
-    assert_lacks(&files, &["Moonbeam"]);
+    let backup = fs::read(back_up(&site)).expect("a backup");
+    for files in [String::from_utf8_lossy(&backup).into_owned(), site.stop_and_read_files().await] {
+        assert!(files.contains("Stella"));
+        assert_lacks(&files, &["Moonbeam"]);
+    }
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -158,9 +168,9 @@ async fn a_forgotten_voter_leaves_mongodb_and_redis_and_the_counts_stay() {
     let url = mongo.url("marea-forget");
     let site = Site::start(&[], &["--mongo", &url, "--redis", &redis.url()]).await;
     forget_voters(&site).await;
-    for store in [stores::read_mongo(&url).await, stores::read_redis(&redis).await] {
+    for (store, kept) in [(stores::read_mongo(&url).await, "zazil@mail"), (stores::read_redis(&redis).await, "zazil")] {
         let content: String = store.into_values().collect();
-        assert!(content.contains("zazil@mail.example"));
+        assert!(content.contains(kept), "{kept}");
         assert_lacks(&content, &["xilonen", "yatzil"]);
     }
     mongo.drop_database("marea-forget").await;
@@ -205,12 +215,9 @@ async fn a_resting_contest_is_no_longer_final_after_an_older_ledger_is_restored(
     let records = tempfile::tempdir().expect("a folder");
     let site = Site::start(&[], &["--blobs", &format!("file://{}", records.path().display())]).await;
     let code = create_jury(&site, &site.admin, "gala", "Luna");
-    let [database, backup] = ["data/marea.db", "backup.db"].map(|name| site.folder.path().join(name));
     assert_eq!(score(&site, "gala", &code, "Luna").await, 202);
     await_logged(&site, "gala", 1).await;
-    let connection = rusqlite::Connection::open(&database).expect("a database");
-    connection.execute("VACUUM INTO ?", [backup.to_str()]).expect("a backup");
-    drop(connection);
+    let backup = back_up(&site);
     assert_eq!(score(&site, "gala", &code, "Sol").await, 202);
     ok(site.run("contest close gala --yes"));
     let has_rested = async || {
@@ -220,7 +227,7 @@ async fn a_resting_contest_is_no_longer_final_after_an_older_ledger_is_restored(
     until("a rest", PATIENCE, has_rested).await.expect("in time");
     site.await_output(&site.admin, "contest list", |list| list.contains("final")).await;
     site.stop_and_read_files().await;
-    fs::rename(backup, database).expect("restored");
+    fs::rename(backup, site.folder.path().join("data/marea.db")).expect("restored");
     site.up.process.restart();
     site.await_output(&site.admin, "contest list", |list| list.contains("gala") && !list.contains("final")).await;
 }

@@ -10,7 +10,11 @@ use super::{
     contests::{create_jury, score},
     stores::{self, Items},
 };
-use crate::{plan::seeded, program::ok, team::receiver::Receiver};
+use crate::{
+    plan::seeded,
+    program::ok,
+    team::{commit_all, receiver::Receiver},
+};
 
 /// Begins the name of the tenant that is purged, and every text that it sends.
 const MARK: &str = "qzmark";
@@ -142,13 +146,19 @@ impl Servers {
     async fn start_marea(&self) -> Site {
         let Self { broker, redis, mongo, s3, cluster } = self;
         let login = format!("access_key_id={},secret_access_key={}", s3.key(), s3.secret());
+        let options = format!("endpoint={},region={},allow_http=true,{login}", s3.url(), s3.region());
         let variables = [
             ("MAREA_AMQP", broker.create_vhost(VHOST).await),
             ("MAREA_REDIS", redis.url()),
             ("MAREA_MONGO", mongo.clone()),
             ("MAREA_BLOBS", s3.create_bucket("marea")),
-            ("MAREA_BLOBS_OPTIONS", format!("endpoint={},region={},allow_http=true,{login}", s3.url(), s3.region())),
+            ("MAREA_BLOBS_OPTIONS", options.clone()),
             ("MAREA_SECRETS_KEY", "0123456789abcdef0123456789abcdef".to_owned()),
+            ("MAREA_TASK_RABBITMQ", format!("amqp://{}", broker.authorities()[0].rsplit('@').next().expect("a host"))),
+            ("MAREA_TASK_RABBITMQ_ADMIN", broker.management(0).to_owned()),
+            ("MAREA_TASK_STORAGE", s3.create_bucket("tasks")),
+            ("MAREA_TASK_STORAGE_OPTIONS", options),
+            ("MAREA_TASK_SECRET", "fedcba9876543210fedcba9876543210".to_owned()),
             ("MAREA_NOTIFY_HOSTS", "127.0.0.1".to_owned()),
             ("MAREA_STABLE_SECONDS", "0".to_owned()),
             ("KUBECONFIG", cluster.kubeconfig().display().to_string()),
@@ -163,6 +173,7 @@ impl Servers {
             ("MongoDB", stores::read_mongo(&self.mongo).await),
             ("Redis", stores::read_redis(&self.redis).await),
             ("bucket", stores::read_files(&self.s3.data().join("marea"))),
+            ("bucket for tasks", stores::read_files(&self.s3.data().join("tasks"))),
             ("queues", stores::read_queues(self.broker, VHOST).await),
             ("cluster", tokio::task::block_in_place(|| stores::read_cluster(&self.cluster))),
         ]);
@@ -172,6 +183,18 @@ impl Servers {
         stores.retain(|_, items| !items.is_empty());
         stores
     }
+}
+
+/// Uploads the files of a computation, whose pods are only simulated, and applies a commit.
+fn run_and_follow(site: &Site, token: &str) {
+    let run = |words: &str| ok(site.run_as(token, &words.replace('@', MARK)));
+    site.write("qzmark-input.txt", "qzmark-line");
+    run("run @-run --each @-input.txt --image @-image:1 --secret MAREA_TOKEN --detach -- cat {} @-argument");
+    let repository = site.folder.path().join("qzmark-repository");
+    std::fs::create_dir(&repository).expect("made");
+    site.write("qzmark-repository/map.yaml", "{apiVersion: v1, kind: ConfigMap, metadata: {name: qzmark-followed}}");
+    commit_all(&repository, "qzmark-commit");
+    run("follow @-repository --name @-followed --once --wait");
 }
 
 /// Returns what the other tenant can read.
@@ -199,6 +222,7 @@ async fn only_the_audit_log_names_a_tenant_that_was_purged_between_random_kills(
         servers.cluster.create_namespace(namespace).await;
     }
     let token = use_everything(&site, MARK, "first", &receiver).await;
+    run_and_follow(&site, &token);
     let other = use_everything(&site, OTHER, "second", &receiver).await;
     // Stores the autoscaler's recordings.
     site.stop_and_read_files().await;
@@ -206,9 +230,12 @@ async fn only_the_audit_log_names_a_tenant_that_was_purged_between_random_kills(
     site.up.ready().await;
     let (before, other_before) = (servers.search(&[OTHER]).await, read_other(&site, &other));
     let marked = servers.search(&[MARK]).await;
-    assert!(["MongoDB", "Redis", "bucket", "cluster"].iter().all(|store| marked.contains_key(store)), "{marked:?}");
+    assert!(
+        ["MongoDB", "Redis", "bucket", "bucket for tasks", "cluster"].iter().all(|store| marked.contains_key(store)),
+        "{marked:?}"
+    );
     assert!(marked["bucket"].keys().any(|name| name.starts_with("_scaling/recordings/")));
-    ok(site.run_as(&token, "delete qzmark-task qzmark-rejected --wait"));
+    ok(site.run_as(&token, "delete qzmark-task qzmark-rejected qzmark-run qzmark-followed --wait"));
 
     // The command is repeated only until the purge has begun. The server must finish it alone.
     let purge = async {

@@ -13,6 +13,8 @@ use crate::report::{NO_GOAL, Row};
 
 const TASKS_PER_CONTEST: usize = 10;
 const CONCURRENT_TASKS: usize = 32;
+/// Creating and closing a contest each wait for a second.
+const CONCURRENT_CONTESTS: usize = 16;
 /// Time after the last request within which every closed contest has come to rest, and is unloaded.
 const REST_TIME: Duration = Duration::from_secs(180);
 /// Time after a start until only regular work is left.
@@ -30,9 +32,8 @@ pub async fn measure(contests: usize) -> Result<Vec<Row>> {
     let client = &Client::new(&server.up.url, None)?.retry_for(PROCESSING_TIMEOUT);
     let tasks = stream::iter(0..contests * TASKS_PER_CONTEST).map(|number| run_task(client, number));
     tasks.buffer_unordered(CONCURRENT_TASKS).try_collect::<()>().await?;
-    for number in 0..contests {
-        run_contest(client, &format!("ended-{number}")).await?;
-    }
+    let ended = stream::iter(0..contests).map(async |number| run_contest(client, &format!("ended-{number}")).await);
+    ended.buffer_unordered(CONCURRENT_CONTESTS).try_collect::<()>().await?;
     eprintln!("growth: {contests} contests are closed");
     let used = measure_idle(&mut server, REST_TIME).await?;
     let compare = |(new, used): (&Figure, &Figure)| {

@@ -113,9 +113,9 @@ impl RedisStateStore {
     }
 
     async fn purge_with_indexes(&self, key: &TaskKey, name: Option<&TaskName>) -> Result<(), Error> {
+        let status = task::read_status(&self.client, key).await?;
         task::mark_purged(&self.client, key.id).await?;
-        index::remove_task(&self.client, key, name).await?;
-        self.remove_with_indexes(key).await
+        index::remove_task(&self.client, key, name.or(status.as_ref().map(|status| &status.name))).await
     }
 
     async fn ping_all(&self) -> Result<(), Error> {

@@ -6,10 +6,10 @@ use redis_client::Script;
 /// A value is a precedence of 20 digits, followed by the fact. The value with the higher precedence is kept; if equal,
 /// the stored value. Redis does not undo a failed script, so this script reads first and writes once at the end.
 /// Returns 1 if the task has no other facts than these, also if they are repeated, otherwise 0. Returns 2 and changes
-/// nothing if the task is purged. Keys: facts, marker of the purge.
+/// nothing if the task is purged.
 pub(super) static ADD_FACTS: Script = Script::new(
     "
-if redis.call('EXISTS', KEYS[2]) == 1 then return 2 end
+if redis.call('HEXISTS', KEYS[1], 'purged') == 1 then return 2 end
 local best, changed, stored = {}, 0, {}
 for i = 1, #ARGV, 2 do
   local member, value = ARGV[i], ARGV[i + 1]
@@ -34,6 +34,16 @@ for member, value in pairs(best) do
 end
 redis.call('HSET', KEYS[1], unpack(fields))
 return has_only_these()
+",
+);
+
+/// Replaces the facts of a task by a marker. Argument: its lifetime in seconds. The marker has no key of its own, because
+/// Redis refuses a script with several keys while their slot moves.
+pub(super) static MARK_PURGED: Script = Script::new(
+    "
+redis.call('DEL', KEYS[1])
+redis.call('HSET', KEYS[1], 'purged', 1)
+return redis.call('EXPIRE', KEYS[1], ARGV[1])
 ",
 );
 

@@ -25,10 +25,6 @@ pub(super) fn hash_key(id: TaskId) -> String {
     format!("marea:{{{id}}}")
 }
 
-fn purge_key(id: TaskId) -> String {
-    format!("marea:{{{id}}}:purged")
-}
-
 /// Fact of a task that has no others.
 pub(super) struct LoneFact<'a> {
     pub fact: &'a Fact,
@@ -59,7 +55,7 @@ async fn add_task_facts<'a>(client: &Client, id: TaskId, facts: &[&'a Fact]) -> 
         arguments.push(fact.set_member().into_bytes());
         arguments.push(encode_value(fact).into_bytes());
     }
-    let answer: u8 = scripts::ADD_FACTS.run(client, &[hash_key(id), purge_key(id)], &arguments).await?;
+    let answer: u8 = scripts::ADD_FACTS.run(client, &[hash_key(id)], &arguments).await?;
     Ok(facts.first().filter(|_| answer > 0).map(|fact| LoneFact { fact, is_purged: answer == 2 }))
 }
 
@@ -97,8 +93,9 @@ pub(super) async fn delete_facts(client: &Client, key: &TaskKey) -> Result<(), E
 }
 
 pub(super) async fn mark_purged(client: &Client, id: TaskId) -> Result<(), Error> {
-    let key = purge_key(id);
-    Ok(client.run(&key, cmd("SET").arg(&key).arg(1).arg("EX").arg(PURGE_MEMORY.as_secs())).await?)
+    let seconds = PURGE_MEMORY.as_secs().to_string().into_bytes();
+    let _expires: bool = scripts::MARK_PURGED.run(client, &[hash_key(id)], &[seconds]).await?;
+    Ok(())
 }
 
 pub(super) async fn delete_revisions(client: &Client, id: TaskId, revisions: &[Revision]) -> Result<(), Error> {

@@ -101,8 +101,11 @@ impl Records {
         Ok(entries.into_iter().map(|entry| (entry.key[ERASURES.len()..].to_owned(), entry.modified)).collect())
     }
 
-    /// Records that the history of a namespace is erased.
+    /// Records that the history of a namespace is erased. First deletes the old states that crashes have left.
     pub async fn delete_scaling_erasure(&self, namespace: &str) -> Result<(), Error> {
+        let states = self.blobs.list(STATES, None, usize::MAX).await?;
+        let old = states.into_iter().rev().zip(0..).filter(|(_, age)| *age >= KEPT_SCALING_STATES);
+        self.blobs.delete_all(old.map(|(state, _)| state.key).collect()).await?;
         self.blobs.delete(&format!("{ERASURES}{namespace}")).await
     }
 

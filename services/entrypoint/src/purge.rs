@@ -8,7 +8,7 @@ use bootstrap::{
         error_responses::{Absent, Denied, Invalid},
     },
 };
-use domain::{Revision, TaskId, TaskKey, access::Scope, api::KeptObjects};
+use domain::{Revision, TaskKey, access::Scope, api::KeptObjects};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use messaging::DeadLetter;
 use tasks::{FindError, History};
@@ -64,8 +64,7 @@ pub async fn purge_tasks(context: &Context, keys: Vec<TaskKey>) -> Result<Vec<Ta
     let results: Vec<_> = purges.buffer_unordered(CONCURRENT_PURGES).try_collect().await?;
     let (purged, others): (Vec<_>, Vec<_>) = results.into_iter().partition(|(is_purged, _)| *is_purged);
     if !purged.is_empty() {
-        let ids: Vec<TaskId> = purged.into_iter().map(|(_, key)| key.id).collect();
-        let ids: Vec<String> = ids.iter().map(TaskId::to_string).collect();
+        let ids: Vec<String> = purged.into_iter().map(|(_, key)| key.id.to_string()).collect();
         context.bus.delete_dead_letters(&|letter: &DeadLetter| ids.iter().any(|id| letter.body.contains(id))).await?;
     }
     Ok(others.into_iter().map(|(_, key)| key).collect())

@@ -38,6 +38,12 @@ impl CurrentContest {
         self.gate.name_log(&self.definition.name)
     }
 
+    /// Returns the log names of this round and all earlier ones, the latest first.
+    pub(crate) fn list_log_names(&self) -> Vec<String> {
+        let stored_name = self.gate.edition.qualify(&self.definition.name);
+        self.gate.round.list_up_to().map(|round| round.name_log(&stored_name)).collect()
+    }
+
     /// Returns the contest as it is in a round: closed if that has ended. `None` if it has not begun.
     pub(crate) fn select_round(self, round: Round) -> Option<Self> {
         Some(Self { gate: self.gate.select_round(round, &self.definition.open)?, definition: self.definition })

@@ -5,7 +5,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ballots::{BallotLog, LedgerContest, LogQuery};
 use contest_records::{Catalog, CatalogChange, CatalogEvent, NameDigest, Rest};
-use contests::{Gate, NumberedGate, gate::ContestState, round::strip_round};
+use contests::{NumberedGate, gate::ContestState, round::strip_round};
 use jiff::{SignedDuration, Timestamp};
 
 use crate::{
@@ -52,13 +52,11 @@ impl RestKeeper {
         Ok(log.change(decide).await?)
     }
 
-    async fn find_rest(
-        &self,
-        CurrentContest { definition, gate }: &CurrentContest,
-    ) -> Result<Option<Rest>, StoreError> {
+    async fn find_rest(&self, contest: &CurrentContest) -> Result<Option<Rest>, StoreError> {
+        let CurrentContest { definition, gate } = contest;
         let now = Timestamp::now();
         let close = ContestClose::find(&self.definitions, definition, gate, now).await;
-        let log_name = gate.name_log(&definition.name);
+        let log_name = contest.log_name();
         let batches = match (gate.state_at(&definition.open, now), close) {
             (ContestState::Closed, Some(close)) if !self.standings.announcer.is_pending(&log_name) => {
                 self.auditor.find_final_batches(&log_name, close)
@@ -71,8 +69,7 @@ impl RestKeeper {
             _ => None,
         };
         let Some(batches) = batches else { return Ok(None) };
-        for round in gate.round.list_up_to() {
-            let log_name = Gate { round, ..gate.clone() }.name_log(&definition.name);
+        for log_name in contest.list_log_names() {
             // A round without an audit has no ballots.
             let is_settled = self.auditor.find_latest_audit(&log_name).is_none_or(|latest| latest.audit.settled);
             if !is_settled || has_expiring_ballots(&*self.ballots, &log_name, definition.retention).await? {

@@ -12,7 +12,6 @@ use bootstrap::{
 };
 use contest_records::{CatalogChange, CatalogEvent, NameDigest, PendingVoter};
 use contests::{
-    Gate,
     api::{DeletionCommand, DeletionPlan, DeletionProgress, ForgetCommand, ForgottenVoter},
     forgetting::FORGOTTEN_PREFIX,
     gate::ContestState,
@@ -49,14 +48,13 @@ pub async fn plan_deletion(
     Path(name): Path<String>,
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<Json<DeletionPlan>, HttpError> {
-    let gate = find_deletable(&tally, &caller, &name).await?.gate;
+    let contest = find_deletable(&tally, &caller, &name).await?;
     let mut logged = 0;
-    for round in gate.round.list_up_to() {
-        let log_name = Gate { round, ..gate.clone() }.name_log(&name);
+    for log_name in contest.list_log_names() {
         let counts = tally.0.stores.ballots.count_ballots(&log_name).await.map_err(store_unavailable)?;
         logged += counts.counted + counts.over_limit;
     }
-    Ok(Json(DeletionPlan { edition: gate.edition, rounds: gate.round, logged }))
+    Ok(Json(DeletionPlan { edition: contest.gate.edition, rounds: contest.gate.round, logged }))
 }
 
 /// Delete a contest
@@ -195,8 +193,7 @@ pub async fn forget_voter(
 async fn check_all_counted(tally: &TallyService, contest: &CurrentContest) -> Result<(), HttpError> {
     let CurrentContest { definition, gate } = contest;
     let mut is_counted = true;
-    for round in gate.round.list_up_to() {
-        let log_name = Gate { round, ..gate.clone() }.name_log(&definition.name);
+    for log_name in contest.list_log_names() {
         let audited = tally.0.auditor.audit_since(&log_name, None).await.map_err(store_unavailable)?;
         is_counted &= audited.is_proven && audited.audit.in_flight.at_least == 0;
     }

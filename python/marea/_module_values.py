@@ -5,14 +5,15 @@ from __future__ import annotations
 import enum
 import sys
 import types
-import warnings
 from collections.abc import Collection, Iterator
 from pathlib import Path
 from typing import Any
 
 from ._modules import find_own_modules
-from ._pickling import DEFINITION_TYPES, HashingPickler, References, Sink, read_cell
-from ._variables import SourceVariables, list_names, read_variables
+from ._pickling import DEFINITION_TYPES, HashingPickler, References, Sink
+from ._variables import SourceVariables, read_variables
+from ._warnings import warn
+from ._worker.marea_pool_watch import read_cell
 
 # The objects of these packages are mere data. Others, such as models and clients, are left to the file that creates them.
 DATA_PACKAGES = {"__main__", "argparse", "builtins", "collections", "datetime", "decimal", "fractions", "functools"}
@@ -39,9 +40,8 @@ class DataHasher(HashingPickler):
 class ValueCollector:
     """Follows the names in the function's code through the user's modules."""
 
-    def __init__(self, references: References, is_on_cluster: bool) -> None:
+    def __init__(self, references: References) -> None:
         self.references = references
-        self.is_on_cluster = is_on_cluster
         self.files: dict[str, Path] = {}
         # The modules whose files and imports are known.
         self.searched: set[str] = set()
@@ -87,7 +87,7 @@ class ValueCollector:
             return
         self.visited.add((id(definition), ""))
         if isinstance(definition, types.FunctionType):
-            self.references.names.update(list_names(definition.__code__))
+            self.references.add_code(definition.__code__)
         elif isinstance(definition, type) and not isinstance(definition, enum.EnumMeta):
             self.classes[id(definition)] = definition
         for part in list_inner_definitions(definition):
@@ -105,21 +105,23 @@ class ValueCollector:
             self.add_definition(value)
         elif is_class and hasattr(value, "__get__") and not isinstance(value, types.FunctionType):
             return
-        elif not (self.is_on_cluster and name in source.located) and (digest := self.hash_data(value)):
+        elif not (self.references.is_on_cluster and name in source.located) and (digest := self.hash_data(value)):
             self.values.append((owner, name, value))
             self.digests.append((f"{module}:{owner.__qualname__}" if is_class else module, name, digest))
         elif name in source.literals:
             message = f"`{name}` has changed since {module} was imported, but the workers see what its file gives it"
-            warnings.warn(f"{message}; pass the value as an argument", stacklevel=7)
+            warn(f"{message}; pass the value as an argument")
 
     def hash_data(self, value: Any) -> str | None:
         sink = Sink()
         verdicts = self.references.verdicts.copy()
+        generators = self.references.generators.copy()
         try:
             DataHasher(sink, self.references, self.files).dump(value)
         except Exception:  # noqa: BLE001
             # The value stays here, so its classes do, too.
             self.references.verdicts = verdicts
+            self.references.generators = generators
             for part in [type(value), *(list_inner_definitions(value) if callable(value) else ())]:
                 self.add_definition(part)
             return None

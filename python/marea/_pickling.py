@@ -6,24 +6,30 @@ and the order of sets. So a function travels as cloudpickle writes it, but count
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import datetime
 import enum
 import functools
 import hashlib
 import io
+import numbers
 import os
 import pickle
 import sys
 import tempfile
 import types
-from collections.abc import Callable
+import typing
+import uuid
+from collections.abc import Mapping
 from pathlib import Path, PurePath
 from typing import Any, BinaryIO
 
 import cloudpickle
 
+from ._shared_state import find_mapped_file, reduce_mapped_array, reduce_process_state
 from ._variables import list_imports, list_names, list_used_globals
+from ._worker.marea_pool_watch import is_generator, read_cell
 from ._worker.marea_pool_worker import MAX_PICKLE_BYTES, MODULE_NAME, PROTOCOL, SCALARS
 
 # A larger pickle is a file. The values of a piece on a cluster may have 4 KiB on average.
@@ -37,6 +43,11 @@ CODE_FIELDS += ("argcount", "posonlyargcount", "kwonlyargcount")  # type: ignore
 # Attributes of classes that depend on their place in a file, or that Python fills when it needs them.
 INCIDENTAL_ATTRIBUTES = ("__dict__", "__weakref__", "__doc__", "__slotnames__", "_abc_impl", "__firstlineno__")
 INCIDENTAL_ATTRIBUTES += ("__static_attributes__", "__annotat")  # type: ignore[assignment]
+# pydantic derives these from the fields of a model. They have addresses, and the variables around the class.
+INCIDENTAL_ATTRIBUTES += ("__pydantic_core_schema__", "__pydantic_validator__", "__pydantic_serializer__")  # type: ignore[assignment]
+INCIDENTAL_ATTRIBUTES += ("__pydantic_parent_namespace__", "__pydantic_setattr_handlers__")  # type: ignore[assignment]
+# The members of a set are ordered by this much of their pickles.
+MAX_MEMBER_BYTES = 1 << 16
 
 
 class TooLarge(Exception):
@@ -85,21 +96,43 @@ def describe_member(value: Any) -> str:
 
 
 class FunctionPickler(cloudpickle.Pickler):  # type: ignore[misc]
-    """Also sends the functions of a notebook that have `lru_cache` or `cached_property`."""
+    """Also sends functions with `lru_cache` or `cached_property`, and refers to state that a copy would not share."""
+
+    def __init__(self, file: Any, references: References) -> None:
+        super().__init__(file, PROTOCOL)
+        self.references = references
 
     def reducer_override(self, value: Any) -> Any:
-        if type(value) is CACHED_FUNCTION and travels_by_value(value):
+        # Within a worker, a `FileCache` has replaced the cached function.
+        if (type(value) is CACHED_FUNCTION or type(value).__name__ == "FileCache") and is_local(value):
             settings = getattr(value, "cache_parameters", lambda: {"maxsize": value.cache_info().maxsize})()
             return (lambda function, settings: functools.lru_cache(**settings)(function)), (value.__wrapped__, settings)
         if type(value) is functools.cached_property:
             return functools.cached_property, (value.func,), {"attrname": value.attrname}
+        if type(value) is typing.NewType and value.__module__ == "__main__":
+            return typing.NewType, (value.__name__, value.__supertype__)
+        if type(value).__name__ in ("ParamSpec", "TypeVarTuple") and not is_importable(value):
+            return type(value), (value.__name__,)
+        if reduced := reduce_process_state(value):
+            return reduced
+        if is_generator(value):
+            self.references.generators[id(value)] = value
+        elif (whole := find_mapped_file(value)) is not None:
+            is_shared = bool(whole.filename) and os.path.exists(whole.filename) and not self.references.is_on_cluster
+            (self.references.shared_maps if is_shared else self.references.copied_maps)[id(whole)] = whole
+            if is_shared:
+                return reduce_mapped_array(value, whole)
         return super().reducer_override(value)
+
+
+def is_local(function: Any) -> bool:
+    return function.__module__ == "__main__" or "<" in function.__qualname__
 
 
 def travels_by_value(definition: Any) -> bool:
     """Returns true for a function or a class that workers cannot import."""
     if type(definition) is CACHED_FUNCTION:
-        return definition.__module__ == "__main__" or "<" in definition.__qualname__
+        return is_local(definition)
     if getattr(definition, "__module__", None) == "builtins":
         return False
     return cloudpickle.Pickler(io.BytesIO()).reducer_override(definition) is not NotImplemented
@@ -108,14 +141,20 @@ def travels_by_value(definition: Any) -> bool:
 class References:
     """The definitions and modules that a function and its items refer to."""
 
-    def __init__(self) -> None:
+    def __init__(self, is_on_cluster: bool) -> None:
+        self.is_on_cluster = is_on_cluster
         # The functions and classes that travel with the function, by their hashes.
         self.definitions: dict[bytes, Any] = {}
         self.modules: set[str] = set()
         # The variables and attributes that their code names.
         self.names: set[str] = set()
-        # Names of the variables that are generators of random numbers.
-        self.generators: set[str] = set()
+        # The code that calls may run, and the variables that the sent code refers to.
+        self.code: set[types.CodeType] = set()
+        self.variables: dict[tuple[str, int], Any] = {}
+        # Generators of random numbers, and the memmaps that calls may write to, by their identities.
+        self.generators: dict[int, Any] = {}
+        self.shared_maps: dict[int, Any] = {}
+        self.copied_maps: dict[int, Any] = {}
         self.digests: dict[int, bytes] = {}
         self.verdicts: dict[int, tuple[Any, bool]] = {}
 
@@ -124,6 +163,13 @@ class References:
             self.verdicts[id(definition)] = (definition, travels_by_value(definition))
             self.modules.add(getattr(definition, "__module__", None) or "")
         return self.verdicts[id(definition)][1]
+
+    def list_sent(self) -> list[Any]:
+        return [definition for definition, is_sent in self.verdicts.values() if is_sent]
+
+    def add_code(self, code: types.CodeType) -> None:
+        self.code.add(code)
+        self.names.update(list_names(code))
 
     def register(self, definition: Any) -> bytes:
         """Has a definition travel with the function, and returns its hash."""
@@ -137,8 +183,8 @@ class References:
 
     def register_classes(self) -> None:
         """Registers the classes that were seen, because results may have instances of them."""
-        for definition, is_sent in list(self.verdicts.values()):
-            if is_sent and isinstance(definition, type):
+        for definition in self.list_sent():
+            if isinstance(definition, type):
                 self.register(definition)
 
     def hash_value(self, value: object) -> bytes:
@@ -151,10 +197,9 @@ class StablePickler(FunctionPickler):
     """Writes equal strings and sets alike, whatever their identity and order."""
 
     def __init__(self, file: Any, references: References) -> None:
-        super().__init__(file, PROTOCOL)
-        self.references = references
+        super().__init__(file, references)
         self.strings: dict[str, str] = {}
-        self.sets: dict[int, SortedSet] = {}
+        self.sets: dict[int, Any] = {}
 
     def persistent_id(self, value: Any) -> Any:
         kind = type(value)
@@ -175,9 +220,23 @@ class StablePickler(FunctionPickler):
 class HashingPickler(StablePickler):
     """Describes code by what it does. Nobody can load these pickles."""
 
+    def persistent_id(self, value: Any) -> Any:
+        found = super().persistent_id(value)
+        return self.order_set(value) if found is None and type(value) in (set, frozenset) else found
+
+    def order_set(self, members: Any) -> Any:
+        """Orders a set whose own order depends on addresses, or on the hashes of texts."""
+        if len(members) < 2 or all(map(has_fixed_hash, members)):
+            return None
+        if id(members) not in self.sets:
+            self.sets[id(members)] = [members, [type(members), *sorted(members, key=hash_member)]]
+        return self.sets[id(members)][1]
+
     def reducer_override(self, value: Any) -> Any:
         if isinstance(value, types.CodeType):
             return list, ([getattr(value, f"co_{field}", None) for field in CODE_FIELDS],)
+        if (description := describe_without_id(value)) is not None:
+            return list, ([type(value).__name__],), description
         if not isinstance(value, DEFINITION_TYPES) or not self.references.is_sent(value):
             return super().reducer_override(value)
         # As a state, because a definition may refer to itself.
@@ -193,11 +252,11 @@ class HashingPickler(StablePickler):
             return [definition.__wrapped__]
         code = definition.__code__
         self.references.modules.update(list_imports(code))
-        self.references.names.update(list_names(code))
+        self.references.add_code(code)
         scope = definition.__globals__
         values = [(name, scope[name]) for name in sorted(list_used_globals(code)) if name in scope]
         values += [(name, read_cell(cell)) for name, cell in zip(code.co_freevars, definition.__closure__ or ())]
-        self.references.generators.update(name for name, value in values if is_generator(value))
+        self.references.variables.update({(name, id(value)): value for name, value in values})
         return [
             code,
             values,
@@ -206,6 +265,53 @@ class HashingPickler(StablePickler):
             vars(definition),
             describe_interface(definition),
         ]
+
+
+class ShallowPickler(HashingPickler):
+    """Describes functions and classes only by their names."""
+
+    def __init__(self, file: Any) -> None:
+        super().__init__(file, References(is_on_cluster=False))
+
+    def identify_object(self, value: Any) -> Any:
+        return value.__qualname__ if isinstance(value, DEFINITION_TYPES) else None
+
+
+class MemberPickler(ShallowPickler):
+    """Leaves out inner sets of objects, which may lead back to the member."""
+
+    def order_set(self, members: Any) -> Any:
+        return len(members)
+
+
+def has_fixed_hash(value: object) -> bool:
+    if isinstance(value, (tuple, frozenset)):
+        return all(map(has_fixed_hash, value))
+    return isinstance(value, (numbers.Number, datetime.timedelta, uuid.UUID))
+
+
+def hash_member(value: object) -> bytes:
+    sink = Sink(limit=MAX_MEMBER_BYTES)
+    with contextlib.suppress(TooLarge):
+        MemberPickler(sink).dump(value)
+    return sink.hash.digest()
+
+
+def describe_without_id(value: Any) -> list[Any] | None:
+    """Describes an object whose pickle has a random id or an address, and returns None for any other."""
+    kind = type(value)
+    if kind is typing.TypeVar and not is_importable(value):
+        return [value.__name__, value.__bound__, value.__constraints__, value.__covariant__, value.__contravariant__]
+    if str(kind.__module__).startswith("pydantic.") and kind.__name__ == "Decorator":
+        return [getattr(value, field.name) for field in dataclasses.fields(value) if field.name != "cls_ref"]
+    if str(kind.__module__).startswith("numba.") and hasattr(kind, "_reduce_states"):
+        return [entry for entry in value._reduce_states().items() if entry[0] != "uuid"]
+    return None
+
+
+def is_importable(value: Any) -> bool:
+    module = None if value.__module__ == "__main__" else sys.modules.get(value.__module__)
+    return getattr(module, value.__name__, None) is value
 
 
 def describe_interface(definition: Any) -> list[Any]:
@@ -217,18 +323,6 @@ def describe_interface(definition: Any) -> list[Any]:
         annotations = {}
     # A dataclass gets one with the addresses of its defaults.
     return [None if isinstance(text, str) and text.startswith(f"{definition.__name__}(") else text, annotations]
-
-
-def read_cell(cell: Any) -> Any:
-    try:
-        return cell.cell_contents
-    except ValueError:
-        return None
-
-
-def is_generator(value: object) -> bool:
-    kind = type(value)
-    return kind.__name__ in ("Random", "RandomState", "Generator") and "random" in kind.__module__
 
 
 class ItemPickler(StablePickler):
@@ -243,7 +337,8 @@ class ItemPickler(StablePickler):
 
     def identify_object(self, value: Any) -> Any:
         is_definition = isinstance(value, DEFINITION_TYPES) and self.references.is_sent(value)
-        return self.references.register(value) if is_definition else None
+        is_compiled = str(type(value).__module__).startswith("numba.") and callable(value)
+        return self.references.register(value) if is_definition or is_compiled else None
 
 
 class ItemWriter:
@@ -294,12 +389,21 @@ class ItemWriter:
 
 
 class ResultUnpickler(pickle.Unpickler):
-    """Gives results the classes of this process."""
+    """Gives results the classes of this process, and adds the findings of their workers to a set."""
 
-    def __init__(self, file: BinaryIO, find_definition: Callable[[bytes], Any]) -> None:
+    def __init__(self, file: BinaryIO, definitions: Mapping[bytes, Any], findings: set[tuple[str, str]]) -> None:
         super().__init__(file)
-        self.find_definition = find_definition
+        self.definitions = definitions
+        self.findings = findings
 
     def find_class(self, module: str, name: str) -> Any:
-        is_own = (module, name) == (MODULE_NAME, "find_definition")
-        return self.find_definition if is_own else super().find_class(module, name)
+        if module != MODULE_NAME:
+            return super().find_class(module, name)
+        # No method of this object, whose memo would then keep it and the result alive.
+        take = functools.partial(take_findings, self.findings)
+        return self.definitions.__getitem__ if name == "find_definition" else take
+
+
+def take_findings(all_findings: set[tuple[str, str]], result: Any, findings: list[tuple[str, str]]) -> Any:
+    all_findings.update(findings)
+    return result

@@ -2,26 +2,18 @@
 
 from __future__ import annotations
 
-import functools
 import importlib.util
-import re
-import sys
-import threading
-import types
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
 from ._errors import Error
-from ._map import derive_name, refuse_reserved
-from ._options import format_value
-from ._run import Run, refuse_recursion
-from ._worker.marea_pool_worker import FOLDER_VARIABLE, mark_result
+from ._map import refuse_reserved
+from ._run import refuse_recursion
 
+# These need cloudpickle, which the rest of the package does not.
 if TYPE_CHECKING:
-    from ._staging import StagedJob
-
-# Functions of the same name share a run, which cannot start twice at the same time.
-run_locks: dict[str, threading.Lock] = {}
+    from ._pool_start import PoolStart
+    from ._result_iterator import ResultIterator
 
 
 class Pool:
@@ -31,23 +23,37 @@ class Pool:
     and the results. A result is reused, also by another process, if the item, the function, and the code and values that
     it refers to are the same.
 
-    `processes` is the number of workers. `options` are those of `marea.map`, such as `image=`, `requirements=`, `batch=`,
-    `concurrency=` and `name=`.
+    `processes` is the number of workers. Each calls `initializer(*initargs)` before its first item. `options` are those
+    of `marea.map`, such as `image=`, `requirements=`, `batch=`, `concurrency=` and `name=`.
 
     Loading a result runs code that its worker has chosen, so use only images, packages and clusters that you trust.
     """
 
-    def __init__(self, processes: int | None = None, **options: object) -> None:
+    _initializer: Callable[..., object] | None = None
+    _initargs: tuple[Any, ...] = ()
+    _iterators: tuple[ResultIterator, ...] = ()
+
+    def __init__(
+        self,
+        processes: int | None = None,
+        initializer: Callable[..., object] | None = None,
+        initargs: Iterable[Any] = (),
+        **options: object,
+    ) -> None:
         refuse_recursion()
         refuse_reserved("marea.Pool", options)
-        for option in sorted({"initializer", "initargs", "maxtasksperchild"}.intersection(options)):
-            raise TypeError(f"marea.Pool does not take `{option}`; to prepare once per worker, use functools.cache")
+        if "maxtasksperchild" in options:
+            raise TypeError("marea.Pool does not take `maxtasksperchild`")
+        if initializer is not None and not callable(initializer):
+            raise TypeError(f"expected a function as the initializer, but got {type(initializer).__name__}")
         if isinstance(processes, int) and processes < 1:
             raise ValueError("the number of processes must be at least 1")
         if importlib.util.find_spec("cloudpickle") is None:
             raise Error("marea.Pool needs the package cloudpickle; install it with `pip install cloudpickle`")
         self._options = {"workers": processes, **options}
         self._is_closed = False
+        self._initializer = initializer
+        self._initargs = tuple(initargs)
 
     def map(
         self, func: Callable[..., Any], iterable: Iterable[Any], chunksize: int | None = None, **options: object
@@ -70,94 +76,69 @@ class Pool:
         """Returns `[func(*item) for item in iterable]`, like `map`. With `batch=N`, each parameter gets a list."""
         return self._run(func, [tuple(item) for item in iterable], True, options)
 
+    def imap(
+        self, func: Callable[..., Any], iterable: Iterable[Any], chunksize: int | None = None, **options: object
+    ) -> ResultIterator:
+        """Starts the calls like `map`, and returns an iterator that yields each result in order, once it is there.
+
+        It raises `PiecesFailed` at the position of a failed item, and can go on after that.
+        """
+        return self._iterate(self._prepare(func, list(iterable), False, options), is_ordered=True)
+
+    def imap_unordered(
+        self, func: Callable[..., Any], iterable: Iterable[Any], chunksize: int | None = None, **options: object
+    ) -> ResultIterator:
+        """Like `imap`, but a result does not wait for those of earlier items."""
+        return self._iterate(self._prepare(func, list(iterable), False, options), is_ordered=False)
+
     def close(self) -> None:
-        """Refuses further calls. Workers run only during a call, so none is left to end."""
+        """Refuses further calls. Those of `imap` and `imap_unordered` carry on."""
         self._is_closed = True
 
-    terminate = close
+    def terminate(self) -> None:
+        """Refuses further calls, and stops those of `imap` and `imap_unordered`. Finished items keep their results."""
+        self.close()
+        for iterator in self._iterators:
+            iterator.stop()
+        self.join()
 
     def join(self) -> None:
-        """Returns at once."""
+        """Waits for the calls of `imap` and `imap_unordered`."""
+        for iterator in self._iterators:
+            iterator.wait()
 
     def __enter__(self) -> Pool:  # noqa: PYI034
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.close()
+        self.terminate()
 
-    def _run(
+    def __getstate__(self) -> dict[str, Any]:
+        # A function may refer to its pool. Without an initializer, the pickle is that of the options alone.
+        state = {"_options": self._options, "_is_closed": self._is_closed}
+        return {**state, "_initializer": self._initializer, "_initargs": self._initargs} if self._initializer else state
+
+    def _prepare(
         self, function: Callable[..., Any], items: list[Any], is_star: bool, own: Mapping[str, object]
-    ) -> list[Any]:
-        # These need cloudpickle, which the rest of the package does not.
-        from ._staging import CLUSTER_FOLDER, WORKER_FILE, Calling, create_folder, stage_job
+    ) -> PoolStart | None:
+        from ._pool_start import prepare_start
 
         if self._is_closed:
             raise ValueError("the pool is closed")
         if not callable(function):
             raise TypeError(f"expected a function, but got {type(function).__name__}")
         refuse_reserved("marea.Pool", own)
-        options = {**self._options, **own}
-        name = format_value(options.pop("name", None)) or derive_name(f"pool-{name_function(function)}")
-        image = format_value(options.get("image"))
-        check_image(image)
-        calling = Calling(is_star, options.get("batch") is not None, bool(image), bool(options.get("requirements")))
-        if calling.is_star and calling.is_batch and len(set(map(len, items))) > 1:
-            raise ValueError("with `batch`, all items of starmap need the same number of arguments")
-        if not items:
-            return []
-        with run_locks.setdefault(name, threading.Lock()), create_folder() as folder:
-            job = stage_job(folder, function, items, calling)
-            file = f"{CLUSTER_FOLDER}/{WORKER_FILE.name}" if image else WORKER_FILE
-            options.update(call=f"{file}:call", rows="-", attach=folder if image else None)
-            run = Run(name, options, {FOLDER_VARIABLE: str(folder)})
-            try:
-                run.execute(
-                    [], job.table, lambda rows: load_results(run, job, [row["state"] == "done" for row in rows])
-                )
-            except KeyboardInterrupt:
-                # Otherwise the task would carry on.
-                if image:
-                    run.program.execute(["stop", name, *run.location])
-                raise
-            return load_results(run, job, [True] * len(items))
+        return prepare_start(function, self._initializer, self._initargs, items, is_star, {**self._options, **own})
 
+    def _run(
+        self, function: Callable[..., Any], items: list[Any], is_star: bool, own: Mapping[str, object]
+    ) -> list[Any]:
+        start = self._prepare(function, items, is_star, own)
+        return start.collect_results() if start else []
 
-def name_function(function: Callable[..., Any]) -> str:
-    """Returns the name of a function; for a lambda, that of the first function that it calls."""
-    while isinstance(function, functools.partial):
-        function = function.func
-    if isinstance(function, types.FunctionType) and function.__name__ == "<lambda>":
-        names = function.__code__.co_names
-        return next((name for name in names if callable(function.__globals__.get(name))), "lambda")
-    return getattr(function, "__name__", type(function).__name__)
+    def _iterate(self, start: PoolStart | None, is_ordered: bool) -> ResultIterator:
+        from ._result_iterator import ResultIterator
 
-
-def check_image(image: str) -> None:
-    """Refuses an image whose name shows another Python, before anything is sent. The workers check any other."""
-    named = re.search(r"(?:^|/)python:(\d+\.\d+)", image)
-    own = "{}.{}".format(*sys.version_info)
-    if named and named[1] != own:
-        raise Error(
-            f"this is Python {own}, but the image {image} has Python {named[1]}; code that is pickled needs the same "
-            f"version, so use an image such as python:{own}-slim"
-        )
-
-
-def load_results(run: Run, job: StagedJob, is_done: Sequence[bool]) -> list[Any]:
-    """Returns the result of each item, and None for those that are not done."""
-    from ._pickling import ResultUnpickler
-
-    replaced = Error(f"another start of the run `{run.name}` has replaced its results; give each its own `name=`")
-    if len(is_done) != len(job.values):
-        raise replaced
-    results: list[Any] = [None] * len(job.values)
-    with run.open_output() as output:
-        for index in [index for index, done in enumerate(is_done) if done]:
-            mark = mark_result(job.values[index])
-            if output.read(len(mark)) != mark:
-                raise replaced
-            try:
-                results[index] = ResultUnpickler(output, job.definitions.__getitem__).load()
-            except Exception as error:
-                raise Error(f"cannot load the result of item {index}: {type(error).__name__}: {error}") from error
-    return results
+        iterator = ResultIterator(start, is_ordered)
+        self._iterators = (*[other for other in self._iterators if other.is_running], iterator)
+        return iterator

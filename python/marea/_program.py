@@ -12,13 +12,14 @@ import signal
 import subprocess
 import sys
 import tempfile
+import threading
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
-from typing import BinaryIO
+from typing import BinaryIO, Callable
 
 from ._errors import Error
-from ._progress import Progress, choose_progress
+from ._progress import Progress
 
 EXIT_INTERRUPTED = 130
 # Ctrl-C in a terminal reaches the program too. It gets this long to stop before it is sent a signal of its own.
@@ -30,6 +31,8 @@ READ_BYTES = 64 * 1024
 OUTPUT_PIPE_BYTES = 1 << 20
 SET_PIPE_SIZE = 1031
 ESCAPE_SEQUENCE = re.compile(r"\x1b\[[0-9;?]*[A-Za-z]")
+# Reads the standard output of the running program in a thread of its own, and returns the part after the outputs.
+StreamReader = Callable[["subprocess.Popen[bytes]"], bytes]
 
 
 @dataclass(frozen=True)
@@ -69,19 +72,30 @@ class Program:
     folder: str
     environment: Mapping[str, str]
 
-    def execute(self, arguments: Sequence[str], stdin: bytes | None = b"", progress: bool = False) -> Completion:
+    def execute(
+        self,
+        arguments: Sequence[str],
+        stdin: bytes | None = b"",
+        progress: Progress | None = None,
+        read_stream: StreamReader | None = None,
+    ) -> Completion:
         """Runs the program to its end. With `stdin=None`, it reads the standard input of this process."""
         # With files for input and output, one thread can relay standard error and no pipe can fill up.
         with tempfile.TemporaryFile() as source, tempfile.TemporaryFile() as sink:
             source.write(stdin or b"")
             source.seek(0)
-            display = choose_progress() if progress else None
-            reader, writer = display.open_channel() if display else os.pipe()
+            reader, writer = progress.open_channel() if progress else os.pipe()
+            stdout = subprocess.PIPE if read_stream else sink.fileno()
             try:
-                process = self.spawn(arguments, None if stdin is None else source.fileno(), sink.fileno(), writer)
-                stderr = wait_for_exit(process, reader, display)
+                process = self.spawn(arguments, None if stdin is None else source.fileno(), stdout, writer)
+                if read_stream:
+                    thread = threading.Thread(target=lambda: sink.write(read_stream(process)), daemon=True)
+                    thread.start()
+                stderr = wait_for_exit(process, reader, progress)
             finally:
                 os.close(reader)
+            if read_stream:
+                thread.join()
             if process.returncode in (EXIT_INTERRUPTED, -signal.SIGINT):
                 raise KeyboardInterrupt
             sink.seek(0)

@@ -16,6 +16,8 @@ from typing import Any
 NOTEBOOK_SIZE = struct.pack("HHHH", 2, 200, 0, 0)
 DRAWN_LINE = re.compile(r"\r([█░]*) ?([^\r\n\x1b]*)\x1b\[J")
 SUMMARY = re.compile(r"([\d,]+) of ([\d,]+) pieces? done[^;\n]*")
+NEW_PIECES = re.compile(r"([\d,]+ pieces?) (is|are) new or unfinished")
+UNFINISHED_NOTE = re.compile(r"(?<![\[;?\d])\d[\d,]*( [a-z ]*)?\Z")
 BAR_COLUMNS = 30
 # Lines below the bar of a notebook.
 MAX_NOTES = 20
@@ -86,6 +88,29 @@ class NotebookProgress(Progress):
             "text/html": f'<progress value="{self.share:.3f}" style="vertical-align: middle"></progress> '
             f"{html.escape(self.label)}<pre>{html.escape(notes)}</pre>",
         }
+
+
+class ExplainedProgress(Progress):
+    """Gives the reason that only the pool knows for new pieces."""
+
+    def __init__(self, display: Progress, reason: str) -> None:
+        self.display = display
+        self.reason = reason
+        self.unread = ""
+
+    def open_channel(self) -> tuple[int, int]:
+        return self.display.open_channel()
+
+    def write(self, text: str) -> None:
+        text = self.unread + text
+        # The rest of a line may come with the next text.
+        unfinished = UNFINISHED_NOTE.search(text)
+        end = unfinished.start() if unfinished else len(text)
+        self.unread = text[end:]
+        self.display.write(NEW_PIECES.sub(self.explain, text[:end]))
+
+    def explain(self, note: re.Match[str]) -> str:
+        return f"{note[1]} {'runs' if note[2] == 'is' else 'run'} again, because {self.reason}"
 
 
 def choose_progress() -> Progress:

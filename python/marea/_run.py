@@ -13,7 +13,8 @@ from typing import Any, BinaryIO
 
 from ._errors import Error, Failure, PiecesFailed
 from ._options import build_flags, format_value
-from ._program import Program, find_program
+from ._program import Program, StreamReader, find_program
+from ._progress import Progress, choose_progress
 from ._tables import encode_json_lines, is_table, list_records
 
 EXIT_FAILED = 1
@@ -39,16 +40,24 @@ class Run:
             prefer_own_python(environment)
         self.program = Program(find_program(), os.getcwd(), environment)
         self.location = build_flags({"local": not options.get("image"), "server": options.get("server")})
+        # The status at the end of this start.
+        self.status: dict[str, Any] = {}
 
     def execute(
-        self, words: Sequence[str], stdin: bytes | None, read_results: Callable[[list[dict[str, Any]]], list[Any]]
+        self,
+        words: Sequence[str],
+        stdin: bytes | None,
+        read_results: Callable[[list[dict[str, Any]]], list[Any]],
+        progress: Progress | None = None,
+        read_stream: StreamReader | None = None,
     ) -> None:
         """Runs the pieces. If some fail, `read_results` turns the rows into `PiecesFailed.results`."""
-        arguments = ["run", self.name, "--output=json", *build_flags(self.options), *(["--", *words] if words else [])]
-        completion = self.program.execute(arguments, stdin, progress=True)
+        flags = ["--output=json", *(["--stream"] if read_stream else []), *build_flags(self.options)]
+        arguments = ["run", self.name, *flags, *(["--", *words] if words else [])]
+        completion = self.program.execute(arguments, stdin, progress or choose_progress(), read_stream)
+        status = self.status = parse_status(completion.stdout)
         if completion.exit_code == 0:
             return
-        status = parse_status(completion.stdout)
         # Without failed pieces in the status of this start, the rows may be those of an earlier start.
         if completion.exit_code != EXIT_FAILED or not status.get("failed"):
             raise completion.build_error()
@@ -62,6 +71,9 @@ class Run:
         if completion.exit_code != 0 and not (completion.exit_code == EXIT_FAILED and completion.stdout):
             raise completion.build_error()
         return [json.loads(line.decode("utf-8", "surrogateescape")) for line in completion.stdout.splitlines()]
+
+    def fetch_status(self) -> dict[str, Any]:
+        return parse_status(self.program.execute(["status", self.name, *self.location, "--output=json"]).stdout)
 
     def open_output(self) -> AbstractContextManager[BinaryIO]:
         """Returns the outputs of the successful pieces."""

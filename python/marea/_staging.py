@@ -12,8 +12,7 @@ import shutil
 import sys
 import tempfile
 import time
-import warnings
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
@@ -21,13 +20,17 @@ from typing import Any
 
 import cloudpickle
 
+from ._environment import ScriptState, read_script_state
 from ._errors import Error
 from ._module_values import ValueCollector
 from ._modules import list_import_folders
 from ._pickling import FunctionPickler, ItemWriter, References, TooLarge
+from ._shared_state import hash_mapped_file
 from ._tables import encode_csv_row
+from ._warnings import warn
 from ._worker import marea_pool_worker
-from ._worker.marea_pool_worker import PROTOCOL, VALUE_MARK
+from ._worker.marea_pool_watch import COPIED_GENERATOR, is_numpy_seeded
+from ._worker.marea_pool_worker import VALUE_MARK
 
 # The folder has this path on a cluster.
 CLUSTER_FOLDER = ".marea-pool"
@@ -44,12 +47,18 @@ MAX_LABEL_BYTES = 1500
 
 @dataclass(frozen=True)
 class Calling:
-    """How and where a function is called."""
+    """What is called, and how and where."""
 
+    function: Callable[..., Any]
+    initializer: Callable[..., object] | None
+    initargs: tuple[Any, ...]
     is_star: bool
     is_batch: bool
+    is_concurrent: bool
     is_on_cluster: bool
     has_requirements: bool
+    # The variables of `set=` and `secret=`.
+    passed_variables: Collection[str]
 
 
 @dataclass(frozen=True)
@@ -59,14 +68,24 @@ class StagedJob:
     table: bytes
     # The last value of each piece.
     values: list[str]
-    definitions: Mapping[bytes, Any]
+    # The hash of everything that all items depend on.
+    identity: str
+    references: References
+    # Hashes of the inputs that the function's pickle lacks, by their names for people.
+    inputs: dict[str, str]
+    script: ScriptState
+    findings: set[tuple[str, str]]
+
+
+def find_state_folder() -> Path:
+    state = os.environ.get("XDG_STATE_HOME", "")
+    return Path(state if os.path.isabs(state) else Path.home() / ".local/state", "marea")
 
 
 @contextlib.contextmanager
 def create_folder() -> Iterator[Path]:
     """Yields a new folder in Marea's state folder, whose files no piece depends on."""
-    state = os.environ.get("XDG_STATE_HOME", "")
-    root = Path(state if os.path.isabs(state) else Path.home() / ".local/state", "marea")
+    root = find_state_folder()
     root.mkdir(mode=0o700, parents=True, exist_ok=True)
     (root / "pools").mkdir(mode=0o700, exist_ok=True)
     for other in (root / "pools").iterdir():
@@ -91,27 +110,72 @@ def lock_folder(folder: Path) -> Iterator[bool]:
         os.close(descriptor)
 
 
-def stage_job(folder: Path, function: Callable[..., Any], items: Sequence[Any], calling: Calling) -> StagedJob:
-    references = References()
-    with explain_errors("the function"):
-        digest = references.hash_value(function)
+def stage_job(folder: Path, items: Sequence[Any], calling: Calling) -> StagedJob:
+    references = References(calling.is_on_cluster)
+    with explain_errors("the initializer or the function" if calling.initializer else "the function"):
+        preparation = (calling.initializer, calling.initargs, calling.function)
+        digest = references.hash_value(preparation if calling.initializer else calling.function)
         references.register_classes()
-    for name in sorted(references.generators)[:1]:
-        message = f"each worker gets a copy of `{name}`, so all draw the same numbers; seed a generator from the item"
-        warnings.warn(message, stacklevel=4)
+    pickles = write_items(folder, items, references)
+    collector = ValueCollector(references)
+    collector.collect()
+    references.register_classes()
+    sources = {name: path.read_bytes() for name, path in sorted(collector.files.items())}
+    script = read_script_state(references, sources, calling.passed_variables)
+    state = {**script.used, **describe_maps(references)}
+    write_function(folder, calling, collector)
+    write_setup(folder, calling, collector, script)
+    modules = [(name, hashlib.sha256(source).hexdigest()) for name, source in sources.items()]
+    counted = [FORMAT, sys.version_info[:2], calling.is_star, digest.hex(), [collector.digests, *modules]]
+    identity = hashlib.sha256(repr(counted + sorted(state.items())).encode()).hexdigest()[:32]
+    values = [f"{VALUE_MARK}{identity}:{base64.b64encode(data).decode()}" for data, _ in pickles]
+    files = [json.dumps([f"{CLUSTER_FOLDER}/items/{name}" for name in names]) if names else "" for _, names in pickles]
+    table = b"item,files,pickle\n" + b"".join(map(encode_csv_row, zip(map(label_item, items), files, values)))
+    state.update({f"the module `{name}`": source for name, source in modules})
+    state.update({f"`{owner.replace(':', '.')}.{name}`": value for owner, name, value in collector.digests})
+    return StagedJob(table, values, identity, references, state, script, find_generators(references))
+
+
+def write_items(folder: Path, items: Sequence[Any], references: References) -> list[tuple[bytes, list[str]]]:
     (folder / "items").mkdir()
     writer = ItemWriter(folder / "items", references)
+    of_function = references.generators
+    references.generators = {}
+    # The generators of the items, each with the first item that has it.
+    owners: dict[int, tuple[int, Any]] = {}
+    sharing = []
     pickles = []
     for index, item in enumerate(items):
         with explain_errors(f"item {index}"):
             pickles.append(writer.write_item(item))
-    modules = write_function(folder, function, references, calling)
-    identity = [FORMAT, sys.version_info[:2], calling.is_star, digest.hex(), modules]
-    prefix = f"{VALUE_MARK}{hashlib.sha256(repr(identity).encode()).hexdigest()[:32]}:"
-    values = [prefix + base64.b64encode(data).decode() for data, _ in pickles]
-    files = [json.dumps([f"{CLUSTER_FOLDER}/items/{name}" for name in names]) if names else "" for _, names in pickles]
-    rows = map(encode_csv_row, zip(map(label_item, items), files, values))
-    return StagedJob(b"item,files,pickle\n" + b"".join(rows), values, references.definitions)
+        while references.generators:
+            key, generator = references.generators.popitem()
+            if (first := owners.setdefault(key, (index, generator))[0]) != index:
+                sharing.append(f"items {first} and {index}")
+    references.generators = of_function
+    for pair in sharing[:1]:
+        warn(f"{pair} get copies of one generator, so they draw the same numbers; give each item its own")
+    return pickles
+
+
+def find_generators(references: References) -> set[tuple[str, str]]:
+    """Returns the variables that are copied generators, or their methods. Workers find those in other places."""
+    owners = {
+        name: getattr(value, "__self__", None) if callable(value) else value
+        for (name, _), value in references.variables.items()
+    }
+    return {(COPIED_GENERATOR, name) for name, owner in owners.items() if id(owner) in references.generators}
+
+
+def describe_maps(references: References) -> dict[str, str]:
+    for whole in list(references.copied_maps.values())[:1]:
+        subject = f"the memmap of {whole.filename}" if whole.filename else "a memmap without a file name"
+        warn(f'the workers get a copy of {subject}, so their writes are lost; return the values, or use mode="r"')
+    hashes: dict[str, str] = {}
+    for whole in references.shared_maps.values():
+        name = f"the writable memmap of {whole.filename}"
+        hashes[name] = hashes.get(name, "") + hash_mapped_file(whole)
+    return hashes
 
 
 @contextlib.contextmanager
@@ -127,35 +191,50 @@ def explain_errors(subject: str) -> Iterator[None]:
         raise Error(f"cannot send {subject}, or a value that it refers to: {error}; {advice}") from error
 
 
-def write_function(folder: Path, function: Callable[..., Any], references: References, calling: Calling) -> list[Any]:
-    """Writes what all calls need, and returns what identifies the user's modules."""
-    collector = ValueCollector(references, calling.is_on_cluster)
-    collector.collect()
-    references.register_classes()
-    identities: list[Any] = [collector.digests]
-    for name, path in sorted(collector.files.items()):
-        source = path.read_bytes()
-        identities.append((name, hashlib.sha256(source).hexdigest()))
-        if calling.is_on_cluster:
-            copy = folder.joinpath("modules", *name.split(".")[: None if path.name == "__init__.py" else -1], path.name)
-            copy.parent.mkdir(parents=True, exist_ok=True)
-            copy.write_bytes(source)
+def write_function(folder: Path, calling: Calling, collector: ValueCollector) -> None:
+    references = collector.references
+    sent = {id(definition): definition for definition in references.list_sent()}
+    script = vars(sys.modules["__main__"])
+    parts = {
+        "function": calling.function,
+        "initializer": calling.initializer,
+        "initargs": calling.initargs,
+        "definitions": references.definitions,
+        "module_values": collector.values,
+        "sent": list(sent.values()),
+        "main": {name: value for name, value in list(script.items()) if id(value) in sent},
+        "generators": list(references.generators.values()),
+    }
     with explain_errors("the function"), open(folder / "function.pickle", "wb") as file:
-        FunctionPickler(file, PROTOCOL).dump((function, references.definitions, collector.values))
+        FunctionPickler(file, references).dump(parts)
+
+
+def write_setup(folder: Path, calling: Calling, collector: ValueCollector, script: ScriptState) -> None:
+    """Writes the code and the settings with which workers load the function."""
     # The workers need the version that has written the pickle.
     (folder / "cloudpickle").mkdir()
     for path in Path(cloudpickle.__file__).parent.glob("*.py"):
         shutil.copyfile(path, folder / "cloudpickle" / path.name)
     if calling.is_on_cluster:
-        shutil.copyfile(WORKER_FILE, folder / WORKER_FILE.name)
+        for path in WORKER_FILE.parent.glob("*.py"):
+            shutil.copyfile(path, folder / path.name)
+        for name, path in collector.files.items():
+            copy = folder.joinpath("modules", *name.split(".")[: None if path.name == "__init__.py" else -1], path.name)
+            copy.parent.mkdir(parents=True, exist_ok=True)
+            shutil.copyfile(path, copy)
     setup = {
         "python": "{}.{}".format(*sys.version_info),
         "path": [] if calling.is_on_cluster else list_import_folders(with_packages=not calling.has_requirements),
+        "modules": sorted(collector.files),
+        "arguments": script.arguments,
+        "reads_arguments": script.reads_arguments,
         "is_star": calling.is_star,
         "is_batch": calling.is_batch,
+        "is_shared": calling.is_batch or calling.is_concurrent,
+        "is_observed": not calling.is_on_cluster,
+        "is_numpy_seeded": is_numpy_seeded(),
     }
     (folder / "setup.json").write_text(json.dumps(setup), encoding="utf-8")
-    return identities
 
 
 def label_item(item: object) -> str:

@@ -6,6 +6,7 @@ import ast
 import dis
 import functools
 import inspect
+import os
 import types
 import warnings
 from collections import Counter
@@ -20,6 +21,8 @@ LITERAL_TYPES = (type(None), bool, int, float, complex, str, bytes, tuple, list,
 MACHINE_NAMES = {"__file__", "environ", "getenv", "home", "expanduser", "cwd", "getcwd", "resolve", "abspath"}
 MACHINE_NAMES |= {"gettempdir", "mkdtemp", "cpu_count", "is_available"}
 DEFINITIONS = (ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef, ast.Lambda)
+# The environment at the import of the package.
+IMPORTED_ENVIRONMENT = dict(os.environ)
 
 
 class SourceVariables(NamedTuple):

@@ -31,14 +31,36 @@ pub enum Access {
     Search,
     /// Opens, creates or replaces it for writing.
     Write,
+    /// Opens it for writing, and empties it. That is a [`Access::Write`], too.
+    Truncate,
+    /// Renames another file to it. That is a [`Access::Write`], too.
+    Replace,
     /// Opens it for appending.
     Append,
+    /// Opens it for appending and reading. That is an [`Access::Append`], too.
+    AppendOrRead,
     /// Creates it as a folder.
     MakeFolder,
     /// Removes it, or moves it away.
     Remove,
     /// Locks it with `flock`.
     Lock,
+}
+
+impl Access {
+    /// Returns the general access of which this one is a case, or this one itself.
+    pub(crate) fn generalize(self) -> Self {
+        match self {
+            Self::Truncate | Self::Replace => Self::Write,
+            Self::AppendOrRead => Self::Append,
+            other => other,
+        }
+    }
+
+    /// Returns true if the process may change the content afterwards.
+    pub(crate) fn opens_for_writing(self) -> bool {
+        matches!(self.generalize(), Self::Write | Self::Append)
+    }
 }
 
 /// Type of a file.
@@ -127,6 +149,10 @@ pub(crate) struct ProcessPipes {
 pub(crate) enum Event<'e> {
     /// A process is about to use a path, which is in this state.
     Access { access: Access, path: &'e [u8], is_relative: bool, process: i32, state: Option<FileStat> },
+    /// No process has this written file open any more.
+    Closed { path: &'e [u8], state: FileStat },
+    /// Such a file is about to be written again.
+    Reopened(&'e [u8]),
     /// A folder is about to be renamed.
     Move { from: &'e [u8], to: &'e [u8] },
     /// A folder is listed, unless a [`Event::Withdrawal`] follows.

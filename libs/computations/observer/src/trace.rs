@@ -25,21 +25,48 @@ pub struct FileUse {
     pub found: Option<FileStat>,
     /// The last process that has opened it for writing.
     pub writer: Option<i32>,
-    accesses: u16,
+    /// True if a process has read the file before any has emptied, replaced or removed it.
+    pub reads_earlier: bool,
+    /// True if the first access has looked for it in vain.
+    pub is_sought: bool,
+    /// Rises with the time of the first access.
+    pub order: u32,
+    /// If it was written and then closed: the `order` from which on paths were used only afterwards, and its state then.
+    pub closed: Option<(u32, FileStat)>,
+    accesses: u32,
 }
 
 impl FileUse {
     /// Describes one access.
     pub fn new(path: PathBuf, access: Access, state: Option<FileStat>) -> Self {
-        Self { path, is_relative: false, before: state, found: state, writer: None, accesses: 1 << access as u16 }
+        Self {
+            path,
+            is_relative: false,
+            before: state,
+            found: state,
+            writer: None,
+            reads_earlier: state.is_some() && matches!(access, Access::Read | Access::Run),
+            is_sought: state.is_none() && matches!(access, Access::Probe | Access::Stat | Access::Read),
+            order: 0,
+            closed: None,
+            accesses: 1 << access as u32 | 1 << access.generalize() as u32,
+        }
     }
 
     /// Returns true if any of these accesses has happened.
     pub fn has_any(&self, accesses: &[Access]) -> bool {
-        accesses.iter().any(|access| self.accesses & 1 << *access as u16 != 0)
+        accesses.iter().any(|access| self.accesses & 1 << *access as u32 != 0)
+    }
+
+    /// Returns true if no other access has happened.
+    pub fn has_only(&self, access: Access) -> bool {
+        self.accesses == 1 << access as u32
     }
 
     fn merge(&mut self, later: &Self) {
+        let has_earlier = self.before.is_some() && !self.has_any(&[Access::Truncate, Access::Replace, Access::Remove]);
+        self.reads_earlier |= later.reads_earlier && has_earlier;
+        self.closed = if later.writer.is_some() { later.closed } else { self.closed };
         self.accesses |= later.accesses;
         self.is_relative |= later.is_relative;
         self.found = self.found.or(later.found);
@@ -99,7 +126,13 @@ impl Trace {
             self.files = later.files;
         } else {
             let mut builder = TraceBuilder::default();
-            self.files.drain(..).chain(later.files).for_each(|used| builder.add_use(used));
+            let offset = self.files.iter().map(|used| used.order + 1).max().unwrap_or_default();
+            let shift = |used: FileUse| FileUse {
+                order: used.order + offset,
+                closed: used.closed.map(|(order, state)| (order + offset, state)),
+                ..used
+            };
+            self.files.drain(..).chain(later.files.into_iter().map(shift)).for_each(|used| builder.add_use(used));
             self.files = builder.trace.files;
         }
         self.folders.extend(later.folders);
@@ -126,9 +159,12 @@ impl TraceBuilder {
     fn add_event(&mut self, event: Event<'_>) {
         match event {
             Event::Access { access, path, is_relative, process, state } => {
-                let writer = matches!(access, Access::Write | Access::Append).then_some(process);
-                self.add_use(FileUse { is_relative, writer, ..FileUse::new(to_path(path), access, state) });
+                let writer = access.opens_for_writing().then_some(process);
+                let order = self.trace.files.len() as u32;
+                self.add_use(FileUse { is_relative, writer, order, ..FileUse::new(to_path(path), access, state) });
             }
+            Event::Closed { path, state } => self.set_closed(path, Some((self.trace.files.len() as u32, state))),
+            Event::Reopened(path) => self.set_closed(path, None),
             Event::Move { from, to } => self.move_folder(&to_path(from), &to_path(to)),
             Event::DoubtfulListing(folder) => *self.doubts.entry(to_path(folder)).or_default() += 1,
             Event::Withdrawal(folder) => *self.doubts.entry(to_path(folder)).or_default() -= 1,
@@ -155,12 +191,18 @@ impl TraceBuilder {
         }
     }
 
+    fn set_closed(&mut self, path: &[u8], closed: Option<(u32, FileStat)>) {
+        if let Some(position) = self.positions.get(path) {
+            self.trace.files[*position].closed = closed;
+        }
+    }
+
     /// Gives the files that were written into a folder their new paths, too.
     fn move_folder(&mut self, from: &Path, to: &Path) {
         let written = self.trace.files.iter().filter(|used| used.writer.is_some());
         let relocate = |used: &FileUse| {
             let below = used.path.strip_prefix(from).ok().filter(|below| *below != "")?;
-            Some(FileUse { path: to.join(below), before: None, ..used.clone() })
+            Some(FileUse { path: to.join(below), before: None, reads_earlier: false, ..used.clone() })
         };
         let moved: Vec<FileUse> = written.filter_map(relocate).collect();
         moved.into_iter().for_each(|used| self.add_use(used));

@@ -28,6 +28,7 @@ use self::{
     code::{CodeFile, CodeFinder},
     reader::{PathReader, Sight},
 };
+use crate::shell_functions;
 use crate::sources::{FoundFiles, OwnOutputs};
 
 pub(crate) use self::{
@@ -138,6 +139,16 @@ impl<'f> Follower<'f> {
         for file in self.list_shared_code(history) {
             let state = add(&mut signature, file.name.to_string(), &|known| fingerprint::read_path(&file.path, known));
             self.code.push((file, state));
+        }
+        // An observed result lists the functions itself, so they are no settings.
+        let command = self.description.show_command();
+        let is_called =
+            |name: &str| command.match_indices(name).any(|(at, _)| is_word_at(command.as_bytes(), at, name.len()));
+        if let Some(name) = shell_functions::find_exported(is_called) {
+            signature.add(
+                &format!("the shell function `{name}`, or another exported one,"),
+                &shell_functions::hash_exported(),
+            );
         }
         self.read_folders(shared);
         Ok(Basis { signature, format1, settings })

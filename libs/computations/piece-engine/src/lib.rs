@@ -6,6 +6,7 @@
 //! Everything here blocks. Queues and object storage belong to `runner` and `piece-store`, and stored formats to `pieces`.
 
 mod batch;
+mod clock;
 mod execute;
 pub mod follow;
 mod join;
@@ -16,6 +17,7 @@ mod observe;
 mod pacer;
 mod packages;
 pub mod planner;
+mod shell_functions;
 pub mod sources;
 mod tracker;
 mod worker;

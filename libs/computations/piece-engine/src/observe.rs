@@ -2,17 +2,20 @@
 //! guesses them from the command where that is not possible.
 //!
 //! A [`Recorder`] turns the trace of a piece into the paths of its record. At a later start, [`ObservedFiles::check`]
-//! compares those with the disk.
+//! compares those with the disk. The module `origins` knows which piece has written a file, and what that piece had read.
 
 mod call_files;
 mod check;
 mod companions;
 mod examine;
 mod kept;
+mod links;
 mod listings;
 mod lookups;
 mod modules;
+mod origins;
 mod places;
+mod races;
 mod recorder;
 mod states;
 mod unobserved;
@@ -24,18 +27,26 @@ use std::{
     collections::{BTreeMap, HashMap, HashSet},
     ffi::OsString,
     path::Path,
+    sync::{Arc, OnceLock},
 };
 
 use parking_lot::Mutex;
 use pieces::{
-    RawText, Record, Result, Start, hash_value,
+    PieceId, RawText, Record, Result, Start,
     local::{PathSets, RunFolder},
     observed::{Observation, ObservedPath, PathSet, SetId},
-    pattern::PathPattern,
 };
 
 use self::{
-    check::CheckMemory, examine::FolderVerdict, lookups::Lookups, places::Places, states::StateReader, writes::Writes,
+    check::CheckMemory,
+    examine::FolderVerdict,
+    links::LinkReader,
+    lookups::Lookups,
+    origins::{Origins, Verdicts},
+    places::Places,
+    races::Races,
+    states::StateReader,
+    writes::Writes,
 };
 use crate::sources::OwnOutputs;
 
@@ -55,12 +66,23 @@ const MAX_REMEMBERED_PATHS: usize = 1_000_000;
 pub(crate) struct Surroundings<'s> {
     pub folder: &'s RunFolder,
     pub own: OwnOutputs,
-    /// The patterns of `--ignore`.
-    pub ignored: &'s [PathPattern],
+    pub start: StartFacts,
     /// The command, which may have code in it.
     pub command: String,
     /// Returns a variable as the commands get it.
     pub read_variable: &'s dyn Fn(&str) -> Option<OsString>,
+}
+
+/// What the origins of the files of a start say about it.
+#[derive(Default)]
+pub(crate) struct StartFacts {
+    pub time: Start,
+    /// Hash of the command and its settings; `None` if they are not known.
+    pub settings: Option<u64>,
+    /// The arguments of `--ignore`.
+    pub ignored: Vec<RawText>,
+    /// True if the process has the lock of the run, and so may write into its folder.
+    pub has_lock: bool,
 }
 
 /// Says which piece has had each path first.
@@ -74,13 +96,20 @@ struct FirstPieces {
 
 /// The observed files of one start. Threads may share it.
 pub(crate) struct ObservedFiles {
-    places: Places,
+    folder: RunFolder,
+    start: StartFacts,
+    places: Arc<Places>,
+    links: LinkReader,
     lookups: Lookups,
     states: StateReader,
     command: String,
     sets: Mutex<PathSets>,
     first_pieces: Mutex<FirstPieces>,
     writes: Mutex<Writes>,
+    /// Read when they are first needed.
+    origins: OnceLock<Origins>,
+    verdicts: Mutex<Verdicts>,
+    races: Mutex<Races>,
     checked: Mutex<CheckMemory>,
     /// By a hash of the folder and its listing.
     folder_verdicts: Mutex<HashMap<u64, FolderVerdict>>,
@@ -103,12 +132,18 @@ impl ObservedFiles {
             folder_verdicts: Mutex::default(),
             reused_sets: Mutex::default(),
             notes: Mutex::default(),
-            places: Places::new(&surroundings),
+            origins: OnceLock::new(),
+            verdicts: Mutex::default(),
+            races: Mutex::default(),
+            links: LinkReader::default(),
+            places: Places::new(&surroundings).into(),
+            folder: surroundings.folder.clone(),
+            start: surroundings.start,
             command: surroundings.command,
         };
         let edited = files.writes.lock().find_edited_log(|path| files.states.read_path(path));
-        if let Some(path) = edited.filter(|path| !files.is_ignored(path.as_path())) {
-            files.add_note("edited log", || {
+        if let Some(path) = edited {
+            files.add_file_note("edited log", &path, || {
                 format!("warning: {path} has changed, but repeats nothing, because several pieces read and write it; if their results depend on the change, use --again")
             });
         }
@@ -120,29 +155,45 @@ impl ObservedFiles {
         self.places.is_ignored(path)
     }
 
-    /// Stores the sets that are new.
-    pub fn write_sets(&self, folder: &RunFolder) -> Result<()> {
-        self.sets.lock().write(folder)
+    fn origins(&self) -> &Origins {
+        self.origins.get_or_init(|| Origins::read(&self.folder, Arc::clone(&self.places)))
+    }
+
+    /// Stores the sets that are new. Also fails if an origin could not be stored.
+    pub fn write_sets(&self) -> Result<()> {
+        self.origins.get().map_or(Ok(()), Origins::check_stored)?;
+        self.sets.lock().write(&self.folder)
+    }
+
+    /// Returns the pieces that may have read what a simultaneous one wrote, each with such a file.
+    pub fn take_race_losers(&self) -> HashMap<PieceId, RawText> {
+        std::mem::take(&mut self.races.lock().losers)
+    }
+
+    /// Returns the number by which [`ObservedFiles::share_paths`] knows a further piece.
+    fn count_piece(&self) -> u32 {
+        let known = &mut *self.first_pieces.lock();
+        known.piece += 1;
+        known.piece
     }
 
     /// Moves the paths that a piece shares with earlier ones into sets. Paths that one piece had first stay together, so
     /// that pieces with a few further files in common still share the large set of their program.
-    fn share_paths(&self, mut paths: Vec<ObservedPath>) -> Observation {
+    fn share_paths(&self, mut paths: Vec<ObservedPath>, piece: u32) -> Observation {
         let mut observation = Observation::default();
         if paths.is_empty() {
             return observation;
         }
-        paths.sort_by(|a, b| a.0.cmp(&b.0));
+        paths.sort_by(|a, b| a.0.cmp(&b.0).then_with(|| hash_quickly(&a.1).cmp(&hash_quickly(&b.1))));
         paths.dedup();
         let mut groups: BTreeMap<u32, Vec<ObservedPath>> = BTreeMap::new();
-        let FirstPieces { piece, first_pieces } = &mut *self.first_pieces.lock();
-        *piece += 1;
+        let first_pieces = &mut self.first_pieces.lock().first_pieces;
         if first_pieces.len() > MAX_REMEMBERED_PATHS {
             first_pieces.clear();
         }
         for path in paths {
-            match if path.1.is_write() { *piece } else { *first_pieces.entry(hash_quickly(&path)).or_insert(*piece) } {
-                first if first == *piece => observation.paths.push(path),
+            match if path.1.is_write() { piece } else { *first_pieces.entry(hash_quickly(&path)).or_insert(piece) } {
+                first if first == piece => observation.paths.push(path),
                 first => groups.entry(first).or_default().push(path),
             }
         }
@@ -175,6 +226,9 @@ impl ObservedFiles {
     /// Notes the files of a record that counts.
     pub fn note_reuse(&self, record: &Record) {
         let Some(observation) = &record.observed else { return };
+        if self.start.has_lock {
+            self.renew_origin(record, observation);
+        }
         let mut known = self.reused_sets.lock();
         self.visit_paths(observation, |id| known.insert(id), |path| self.writes.lock().note_reused(path, record.id));
     }
@@ -186,9 +240,11 @@ impl ObservedFiles {
         written.for_each(|path| _ = writes.note_write(&path.0, record.id, false));
     }
 
-    /// Returns the same as [`ObservedFiles::settle`] for that start, and forgets its pieces.
-    pub fn settle_killed(&self, start: Start) -> WriteMemory {
+    /// Returns the same as [`ObservedFiles::settle`] for that start, and forgets its pieces. It was last seen at `ended`, in
+    /// microseconds since 1970.
+    pub fn settle_killed(&self, start: Start, ended: u64) -> WriteMemory {
         let mut writes = self.writes.lock();
+        writes.note_killed(start * 1_000..ended);
         // The records do not say cheaply whether they have any.
         writes.note_listings();
         let memory = writes.settle(start, false, |path| self.states.read_path(path));
@@ -223,16 +279,18 @@ impl ObservedFiles {
     fn add_note(&self, topic: &'static str, note: impl FnOnce() -> String) {
         self.notes.lock().entry(topic).or_insert_with(note);
     }
+
+    /// Adds a remark about a file, unless `--ignore` matches that.
+    fn add_file_note(&self, topic: &'static str, path: &RawText, note: impl FnOnce() -> String) {
+        if !self.is_ignored(path.as_path()) {
+            self.add_note(topic, note);
+        }
+    }
 }
 
-/// Returns a hash that is only compared within this process. [`hash_value`] is for those that are stored.
+/// Returns a hash that is only compared within this process. [`pieces::hash_value`] is for those that are stored.
 fn hash_quickly(value: &impl std::hash::Hash) -> u64 {
     let mut hash = xxhash_rust::xxh3::Xxh3Default::new();
     value.hash(&mut hash);
     hash.digest()
-}
-
-/// Returns a hash of where a link points to; `None` for anything else.
-fn hash_link(path: &Path) -> Option<u64> {
-    std::fs::read_link(path).ok().map(|target| hash_value(&RawText::from(&*target)))
 }

@@ -363,6 +363,9 @@ impl RunDescription {
         if commands.shared().is_some_and(Template::uses_path_parts) {
             signature.add("the meaning of {.} and {/}", &());
         }
+        if commands.shared().is_some_and(Template::names_inner_shell) {
+            signature.add("the first piece of each batch for `sh -c`", &());
+        }
         signature
     }
 }

@@ -10,6 +10,7 @@
 //!     plan          the pieces of the latest start
 //!     journal       the records of all starts
 //!     observed      the paths that several pieces were seen to use
+//!     origins       the files that pieces have written, with what they had read
 //!     bundles/      the outputs
 //!     live/         the latest outputs of the pieces that run or were interrupted
 //!     packages/     the environment for Python, and the versions that were chosen for each list of requirements
@@ -23,6 +24,7 @@ mod data;
 mod folder;
 mod lock;
 mod moves;
+mod origins;
 mod path_sets;
 mod prepare;
 
@@ -38,6 +40,7 @@ pub use data::{LocalBundles, LocalData, Plan, PlanHead, PlannedPiece};
 pub use folder::{Description, RunFolder, STOP_FILE, sync_folder};
 pub use lock::{RunLock, lacks_locks};
 pub use moves::list_landmarks;
+pub use origins::{FileVersion, Origin, OriginHead, OriginLog, VersionKind};
 pub use path_sets::PathSets;
 pub use prepare::PlanWriter;
 

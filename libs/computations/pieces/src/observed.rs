@@ -46,12 +46,35 @@ pub enum PathState {
     Removed,
     /// It has appended to the file, or has written it as other pieces do.
     Log,
+    /// The path is the name of a library that it has loaded, and this is the one that `LD_LIBRARY_PATH` leads to.
+    Library(Option<RawText>),
+    /// It has read a file that was outdated.
+    Outdated(Fingerprint),
+    /// It has read a cache that was outdated, unless its program has checked that.
+    Unconfirmed(Fingerprint),
+    /// It has edited or removed another run's output, which had this write stamp.
+    Replaced(u64),
+    /// It may have read other content than in a fresh folder, so its result does not count again.
+    Tainted,
 }
 
 impl PathState {
     /// Returns true if the piece has changed the path.
     pub fn is_write(&self) -> bool {
         matches!(self, Self::Output(_) | Self::OutputFolder | Self::Removed | Self::Log)
+    }
+
+    /// Returns the state of the file, if that is part of this one.
+    pub fn fingerprint(&self) -> Option<Fingerprint> {
+        match self {
+            Self::Read(state)
+            | Self::Inspected(state)
+            | Self::Cached(state)
+            | Self::Output(state)
+            | Self::Outdated(state)
+            | Self::Unconfirmed(state) => Some(*state),
+            _ => None,
+        }
     }
 
     /// Returns the set with the names in a folder.

@@ -99,6 +99,8 @@ pub struct Template {
     /// Commands and placeholders, also of a command that no shell runs.
     parsed: ShellText,
     out_paths: OutPaths,
+    /// The placeholders in front of which `_` is inserted, as the `$0` of `sh -c`.
+    shell_names: Vec<usize>,
 }
 
 impl Template {
@@ -114,7 +116,8 @@ impl Template {
 
     /// Reads a command for several pieces, in which each word with a placeholder is repeated for all of them.
     pub fn for_batches(command: &CommandLine, kind: &PieceKind) -> Result<Self> {
-        let template = Self::for_pieces(command, kind)?;
+        let mut template = Self::for_pieces(command, kind)?;
+        template.name_inner_shells();
         let mut varying = (0..template.parsed.slots.len()).filter(|at| template.parsed.slots[*at].placeholder.varies());
         let is_argument = |at: usize| template.list_words().any(|word| word.atoms == [Atom::Slot(at)]);
         if template.is_shell && !varying.all(is_argument) {
@@ -145,6 +148,34 @@ impl Template {
             ));
         }
         Ok(template)
+    }
+
+    /// Returns the placeholders that are the last word of `sh -c TEXT`, if that text never reads them as `$0`. Each
+    /// comes with the text.
+    fn list_swallowed_values(&self) -> impl Iterator<Item = (usize, Vec<u8>)> {
+        list_commands(&self.parsed.statements).filter_map(|command| {
+            let [code, value] = &command.words[find_shell_code(&command.words)?..] else { return None };
+            let text = code.text();
+            let reads_name = [&b"$0"[..], b"${0"].iter().any(|mark| memchr::memmem::find(&text, mark).is_some());
+            let slot = value.slots.clone().next().filter(|at| self.parsed.slots[*at].placeholder.varies())?;
+            (!reads_name && value.atoms == [Atom::Slot(slot)]).then_some((slot, text))
+        })
+    }
+
+    /// Lets the text of `sh -c` have all pieces of a batch in `"$@"`.
+    fn name_inner_shells(&mut self) {
+        self.shell_names = self.list_swallowed_values().map(|(slot, _)| slot).collect();
+    }
+
+    /// Returns true if `sh -c` gets a `$0` that the user has not written.
+    pub(crate) fn names_inner_shell(&self) -> bool {
+        !self.shell_names.is_empty()
+    }
+
+    /// Returns the programs of all commands, as far as they depend neither on the piece nor on the shell.
+    pub fn list_programs(&self) -> impl Iterator<Item = RawText> {
+        list_commands(&self.parsed.statements)
+            .filter_map(|command| to_literal(&command.words.first()?.atoms).map(RawText))
     }
 
     fn list_words(&self) -> impl Iterator<Item = &Word> {
@@ -178,7 +209,7 @@ impl Template {
             CommandLine::Shell(text) => parse_text(text.0.trim_ascii(), vocabulary)?,
         };
         let is_shell = matches!(command, CommandLine::Shell(_));
-        let mut template = Self { kind, words, is_shell, parsed, out_paths: OutPaths::default() };
+        let mut template = Self { kind, words, is_shell, parsed, out_paths: OutPaths::default(), shell_names: vec![] };
         for placeholder in vocabulary.list_appended(&template.parsed.slots) {
             template.append_value(Slot::new(placeholder, true, Quoting::None))?;
         }

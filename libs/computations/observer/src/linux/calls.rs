@@ -54,6 +54,8 @@ pub(super) enum Call {
     },
     /// Traces a process, or starts one that nobody may trace.
     Trace,
+    /// Reads or sets the cores on which a thread may run.
+    Cores,
     /// Creates an io_uring.
     Ring,
     /// Changes which files the paths refer to.
@@ -106,6 +108,8 @@ const COMMON_CALLS: &[CallRule] = &[
     (libc::SYS_dup3, Call::Duplicate, Condition::Below(1, 2)),
     (libc::SYS_kill, Call::Signal { has_pidfd: false }, Condition::HasBits(1, u32::MAX)),
     (libc::SYS_pidfd_send_signal, Call::Signal { has_pidfd: true }, Condition::HasBits(1, u32::MAX)),
+    (libc::SYS_sched_getaffinity, Call::Cores, Condition::Always),
+    (libc::SYS_sched_setaffinity, Call::Cores, Condition::Always),
     (libc::SYS_ptrace, Call::Trace, Condition::Always),
     (libc::SYS_io_uring_setup, Call::Ring, Condition::Always),
     (libc::SYS_mount, Call::Enter, Condition::Always),
@@ -120,7 +124,7 @@ const RENAMEAT: c_long = if cfg!(target_arch = "x86_64") { 264 } else { 38 };
 #[cfg(target_arch = "x86_64")]
 const OLDER_CALLS: &[CallRule] = &[
     (libc::SYS_open, Call::Open(plain(0)), Condition::Always),
-    (libc::SYS_creat, Call::Use(Access::Write, plain(0)), Condition::Always),
+    (libc::SYS_creat, Call::Use(Access::Truncate, plain(0)), Condition::Always),
     (libc::SYS_stat, Call::Use(Access::Stat, plain(0)), Condition::Always),
     (libc::SYS_lstat, Call::StatLink(plain(0)), Condition::Always),
     (libc::SYS_access, Call::Check(plain(0)), Condition::Always),

@@ -1,5 +1,7 @@
 //! The helper process that follows all processes of the spawner, until the last one has ended.
 
+mod closings;
+mod cores;
 mod events;
 mod files;
 mod imports;
@@ -14,6 +16,7 @@ use std::{
 };
 
 use self::{
+    cores::CoreSharing,
     events::EventWriter,
     files::FileWatch,
     imports::ImportWatch,
@@ -25,7 +28,7 @@ use super::{
     calls::{Call, find_call},
     channel::{open_socket, read_number, write_number, write_result},
 };
-use crate::event::Event;
+use crate::event::{Access, Event};
 
 /// A process of the current command.
 #[derive(Default)]
@@ -53,6 +56,7 @@ struct TracerState {
     unannounced: HashSet<Tracee>,
     events: EventWriter,
     files: FileWatch,
+    cores: CoreSharing,
     /// True if the processes of the current command are being killed.
     is_aborted: bool,
 }
@@ -72,6 +76,7 @@ pub(super) fn serve() -> io::Result<()> {
         unannounced: HashSet::new(),
         events: EventWriter::open()?,
         files: FileWatch::default(),
+        cores: CoreSharing::default(),
         is_aborted: false,
     };
     while let Some((tracee, report)) = ptrace::await_report() {
@@ -105,6 +110,7 @@ impl TracerState {
 
     fn add_thread(&mut self, parent: Tracee, is_thread: bool) {
         let Some(child) = parent.read_started() else { return };
+        self.cores.note_child(parent, child);
         let leader = self.threads.get(&parent).copied().unwrap_or(parent);
         self.threads.insert(child, if is_thread { leader } else { child });
         if parent == self.spawner {
@@ -138,6 +144,7 @@ impl TracerState {
     fn remove_thread(&mut self, tracee: Tracee, status: i32) {
         self.threads.remove(&tracee);
         self.unannounced.remove(&tracee);
+        self.cores.remove_thread(tracee);
         if let Some(process) = self.processes.remove(&tracee) {
             let parent = process.parent.and_then(|parent| self.processes.get_mut(&parent));
             process.pipes.end(&process.program, status, parent.map(|parent| &mut parent.pipes), &mut self.events);
@@ -172,7 +179,14 @@ impl TracerState {
         let Some(leader) = self.threads.get(&tracee).copied() else { return };
         let Some(process) = self.processes.get_mut(&leader) else { return };
         let Some((number, arguments)) = tracee.read_call() else { return };
-        let obstacle = match find_call(number) {
+        let call = find_call(number);
+        match call {
+            // A thread that executes a program gets the id of its process.
+            Some(Call::Cores | Call::Use(Access::Run, _)) => self.cores.release(),
+            _ => self.cores.note_call(tracee),
+        }
+        let obstacle = match call {
+            Some(Call::Cores) | None => None,
             Some(Call::Duplicate) => return process.pipes.note_duplicate(tracee, arguments, &mut self.events),
             Some(Call::Print { is_vector }) => return process.pipes.note_message(tracee, arguments, is_vector),
             Some(Call::Signal { has_pidfd }) => {
@@ -186,8 +200,11 @@ impl TracerState {
                 return others.for_each(|(_, other)| other.pipes.expect_signal(arguments[1] as i32));
             }
             Some(Call::Trace) => Some("traces processes itself"),
-            Some(call) => self.files.note_call(call, arguments, (tracee, leader), process, &mut self.events),
-            None => None,
+            Some(call) => {
+                let leaders = self.threads.iter().filter(|(id, leader)| id == leader && **id != self.spawner);
+                self.files.report_closed(leaders.map(|(id, _)| *id), &mut self.events);
+                self.files.note_call(call, arguments, (tracee, leader), process, &mut self.events)
+            }
         };
         if let Some(fault) = obstacle {
             let program = String::from_utf8_lossy(&process.program);

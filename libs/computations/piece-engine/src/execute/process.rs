@@ -31,6 +31,10 @@ const GRACE_TIME: Duration = Duration::from_secs(2);
 const LINGER_TIME: Duration = Duration::from_secs(2);
 /// Pauses between two measurements of the memory of all processes. Short commands are not measured.
 const MEMORY_BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(1));
+/// A process that prints this many short texts in a row is read only at this interval. Each reading would wake a thread.
+const CHATTY_READS: u32 = 100;
+const CHATTY_BYTES: usize = 4 << 10;
+const CHATTY_PAUSE: Duration = Duration::from_micros(500);
 /// Kept end of standard error.
 const MAX_STDERR_BYTES: usize = 1 << 20;
 /// Size of a pipe on Linux.
@@ -118,6 +122,8 @@ pub(super) struct Watched<'e> {
     earlier_pauses: Duration,
     /// Largest sum of the memory of all processes.
     memory_kib: u64,
+    /// Number of the latest readings of its outputs that were short.
+    short_reads: u32,
 }
 
 impl<'e> Watched<'e> {
@@ -140,6 +146,7 @@ impl<'e> Watched<'e> {
             live,
             earlier_pauses: executor.measure_pauses(),
             memory_kib: 0,
+            short_reads: 0,
         }
     }
 
@@ -202,6 +209,7 @@ impl<'e> Watched<'e> {
         is_writing.then(|| format!("it left a process running in the background that may still print; {advice}"))
     }
 
+    #[expect(clippy::disallowed_methods, reason = "this crate blocks")]
     fn follow(&mut self, time_limit: Option<Duration>, output: OutputSink<'_>) -> Result<()> {
         let mut buffer = vec![0; READ_BYTES];
         let mut backoff = END_BACKOFF;
@@ -220,6 +228,9 @@ impl<'e> Watched<'e> {
                 None if is_silent && self.end_signal.is_none() => backoff.next_pause(),
                 _ => CHECK_INTERVAL,
             };
+            if self.short_reads >= CHATTY_READS {
+                std::thread::sleep(CHATTY_PAUSE);
+            }
             let ready = self.await_events(timeout).during(WATCH)?;
             for pipe in (0..2).filter(|pipe| ready[*pipe]) {
                 self.copy_output(pipe, &mut buffer, output)?;
@@ -250,6 +261,7 @@ impl<'e> Watched<'e> {
     fn copy_output(&mut self, pipe: usize, buffer: &mut [u8], output: OutputSink<'_>) -> Result<()> {
         let Some(reader) = &mut self.pipes[pipe] else { return Ok(()) };
         let length = reader.read(buffer).during(WATCH)?;
+        self.short_reads = if (1..CHATTY_BYTES).contains(&length) { self.short_reads.saturating_add(1) } else { 0 };
         let stream = if pipe == 0 { Stream::Stdout } else { Stream::Stderr };
         match (&buffer[..length], stream) {
             ([], _) => self.pipes[pipe] = None,

@@ -12,6 +12,7 @@ use rustix::io::Errno;
 
 use super::Executor;
 use crate::follow::{is_executable, search_program};
+use crate::shell_functions::find_exported;
 
 impl Executor {
     /// Checks that the program of a command exists, so that its absence is reported once and not for each piece.
@@ -22,14 +23,36 @@ impl Executor {
     /// Does the same, with another hint for a program that is not in `PATH`.
     pub fn check_program_with_hint(&self, template: &Template, not_in_path: &str) -> Result<()> {
         self.check_shell(template)?;
+        self.refuse_functions(template)?;
         let Some(name) = template.program() else { return Ok(()) };
         let found = if name.0.contains(&b'/') { Some(name.as_path().to_owned()) } else { self.search_path(&name) };
         match found.filter(|path| is_executable(path)) {
             Some(path) => self.programs.lock().push((name.as_path().into(), path)),
             None if template.is_shell() && self.is_known_to_shell(template, &name) => {}
+            None if template.is_shell() => {
+                let hint = format!(
+                    "{not_in_path}; a function or an alias of your shell is unknown here, so put it into a script"
+                );
+                return Err(refuse_program(&name, &hint));
+            }
             None => return Err(refuse_program(&name, not_in_path)),
         }
         Ok(())
+    }
+
+    /// Fails if a command calls a function that bash has exported, but is not run by bash.
+    fn refuse_functions(&self, template: &Template) -> Result<()> {
+        let is_unknown = |name: &str| {
+            let name = RawText::from(name);
+            template.list_programs().any(|program| program == name)
+                && self.search_path(&name).is_none()
+                && !(template.is_shell() && self.is_known_to_shell(template, &name))
+        };
+        find_exported(is_unknown).map_or(Ok(()), |name| {
+            let name = RawText::from(name.as_str());
+            let message = format!("`{name}` is an exported function, which only bash can call");
+            Err(Error::invalid(message, format!("call it as: -- bash -c '{name} \"$1\"' _ {{}}")))
+        })
     }
 
     /// Returns the first program of a command that has been checked.

@@ -10,7 +10,6 @@ use pieces::{
     Change, Error, Fingerprint, MAX_PIECES, Piece, PieceInput, RawText, Record, Result, SeenPath, Usage,
     local::{LocalRuns, RunFolder},
     observed::{ObservedPath, PathState},
-    pattern::PathPattern,
     plan::{Cause, CauseKind},
     results::{PieceState, RunData as _},
 };
@@ -19,7 +18,7 @@ use serde::Serialize;
 use super::memory::Memory;
 use crate::{
     follow::{PROGRAM_PREFIX, fingerprint::read_path},
-    observe::{ObservedFiles, Surroundings},
+    observe::{ObservedFiles, StartFacts, Surroundings},
     sources::{FileSearch, OwnOutputs},
 };
 
@@ -101,11 +100,9 @@ impl RunInspector {
             Some(value) => Some(OsString::from(value.as_path())),
             None => std::env::var_os(name),
         };
-        let ignored: Vec<PathPattern> =
-            given.ignored.iter().filter_map(|text| PathPattern::parse(&text.0, true)).collect();
+        let start = StartFacts { ignored: given.ignored.clone(), ..StartFacts::default() };
         let command = folder.read_status()?.command;
-        let surroundings =
-            Surroundings { folder, own: own.clone(), ignored: &ignored, command, read_variable: &read_variable };
+        let surroundings = Surroundings { folder, own: own.clone(), start, command, read_variable: &read_variable };
         let files = ObservedFiles::open(surroundings, memory.writes.clone())?;
         Ok(Self { folder: folder.clone(), memory, files, own })
     }
@@ -125,7 +122,9 @@ impl RunInspector {
         let observed = record.observed.iter().flat_map(|observed| self.files.explain(piece, observed));
         let explain = |(ObservedPath(path, state), changes)| {
             let path = match &state {
-                PathState::Program(Some(found)) => RawText([&path.0[..], b" -> ", &found.0].concat()),
+                PathState::Program(Some(found)) | PathState::Library(Some(found)) => {
+                    RawText([&path.0[..], b" -> ", &found.0].concat())
+                }
                 PathState::Variable(_) => RawText([b"$", &path.0[..]].concat()),
                 _ => path,
             };
@@ -222,13 +221,17 @@ fn name_use(state: &PathState) -> PathUse {
         PathState::Read(_)
         | PathState::Inspected(_)
         | PathState::Cached(_)
+        | PathState::Outdated(_)
+        | PathState::Unconfirmed(_)
+        | PathState::Replaced(_)
+        | PathState::Tainted
         | PathState::Disturbed
         | PathState::Link(_) => PathUse::Read,
         PathState::Listed(_) => PathUse::Listed,
         PathState::Searched(_) => PathUse::Searched,
         PathState::FileExists | PathState::NotExecutable | PathState::FolderExists => PathUse::Found,
         PathState::Missing => PathUse::Missing,
-        PathState::Program(_) | PathState::Variable(_) => PathUse::LookedUp,
+        PathState::Program(_) | PathState::Library(_) | PathState::Variable(_) => PathUse::LookedUp,
         PathState::System(_) => PathUse::System,
         PathState::Output(_) | PathState::OutputFolder => PathUse::Wrote,
         PathState::Removed => PathUse::Removed,

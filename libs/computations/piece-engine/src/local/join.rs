@@ -58,6 +58,10 @@ fn run_command(pool: &Pool<'_>, data: &LocalData, template: &Template) -> Result
         own_files: vec![],
         program: program.as_ref(),
         list_patterns: &Vec::new,
+        read_earlier: &|| super::work::find_last_observation(data.list_joins().ok()?),
+        // It runs alone.
+        began: crate::clock::read_clock(),
+        has_failed: !record.is_success(),
     };
     let observed =
         watch.take_trace().map(|trace| Recorder::new(&pool.files.observed, pool.start, false).record(&piece, trace));

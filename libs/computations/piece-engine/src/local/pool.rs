@@ -187,11 +187,12 @@ impl<'p> Pool<'p> {
     }
 
     /// Makes the outputs of the pending records durable, then the records. So the journal never names a lost output.
-    fn commit(&self) -> Result<()> {
+    pub fn commit(&self) -> Result<()> {
         let mut records = std::mem::take(&mut *self.pending.lock());
         self.mark_changed_code(&mut records);
         if records.is_empty() {
-            return Ok(());
+            // The origins of the files of stopped pieces need their sets.
+            return self.files.observed.write_sets();
         }
         let mut memory = self.memory.lock();
         let obstacles = self.run.policy.read_obstacles();
@@ -199,7 +200,7 @@ impl<'p> Pool<'p> {
         if memory.history.learn(self.edition, &self.writers.lock()) || has_new_obstacle {
             memory.write(self.folder)?;
         }
-        self.files.observed.write_sets(self.folder)?;
+        self.files.observed.write_sets()?;
         let bundles = records.iter().filter(|record| record.count_bytes() > 0).map(|record| record.stdout.bundle);
         for path in bundles.collect::<HashSet<_>>().into_iter().map(|number| self.folder.bundle_path(number)) {
             File::open(&path).and_then(|bundle| bundle.sync_data()).on_path("write", &path)?;

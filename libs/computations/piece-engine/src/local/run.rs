@@ -14,6 +14,7 @@ use pieces::{
     Bundles, JournalIndex, Parsed, Phase, Piece, PieceCommands, PieceCounter, PieceKind, PieceList, RawText, Record,
     Result, RunDescription, RunStatus, Template,
     local::{LocalData, Plan, PlanWriter, RunFolder, STOP_FILE},
+    observed::{ObservedPath, PathState},
     remove_folder,
     results::RunData as _,
 };
@@ -232,7 +233,7 @@ impl LocalRun {
     ) -> Result<RunStatus> {
         let kind = pieces.list.kind.clone();
         let index = folder.open_journal()?;
-        let (opening, files) = self.open_plan(folder, Some(&index), &commands.pieces, &kind)?;
+        let (opening, files) = self.open_plan(folder, Some(&index), &commands.pieces, &kind, true)?;
         let (mut planned, growing) = self.plan(folder, &mut pieces, &index, opening, &files, stream)?;
         let LocalPieces { list, more, inputs, objects } = pieces;
         drop(list);
@@ -308,6 +309,7 @@ impl LocalRun {
         if pool.tracker.lock().status.count_unfinished() > 0 {
             self.end_early(pool);
         }
+        taint_race_losers(pool)?;
         let mut data = pool.folder.open_data()?;
         self.note_changes(pool, &data)?;
         pool.tracker.lock().end_pieces(&data, join.is_some())?;
@@ -380,6 +382,22 @@ impl LocalRun {
             Some(Stop::Signal(_)) | None => tracker.status.end(Phase::Interrupted, "the run was interrupted"),
         }
     }
+}
+
+/// Keeps the results from being reused that may come from the files of simultaneous pieces.
+fn taint_race_losers(pool: &Pool<'_>) -> Result<()> {
+    let losers = pool.files.observed.take_race_losers();
+    if losers.is_empty() {
+        return Ok(());
+    }
+    for state in pool.folder.open_data()?.read_pieces() {
+        let Some(mut record) = state?.record.filter(|record| record.start == pool.start) else { continue };
+        if let Some((path, observed)) = losers.get(&record.id).zip(record.observed.as_mut()) {
+            observed.paths.insert(0, ObservedPath(path.clone(), PathState::Tainted));
+            pool.add_records([record]);
+        }
+    }
+    pool.commit()
 }
 
 fn find_replaced_input(pool: &Pool<'_>, data: &LocalData) -> Result<Option<RawText>> {

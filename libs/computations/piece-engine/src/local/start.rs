@@ -8,7 +8,6 @@ use pieces::{
     Source, Start, hash_value,
     local::{Description, PlanHead, PlanWriter, PlannedPiece, RunFolder, list_landmarks},
     packages::PACKAGES_PART,
-    pattern::PathPattern,
     results::RunData as _,
     stored::FORMAT,
 };
@@ -23,8 +22,10 @@ use super::{
 };
 use crate::{
     Tracker,
+    clock::read_clock,
+    follow::fingerprint::read_change_time,
     follow::{Follower, fingerprint::read_path},
-    observe::{ObservedFiles, Surroundings, WriteMemory, list_lookup_variables},
+    observe::{ObservedFiles, StartFacts, Surroundings, WriteMemory, list_lookup_variables},
     planner::{Decision, Planner},
 };
 
@@ -48,6 +49,7 @@ impl LocalRun {
         journal: Option<&JournalIndex>,
         commands: &'f PieceCommands,
         kind: &PieceKind,
+        has_lock: bool,
     ) -> Result<(Opening, StartFiles<'f>)> {
         let options = &self.description.options;
         let mut follower = Follower::new(&self.description, commands, kind.clone(), &self.own_outputs);
@@ -69,12 +71,10 @@ impl LocalRun {
         let planner =
             Planner::new(history, &with_results, &basis, options.reuse(), start).for_run(&self.description, commands);
         let planner = if !options.no_observe && observer::is_observed() { planner.within_observer() } else { planner };
-        let ignored: Vec<PathPattern> =
-            self.paths.ignored.iter().filter_map(|text| PathPattern::parse(&text.0, true)).collect();
         let surroundings = Surroundings {
             folder,
             own: self.own_outputs.clone(),
-            ignored: &ignored,
+            start: StartFacts { time: start, settings: basis.settings, ignored: self.paths.ignored.clone(), has_lock },
             command: self.description.show_command(),
             read_variable: &|name| self.executor.read_variable(name),
         };
@@ -87,7 +87,7 @@ impl LocalRun {
                     .filter(|record| record.start == killed)
                     .for_each(|record| observed.note_unsettled(record));
             }
-            memory.writes = observed.settle_killed(killed);
+            memory.writes = observed.settle_killed(killed, find_last_sign_of_life(folder));
         }
         let files = StartFiles::new(follower, observed, options.no_observe);
         Ok((Opening { description, memory, planner, start }, files))
@@ -137,7 +137,8 @@ impl LocalRun {
         let commands = self.description.check_commands(&list.kind)?;
         let journal =
             File::open(folder.join("journal")).ok().map(JournalIndex::read).transpose().during(READ_JOURNAL)?;
-        let (Opening { mut planner, .. }, files) = self.open_plan(folder, journal.as_ref(), &commands, &list.kind)?;
+        let (Opening { mut planner, .. }, files) =
+            self.open_plan(folder, journal.as_ref(), &commands, &list.kind, false)?;
         let pieces = list.read_pieces(commands.uses_index())?.map(|listed| add_records(listed?, journal.as_ref()));
         planner.decide_all(pieces, &files, |listed, decision| visit(listed, decision != Decision::Run))?;
         let (_, notes) = planner.finish(commands.uses_index());
@@ -183,7 +184,7 @@ impl LocalRun {
             }
             plan.append(&PlannedPiece { listed, is_reused: decision != Decision::Run })
         })?;
-        files.observed.write_sets(folder)?;
+        files.observed.write_sets()?;
         plan.publish()?;
         let ((writers, notes), growing) = match is_growing {
             true => ((planner.open_writers(), vec![]), Some((planner, plan))),
@@ -213,6 +214,14 @@ impl LocalRun {
             ..rest
         })
     }
+}
+
+/// Returns a time after which the killed start of a run has hardly written a file, in microseconds since 1970.
+fn find_last_sign_of_life(folder: &RunFolder) -> u64 {
+    /// The status is written several times within this many microseconds.
+    const STATUS_MICROS: u64 = 1_000_000;
+    let status = folder.join("status.json").metadata();
+    status.map_or(0, |about| read_change_time((&about).into()) + STATUS_MICROS).min(read_clock())
 }
 
 fn add_records(listed: ListedPiece, journal: Option<&JournalIndex>) -> Result<(ListedPiece, Vec<Record>)> {

@@ -19,6 +19,7 @@ use super::{
 };
 use crate::{
     CommandWatch, Outcome, PieceWorker, WatchSubject,
+    clock::read_clock,
     observe::{RecordedPiece, Recorder},
 };
 
@@ -141,7 +142,7 @@ impl WorkerThread<'_> {
             let Some(ended) = self.worker.await_calls(self.pool.context, subject, has_more, &mut self.bundle)? else {
                 self.worker.watch.end_stopped();
                 open.into_values()
-                    .for_each(|(listed, paths)| _ = self.record_trace(&[listed], &[paths], &OpenPieces::new()));
+                    .for_each(|(listed, paths)| _ = self.record_trace(&[listed], &[paths], &OpenPieces::new(), true));
                 break;
             };
             for (listed, record) in ended {
@@ -189,7 +190,7 @@ impl WorkerThread<'_> {
             Outcome::Stopped => {
                 // So that its partial outputs are known as such, and repeat no piece that has listed their folder.
                 self.worker.watch.end_stopped();
-                self.record_trace(pieces, paths, &OpenPieces::new());
+                self.record_trace(pieces, paths, &OpenPieces::new(), true);
                 return Ok(());
             }
             Outcome::Halved(half) => {
@@ -216,7 +217,9 @@ impl WorkerThread<'_> {
         let pool = self.pool;
         let began = paths[0].began;
         let ended = read_clock();
-        let observed = self.record_trace(pieces, paths, open).map(|observed| share_observation(observed, paths));
+        let has_failed = !records.iter().all(Record::is_success);
+        let observed =
+            self.record_trace(pieces, paths, open, has_failed).map(|observed| share_observation(observed, paths));
         let mut observed = observed.into_iter().flatten().map(Box::new);
         let complete = |(record, (listed, paths)): (Record, (&ListedPiece, &PiecePaths))| {
             let observed = observed.next();
@@ -238,7 +241,13 @@ impl WorkerThread<'_> {
     }
 
     /// Returns what the command that has just run was seen to use, if it was observed.
-    fn record_trace(&mut self, pieces: &[ListedPiece], paths: &[PiecePaths], open: &OpenPieces) -> Option<Observation> {
+    fn record_trace(
+        &mut self,
+        pieces: &[ListedPiece],
+        paths: &[PiecePaths],
+        open: &OpenPieces,
+        has_failed: bool,
+    ) -> Option<Observation> {
         let trace = self.worker.watch.take_trace()?;
         let companions = || open.values().take(if trace.own.files.is_empty() { 0 } else { usize::MAX });
         let named = &self.pool.files.named;
@@ -251,9 +260,17 @@ impl WorkerThread<'_> {
             own_files: own_files.collect(),
             program: self.program.as_ref(),
             list_patterns: &|| if pieces.len() == 1 { named.list_patterns(&pieces[0]) } else { vec![] },
+            read_earlier: &|| find_last_observation(self.earlier.find_all(pieces[0].id).ok()?),
+            began: paths[0].began,
+            has_failed,
         };
         Some(self.recorder.record(&piece, trace))
     }
+}
+
+/// Returns what a piece has used when it last succeeded. Its records are the newest first.
+pub(super) fn find_last_observation(records: Vec<Record>) -> Option<Box<Observation>> {
+    records.into_iter().find(Record::is_success)?.observed
 }
 
 /// Returns the observation of each piece of a batch. Each has the inputs that only it names, and the first has the rest.
@@ -270,9 +287,4 @@ fn share_observation(mut first: Observation, paths: &[PiecePaths]) -> Vec<Observ
         others[owners[&path.0]].paths.push(path);
     }
     [first].into_iter().chain(others).collect()
-}
-
-/// Returns the microseconds since 1970.
-fn read_clock() -> u64 {
-    jiff::Timestamp::now().as_microsecond().unsigned_abs()
 }

@@ -54,7 +54,7 @@ impl ObservedFiles {
             sets.push(verdict.renewed);
         }
         let mut kept = None;
-        let mut update = None;
+        let mut remarks = vec![];
         for finding in findings {
             let cause = match finding {
                 Finding::Change(cause) if self.is_unnamed_loader_cache(piece, &cause.path) => continue,
@@ -63,22 +63,21 @@ impl ObservedFiles {
                     Cause { kind: CauseKind::Appeared, path }
                 }
                 Finding::NewModule(_) => continue,
-                Finding::SystemUpdate(path) => {
-                    update.get_or_insert(path);
+                remark => {
+                    remarks.push(remark);
                     continue;
                 }
             };
-            let is_own = || ValueTexts::new(piece, &self.places).find_form(&cause.path.0).is_some();
+            let is_own = || {
+                cause.kind != CauseKind::Tainted
+                    && ValueTexts::new(piece, &self.places).find_form(&cause.path.0).is_some()
+            };
             if !keeps_shared || cause.is_about_output() || cause.kind == CauseKind::Unrecorded || is_own() {
                 return Err(cause);
             }
             kept.get_or_insert(cause);
         }
-        if let Some(path) = update {
-            self.add_note("system", || {
-                format!("libraries or settings of the system, such as {path}, have changed since reused results were computed; that repeats nothing, unless you add --again")
-            });
-        }
+        remarks.into_iter().for_each(|remark| self.add_remark(remark));
         let is_renewed = paths.is_some() || sets != observation.sets;
         let renew = || Observation {
             sets,
@@ -86,6 +85,18 @@ impl ObservedFiles {
             blind_spot: observation.blind_spot.clone(),
         };
         Ok(ObservationCheck { renewed: is_renewed.then(renew), kept })
+    }
+
+    /// Notes a finding that repeats nothing.
+    fn add_remark(&self, finding: Finding) {
+        match finding {
+            Finding::SystemUpdate(path) => self.add_note("system", || {
+                format!("libraries or settings of the system, such as {path}, have changed since reused results were computed; that repeats nothing, unless you add --again")
+            }),
+            Finding::Outdated(file) => self.add_note("outdated", || self.describe_outdated(&file)),
+            Finding::Remark(topic, note) => self.add_note(topic, || note),
+            Finding::Change(_) | Finding::NewModule(_) => {}
+        }
     }
 
     fn is_unnamed_loader_cache(&self, piece: &Piece, path: &RawText) -> bool {
@@ -107,6 +118,10 @@ impl ObservedFiles {
                 self.would_import(&path, piece, observation, memory).then(|| format!("{path} is new"))
             }
             Finding::SystemUpdate(path) => Some(format!("{path} was updated, which repeats nothing")),
+            Finding::Outdated(file) => {
+                Some(format!("{} is outdated, because {}", file.path, file.staleness.cause.describe(false)))
+            }
+            Finding::Remark(_, note) => Some(note.trim_start_matches("warning: ").to_owned()),
         };
         let explain = |path: ObservedPath| {
             let mut findings = vec![];
@@ -134,11 +149,13 @@ impl ObservedFiles {
                 None if parent == set.parent => id,
                 paths => self.sets.lock().add(PathSet { parent, paths: paths.unwrap_or_else(|| set.paths.clone()) }),
             };
-            let mut counts = [0; 2];
+            let mut counts = [0; 4];
             findings.retain(|finding| {
                 let (count, limit) = match finding {
                     Finding::Change(_) => (&mut counts[0], MAX_SET_CHANGES),
                     Finding::SystemUpdate(_) => (&mut counts[1], 1),
+                    Finding::Outdated(_) => (&mut counts[2], 1),
+                    Finding::Remark(..) => (&mut counts[3], MAX_SET_CHANGES),
                     Finding::NewModule(_) => return true,
                 };
                 *count += 1;

@@ -2,7 +2,8 @@
 //!
 //! Such a file counts for all later pieces of the process, unless a value of the piece leads to it. Then it counts for
 //! the later pieces with that value. A value may be in a path by chance, as `1` is in `model_v1.bin`. So it leads there
-//! only once another value has led to a path of the same form.
+//! only once another value has led to a path of the same form. If a piece reads such a path with another number, as that
+//! of the year before, any piece may use those of the others.
 
 #[cfg(test)]
 mod tests;
@@ -11,7 +12,7 @@ use std::collections::{HashMap, HashSet};
 
 use pieces::{
     Piece, RawText,
-    observed::{ObservedPath, PathSet, PathState, SetId},
+    observed::{Observation, ObservedPath, PathSet, PathState, SetId},
 };
 
 use super::{
@@ -32,6 +33,8 @@ struct PathFamily {
     members: Vec<(Vec<u64>, ObservedPath)>,
     /// Positions of the members, by the texts in their certain slots.
     index: HashMap<u64, Vec<usize>>,
+    /// True if the paths count for all later pieces.
+    is_shared: bool,
 }
 
 impl PathFamily {
@@ -84,13 +87,34 @@ impl LedPaths {
         if position == MAX_FAMILIES {
             return false;
         } else if position == self.families.len() {
-            self.families.push(PathFamily { shape, slots, members: vec![], index: HashMap::new() });
+            self.families.push(PathFamily { shape, slots, members: vec![], index: HashMap::new(), is_shared: false });
+        } else if self.families[position].is_shared {
+            return false;
         }
         let hashes = self.families[position].hash_texts(texts);
         if self.known.insert(hash_quickly(&(position, &hashes, path))) {
             self.families[position].add(hashes, path.clone());
         }
         true
+    }
+
+    /// Gives up the families in which these paths differ only by their numbers, and returns their members.
+    fn share_neighbors(&mut self, paths: &[ObservedPath]) -> Vec<ObservedPath> {
+        let hash_form = |path: &ObservedPath| {
+            let words = path.0.0.split(u8::is_ascii_digit).filter(|word| !word.is_empty());
+            matches!(path.1, PathState::Read(_)).then(|| hash_quickly(&Vec::from_iter(words)))
+        };
+        let forms: HashSet<u64> =
+            paths.iter().filter(|path| path.0.0.iter().any(u8::is_ascii_digit)).filter_map(hash_form).collect();
+        let mut shared = vec![];
+        for family in self.families.iter_mut().filter(|_| !forms.is_empty()) {
+            if family.members.last().and_then(|(_, path)| hash_form(path)).is_some_and(|form| forms.contains(&form)) {
+                family.is_shared = true;
+                family.index.clear();
+                shared.extend(family.members.drain(..).map(|(_, path)| path));
+            }
+        }
+        shared
     }
 
     /// Returns the paths that count for a piece with these texts.
@@ -153,9 +177,16 @@ impl KeptFiles {
                 }
                 !is_led
             });
+            read.extend(self.led.share_neighbors(&read));
             self.add_common(files, read);
             paths.extend(self.led.select(&texts).cloned());
         }
+    }
+
+    /// Returns what the process has read so far that counts for a piece.
+    pub fn select(&self, files: &ObservedFiles, piece: &Piece) -> Observation {
+        let paths = self.led.select(&ValueTexts::new(piece, &files.places)).cloned().collect();
+        Observation { sets: Vec::from_iter(self.common), paths, blind_spot: None }
     }
 
     /// Lets these paths count for all pieces from now on, whatever leads to them. Returns the set of all such paths.

@@ -1,4 +1,4 @@
-//! What a piece depends on besides files: where `PATH` leads, and the variables that say where modules are.
+//! What a piece depends on besides files: where the search paths lead, and the exported functions of bash.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -12,23 +12,31 @@ use parking_lot::Mutex;
 use pieces::{RawText, hash_value, template::names::remove_dots};
 
 use super::places::Places;
-use crate::follow::search_program;
+use crate::{
+    follow::search_program,
+    shell_functions::{self, FUNCTION_PREFIX},
+};
 
 /// Interpreters and their starters, without versions, with the variables by which they find modules.
-const MODULE_VARIABLES: [(&str, &[&str]); 10] = [
+const MODULE_VARIABLES: [(&str, &[&str]); 15] = [
     ("pyenv", &["PYENV_VERSION"]),
     ("rbenv", &["RBENV_VERSION"]),
     ("python", &["PYTHONPATH", "PYTHONHOME"]),
     ("node", &["NODE_PATH"]),
     ("nodejs", &["NODE_PATH"]),
     ("perl", &["PERL5LIB"]),
-    ("R", &["R_LIBS", "R_LIBS_USER"]),
+    ("R", &["R_LIBS", "R_LIBS_USER", "R_LIBS_SITE"]),
     ("ruby", &["RUBYLIB", "GEM_PATH"]),
     ("java", &["CLASSPATH"]),
     ("julia", &["JULIA_PROJECT", "JULIA_LOAD_PATH"]),
+    ("cc", COMPILER_VARIABLES),
+    ("gcc", COMPILER_VARIABLES),
+    ("g++", COMPILER_VARIABLES),
+    ("clang", COMPILER_VARIABLES),
+    ("gfortran", COMPILER_VARIABLES),
 ];
-/// Counts for the pieces that load a library from one of its folders.
-pub(super) const LIBRARY_VARIABLE: &str = "LD_LIBRARY_PATH";
+const COMPILER_VARIABLES: &[&str] = &["CPATH", "C_INCLUDE_PATH", "CPLUS_INCLUDE_PATH", "LIBRARY_PATH"];
+const LIBRARY_VARIABLE: &str = "LD_LIBRARY_PATH";
 /// Linux reads this much of a program for its line `#!`.
 const HEAD_BYTES: u64 = 256;
 
@@ -44,6 +52,8 @@ pub(super) struct ProgramHead {
     pub interpreter: Option<PathBuf>,
     /// True for a 32-bit program, whose calls the filter lets pass.
     pub is_foreign: bool,
+    /// True for bash under any name.
+    pub is_bash: bool,
 }
 
 /// Threads may share it.
@@ -52,6 +62,9 @@ pub(super) struct Lookups {
     /// Every search for a program begins in this folder.
     first_folder: PathBuf,
     programs: Mutex<HashMap<RawText, Option<RawText>>>,
+    libraries: Mutex<HashMap<RawText, Option<RawText>>>,
+    /// Hashes of the exported functions by their variables, and under [`FUNCTION_PREFIX`] that of their names.
+    functions: BTreeMap<String, u64>,
     /// By the stamps of the programs.
     heads: Mutex<HashMap<u64, ProgramHead>>,
 }
@@ -62,7 +75,16 @@ impl Lookups {
         let variables: BTreeMap<_, _> = list_lookup_variables().filter_map(read).collect();
         let first = variables.get("PATH").and_then(|path| std::env::split_paths(path).next()).unwrap_or_default();
         let first_folder = remove_dots(&std::env::current_dir().unwrap_or_default().join(first));
-        Self { variables, first_folder, programs: Mutex::default(), heads: Mutex::default() }
+        let mut functions = shell_functions::hash_exported();
+        functions.insert(FUNCTION_PREFIX.to_owned(), hash_value(&Vec::from_iter(functions.keys())));
+        Self {
+            variables,
+            first_folder,
+            programs: Mutex::default(),
+            libraries: Mutex::default(),
+            functions,
+            heads: Mutex::default(),
+        }
     }
 
     /// Returns the name of the program if a look at this path begins a search in `PATH`.
@@ -85,7 +107,13 @@ impl Lookups {
 
     /// Returns a hash of the value of a variable that a move of the project keeps.
     pub fn hash_variable(&self, name: &str, places: &Places) -> u64 {
-        self.variables.get(name).map_or(0, |value| hash_value(&places.remove_working_folder(value.as_encoded_bytes())))
+        let hash = |value: &OsString| hash_value(&places.remove_working_folder(value.as_encoded_bytes()));
+        self.variables.get(name).map(hash).or_else(|| self.functions.get(name).copied()).unwrap_or(0)
+    }
+
+    /// Returns the variables of the exported functions, and one that changes with their names.
+    pub fn list_functions(&self) -> impl Iterator<Item = &str> {
+        self.functions.keys().map(String::as_str)
     }
 
     /// Returns the variables by which a program finds modules.
@@ -95,12 +123,22 @@ impl Lookups {
         MODULE_VARIABLES.iter().find(|(own, _)| *own == name).map_or(&[], |(_, names)| names)
     }
 
-    /// Returns true for a library in a folder of [`LIBRARY_VARIABLE`].
-    pub fn is_chosen_library(&self, path: &Path) -> bool {
-        let is_library = || path.file_name().is_some_and(|name| name.to_string_lossy().contains(".so"));
-        let has_it =
-            |folders| is_library() && std::env::split_paths(folders).any(|folder| path.parent() == Some(&folder));
-        self.variables.get(LIBRARY_VARIABLE).is_some_and(has_it)
+    /// Returns the name of a shared library, by which the loader may have looked for it.
+    pub fn find_library_name(path: &Path) -> Option<RawText> {
+        let name = path.file_name()?.as_encoded_bytes();
+        let is_library =
+            name.starts_with(b"lib") && (name.ends_with(b".so") || memchr::memmem::find(name, b".so.").is_some());
+        is_library.then(|| RawText(name.to_vec()))
+    }
+
+    /// Returns the library that `LD_LIBRARY_PATH` leads to.
+    pub fn locate_library(&self, name: &RawText, places: &Places) -> Option<RawText> {
+        let folders = self.variables.get(LIBRARY_VARIABLE)?;
+        let search = || {
+            let locate = |folder: PathBuf| fs::canonicalize(folder.join(name.as_path())).ok();
+            std::env::split_paths(folders).find_map(locate).map(|path| places.shorten(&path))
+        };
+        self.libraries.lock().entry(name.clone()).or_insert_with(search).clone()
     }
 
     pub fn read_head(&self, program: &Path, stamp: u64) -> ProgramHead {
@@ -111,7 +149,8 @@ impl Lookups {
             let line = head.strip_prefix(b"#!").and_then(|rest| rest.split(|byte| *byte == b'\n').next());
             let word = line.and_then(|line| line.split(u8::is_ascii_whitespace).find(|word| !word.is_empty()));
             let interpreter = word.map(|word| RawText(word.to_vec()).as_path().to_owned());
-            ProgramHead { interpreter, is_foreign: head.starts_with(b"\x7fELF\x01") }
+            let is_bash = fs::canonicalize(program).is_ok_and(|real| real.ends_with("bash"));
+            ProgramHead { interpreter, is_foreign: head.starts_with(b"\x7fELF\x01"), is_bash }
         };
         self.heads.lock().entry(stamp).or_insert_with(read).clone()
     }

@@ -1,6 +1,7 @@
 //! Says by its path what kind of file something is: a part of the system, a cache, a temporary file or a plain one.
 
 use std::{
+    borrow::Cow,
     fs,
     path::{Path, PathBuf},
 };
@@ -64,6 +65,17 @@ pub(super) enum PathClass {
     Plain,
 }
 
+/// Why a written file is no output.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Scratch {
+    /// It is directly in a temporary folder, or in a folder that its piece has created there.
+    Temporary,
+    /// It is in a folder that `TMPDIR` already had.
+    Stored,
+    /// It is in a cache, or in a hidden entry of the home folder.
+    Setting,
+}
+
 pub(super) struct Places {
     /// The working folder without links.
     here: PathBuf,
@@ -102,6 +114,19 @@ pub(super) fn is_sqlite_log(path: &RawText) -> bool {
     path.0.ends_with(b"-wal")
 }
 
+/// Returns true for a file that says by its name that it is no result.
+pub(super) fn is_named_log(path: &RawText) -> bool {
+    path.0.ends_with(b".log")
+}
+
+/// Returns the source of a file with Python's bytecode, unless that belongs to an installed package.
+pub(super) fn locate_source(bytecode: &Path) -> Option<PathBuf> {
+    let folder = bytecode.parent().filter(|folder| folder.ends_with("__pycache__"))?;
+    let (module, _) = bytecode.file_name()?.to_str()?.strip_suffix(".pyc")?.split_once('.')?;
+    let is_installed = memchr::memmem::find(folder.as_os_str().as_encoded_bytes(), b"/lib/python").is_some();
+    (!is_installed).then(|| folder.with_file_name(format!("{module}.py")))
+}
+
 fn is_cache_name(name: &[u8]) -> bool {
     let ends_with = |end: &[u8]| name.len() >= end.len() && name[name.len() - end.len()..].eq_ignore_ascii_case(end);
     ends_with(b"cache") || ends_with(b"caches") || ends_with(b"cache__")
@@ -134,7 +159,7 @@ impl Places {
             home: (surroundings.read_variable)("HOME").map(|home| remove_dots(home.as_ref())),
             caches: CACHE_VARIABLES.into_iter().filter_map(read_folder).collect(),
             temporary: TEMPORARY_FOLDERS.into_iter().map(PathBuf::from).chain(read_folder("TMPDIR")).collect(),
-            ignored: surroundings.ignored.to_vec(),
+            ignored: surroundings.start.ignored.iter().filter_map(|text| PathPattern::parse(&text.0, true)).collect(),
             own: surroundings.own.clone(),
             here,
         }
@@ -175,6 +200,19 @@ impl Places {
         }
     }
 
+    /// Returns the one form that a path of records has, wherever it was named from.
+    pub fn normalize<'p>(&self, path: &'p RawText) -> Cow<'p, RawText> {
+        match path.0.starts_with(b"..") {
+            true => Cow::Owned(self.shorten(&self.locate(path.as_path()))),
+            false => Cow::Borrowed(path),
+        }
+    }
+
+    /// Returns true for a path of records that is below the working folder.
+    pub fn is_in_working_folder(&self, path: &RawText) -> bool {
+        self.normalize(path).as_path().is_relative()
+    }
+
     /// Returns a text without the working folder.
     pub fn remove_working_folder(&self, text: &[u8]) -> String {
         let remove = |text: String, folder: &PathBuf| text.replace(&*folder.to_string_lossy(), ".");
@@ -202,7 +240,13 @@ impl Places {
         // A run in `/`, where many containers start, does not own the system.
         let is_foreign = own.is_none() || self.here == Path::new("/");
         let is_machine = is_foreign && MACHINE_FILES.iter().any(|start| bytes.starts_with(start.as_bytes()));
-        if is_machine || self.is_in_state(path) || names().any(|name| INCIDENTAL_NAMES.contains(&name)) {
+        // Other programs keep compiled code next to Python's bytecode, and it may be made from any file.
+        let is_compiled = || {
+            let name = names().next_back().unwrap_or_default();
+            names().rev().nth(1) == Some(b"__pycache__") && memchr::memmem::find(name, b".pyc").is_none()
+        };
+        let is_incidental = names().any(|name| INCIDENTAL_NAMES.contains(&name)) && !is_compiled();
+        if is_machine || self.is_in_state(path) || is_incidental {
             PathClass::Incidental
         } else if is_foreign && is_system(bytes) {
             PathClass::System
@@ -222,17 +266,19 @@ impl Places {
         path.0 == b"etc/ld.so.cache" && self.here == Path::new("/")
     }
 
-    /// Returns true if a written file is a program's own business: temporary, or one of its settings in the home folder.
-    /// `is_created` says whether the piece has created a folder.
-    pub fn is_scratch(&self, path: &Path, is_created: impl Fn(&Path) -> bool) -> bool {
+    /// Says whether a written file is a program's own business. `is_created` says whether the piece has created a folder.
+    pub fn find_scratch(&self, path: &Path, is_created: impl Fn(&Path) -> bool) -> Option<Scratch> {
         let is_inside = self.strip_working_folder(path).is_some();
-        let is_below = |folder: &PathBuf| {
-            let Ok(rest) = path.strip_prefix(folder) else { return false };
-            let top = folder.join(rest.iter().next().unwrap_or_default());
+        let classify = |folder: &PathBuf| {
+            let top = folder.join(path.strip_prefix(folder).ok()?.iter().next().unwrap_or_default());
             // A project and its neighbors may be in a temporary folder, too.
             let has_project = self.here.starts_with(folder);
             let is_common = has_project || TEMPORARY_FOLDERS.iter().any(|common| folder == Path::new(common));
-            !(has_project && is_inside) && (!is_common || top == path || is_created(&top))
+            match top == path || is_created(&top) {
+                _ if has_project && is_inside => None,
+                true => Some(Scratch::Temporary),
+                false => (!is_common).then_some(Scratch::Stored),
+            }
         };
         let is_setting = |home: &PathBuf| {
             let first = path.strip_prefix(home).ok().and_then(|rest| rest.iter().next());
@@ -240,7 +286,8 @@ impl Places {
                 name.as_encoded_bytes().starts_with(b".") && !self.here.starts_with(home.join(name))
             })
         };
-        self.temporary.iter().any(is_below) || self.home.iter().any(is_setting)
+        let setting = self.home.iter().any(is_setting).then_some(Scratch::Setting);
+        setting.or_else(|| self.temporary.iter().find_map(classify))
     }
 
     /// Returns true for a folder such as `/tmp` itself.
@@ -250,7 +297,12 @@ impl Places {
 
     /// Returns true if `--ignore` matches a path, which may start in the working folder.
     pub fn is_ignored(&self, path: &Path) -> bool {
-        if self.ignored.is_empty() {
+        self.matches_any(&self.ignored, path)
+    }
+
+    /// Returns the same for other patterns.
+    pub fn matches_any(&self, patterns: &[PathPattern], path: &Path) -> bool {
+        if patterns.is_empty() {
             return false;
         }
         let absolute = self.locate(path);
@@ -258,6 +310,6 @@ impl Places {
         // A name alone must not match the folders above the project.
         let is_match =
             |pattern: &PathPattern| pattern.matches(if pattern.is_absolute() { &absolute } else { relative.as_path() });
-        self.ignored.iter().any(is_match)
+        patterns.iter().any(is_match)
     }
 }

@@ -1,7 +1,9 @@
 //! Turns the traces of one worker into the observations of its records.
 
 use std::{
+    cell::LazyCell,
     collections::{HashMap, HashSet},
+    ops::Range,
     path::PathBuf,
 };
 
@@ -16,13 +18,16 @@ use super::{
     ObservedFiles,
     call_files::list_shared_files,
     companions::Companions,
+    hash_quickly,
     kept::KeptFiles,
     listings::ListedFolders,
+    origins::Execution,
+    races::Period,
     states::read_stat,
     uses::{ReadUses, TraceOwner, UseReader},
     value_paths::ValueTexts,
 };
-use crate::execute::PieceTrace;
+use crate::{clock::read_clock, execute::PieceTrace};
 
 /// A piece or a batch that has run observed.
 pub(crate) struct RecordedPiece<'p> {
@@ -38,6 +43,12 @@ pub(crate) struct RecordedPiece<'p> {
     pub program: Option<&'p RawText>,
     /// Returns all patterns that the shell of the command expands; none if they are not known.
     pub list_patterns: &'p dyn Fn() -> Vec<RawText>,
+    /// Returns what it has used when it last succeeded.
+    pub read_earlier: &'p dyn Fn() -> Option<Box<Observation>>,
+    /// Time at which it began, in microseconds since 1970.
+    pub began: u64,
+    /// True if it has failed or was stopped.
+    pub has_failed: bool,
 }
 
 pub(crate) struct Recorder<'f> {
@@ -50,6 +61,12 @@ pub(crate) struct Recorder<'f> {
     writable: HashMap<RawText, FileStat>,
     /// Files that companions have written, until their pieces end.
     deferred: HashMap<PieceId, Vec<FileUse>>,
+    /// Hashes of the paths that the resident process has used.
+    known: HashSet<u64>,
+    /// When the starts ran that were killed.
+    killed: Vec<Range<u64>>,
+    /// Time at which the last trace with a written file was read.
+    ended: u64,
 }
 
 impl<'f> Recorder<'f> {
@@ -62,6 +79,9 @@ impl<'f> Recorder<'f> {
             kept: is_resident.then(KeptFiles::default),
             writable: HashMap::new(),
             deferred: HashMap::new(),
+            known: HashSet::new(),
+            killed: files.writes.lock().list_killed(),
+            ended: 0,
         }
     }
 
@@ -77,15 +97,16 @@ impl<'f> Recorder<'f> {
             let found = files.lookups.locate_program(&name, &files.places);
             Some(ObservedPath(name, PathState::Program(found)))
         };
+        let number = files.count_piece();
         if let Some(opening) = opening {
             self.end_process();
-            let ReadUses { mut paths, blind_spot, .. } = self.read_trace(piece, opening, TraceOwner::Opening);
+            let ReadUses { mut paths, blind_spot, .. } = self.read_trace(piece, opening, TraceOwner::Opening, number);
             paths.extend(program());
             self.kept = Some(KeptFiles::new(files, paths, blind_spot));
         }
         let owner = if self.kept.is_some() { TraceOwner::Resident } else { TraceOwner::Command };
         let (companions, unclaimed) = self.separate_writes(piece, &mut own);
-        let ReadUses { mut paths, mut blind_spot, .. } = self.read_trace(piece, own, owner);
+        let ReadUses { mut paths, mut blind_spot, .. } = self.read_trace(piece, own, owner, number);
         self.turn_into_logs(&mut paths, &unclaimed);
         let mut inherited = None;
         match &mut self.kept {
@@ -109,7 +130,7 @@ impl<'f> Recorder<'f> {
                 format!("Marea cannot observe all that the command does, because {reason}; for that part, it follows only the files that the command names")
             });
         }
-        let mut observation = Observation { blind_spot, ..files.share_paths(paths) };
+        let mut observation = Observation { blind_spot, ..files.share_paths(paths, number) };
         observation.sets.extend(inherited);
         observation
     }
@@ -154,9 +175,9 @@ impl<'f> Recorder<'f> {
         }
     }
 
-    fn read_trace(&mut self, piece: &RecordedPiece<'_>, trace: Trace, owner: TraceOwner) -> ReadUses {
+    fn read_trace(&mut self, piece: &RecordedPiece<'_>, trace: Trace, owner: TraceOwner, number: u32) -> ReadUses {
         if trace.files.is_empty() && trace.folders.is_empty() {
-            return ReadUses { blind_spot: trace.blind_spot, ..ReadUses::default() };
+            return ReadUses::new(trace.blind_spot);
         }
         let files = self.files;
         self.listed.add(trace.folders);
@@ -164,6 +185,7 @@ impl<'f> Recorder<'f> {
         let above = piece.named.iter().map(|seen| seen.path.as_path()).filter(|path| path.starts_with(".."));
         let named_above: Vec<PathBuf> = above.map(|path| files.places.locate(path)).collect();
         let find_patterns = |folder: &RawText| select_patterns(&(piece.list_patterns)(), folder);
+        let texts = LazyCell::new(|| ValueTexts::new(&piece.listed.piece, &files.places));
         let mut found = UseReader {
             files,
             piece: piece.listed.id,
@@ -173,12 +195,18 @@ impl<'f> Recorder<'f> {
             named_above: &named_above,
             find_patterns: &find_patterns,
             folders: &mut self.listed,
-            found: ReadUses { blind_spot: trace.blind_spot, ..ReadUses::default() },
+            has_value: &|path| texts.find_form(&path.0).is_some(),
+            killed: &self.killed,
+            order: 0,
+            links: HashSet::new(),
+            found: ReadUses::new(trace.blind_spot),
         }
         .read_all(&trace.files);
         if trace.has_forgotten_folders {
             self.listed.clear();
         }
+        self.find_races(piece, &mut found);
+        self.follow_origins(piece, &mut found, owner, number);
         let mut writes = files.writes.lock();
         found.paths.iter().for_each(|path| writes.note_path(path));
         if owner != TraceOwner::Command {
@@ -187,8 +215,56 @@ impl<'f> Recorder<'f> {
         found
     }
 
+    /// Warns about the files that simultaneous pieces have overwritten and read.
+    fn find_races(&mut self, piece: &RecordedPiece<'_>, found: &mut ReadUses) {
+        if found.shared.is_empty() {
+            return;
+        }
+        // A function gets its next pieces before it has ended this one.
+        let began = piece.began.max(self.ended);
+        let mut races = self.files.races.lock();
+        self.ended = read_clock();
+        let period = Period { piece: piece.listed.id, began, ended: self.ended };
+        for (path, used) in found.shared.drain(..).filter(|(path, _)| !self.files.is_ignored(path.as_path())) {
+            if races.add(&path, period, used) {
+                self.files.add_note("race", || {
+                    format!("warning: simultaneous pieces have overwritten and read {path}, so their results may be mixed up; give each piece a file of its own, or use --workers 1, and start again")
+                });
+            }
+        }
+    }
+
+    /// Adds what the piece inherits from the files that it has read, and stores the origin of those that it has written.
+    fn follow_origins(&mut self, piece: &RecordedPiece<'_>, found: &mut ReadUses, owner: TraceOwner, number: u32) {
+        let files = self.files;
+        let RecordedPiece { read_earlier, has_failed, .. } = *piece;
+        let execution = Execution { piece: piece.listed.id, has_failed, read_earlier, known: &self.known };
+        files.read_carriers(&execution, found);
+        for (path, state, source) in found.bytecode.drain(..) {
+            files.add_bytecode(&execution, &path, state, source);
+        }
+        if !found.written.is_empty() || !found.wanted.is_empty() {
+            let kept = self.kept.as_ref().filter(|_| owner == TraceOwner::Resident);
+            files.add_origin(
+                &execution,
+                found,
+                kept.map(|kept| kept.select(files, &piece.listed.piece)).unwrap_or_default(),
+                number,
+            );
+        }
+        // The next start warns as long as such a file is outdated.
+        for (path, order) in std::mem::take(&mut found.continued) {
+            let state = files.states.read_path(path.as_path()).map_or(PathState::Tainted, PathState::Outdated);
+            found.add(order, ObservedPath(path, state));
+        }
+        if owner != TraceOwner::Command {
+            self.known.extend(found.paths.iter().map(|path| hash_quickly(&path.0)));
+        }
+    }
+
     /// Notes the files that the resident process has written since it opened them, such as a database.
     pub fn end_process(&mut self) {
+        self.known.clear();
         for (path, stat) in self.writable.drain() {
             if read_stat(path.as_path()).is_some_and(|now| !now.has_same_content(stat)) {
                 self.files.writes.lock().note_log(&path, true);

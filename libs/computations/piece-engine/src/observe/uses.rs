@@ -5,25 +5,29 @@ mod written;
 use std::{
     collections::{HashMap, HashSet},
     fs,
+    ops::Range,
     path::{Path, PathBuf},
 };
 
 use observer::{Access, FileKind, FileStat, FileUse};
 use pieces::{
-    PieceId, RawText, Start,
+    Fingerprint, PieceId, RawText, Start,
     observed::{Listing, ObservedPath, PathState},
 };
 
 use self::written::{has_written, is_lock};
 use super::{
-    ObservedFiles, hash_link,
+    ObservedFiles,
+    links::{Links, hash_link},
     listings::ListedFolders,
-    lookups::{LIBRARY_VARIABLE, Lookups},
-    places::PathClass,
+    lookups::Lookups,
+    origins::{Carrier, WrittenFile},
+    places::{PathClass, locate_source},
+    races::SharedUse,
     states::{MAX_INSPECTED_BYTES, describe_system_file, read_stat},
 };
 use crate::follow::{
-    fingerprint::{MAX_COMPARED_BYTES, stamp_file},
+    fingerprint::{MAX_COMPARED_BYTES, read_change_time, stamp_file},
     is_executable,
 };
 
@@ -55,6 +59,14 @@ pub(super) struct UseReader<'r, 'f> {
     /// Returns the parts of the command's patterns for a folder that its shell has listed.
     pub find_patterns: &'r dyn Fn(&RawText) -> Vec<RawText>,
     pub folders: &'r mut ListedFolders<'f>,
+    /// Returns true if a value of the piece is in a path.
+    pub has_value: &'r dyn Fn(&RawText) -> bool,
+    /// When the starts ran that were killed.
+    pub killed: &'r [Range<u64>],
+    /// The order of the use that is being read.
+    pub order: u32,
+    /// The links that were added.
+    pub links: HashSet<PathBuf>,
     pub found: ReadUses,
 }
 
@@ -62,9 +74,51 @@ pub(super) struct UseReader<'r, 'f> {
 #[derive(Default)]
 pub(super) struct ReadUses {
     pub paths: Vec<ObservedPath>,
+    /// For each of them, when it was first used.
+    pub orders: Vec<u32>,
+    /// Number of the paths that the trace itself has.
+    own_paths: usize,
+    pub carriers: Vec<Carrier>,
+    pub written: Vec<WrittenFile>,
+    /// Written files with Python's bytecode, each with its source.
+    pub bytecode: Vec<(RawText, Fingerprint, ObservedPath)>,
+    /// Files to which the piece has appended, and that have the lines of earlier starts.
+    pub appended: Vec<RawText>,
+    /// Outdated files that it has read and written again, with their orders.
+    pub continued: Vec<(RawText, u32)>,
+    /// Paths that it has missed as another run had made them.
+    pub wanted: Vec<RawText>,
+    /// Files over which it may have collided with other pieces.
+    pub shared: Vec<(RawText, SharedUse)>,
     /// Inputs that were opened for writing, too, with their states.
     pub writable: Vec<(RawText, FileStat)>,
     pub blind_spot: Option<String>,
+}
+
+impl ReadUses {
+    pub fn new(blind_spot: Option<String>) -> Self {
+        Self { blind_spot, ..Self::default() }
+    }
+
+    pub fn add(&mut self, order: u32, path: ObservedPath) {
+        self.paths.push(path);
+        self.orders.push(order);
+    }
+
+    /// Gives a file that the piece has left unchanged another state.
+    pub fn replace(&mut self, carrier: &Carrier, state: PathState) {
+        let is_file = |state: &PathState| state.fingerprint().is_some() || *state == PathState::FileExists;
+        // The paths of the trace are sorted by their orders, and the inherited ones follow.
+        let first = self.orders[..self.own_paths].partition_point(|order| *order < carrier.order);
+        let mut own = self.paths[first..self.own_paths]
+            .iter_mut()
+            .zip(&self.orders[first..])
+            .take_while(|(_, order)| **order == carrier.order);
+        match own.find(|(path, _)| path.0 == carrier.path && is_file(&path.1)) {
+            Some((path, _)) => path.1 = state,
+            None => self.add(carrier.order, ObservedPath(carrier.path.clone(), state)),
+        }
+    }
 }
 
 /// What the other paths of a trace say about one of them.
@@ -74,6 +128,8 @@ struct Neighbors<'t> {
     /// Folders above the working folder, or beside it, that were named from there.
     relative_folders: Vec<&'t Path>,
     created_folders: HashSet<&'t Path>,
+    /// The sources of Python that the piece has opened.
+    sources: HashSet<&'t Path>,
     /// State now of each path that was opened for writing.
     written: HashMap<&'t Path, Option<FileStat>>,
 }
@@ -93,6 +149,10 @@ impl<'t> Neighbors<'t> {
             parents,
             relative_folders: select(is_relative_folder).collect(),
             created_folders: select(|used| used.before.is_none() && used.has_any(&[Access::MakeFolder])).collect(),
+            sources: select(|used| {
+                used.has_any(&[Access::Read]) && used.path.extension().is_some_and(|own| own == "py")
+            })
+            .collect(),
             written: select(|used| used.has_any(&WRITES)).map(|path| (path, read_stat(path))).collect(),
         }
     }
@@ -107,14 +167,19 @@ impl UseReader<'_, '_> {
         let mut neighbors = Neighbors::new(uses);
         neighbors.relative_folders.extend(self.named_above.iter().map(PathBuf::as_path));
         for used in uses {
+            self.order = used.order;
             self.read_lookups(used);
             self.read_use(used, &neighbors);
         }
-        self.found
+        // Programs that lock a file take turns.
+        if uses.iter().any(|used| used.has_any(&[Access::Lock])) {
+            self.found.shared.clear();
+        }
+        ReadUses { own_paths: self.found.paths.len(), ..self.found }
     }
 
     fn add(&mut self, path: RawText, state: PathState) {
-        self.found.paths.push(ObservedPath(path, state));
+        self.found.add(self.order, ObservedPath(path, state));
     }
 
     /// Adds the search in `PATH` that an access begins, and what a program needs without a call of its own.
@@ -126,13 +191,18 @@ impl UseReader<'_, '_> {
             let program = lookups.locate_program(&name, places);
             self.add(name, PathState::Program(program));
         }
-        let mut variables =
-            Vec::from_iter((used.found.is_some() && lookups.is_chosen_library(&used.path)).then_some(LIBRARY_VARIABLE));
+        let is_loaded = used.has_any(&[Access::Read]) && !used.has_any(&WRITES);
+        if let Some(name) = is_loaded.then(|| Lookups::find_library_name(&used.path)).flatten() {
+            let library = lookups.locate_library(&name, places);
+            self.add(name, PathState::Library(library));
+        }
+        let mut variables: Vec<&str> = vec![];
         let mut next = used.found.filter(|_| used.has_any(&[Access::Run])).map(|stat| (used.path.clone(), stat));
         for _ in 0..=MAX_INTERPRETERS {
             let Some((program, stat)) = next.take().filter(|(_, stat)| stat.kind == FileKind::File) else { break };
             variables.extend(Lookups::list_module_variables(&program));
             let head = lookups.read_head(&program, stamp_file(stat));
+            variables.extend(lookups.list_functions().filter(|_| head.is_bash));
             if head.is_foreign {
                 self.found.blind_spot = Some(format!("it runs `{}`, a 32-bit program", places.shorten(&program)));
             }
@@ -155,14 +225,21 @@ impl UseReader<'_, '_> {
         let is_relative =
             used.is_relative || neighbors.relative_folders.iter().any(|folder| used.path.starts_with(folder));
         let name = || if is_relative { places.shorten_relative(&used.path) } else { places.shorten(&used.path) };
+        if class == PathClass::Plain {
+            self.read_links(used, is_relative);
+        }
         match (class, neighbors.written.get(&*used.path)) {
-            (PathClass::Incidental, _) => {}
+            (PathClass::Incidental, after) => self.read_bytecode(used, after.copied(), neighbors),
             (PathClass::System, _) => {
                 let read =
                     used.found.filter(|stat| stat.kind == FileKind::File && used.has_any(&[Access::Read, Access::Run]));
                 read.into_iter().for_each(|stat| self.add(name(), PathState::System(describe_system_file(stat))));
             }
             (_, Some(after)) if has_written(used, *after) => self.read_write(used, name(), *after, class, neighbors),
+            (_, Some(after)) if used.has_any(&[Access::AppendOrRead]) => {
+                self.files.writes.lock().note_entry(&name());
+                self.read_input(&FileUse::new(used.path.clone(), Access::Read, *after), name(), class, neighbors);
+            }
             (_, Some(_))
                 if !used.has_any(&[Access::Read, Access::Run, Access::List, Access::Expand, Access::Search]) => {}
             _ => self.read_input(used, name(), class, neighbors),
@@ -190,9 +267,6 @@ impl UseReader<'_, '_> {
 
     fn read_folder(&mut self, used: &FileUse, name: RawText, neighbors: &Neighbors<'_>) {
         let places = &self.files.places;
-        if !used.has_any(&[Access::Search]) && used.has_any(&[Access::Probe, Access::Read]) {
-            self.read_links(&used.path);
-        }
         let mut is_listed = used.has_any(&[Access::List]);
         if used.has_any(&[Access::Search]) {
             let modules = self.folders.find_names(&used.path, &name, true);
@@ -213,13 +287,24 @@ impl UseReader<'_, '_> {
         }
     }
 
-    /// Adds the links on the way to a folder. After `cd`, the paths of a process have their targets instead.
-    fn read_links(&mut self, folder: &Path) {
-        let places = &self.files.places;
-        for path in folder.ancestors().take_while(|path| !places.contains_working_folder(path)) {
-            self.found
-                .paths
-                .extend(hash_link(path).map(|target| ObservedPath(places.shorten(path), PathState::Link(target))));
+    /// Adds the links on the way to a path, unless they lead to the working folder, which a move renames.
+    fn read_links(&mut self, used: &FileUse, is_relative: bool) {
+        let ObservedFiles { places, links, .. } = self.files;
+        let follows = used.found.is_some() && !used.has_any(&WRITES) && !used.has_only(Access::ReadLink);
+        let found: Links = match used.path.parent() {
+            Some(folder) if !follows => links.recall_links(folder),
+            _ => links.list_links(&used.path),
+        };
+        for (link, target) in found.iter() {
+            if self.links.insert(link.clone())
+                && places.classify(link) == PathClass::Plain
+                && !places.contains_working_folder(link)
+            {
+                self.add(
+                    if is_relative { places.shorten_relative(link) } else { places.shorten(link) },
+                    PathState::Link(*target),
+                );
+            }
         }
     }
 
@@ -236,8 +321,9 @@ impl UseReader<'_, '_> {
             self.add(name.clone(), PathState::NotExecutable);
         }
         if !is_read && !used.has_any(&[Access::Stat]) {
-            if used.has_any(&[Access::Probe, Access::ProbeRun]) && class != PathClass::Cache {
-                self.add(name, PathState::FileExists);
+            if used.has_any(&[Access::Probe, Access::ProbeRun]) {
+                self.add_carrier(used, &name, class, Some(describe_stamp(stat)));
+                (class != PathClass::Cache).then(|| self.add(name, PathState::FileExists));
             }
             return;
         }
@@ -259,6 +345,55 @@ impl UseReader<'_, '_> {
             Some(now) => PathState::Inspected(self.files.states.read(&used.path, now, None, MAX_INSPECTED_BYTES)),
         };
         self.found.writable.extend(used.writer.map(|_| (name.clone(), stat)));
+        match state.fingerprint() {
+            Some(now) => self.add_carrier(used, &name, class, Some(now)),
+            None => {
+                let shared =
+                    SharedUse { overwrites: false, reads: is_read && class == PathClass::Plain, updates: false };
+                self.found.shared.push((name.clone(), shared));
+            }
+        }
         self.add(name, state);
     }
+
+    /// Notes a file that existed, if a piece may have written it. `unchanged` is `None` if this one has changed it.
+    fn add_carrier(&mut self, used: &FileUse, name: &RawText, class: PathClass, unchanged: Option<Fingerprint>) {
+        let Some(stat) = used.found else { return };
+        let stamp = stamp_file(stat);
+        let is_of_killed_start = self.killed.iter().any(|period| period.contains(&read_change_time(stat)))
+            && (unchanged.is_none() || !self.named.contains(&used.path));
+        if is_of_killed_start || self.files.origins().may_know(name, stamp) {
+            self.found.carriers.push(Carrier {
+                path: name.clone(),
+                order: self.order,
+                stamp,
+                unchanged,
+                is_read: used.has_any(&[Access::Read, Access::Run]),
+                is_cache: class == PathClass::Cache,
+                is_of_killed_start,
+            });
+        }
+    }
+
+    /// Follows Python's bytecode. Python takes it for current if its source has the same size and second.
+    fn read_bytecode(&mut self, used: &FileUse, after: Option<Option<FileStat>>, neighbors: &Neighbors<'_>) {
+        let ObservedFiles { places, states, .. } = self.files;
+        let Some(source) = locate_source(&used.path).filter(|source| !places.is_in_state(source)) else { return };
+        let name = places.shorten(&used.path);
+        if after.is_some() {
+            let read =
+                states.read_path(&source).map(|state| ObservedPath(places.shorten(&source), PathState::Read(state)));
+            let states = states.read_path(&used.path).zip(read);
+            self.found.bytecode.extend(states.map(|(state, source)| (name, state, source)));
+        } else if !neighbors.sources.contains(&*source) {
+            let killed = std::mem::take(&mut self.killed);
+            self.add_carrier(used, &name, PathClass::Cache, used.found.map(describe_stamp));
+            self.killed = killed;
+        }
+    }
+}
+
+/// Returns a fingerprint without the content, which only recognizes the unchanged file.
+fn describe_stamp(stat: FileStat) -> Fingerprint {
+    Fingerprint { bytes: stat.bytes, stamp: stamp_file(stat), ..Fingerprint::default() }
 }

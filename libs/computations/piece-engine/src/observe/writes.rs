@@ -2,6 +2,7 @@
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
+    ops::Range,
     path::Path,
 };
 
@@ -29,6 +30,9 @@ pub(crate) struct WriteMemory {
     has_listings: bool,
     /// If so, the latest start in which each file was written.
     written: BTreeMap<u64, Start>,
+    /// When the starts ran that were killed since the last complete one, in microseconds since 1970. The origins of the
+    /// files of their last pieces are lost.
+    killed: Vec<Range<u64>>,
 }
 
 /// What the pieces of this start, reused ones included, do with a path.
@@ -46,6 +50,8 @@ struct PathUsers {
     /// True if it is written now, and still exists afterwards.
     is_written: bool,
     is_temporary: bool,
+    /// True if a piece has found it without the lines of earlier starts.
+    is_fresh: bool,
     /// The content that its first reader has seen.
     content: Option<(u64, u64)>,
 }
@@ -93,6 +99,21 @@ impl Writes {
 
     pub fn note_listings(&mut self) {
         self.memory.has_listings = true;
+    }
+
+    pub fn note_killed(&mut self, period: Range<u64>) {
+        self.memory.killed.push(period);
+    }
+
+    pub fn list_killed(&self) -> Vec<Range<u64>> {
+        self.memory.killed.clone()
+    }
+
+    /// Notes that a piece has appended to a file. Returns true if that has the lines of earlier starts.
+    pub fn note_append(&mut self, path: &RawText, is_fresh: bool) -> bool {
+        let users = self.users.entry(identify(path)).or_default();
+        users.is_fresh |= is_fresh;
+        !users.is_fresh
     }
 
     pub fn is_scratch(&self, path: &RawText) -> bool {
@@ -205,6 +226,7 @@ impl Writes {
             }
             users.has_many_writers || users.is_used_by_reused || !is_complete
         });
+        memory.killed.retain(|_| !is_complete);
         memory.read_logs.retain(|path| memory.logs.contains_key(path));
         for (path, users) in users.iter() {
             if users.is_temporary && (users.has_reader || users.is_used_by_reused) {

@@ -59,9 +59,7 @@ pub fn list_rows(mut reader: impl BufRead + Seek, name: &str, limit: u32) -> Res
             list.push(&heading.select_cells(cells, &row, name)?)?;
         }
     }
-    list.notes.extend(comments.first().map(|line| {
-        format!("{name}:{line}: skipped {} such as this line", format_count(comments.len() as u64, "comment"))
-    }));
+    list.notes.extend(describe_comments(name, &comments));
     list.notes.extend(marked.map(|line| {
         format!("{name}:{line}: rows that begin with # run like all others; if this one is a comment, remove it")
     }));
@@ -72,6 +70,12 @@ pub fn list_rows(mut reader: impl BufRead + Seek, name: &str, limit: u32) -> Res
         )
     }));
     Ok(list)
+}
+
+/// Returns the note about the comments in these lines.
+fn describe_comments(name: &str, lines: &[u64]) -> Option<String> {
+    let count = format_count(lines.len() as u64, "comment");
+    lines.first().map(|line| format!("{name}:{line}: skipped {count} such as this line"))
 }
 
 /// Returns the note about the first `\"` within a cell.

@@ -96,5 +96,15 @@ fn match_heading(output: &[u8], expected: &[u8]) -> Option<(usize, Vec<u8>)> {
     }
     let heading = find_heading(output)?;
     let names = normalize(&output[heading.names..heading.end]);
-    expected_names.is_none_or(|expected| expected == names).then_some((heading.end, names))
+    expected_names.is_none_or(|expected| has_same_names(&expected, &names)).then_some((heading.end, names))
+}
+
+/// Returns true if two lines differ only in their quotes, separators, other punctuation and the case of letters.
+fn has_same_names(one: &[u8], other: &[u8]) -> bool {
+    let list_words = |line: &[u8]| -> Vec<Vec<u8>> {
+        let words = line.split(|byte| byte.is_ascii() && !byte.is_ascii_alphanumeric());
+        words.filter(|word| !word.is_empty()).map(<[u8]>::to_ascii_lowercase).collect()
+    };
+    let words = list_words(one);
+    one == other || (!words.is_empty() && words == list_words(other))
 }

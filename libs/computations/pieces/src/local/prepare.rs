@@ -51,6 +51,7 @@ impl RunFolder {
         journal.append_all(records).on_path("write", &new)?;
         journal.sync().and_then(|()| fs::rename(&new, self.join("journal"))).on_path("write", &new)?;
         self.sync_entries()?;
+        self.compact_origins(&mut sets)?;
         sets.drop_others(self)?;
         let folder = self.join("bundles");
         for entry in fs::read_dir(&folder).on_path("read", &folder)?.flatten() {

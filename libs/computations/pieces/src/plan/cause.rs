@@ -21,6 +21,14 @@ pub enum CauseKind {
     Gone,
     /// A path has changed while the piece ran.
     ChangedMeanwhile,
+    /// A file was outdated, missing or overwritten by another piece when the piece needed it.
+    Tainted,
+    /// The command or one of its settings differs.
+    Settings,
+    /// `LD_LIBRARY_PATH` leads to another library of this name, or to none.
+    OtherLibrary,
+    /// An exported function of bash is new, gone or different.
+    Function,
     /// `PATH` leads to another program of this name, or to none.
     OtherProgram,
     /// A variable that says where modules are has another value.
@@ -86,6 +94,11 @@ impl Cause {
             CauseKind::Executable => format!("{subject} {is} executable now"),
             CauseKind::Unobserved => "the Marea that has started this one must see which files are used".to_owned(),
             CauseKind::OtherProgram => format!("PATH now leads to another `{}`, or to none", self.path),
+            CauseKind::Tainted => format!("{subject} could not be trusted in the last attempt"),
+            CauseKind::Settings => "the command or its settings have changed".to_owned(),
+            CauseKind::OtherLibrary => format!("LD_LIBRARY_PATH now leads to another {}, or to none", self.path),
+            CauseKind::Function if self.path.0.is_empty() => "other shell functions are exported".to_owned(),
+            CauseKind::Function => format!("the shell function `{}` has changed", self.path),
             CauseKind::Variable => format!("the variable {} has changed", self.path),
             CauseKind::Unrecorded => "the list of the files that were used is lost".to_owned(),
             CauseKind::PipeError => "a program in a pipe has failed, and --pipefail is given".to_owned(),

@@ -98,6 +98,9 @@ impl Template {
     fn fill_words(&self, values: &[SlotValues]) -> Vec<RawText> {
         let mut words = vec![];
         for tokens in &self.words {
+            if matches!(&tokens[..], [Token::Slot(number)] if self.shell_names.contains(number)) {
+                words.push("_".into());
+            }
             for values in values.iter().take(if self.varies(tokens) { usize::MAX } else { 1 }) {
                 let parts = tokens.iter().flat_map(|token| match token {
                     Token::Text(text) => text,
@@ -125,6 +128,9 @@ impl Template {
                 Token::Slot(number) => *number,
             };
             let slot = self.parsed.slots[number];
+            if self.shell_names.contains(&number) {
+                text.extend(["_", slot.separator()].concat().bytes());
+            }
             for (position, values) in
                 values.iter().enumerate().take(if slot.placeholder.varies() { usize::MAX } else { 1 })
             {

@@ -34,7 +34,14 @@ impl Template {
         });
         let foreign = words.iter().find_map(|word| self.find_foreign_placeholder(word));
         let variable = words.iter().find_map(|word| find_replaced_variable(word));
-        [operator, listed, foreign, variable].into_iter().flatten().collect()
+        let reads_arguments =
+            |text: &[u8]| [b"\"$1", b"\"$@"].iter().any(|mark| memchr::memmem::find(text, *mark).is_some());
+        let is_swallowed =
+            !self.names_inner_shell() && self.list_swallowed_values().any(|(_, text)| reads_arguments(&text));
+        let swallowed = is_swallowed.then(|| {
+            "`sh -c TEXT` takes the value of the piece for $0, and not for $1; write `_ {}` after the text".to_owned()
+        });
+        [operator, listed, foreign, variable, swallowed].into_iter().flatten().collect()
     }
 
     /// Returns the warning about a loop over the pieces of a batch that continues after a failure.

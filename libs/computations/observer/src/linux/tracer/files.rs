@@ -14,6 +14,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::{
     Process,
+    closings::ClosingWatch,
     events::EventWriter,
     imports::{ImportWatch, ListingKind},
     paths::{NamedPath, OwnLinks},
@@ -64,6 +65,7 @@ pub(super) struct FileWatch {
     /// True if its paths may refer to other files than those of the tracer.
     is_elsewhere: bool,
     links: OwnLinks,
+    closings: ClosingWatch,
 }
 
 /// A call at which a thread has stopped.
@@ -83,6 +85,14 @@ impl FileWatch {
         self.own_sockets.clear();
         self.is_elsewhere = false;
         self.links = OwnLinks::default();
+        self.closings = ClosingWatch::default();
+    }
+
+    /// Reports the written files that none of these processes has open any more.
+    pub fn report_closed(&mut self, processes: impl Iterator<Item = Tracee> + Clone, events: &mut EventWriter) {
+        if !self.is_elsewhere {
+            self.closings.report_closed(processes, events);
+        }
     }
 
     /// Reports a call of a thread of the process `leader`. Returns what its program does that observing would break.
@@ -151,7 +161,7 @@ impl StoppedCall<'_> {
                 self.watch.is_elsewhere = true;
                 self.note_blind_spot("which mounts files or enters a container");
             }
-            Call::Duplicate | Call::Print { .. } | Call::Signal { .. } | Call::Trace => {}
+            Call::Duplicate | Call::Print { .. } | Call::Signal { .. } | Call::Trace | Call::Cores => {}
         }
         Ok(())
     }
@@ -184,33 +194,47 @@ impl StoppedCall<'_> {
 
     /// Reports an access, and returns the attributes of the file.
     fn note_access(&mut self, access: Access, path: &NamedPath) -> Option<fs::Metadata> {
+        let about = path.read_metadata();
+        self.note_state(access, path, about.as_ref());
+        about
+    }
+
+    fn note_state(&mut self, access: Access, path: &NamedPath, about: Option<&fs::Metadata>) {
         if let Some(folder) = self.process.imports.note_access(access, &path.absolute) {
             self.events.write(&Event::Withdrawal(&folder));
         }
-        self.report_access(access, path)
+        for folder in &path.detours {
+            let folder = NamedPath { is_relative: path.is_relative, ..NamedPath::new(folder.clone()) };
+            self.report_access(Access::Probe, &self.watch.links.resolve(folder, true));
+        }
+        if access.opens_for_writing() {
+            self.watch.closings.add(path, self.events);
+        }
+        self.report_state(access, path, about);
     }
 
-    fn report_access(&mut self, access: Access, path: &NamedPath) -> Option<fs::Metadata> {
-        if path.is_virtual() {
-            return None;
+    fn report_access(&mut self, access: Access, path: &NamedPath) {
+        self.report_state(access, path, path.read_metadata().as_ref());
+    }
+
+    fn report_state(&mut self, access: Access, path: &NamedPath, about: Option<&fs::Metadata>) {
+        if !path.is_virtual() {
+            self.events.write(&Event::Access {
+                access,
+                path: &path.absolute,
+                is_relative: path.is_relative,
+                process: self.leader.0,
+                state: about.map(FileStat::from),
+            });
         }
-        let about = fs::metadata(path.as_path()).ok();
-        let state = about.as_ref().map(FileStat::from);
-        let NamedPath { absolute, is_relative } = path;
-        self.events.write(&Event::Access {
-            access,
-            path: absolute,
-            is_relative: *is_relative,
-            process: self.leader.0,
-            state,
-        });
-        about
     }
 
     /// Reports a call that does not follow a link.
     fn note_link(&mut self, path: &NamedPath, otherwise: Access) {
-        let is_link = !path.is_virtual() && path.as_path().is_symlink();
-        self.note_access(if is_link { Access::ReadLink } else { otherwise }, path);
+        match (!path.is_virtual()).then(|| path.as_path().symlink_metadata().ok()).flatten() {
+            Some(about) if about.is_symlink() => _ = self.note_access(Access::ReadLink, path),
+            about => self.note_state(otherwise, path, about.as_ref()),
+        }
         self.process.imports.forget_stats();
     }
 
@@ -221,7 +245,7 @@ impl StoppedCall<'_> {
             self.events.write(&Event::Move { from: &from.absolute, to: &to.absolute });
         }
         self.watch.links.rename(from, to, is_folder);
-        self.note_access(Access::Write, to);
+        self.note_access(Access::Replace, to);
     }
 
     fn note_open(&mut self, path: NamedPath, flags: i32) {
@@ -239,11 +263,10 @@ impl StoppedCall<'_> {
             self.note_access(Access::Probe, &path);
             return;
         } else if has(libc::O_APPEND) && !has(libc::O_TRUNC) && mode != libc::O_RDONLY {
-            // Many libraries open their logs for reading, too.
-            self.note_access(Access::Append, &path);
+            self.note_access(if mode == libc::O_RDWR { Access::AppendOrRead } else { Access::Append }, &path);
             return;
         } else if mode != libc::O_RDONLY || has(libc::O_CREAT) {
-            self.note_access(Access::Write, &path);
+            self.note_access(if has(libc::O_TRUNC) { Access::Truncate } else { Access::Write }, &path);
         }
         if mode == libc::O_WRONLY || has(libc::O_TRUNC) {
             return;
@@ -298,10 +321,10 @@ impl StoppedCall<'_> {
         }
         self.report_entries(&folder);
         match self.process.imports.note_listing(&folder.absolute) {
-            ListingKind::Search => _ = self.report_access(Access::Search, &folder),
+            ListingKind::Search => self.report_access(Access::Search, &folder),
             ListingKind::Doubtful => self.events.write(&Event::DoubtfulListing(&folder.absolute)),
-            ListingKind::Plain if self.process.programs == 1 => _ = self.report_access(Access::Expand, &folder),
-            ListingKind::Plain => _ = self.report_access(Access::List, &folder),
+            ListingKind::Plain if self.process.programs == 1 => self.report_access(Access::Expand, &folder),
+            ListingKind::Plain => self.report_access(Access::List, &folder),
         }
     }
 

@@ -20,6 +20,8 @@ pub(super) struct NamedPath {
     pub absolute: Vec<u8>,
     /// True if it began with `..`.
     pub is_relative: bool,
+    /// The folders with links that it has left by `..`. Those links are no part of `absolute`.
+    pub detours: Vec<Vec<u8>>,
 }
 
 fn to_path(bytes: &[u8]) -> &Path {
@@ -27,14 +29,15 @@ fn to_path(bytes: &[u8]) -> &Path {
 }
 
 /// Appends a relative path to a folder. With `is_real`, the folder has no links.
-fn append_path(mut folder: Vec<u8>, mut is_real: bool, text: &[u8]) -> Vec<u8> {
+fn append_path(mut folder: Vec<u8>, mut is_real: bool, text: &[u8], detours: &mut Vec<Vec<u8>>) -> Vec<u8> {
     folder.pop_if(|last| *last == b'/');
     for name in text.split(|byte| *byte == b'/').filter(|name| !matches!(*name, b"" | b".")) {
         if name == b".."
             && !is_real
             && let Ok(real) = fs::canonicalize(to_path(&folder))
         {
-            folder = real.into_os_string().into_vec();
+            let named = std::mem::replace(&mut folder, real.into_os_string().into_vec());
+            detours.extend(Some(named).filter(|named| *named != folder));
             is_real = true;
         }
         is_real &= name == b"..";
@@ -56,7 +59,11 @@ impl NamedPath {
         let absolute = fs::read_link(format!("/proc/{}/{link}", tracee.0))?.into_os_string().into_vec();
         // Such as `pipe:[7]`.
         let is_file = absolute.starts_with(b"/");
-        is_file.then_some(Self { absolute, is_relative: false }).ok_or_else(|| io::ErrorKind::NotFound.into())
+        is_file.then(|| Self::new(absolute)).ok_or_else(|| io::ErrorKind::NotFound.into())
+    }
+
+    pub fn new(absolute: Vec<u8>) -> Self {
+        Self { absolute, is_relative: false, detours: vec![] }
     }
 
     /// Completes a path that may begin in an open folder.
@@ -70,11 +77,17 @@ impl NamedPath {
             Self::of_open(tracee, folder)?.absolute
         };
         let is_relative = folder == libc::AT_FDCWD && text.strip_prefix(b"./").unwrap_or(text).starts_with(b"..");
-        Ok(Self { absolute: append_path(start, true, text), is_relative })
+        let mut detours = vec![];
+        Ok(Self { absolute: append_path(start, true, text, &mut detours), is_relative, detours })
     }
 
     pub fn as_path(&self) -> &Path {
         to_path(&self.absolute)
+    }
+
+    /// Returns the attributes of the file, unless it is virtual.
+    pub fn read_metadata(&self) -> Option<fs::Metadata> {
+        (!self.is_virtual()).then(|| fs::metadata(self.as_path()).ok()).flatten()
     }
 
     /// Returns true if its meaning depends on the process, or it is no file in the usual sense.
@@ -117,7 +130,8 @@ impl OwnLinks {
             let Some((end, target)) = ends.filter(|end| self.0.contains(&text[..*end])).find_map(read) else { break };
             let folder =
                 if target.starts_with(b"/") { 0 } else { memchr::memrchr(b'/', &text[..end]).unwrap_or_default() };
-            path.absolute = append_path(text[..folder].to_vec(), folder == 0, &[&target, &text[end..]].concat());
+            let rest = [&target, &text[end..]].concat();
+            path.absolute = append_path(text[..folder].to_vec(), folder == 0, &rest, &mut path.detours);
         }
         path
     }

@@ -3,22 +3,23 @@
 use std::fs;
 
 use observer::{Access, FileKind, FileStat, FileUse};
-use pieces::{
-    RawText,
-    observed::{ObservedPath, PathState},
-};
+use pieces::{RawText, local::VersionKind, observed::PathState};
 
-use super::{Neighbors, TraceOwner, UseReader};
+use super::{Neighbors, TraceOwner, UseReader, describe_stamp};
 use crate::{
-    follow::fingerprint::MAX_COMPARED_BYTES,
+    follow::fingerprint::{MAX_COMPARED_BYTES, stamp_file},
     observe::{
         ObservedFiles,
-        places::{PathClass, is_sqlite_log},
+        origins::{OWN_RUN, WrittenFile},
+        places::{PathClass, Scratch, is_sqlite_log},
+        races::SharedUse,
     },
 };
 
 /// Ends of the names of locks, and of the files that SQLite keeps next to a database.
 const LOCK_ENDINGS: [&str; 7] = [".lock", ".lck", ".pid", "LOCK", "-lock", "-shm", "-journal"];
+/// Accesses after which a file has nothing of its earlier content.
+const OVERWRITES: [Access; 3] = [Access::Truncate, Access::Replace, Access::Remove];
 
 impl UseReader<'_, '_> {
     pub(super) fn read_write(
@@ -29,55 +30,139 @@ impl UseReader<'_, '_> {
         class: PathClass,
         neighbors: &Neighbors<'_>,
     ) {
-        let ObservedFiles { places, writes, states, .. } = self.files;
-        let was_read = used.before.is_some() && used.has_any(&[Access::Read]);
+        let ObservedFiles { places, writes, .. } = self.files;
         let is_named = || {
             used.path.ancestors().any(|path| {
                 self.named.contains(path) && !places.is_temporary_folder(path) && !places.contains_working_folder(path)
             })
         };
-        let is_scratch = class == PathClass::Cache
-            || (places.is_scratch(&used.path, |folder| neighbors.created_folders.contains(folder)) && !is_named());
-        let stat = match after {
-            Some(stat) if !is_scratch && !is_lock(used, stat) => stat,
-            None if was_read && !is_scratch && !used.has_any(&[Access::Write]) => {
-                writes.lock().note_write(&name, self.piece, false);
-                return self.add(name, PathState::Removed);
-            }
-            _ => {
-                writes.lock().note_scratch(&name, after.is_some(), class == PathClass::Cache);
-                // Later commits of another program may be only there.
-                return self
-                    .found
-                    .paths
-                    .extend((!is_scratch && is_sqlite_log(&name)).then_some(ObservedPath(name, PathState::Missing)));
-            }
+        let scratch = match class {
+            PathClass::Cache => Some(Scratch::Setting),
+            _ => places
+                .find_scratch(&used.path, |folder| neighbors.created_folders.contains(folder))
+                .filter(|_| !is_named()),
         };
+        let is_lock = after.or(used.found).is_some_and(|stat| is_lock(used, stat));
+        let is_file = after.or(used.found).is_none_or(|stat| stat.kind == FileKind::File);
+        if is_file && !is_lock {
+            used.reads_earlier.then(|| self.add_carrier(used, &name, class, None));
+            if scratch != Some(Scratch::Setting) || places.is_in_working_folder(&name) {
+                self.add_shared_use(used, &name, after);
+            }
+        }
+        match (after, scratch) {
+            (Some(stat), None) if !is_lock => return self.read_output(used, name, stat, neighbors),
+            (Some(stat), Some(scratch)) if !is_lock => self.read_scratch(used, &name, stat, scratch),
+            (None, None) if used.before.is_some() && !is_lock && self.read_removal(used, &name) => return,
+            _ => {}
+        }
+        writes.lock().note_scratch(&name, after.is_some(), class == PathClass::Cache);
+        // Later commits of another program may be only there.
+        if scratch.is_none() && is_sqlite_log(&name) {
+            self.add(name, PathState::Missing);
+        }
+    }
+
+    fn add_shared_use(&mut self, used: &FileUse, name: &RawText, after: Option<FileStat>) {
+        // Pieces that each put a missing file into its place make the same one.
+        let replaces = used.has_any(&[Access::Replace]) && (used.before.is_some() || after.is_none());
+        let overwrites = replaces || used.has_any(&[Access::Truncate]);
+        let reads = used.has_any(&[Access::Read, Access::Run]);
+        if overwrites || reads {
+            self.found.shared.push((name.clone(), SharedUse { overwrites, reads, updates: used.reads_earlier }));
+        }
+    }
+
+    fn add_version(&mut self, used: &FileUse, name: &RawText, kind: VersionKind, after: Option<FileStat>) {
+        let closed = used.closed.filter(|(_, state)| after.is_some_and(|after| after.has_same_content(*state)));
+        let continues = used.reads_earlier || after.is_none() || !used.has_any(&OVERWRITES);
+        // The state of a link is that of its target, which the piece has not written.
+        if after.is_none() || !used.path.is_symlink() {
+            self.found.written.push(WrittenFile {
+                path: name.clone(),
+                kind,
+                closed: closed.map_or(u32::MAX, |(order, _)| order),
+                earlier: used.before.filter(|_| continues).map(stamp_file),
+                is_sought: used.is_sought,
+            });
+        }
+    }
+
+    /// Returns true if the piece must run again when the file is back.
+    fn read_removal(&mut self, used: &FileUse, name: &RawText) -> bool {
+        let is_packed = used.reads_earlier && !used.has_any(&[Access::List, Access::Expand]);
+        self.add_version(used, name, if is_packed { VersionKind::Packed } else { VersionKind::Removed }, None);
+        let is_made =
+            || self.files.origins().list_versions(name).iter().any(|made| made.run != OWN_RUN && made.is_output());
+        let counts = (used.reads_earlier || is_made()) && !used.has_any(&[Access::Write]);
+        if counts {
+            self.files.writes.lock().note_write(name, self.piece, false);
+            self.add(name.clone(), PathState::Removed);
+        }
+        counts
+    }
+
+    fn read_scratch(&mut self, used: &FileUse, name: &RawText, stat: FileStat, scratch: Scratch) {
+        if stat.kind != FileKind::File {
+            return self.add_version(used, name, VersionKind::Shared(describe_stamp(stat)), Some(stat));
+        }
+        // A file that grows with each piece would be read again and again.
+        let state = match used.before.is_none() || used.has_any(&OVERWRITES) {
+            true => self.files.states.read(&used.path, stat, None, MAX_COMPARED_BYTES),
+            false => describe_stamp(stat),
+        };
+        self.add_version(used, name, VersionKind::Scratch(state), Some(stat));
+        let file_name = || used.path.file_name().unwrap_or_default().to_owned().into();
+        // It may be a result, so its loss is reported.
+        if scratch == Scratch::Stored || (scratch == Scratch::Temporary && (self.has_value)(&file_name())) {
+            self.add(name.clone(), PathState::Log);
+        }
+    }
+
+    fn read_output(&mut self, used: &FileUse, name: RawText, stat: FileStat, neighbors: &Neighbors<'_>) {
+        let ObservedFiles { writes, states, .. } = self.files;
+        let read_state = || states.read(&used.path, stat, None, MAX_COMPARED_BYTES);
+        let mut version = VersionKind::Shared(describe_stamp(stat));
         match stat.kind {
-            FileKind::Other => {}
+            FileKind::Other => return,
             FileKind::Folder => {
                 writes.lock().note_entry(&name);
                 if used.has_any(&[Access::List, Access::Expand]) {
                     self.read_folder(used, name.clone(), neighbors);
                 }
                 if !neighbors.has_children(&used.path) && self.owner != TraceOwner::Opening {
-                    self.add(name, PathState::OutputFolder);
+                    self.add(name.clone(), PathState::OutputFolder);
                 }
             }
             FileKind::File if self.owner == TraceOwner::Opening || self.is_still_written(used) => {
                 writes.lock().note_log(&name, used.has_any(&[Access::Read]));
-                if used.has_any(&[Access::Read]) {
-                    self.add(name, PathState::Read(states.read(&used.path, stat, None, MAX_COMPARED_BYTES)));
-                }
+                let is_read = used.has_any(&[Access::Read]);
+                self.add(name.clone(), if is_read { PathState::Read(read_state()) } else { PathState::Log });
             }
             FileKind::File => {
-                let is_appended =
-                    used.has_any(&[Access::Append]) && !used.has_any(&[Access::Write, Access::Read, Access::Remove]);
-                let is_log = writes.lock().note_write(&name, self.piece, was_read) || is_appended;
-                let state = || PathState::Output(states.read(&used.path, stat, None, MAX_COMPARED_BYTES));
-                self.add(name, if is_log { PathState::Log } else { state() });
+                let is_appended = used.has_any(&[Access::Append]) && !used.has_any(&[Access::Write, Access::Remove]);
+                if is_appended && writes.lock().note_append(&name, self.is_fresh(used, &name)) {
+                    self.found.appended.push(name.clone());
+                }
+                let is_only_appended = is_appended && !used.has_any(&[Access::Read]);
+                let is_log = writes.lock().note_write(&name, self.piece, used.reads_earlier) || is_only_appended;
+                if !is_log || used.has_any(&OVERWRITES) {
+                    version = VersionKind::Output(read_state());
+                }
+                let output = version.state().filter(|_| !is_log);
+                self.add(name.clone(), output.map_or(PathState::Log, PathState::Output));
             }
         }
+        self.add_version(used, &name, version, Some(stat));
+    }
+
+    /// Returns true if a file had nothing that the pieces of this run have appended.
+    fn is_fresh(&self, used: &FileUse, name: &RawText) -> bool {
+        let is_foreign = |before| {
+            let version = self.files.origins().find_earlier(name, stamp_file(before));
+            version.is_some_and(|version| version.run != OWN_RUN && version.file().edited.is_empty())
+        };
+        used.before.is_none_or(|before| before.bytes == 0 || is_foreign(before))
     }
 
     /// Returns true if the writer of a file may write more: it is a daemon, or a resident process that keeps it open.
@@ -96,13 +181,17 @@ impl UseReader<'_, '_> {
 
 /// Returns true if a path that was opened for writing has changed. SQLite opens a database so even to read it.
 pub(super) fn has_written(used: &FileUse, after: Option<FileStat>) -> bool {
+    let may_only_read = used.has_any(&[Access::AppendOrRead]) && !used.has_any(&[Access::Write]);
     match (used.before, after) {
+        // Programs create a missing list by opening it to append.
+        (None, Some(after)) if may_only_read => after.bytes > 0,
         (None, None) => used.has_any(&[Access::Write, Access::Append, Access::MakeFolder]),
         (Some(before), Some(after)) if before.kind == FileKind::Folder => {
             after.kind != FileKind::Folder || before.inode != after.inode
         }
         (Some(before), Some(after)) => {
-            !before.has_same_content(after) || (used.writer.is_some() && !used.has_any(&[Access::Read]))
+            !before.has_same_content(after)
+                || (used.writer.is_some() && !used.has_any(&[Access::Read]) && !may_only_read)
         }
         _ => true,
     }

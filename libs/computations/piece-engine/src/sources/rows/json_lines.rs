@@ -8,14 +8,21 @@ use std::{
 use document::csv::{normalize_name, remove_byte_order_mark, skip_byte_order_mark};
 use pieces::{Error, IoContext as _, Piece, PieceKind, PieceList, RawText, Result, results::parse_texts};
 
-use super::MAX_COLUMNS;
+use super::{MAX_COLUMNS, describe_comments};
 
 /// Longest line. The values of a piece have a lower limit, but JSON may spell them with escapes.
 const MAX_LINE_BYTES: u64 = 1 << 20;
 
-/// Returns true if a text begins with an object of JSON. Fails if it begins with a list of them.
+fn is_comment(line: &[u8]) -> bool {
+    line.starts_with(b"#") || line.starts_with(b"//")
+}
+
+/// Returns true if a text begins with an object of JSON, after any comments. Fails if it begins with a list of them.
 pub(super) fn is_json_lines(beginning: &[u8], name: &str) -> Result<bool> {
-    let text = skip_byte_order_mark(beginning).trim_ascii_start();
+    let mut text = skip_byte_order_mark(beginning).trim_ascii_start();
+    while is_comment(text) {
+        text = memchr::memchr(b'\n', text).map_or(&[], |end| text[end..].trim_ascii_start());
+    }
     let begins_object =
         |text: &[u8]| text.strip_prefix(b"{").is_some_and(|rest| rest.trim_ascii_start().starts_with(b"\""));
     if text.strip_prefix(b"[").is_some_and(|rest| begins_object(rest.trim_ascii_start())) {
@@ -29,7 +36,7 @@ pub(super) fn is_json_lines(beginning: &[u8], name: &str) -> Result<bool> {
 pub(super) fn list_objects(mut reader: impl BufRead + Seek, name: &str, limit: u32) -> Result<PieceList> {
     let mut columns = vec![];
     let mut positions = HashMap::new();
-    visit_objects(&mut reader, name, |fields| {
+    let comments = visit_objects(&mut reader, name, |fields| {
         for (key, _) in fields {
             positions.entry(key).or_insert_with_key(|key| {
                 columns.push(key.clone());
@@ -52,6 +59,7 @@ pub(super) fn list_objects(mut reader: impl BufRead + Seek, name: &str, limit: u
         }
     }
     let mut list = PieceList::new(PieceKind::Rows(columns), limit)?;
+    list.notes.extend(describe_comments(name, &comments));
     reader.rewind().during(&format!("read {name}"))?;
     visit_objects(&mut reader, name, |fields| {
         let mut cells = vec![RawText::default(); positions.len()];
@@ -61,11 +69,13 @@ pub(super) fn list_objects(mut reader: impl BufRead + Seek, name: &str, limit: u
     Ok(list)
 }
 
+/// Returns the numbers of the lines with comments.
 fn visit_objects(
     reader: &mut impl BufRead,
     name: &str,
     mut visit: impl FnMut(Vec<(String, String)>) -> Result<()>,
-) -> Result<()> {
+) -> Result<Vec<u64>> {
+    let mut comments = vec![];
     let action = format!("read {name}");
     for number in 1u64.. {
         let mut line = vec![];
@@ -80,11 +90,12 @@ fn visit_objects(
             Err(_) => return refuse("is not UTF-8", "save the file as UTF-8"),
             Ok((_, Some(fields))) => visit(fields)?,
             Ok(("" | "{}", None)) => {}
+            Ok((text, None)) if is_comment(text.as_bytes()) => comments.push(number),
             Ok(_) => {
                 let hint = "expected one object per line, as `jq -c` prints them; the file may be cut off";
                 return refuse("is no whole object of JSON", hint);
             }
         }
     }
-    Ok(())
+    Ok(comments)
 }

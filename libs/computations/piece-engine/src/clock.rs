@@ -1,0 +1,6 @@
+//! The time that records and origins store.
+
+/// Returns the microseconds since 1970.
+pub(crate) fn read_clock() -> u64 {
+    jiff::Timestamp::now().as_microsecond().unsigned_abs()
+}

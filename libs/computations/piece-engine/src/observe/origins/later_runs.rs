@@ -1,0 +1,125 @@
+//! Decides when a change by a later run is no reason to repeat a piece: that run has edited, packed or removed the file.
+
+use std::collections::HashSet;
+
+use pieces::{
+    Fingerprint, RawText, Start, WRITE_BITS,
+    local::{FileVersion, VersionKind},
+    observed::{ObservedPath, PathState},
+};
+
+use super::{OWN_RUN, Version};
+use crate::observe::{
+    ObservedFiles,
+    examine::{Finding, Viewer},
+};
+
+impl ObservedFiles {
+    /// Returns true if a later run accounts for the change of a path. `now` is the state of the file, if it exists.
+    pub(in crate::observe) fn is_later_work(
+        &self,
+        viewer: Viewer,
+        ObservedPath(path, state): &ObservedPath,
+        now: Option<Fingerprint>,
+        findings: &mut Vec<Finding>,
+    ) -> bool {
+        let origins = self.origins();
+        let later = match now {
+            Some(now) => origins.find_current(path, now),
+            None if path.as_path().symlink_metadata().is_err() => origins.find_removal(path),
+            None => None,
+        };
+        let stamp = state.fingerprint().map(|state| state.stamp & WRITE_BITS);
+        let continues = |later: &Version| match stamp {
+            Some(stamp) if now.is_some() || origins.is_of(later, path) => later.file().edited.contains(&stamp),
+            _ => now.is_none(),
+        };
+        let Some(later) = later.filter(|later| later.run != viewer.run && continues(later)) else { return false };
+        let versions = origins.list_versions(path);
+        match state {
+            PathState::Output(_) | PathState::OutputFolder => {
+                let own = versions.iter().find(|version| version.run == viewer.run);
+                // Repeating an edit would not bring the file back, but apply the edit twice.
+                let is_edit = own.is_some_and(|own| !own.file().edited.is_empty());
+                let is_wanted = || origins.is_wanted(path, own.map_or(0, |own| own.origin.ended));
+                is_edit || (!is_wanted() && self.would_reuse(&later, viewer))
+            }
+            PathState::Log => true,
+            PathState::Missing | PathState::Disturbed | PathState::Tainted => false,
+            _ if now.is_some() => self.find_skipped_maker(&later).is_some_and(|maker| Some(maker) == stamp),
+            _ => self.accepts_removal(path, &later, findings),
+        }
+    }
+
+    /// Returns true if a removed input repeats nothing: a piece has made it, or it was packed.
+    fn accepts_removal(&self, path: &RawText, removal: &Version, findings: &mut Vec<Finding>) -> bool {
+        let is_made = self.origins().list_versions(path).iter().any(|version| version.file().kind.state().is_some());
+        let is_packed = removal.file().kind == VersionKind::Packed;
+        if is_packed && !is_made {
+            let run = &self.origins().run(removal.run).name;
+            let note = format!(
+                "reused results come from {path}, which the run `{run}` has packed or moved since; to compute them without it, use --again"
+            );
+            findings.push(Finding::Remark("packed input", note));
+        }
+        is_packed || is_made
+    }
+
+    /// If a version is an edit of another run's output, and that run has been started last, returns the stamp of that
+    /// output. The steps are being started again then, and those before the edit have seen that output.
+    pub(super) fn find_skipped_maker(&self, edit: &Version) -> Option<u64> {
+        let origins = self.origins();
+        let is_skipped = |maker: &Version| origins.run(maker.run).start > origins.run(edit.run).start;
+        let find = |stamp: &&u64| origins.find_earlier(&edit.file().path, **stamp).as_ref().is_some_and(is_skipped);
+        edit.file().edited.iter().rev().find(find).copied()
+    }
+
+    /// Returns true if the piece of a version need not run again, so that it does not need its input back.
+    fn would_reuse(&self, version: &Version, viewer: Viewer) -> bool {
+        let key = (version.run, version.offset);
+        if let Some(known) = self.verdicts.lock().reusable.get(&key) {
+            return *known;
+        }
+        let Some(inner) = viewer.enter(version.run) else { return true };
+        let mut findings = vec![];
+        for file in &version.origin.files {
+            if let VersionKind::Output(state) = file.kind {
+                self.examine_as(inner, &ObservedPath(file.path.clone(), PathState::Output(state)), &mut findings);
+            }
+        }
+        let has_outputs = !findings.iter().any(Finding::is_change);
+        let staleness = || self.find_staleness_of_parts(version, usize::MAX, viewer);
+        let is_reusable =
+            has_outputs && !version.origin.has_failed && staleness().is_none_or(|found| found.run.is_none());
+        self.verdicts.lock().reusable.insert(key, is_reusable);
+        is_reusable
+    }
+
+    /// Returns true if a later run has removed an entry of a folder since a listing, or has packed such entries into
+    /// this new one. `gone` has the paths of all entries that are gone.
+    pub(in crate::observe) fn is_later_entry(
+        &self,
+        viewer: Viewer,
+        path: &RawText,
+        gone: &HashSet<RawText>,
+        listed: Start,
+        findings: &mut Vec<Finding>,
+    ) -> bool {
+        let is_later = |version: &Version| version.run != viewer.run && version.origin.ended >= listed * 1_000;
+        if gone.contains(path) {
+            let removal = self.origins().find_removal(path).filter(is_later);
+            return removal.is_some_and(|removal| self.accepts_removal(path, &removal, findings));
+        }
+        let is_packed = |file: &FileVersion| file.kind == VersionKind::Packed && gone.contains(&file.path);
+        let find_version = || self.origins().find_current(path, self.states.read_path(path.as_path())?);
+        !gone.is_empty() && find_version().filter(is_later).is_some_and(|new| new.origin.files.iter().any(is_packed))
+    }
+
+    /// Returns true if the pieces have appended to another run's output, and that run has made it again since.
+    pub(in crate::observe) fn is_made_again(&self, path: &RawText) -> bool {
+        let versions = self.origins().list_versions(path);
+        let own = versions.iter().find(|version| version.run == OWN_RUN && !version.file().edited.is_empty());
+        let is_new = |latest: &Version| latest.run != OWN_RUN && latest.is_output() && latest.file().edited.is_empty();
+        own.is_some() && versions.first().is_some_and(is_new)
+    }
+}

@@ -1,0 +1,225 @@
+//! Decides whether a file is outdated: something that its piece had read has changed since.
+
+use std::{collections::HashMap, sync::Arc};
+
+use pieces::{
+    RawText,
+    local::VersionKind,
+    observed::{Listing, ObservedPath, PathSet, PathState, SetId},
+    pattern::PathPattern,
+    plan::{Cause, CauseKind},
+};
+
+use super::{OWN_RUN, Version};
+use crate::observe::{
+    ObservedFiles,
+    examine::{Finding, Viewer},
+};
+
+/// Maximum number of parts of origins whose verdicts are remembered. All are forgotten then.
+const MAX_PART_VERDICTS: usize = 10_000;
+
+/// Why a file is outdated.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in crate::observe) struct Staleness {
+    /// The change at the beginning of its chain of origins.
+    pub cause: Cause,
+    /// The file of its own origin that has changed or is outdated.
+    pub source: RawText,
+    /// The first run to repeat; `None` if that would not help, because the chain has an outdated cache.
+    pub run: Option<usize>,
+}
+
+/// A file that a piece has read, and that is outdated.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in crate::observe) struct OutdatedFile {
+    pub path: RawText,
+    pub staleness: Staleness,
+}
+
+/// What has happened to some paths of an origin.
+#[derive(Default)]
+pub(super) struct Verdict {
+    /// Those that are unchanged.
+    pub current: Vec<ObservedPath>,
+    pub changes: Vec<Staleness>,
+}
+
+#[derive(Clone)]
+struct SetVerdict {
+    own: Arc<Verdict>,
+    parent: Option<SetId>,
+    /// The change that counts most, in the set or in its parents.
+    worst: Option<Staleness>,
+}
+
+/// What is known about the origins, by their runs.
+#[derive(Default)]
+pub(in crate::observe) struct Verdicts {
+    sets: HashMap<(usize, SetId), SetVerdict>,
+    /// By the offset of the origin and the position of the part.
+    parts: HashMap<(usize, u64, usize), Arc<Verdict>>,
+    /// True for the origins whose pieces their runs would reuse.
+    pub(super) reusable: HashMap<(usize, u64), bool>,
+}
+
+fn choose_worst<'s>(changes: impl Iterator<Item = &'s Staleness>) -> Option<Staleness> {
+    changes.min_by_key(|change| change.run.is_none()).cloned()
+}
+
+impl ObservedFiles {
+    /// Returns why a version is outdated.
+    pub(in crate::observe) fn find_staleness(&self, version: &Version, viewer: Viewer) -> Option<Staleness> {
+        self.find_staleness_of_parts(version, version.file().parts, viewer)
+    }
+
+    /// Does the same for this many parts of its origin.
+    pub(super) fn find_staleness_of_parts(&self, version: &Version, parts: usize, viewer: Viewer) -> Option<Staleness> {
+        let viewer = viewer.enter(version.run).filter(|_| !self.is_of_this_start(version))?;
+        let mut changes = vec![];
+        for (position, part) in version.origin.reads.iter().enumerate().take(parts) {
+            changes.extend(choose_worst(self.judge_part(version, position, viewer).changes.iter()));
+            changes.extend(part.sets.iter().filter_map(|id| self.judge_set(version, *id, viewer)?.worst));
+        }
+        choose_worst(changes.iter())
+    }
+
+    pub(super) fn is_of_this_start(&self, version: &Version) -> bool {
+        version.run == OWN_RUN && version.origin.start == self.start.time
+    }
+
+    /// Returns the change of the command since the own run has made a version.
+    pub(in crate::observe) fn find_other_settings(&self, version: &Version) -> Option<Staleness> {
+        let settings = version.origin.settings;
+        let differs = version.run == OWN_RUN && settings != 0 && self.start.settings.is_some_and(|now| now != settings);
+        let cause = Cause::without_path(CauseKind::Settings);
+        differs.then_some(Staleness { cause, source: RawText::default(), run: Some(OWN_RUN) })
+    }
+
+    /// Returns the verdicts about all that the piece of a version had read, each with true if other pieces share its paths.
+    pub(super) fn list_verdicts(&self, version: &Version) -> Vec<(Arc<Verdict>, bool)> {
+        let viewer = Viewer::of_run(version.run);
+        let mut verdicts = vec![];
+        for (position, part) in version.origin.reads.iter().enumerate().take(version.file().parts) {
+            verdicts.push((self.judge_part(version, position, viewer), false));
+            for id in &part.sets {
+                let judge = |id: Option<SetId>| self.judge_set(version, id?, viewer);
+                verdicts.extend(
+                    std::iter::successors(judge(Some(*id)), |set| judge(set.parent)).map(|set| (set.own, true)),
+                );
+            }
+        }
+        verdicts
+    }
+
+    fn judge_part(&self, version: &Version, position: usize, viewer: Viewer) -> Arc<Verdict> {
+        let key = (version.run, version.offset, position);
+        if let Some(known) = self.verdicts.lock().parts.get(&key) {
+            return Arc::clone(known);
+        }
+        let verdict = Arc::new(self.judge_paths(version, &version.origin.reads[position].paths, viewer));
+        let parts = &mut self.verdicts.lock().parts;
+        if parts.len() == MAX_PART_VERDICTS {
+            parts.clear();
+        }
+        parts.insert(key, Arc::clone(&verdict));
+        verdict
+    }
+
+    fn find_set(&self, run: usize, id: SetId) -> Option<Arc<PathSet>> {
+        if run == OWN_RUN { self.sets.lock().find(id) } else { self.origins().find_foreign_set(run, id) }
+    }
+
+    /// Returns `None` if the set is lost.
+    fn judge_set(&self, version: &Version, id: SetId, viewer: Viewer) -> Option<SetVerdict> {
+        let find_known = |id: SetId| self.verdicts.lock().sets.get(&(version.run, id)).cloned();
+        let mut pending = vec![];
+        let mut next = Some(id);
+        while let Some(id) = next.filter(|id| find_known(*id).is_none()) {
+            let set = self.find_set(version.run, id)?;
+            next = set.parent;
+            pending.push((id, set));
+        }
+        let mut verdict = next.and_then(find_known);
+        for (id, set) in pending.into_iter().rev() {
+            let own = Arc::new(self.judge_paths(version, &set.paths, viewer));
+            let inherited = verdict.and_then(|parent| parent.worst);
+            let worst = choose_worst(own.changes.iter().chain(&inherited));
+            let judged = SetVerdict { own, parent: set.parent, worst };
+            self.verdicts.lock().sets.insert((version.run, id), judged.clone());
+            verdict = Some(judged);
+        }
+        verdict
+    }
+
+    fn judge_paths(&self, version: &Version, paths: &[ObservedPath], viewer: Viewer) -> Verdict {
+        if self.is_of_this_start(version) {
+            let current = paths.iter().filter_map(|path| self.import_path(version.run, path)).collect();
+            return Verdict { current, changes: vec![] };
+        }
+        let ignored: Vec<PathPattern> =
+            version.origin.ignored.iter().filter_map(|text| PathPattern::parse(&text.0, true)).collect();
+        let counts = |change: &Staleness| {
+            !self.places.matches_any(&ignored, change.source.as_path()) && !self.is_own_work(version.run, change)
+        };
+        let mut verdict = Verdict::default();
+        for path in paths.iter().filter_map(|path| self.import_path(version.run, path)) {
+            let mut findings = vec![];
+            self.examine_as(viewer, &path, &mut findings);
+            let is_changed = findings.iter().any(Finding::is_change);
+            let describe = |finding| match finding {
+                Finding::Change(cause) => {
+                    let run = Some(version.run).filter(|_| cause.kind != CauseKind::Tainted);
+                    Some(Staleness { source: cause.path.clone(), cause, run })
+                }
+                Finding::Outdated(OutdatedFile { path, staleness }) => Some(Staleness { source: path, ..staleness }),
+                _ => None,
+            };
+            verdict.changes.extend(findings.into_iter().filter_map(describe).filter(&counts));
+            verdict.current.extend(Some(path).filter(|_| !is_changed));
+        }
+        verdict
+    }
+
+    /// Returns a path of an origin as this start can examine it; `None` if it cannot make a file outdated.
+    fn import_path(&self, run: usize, path: &ObservedPath) -> Option<ObservedPath> {
+        match &path.1 {
+            state if state.is_write() => None,
+            PathState::System(_) | PathState::Searched(_) => None,
+            _ if run == OWN_RUN => Some(path.clone()),
+            // Each run has an environment of its own.
+            PathState::Program(_) | PathState::Library(_) | PathState::Variable(_) => None,
+            // Only that run knows which entries are its saved or redirected results.
+            PathState::Listed(listing) if path.0.0 == b"." && listing.patterns.is_empty() => None,
+            PathState::Listed(listing) => {
+                let names = self.sets.lock().add(PathSet::clone(&*self.find_set(run, listing.names)?));
+                Some(ObservedPath(path.0.clone(), PathState::Listed(Listing { names, ..listing.clone() })))
+            }
+            _ => Some(path.clone()),
+        }
+    }
+
+    /// Returns true if the pieces of a run have caused a change themselves: by a new file, or in a log or a cache.
+    fn is_own_work(&self, run: usize, Staleness { cause, source, .. }: &Staleness) -> bool {
+        let is_new = matches!(cause.kind, CauseKind::Appeared | CauseKind::NewEntry);
+        let explains = |version: &Version| match version.file().kind {
+            _ if version.run != run => false,
+            VersionKind::Shared(_) => true,
+            VersionKind::Scratch(_) => run != OWN_RUN || is_new,
+            _ => is_new,
+        };
+        cause.path == *source
+            && cause.kind != CauseKind::Tainted
+            && self.origins().list_versions(source).iter().any(explains)
+    }
+
+    /// Returns the warning about an outdated file.
+    pub(in crate::observe) fn describe_outdated(&self, OutdatedFile { path, staleness }: &OutdatedFile) -> String {
+        let reason = staleness.cause.describe(false);
+        let advice = match staleness.run.filter(|run| *run != OWN_RUN) {
+            Some(run) => format!("start the run `{}` again, and then the later steps", self.origins().run(run).name),
+            None => "delete it, and start again".to_owned(),
+        };
+        format!("warning: pieces have read {path}, which is outdated, because {reason}; {advice}")
+    }
+}

@@ -29,7 +29,8 @@ class PiecesFailed(Error):
     """Some pieces failed. The same call again runs only the pieces that have no result.
 
     `results` has one entry per piece, in order: the function's result for `map`, the row for `run`, and None if the
-    piece failed or did not finish. `rows` describes every piece, as in `Result`.
+    piece failed or did not finish. `rows` describes every piece, as in `Result`. An iterator of `Pool` raises this
+    for one item, and fills only `failures`.
     """
 
     def __init__(

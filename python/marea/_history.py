@@ -1,6 +1,6 @@
 """Remembers hashes of the parts of a pool's function, so that the next start can name the part that has changed.
 
-Which results are reused never depends on this record.
+The record only explains; it never decides which results are reused.
 """
 
 from __future__ import annotations

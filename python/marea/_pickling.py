@@ -1,4 +1,4 @@
-"""Pickles the items of a pool so that equal ones have equal bytes in every process, and hashes its function.
+"""Pickles values so that equal ones have equal bytes in every process, and hashes the function of a pool.
 
 cloudpickle's bytes differ between two kernels: they have the file name of a cell, line numbers, random ids of classes,
 and the order of sets. So a function travels as cloudpickle writes it, but counts by a hash without these.
@@ -17,35 +17,41 @@ import numbers
 import os
 import pickle
 import sys
-import tempfile
 import types
 import typing
 import uuid
-from collections.abc import Mapping
-from pathlib import Path, PurePath
-from typing import Any, BinaryIO
+from pathlib import PurePath
+from typing import Any
 
 import cloudpickle
 
 from ._shared_state import find_mapped_file, reduce_mapped_array, reduce_process_state
 from ._variables import list_imports, list_names, list_used_globals
 from ._worker.marea_pool_watch import is_generator, read_cell
-from ._worker.marea_pool_worker import MAX_PICKLE_BYTES, MODULE_NAME, PROTOCOL, SCALARS
+from ._worker.marea_pool_worker import PROTOCOL, SCALARS
 
-# A larger pickle is a file. The values of a piece on a cluster may have 4 KiB on average.
-MAX_INLINE_BYTES = 1536
-# An item with at most this many parts may be a tuple of arguments, which other items share.
-MAX_PARTS = 32
 CACHED_FUNCTION: type[Any] = type(functools.lru_cache()(len))
 DEFINITION_TYPES = (type, types.FunctionType, CACHED_FUNCTION)
 CODE_FIELDS = ("code", "consts", "names", "varnames", "freevars", "cellvars", "name", "flags", "exceptiontable")
 CODE_FIELDS += ("argcount", "posonlyargcount", "kwonlyargcount")  # type: ignore[assignment]
 # Attributes of classes that depend on their place in a file, or that Python fills when it needs them.
-INCIDENTAL_ATTRIBUTES = ("__dict__", "__weakref__", "__doc__", "__slotnames__", "_abc_impl", "__firstlineno__")
-INCIDENTAL_ATTRIBUTES += ("__static_attributes__", "__annotat")  # type: ignore[assignment]
+INCIDENTAL_ATTRIBUTES: tuple[str, ...] = (
+    "__dict__",
+    "__weakref__",
+    "__doc__",
+    "__slotnames__",
+    "_abc_impl",
+    "__firstlineno__",
+)
+INCIDENTAL_ATTRIBUTES += ("__static_attributes__", "__annotat")
 # pydantic derives these from the fields of a model. They have addresses, and the variables around the class.
-INCIDENTAL_ATTRIBUTES += ("__pydantic_core_schema__", "__pydantic_validator__", "__pydantic_serializer__")  # type: ignore[assignment]
-INCIDENTAL_ATTRIBUTES += ("__pydantic_parent_namespace__", "__pydantic_setattr_handlers__")  # type: ignore[assignment]
+INCIDENTAL_ATTRIBUTES += (
+    "__pydantic_core_schema__",
+    "__pydantic_validator__",
+    "__pydantic_serializer__",
+    "__pydantic_parent_namespace__",
+    "__pydantic_setattr_handlers__",
+)
 # The members of a set are ordered by this much of their pickles.
 MAX_MEMBER_BYTES = 1 << 16
 
@@ -339,71 +345,3 @@ class ItemPickler(StablePickler):
         is_definition = isinstance(value, DEFINITION_TYPES) and self.references.is_sent(value)
         is_compiled = str(type(value).__module__).startswith("numba.") and callable(value)
         return self.references.register(value) if is_definition or is_compiled else None
-
-
-class ItemWriter:
-    """Pickles items. Large ones and their large parts become files, which are named by their content."""
-
-    def __init__(self, folder: Path, references: References) -> None:
-        self.folder = folder
-        self.references = references
-        # The objects that are files, by their identities.
-        self.written: dict[int, tuple[Any, str]] = {}
-
-    def write_item(self, item: Any) -> tuple[bytes, list[str]]:
-        """Returns a short pickle, and the names of the files that it refers to."""
-        data = self.pickle_inline(item, {})
-        if data is not None:
-            return data, []
-        values = item.values() if type(item) is dict else item if type(item) in (tuple, list) else ()
-        parts: dict[int, tuple[str, int]] = {}
-        for part in values if len(values) <= MAX_PARTS else ():
-            if id(part) not in parts and (id(part) in self.written or self.pickle_inline(part, {}) is None):
-                parts[id(part)] = (self.write_file(part), len(parts))
-        data = self.pickle_inline(item, parts) if parts else None
-        if data is None:
-            parts = {id(item): (self.write_file(item), 0)}
-            data = self.pickle_inline(item, parts)
-        return data or b"", [name for name, _ in parts.values()]
-
-    def pickle_inline(self, value: Any, parts: dict[int, tuple[str, int]]) -> bytes | None:
-        if type(value) in SCALARS and not parts:
-            data = pickle.dumps(value, PROTOCOL) if sys.getsizeof(value) <= 4 * MAX_INLINE_BYTES else None
-            return data if data and len(data) <= MAX_INLINE_BYTES else None
-        output = io.BytesIO()
-        try:
-            ItemPickler(Sink(output, MAX_INLINE_BYTES), self.references, parts).dump(value)
-        except TooLarge:
-            return None
-        return output.getvalue()
-
-    def write_file(self, value: Any) -> str:
-        if id(value) not in self.written:
-            with tempfile.NamedTemporaryFile(dir=self.folder, delete=False) as file:
-                sink = Sink(file, MAX_PICKLE_BYTES)
-                ItemPickler(sink, self.references, {}).dump(value)
-            name = sink.hash.hexdigest()[:32]
-            os.replace(file.name, self.folder / name)
-            self.written[id(value)] = (value, name)
-        return self.written[id(value)][1]
-
-
-class ResultUnpickler(pickle.Unpickler):
-    """Gives results the classes of this process, and adds the findings of their workers to a set."""
-
-    def __init__(self, file: BinaryIO, definitions: Mapping[bytes, Any], findings: set[tuple[str, str]]) -> None:
-        super().__init__(file)
-        self.definitions = definitions
-        self.findings = findings
-
-    def find_class(self, module: str, name: str) -> Any:
-        if module != MODULE_NAME:
-            return super().find_class(module, name)
-        # No method of this object, whose memo would then keep it and the result alive.
-        take = functools.partial(take_findings, self.findings)
-        return self.definitions.__getitem__ if name == "find_definition" else take
-
-
-def take_findings(all_findings: set[tuple[str, str]], result: Any, findings: list[tuple[str, str]]) -> Any:
-    all_findings.update(findings)
-    return result

@@ -15,16 +15,15 @@ from typing import Any, BinaryIO
 from ._errors import Error
 from ._findings import describe_findings, describe_unused_variables
 from ._history import History
+from ._items import ResultUnpickler
 from ._map import derive_name
 from ._options import format_option, format_value, list_values
-from ._pickling import ResultUnpickler
 from ._program import StreamReader
 from ._progress import ExplainedProgress, choose_progress
 from ._run import Run
 from ._staging import CLUSTER_FOLDER, WORKER_FILE, Calling, create_folder, stage_job
 from ._warnings import warn
-from ._worker.marea_pool_main import FOLDER_VARIABLE
-from ._worker.marea_pool_worker import mark_result
+from ._worker.marea_pool_worker import FOLDER_VARIABLE, mark_result
 
 # Functions of the same name share a run, which cannot start twice at the same time.
 run_locks: dict[str, threading.Lock] = {}
@@ -71,9 +70,9 @@ class PoolStart:
             if calling.is_on_cluster:
                 options.update(call=f"{CLUSTER_FOLDER}/{WORKER_FILE.name}:call", attach=self.folder)
             else:
-                # Another version of this package reuses the results, and the pieces have the hashes of the memmaps.
+                # The pieces have the hashes of these files.
                 mapped = [whole.filename for whole in self.job.references.shared_maps.values()]
-                ignored = [*list_values(options.get("ignore") or []), "marea_pool_*.py", *mapped]
+                ignored = [*list_values(options.get("ignore") or []), *mapped]
                 options.update(call=f"{WORKER_FILE}:call", ignore=ignored)
             # Calls of an outer pool would otherwise start the same run at the same time. That pool keeps the results.
             is_inner = FOLDER_VARIABLE in os.environ and not calling.is_on_cluster

@@ -21,7 +21,8 @@ from typing import Any
 from ._errors import Error, Failure, PiecesFailed
 from ._pool_start import PoolStart
 from ._run import list_failures
-from ._worker.marea_pool_worker import EARLY_FOLDER, LENGTH_BYTES, RESULT_MARK, mark_result
+from ._worker.marea_pool_job import EARLY_FOLDER, LENGTH_BYTES
+from ._worker.marea_pool_worker import RESULT_MARK, mark_result
 
 MARK_BYTES = len(mark_result(""))
 # Pause of a waiting iterator between two looks at the workers' files.

@@ -1,4 +1,4 @@
-"""Pickles by reference what a forked worker would share with its script, or own itself. A copy would behave otherwise."""
+"""Pickles by reference the state that must not be a copy: the environment, global generators, and memmaps."""
 
 from __future__ import annotations
 

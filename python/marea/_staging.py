@@ -22,13 +22,16 @@ import cloudpickle
 
 from ._environment import ScriptState, read_script_state
 from ._errors import Error
+from ._items import ItemWriter
 from ._module_values import ValueCollector
 from ._modules import list_import_folders
-from ._pickling import FunctionPickler, ItemWriter, References, TooLarge
+from ._pickling import FunctionPickler, References, TooLarge
 from ._shared_state import hash_mapped_file
 from ._tables import encode_csv_row
 from ._warnings import warn
 from ._worker import marea_pool_worker
+from ._worker.marea_pool_caches import MAX_TEXT_BYTES, MAX_TEXTS, list_texts
+from ._worker.marea_pool_job import JOB_MODULE
 from ._worker.marea_pool_watch import COPIED_GENERATOR, is_numpy_seeded
 from ._worker.marea_pool_worker import VALUE_MARK
 
@@ -39,9 +42,7 @@ WORKER_FILE = Path(marea_pool_worker.__file__).absolute()
 FORMAT = 1
 # A folder is locked within this time after it was created.
 LOCK_SECONDS = 60
-# Limits of the texts by which people and Marea recognize an item.
-MAX_TEXTS = 16
-MAX_TEXT_BYTES = 300
+# Limit of the texts by which people and Marea recognize an item.
 MAX_LABEL_BYTES = 1500
 
 
@@ -205,8 +206,10 @@ def write_function(folder: Path, calling: Calling, collector: ValueCollector) ->
         "main": {name: value for name, value in list(script.items()) if id(value) in sent},
         "generators": list(references.generators.values()),
     }
-    with explain_errors("the function"), open(folder / "function.pickle", "wb") as file:
+    with explain_errors("the function"), open(folder / "parts.pickle", "wb") as file:
         FunctionPickler(file, references).dump(parts)
+    # This pickle calls `load_job()`.
+    (folder / "function.pickle").write_text(f"c{JOB_MODULE}\nload_job\n)R.", encoding="ascii")
 
 
 def write_setup(folder: Path, calling: Calling, collector: ValueCollector, script: ScriptState) -> None:
@@ -215,9 +218,10 @@ def write_setup(folder: Path, calling: Calling, collector: ValueCollector, scrip
     (folder / "cloudpickle").mkdir()
     for path in Path(cloudpickle.__file__).parent.glob("*.py"):
         shutil.copyfile(path, folder / "cloudpickle" / path.name)
+    # No piece depends on these copies, so another version of this package reuses the results.
+    for path in WORKER_FILE.parent.glob("*.py"):
+        shutil.copyfile(path, folder / path.name)
     if calling.is_on_cluster:
-        for path in WORKER_FILE.parent.glob("*.py"):
-            shutil.copyfile(path, folder / path.name)
         for name, path in collector.files.items():
             copy = folder.joinpath("modules", *name.split(".")[: None if path.name == "__init__.py" else -1], path.name)
             copy.parent.mkdir(parents=True, exist_ok=True)
@@ -230,7 +234,7 @@ def write_setup(folder: Path, calling: Calling, collector: ValueCollector, scrip
         "reads_arguments": script.reads_arguments,
         "is_star": calling.is_star,
         "is_batch": calling.is_batch,
-        "is_shared": calling.is_batch or calling.is_concurrent,
+        "is_concurrent": calling.is_concurrent,
         "is_observed": not calling.is_on_cluster,
         "is_numpy_seeded": is_numpy_seeded(),
     }
@@ -248,16 +252,3 @@ def label_item(item: object) -> str:
         return type(item).__name__
     is_plain = isinstance(item, (str, float, os.PathLike)) and str(texts[0]).isprintable()
     return str(texts[0]) if is_plain else json.dumps(texts, ensure_ascii=False)
-
-
-def list_texts(value: object, depth: int) -> Iterator[object]:
-    if isinstance(value, (str, os.PathLike)):
-        yield from [text for text in [os.fsdecode(value)] if len(text) <= MAX_TEXT_BYTES]
-    elif type(value) is float or (type(value) is int and value.bit_length() < 64):
-        yield value
-    elif depth > 0:
-        is_record = hasattr(type(value), "__dataclass_fields__") and hasattr(value, "__dict__")
-        fields = vars(value) if is_record else value
-        parts = fields.values() if isinstance(fields, dict) else fields if isinstance(fields, (tuple, list)) else ()
-        for part in islice(parts, MAX_TEXTS):
-            yield from list_texts(part, depth - 1)

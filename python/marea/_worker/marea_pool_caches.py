@@ -9,16 +9,19 @@ from __future__ import annotations
 import contextlib
 import contextvars
 import functools
-import json
 import os
 import sys
 import types
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from itertools import islice
 from typing import Any
 
 STANDARD_FOLDER = os.path.dirname(os.__file__) + os.sep
 # A miss of a `FileCache` takes three frames instead of one, and Python's limit is 1,000.
 MIN_RECURSION_LIMIT = 3000
+# Limits of the texts by which people and Marea recognize an item.
+MAX_TEXTS = 16
+MAX_TEXT_BYTES = 300
 create_lru_cache = functools.lru_cache
 
 
@@ -26,32 +29,51 @@ def is_own_file(path: str) -> bool:
     return not (path.startswith((STANDARD_FOLDER, "<frozen")) or "/site-packages/" in path or "/dist-packages/" in path)
 
 
-def select_named(paths: Iterable[str], labels: list[str]) -> set[str]:
-    """Returns the paths that have a value of the items with these labels."""
-    values: list[object] = []
-    for label in labels:
-        try:
-            values += json.loads(label) if label.startswith("[") else [label]
-        except ValueError:
-            values.append(label)
+def list_texts(value: object, depth: int) -> Iterator[object]:
+    if isinstance(value, (str, os.PathLike)):
+        yield from [text for text in [os.fsdecode(value)] if len(text) <= MAX_TEXT_BYTES]
+    elif type(value) is float or (type(value) is int and value.bit_length() < 64):
+        yield value
+    elif depth > 0:
+        is_record = hasattr(type(value), "__dataclass_fields__") and hasattr(value, "__dict__")
+        fields = vars(value) if is_record else value
+        parts = fields.values() if isinstance(fields, dict) else fields if isinstance(fields, (tuple, list)) else ()
+        for part in islice(parts, MAX_TEXTS):
+            yield from list_texts(part, depth - 1)
+
+
+def select_named(paths: Iterable[str], items: list[Any]) -> set[str]:
+    """Returns the paths that have a value of these items."""
+    values = [value for item in items for value in islice(list_texts(item, 2), MAX_TEXTS)]
     texts = [os.path.splitext(os.path.basename(str(value).rstrip("/")))[0] for value in values]
     return {path for path in paths if any(text in path for text in texts)}
+
+
+class CallState:
+    """The items of one call, and the kept files that Marea has seen it use."""
+
+    __slots__ = ("findings", "items", "reopened")
+
+    def __init__(self) -> None:
+        self.items: list[Any] = []
+        self.reopened: set[str] = set()
+        # None until the call has ended.
+        self.findings: list[tuple[str, str]] | None = None
 
 
 class FileTracker:
     """Collects the data files that Python opens for reading."""
 
-    def __init__(self, folder: str, is_shared: bool) -> None:
+    def __init__(self, folder: str, is_batch: bool, is_concurrent: bool) -> None:
         self.folder = folder
-        # True if several items use the process at the same time.
-        self.is_shared = is_shared
+        self.is_batch = is_batch
+        self.is_concurrent = is_concurrent
         self.is_enabled = False
         self.is_listening = False
-        self.labels: list[str] = []
         # Each of these sets gets every opened file, by the identities of the sets.
         self.collectors: dict[int, set[str]] = {}
-        self.reopened: set[str] = set()
-        self.reopened_by_call: contextvars.ContextVar[set[str]] = contextvars.ContextVar("reopened")
+        self.latest_call = CallState()
+        self.own_call: contextvars.ContextVar[CallState] = contextvars.ContextVar("call")
 
     def listen(self) -> None:
         """Starts to collect. That slows down functions such as `copy.deepcopy`, so it waits for a sign of a cache."""
@@ -87,11 +109,18 @@ class FileTracker:
         sys.setrecursionlimit(max(sys.getrecursionlimit(), MIN_RECURSION_LIMIT))
         return FileCache(self, function, maxsize, typed)
 
-    def start_call(self, labels: list[str]) -> None:
-        self.labels = labels
-        self.reopened = set()
-        if self.is_shared:
-            self.reopened_by_call.set(self.reopened)
+    def add_item(self, item: Any) -> None:
+        """Starts a call, unless the item belongs to a batch that has begun."""
+        call = self.own_call.get(None) if self.is_concurrent else self.latest_call
+        if call is None or not self.is_batch or call.findings is not None or call.reopened:
+            call = self.latest_call = CallState()
+            if self.is_concurrent:
+                self.own_call.set(call)
+        call.items.append(item)
+
+    def find_call(self) -> CallState:
+        # A thread that a call has started lacks its context.
+        return self.own_call.get(self.latest_call)
 
     def collect(self, paths: Iterable[str]) -> None:
         for collector in list(self.collectors.values()):
@@ -99,7 +128,7 @@ class FileTracker:
 
     def reopen(self, paths: set[str]) -> None:
         self.collect(paths)
-        reopened = self.reopened_by_call.get(self.reopened)
+        reopened = self.find_call().reopened
         for path in paths - reopened:
             reopened.add(path)
             with contextlib.suppress(OSError):
@@ -118,9 +147,11 @@ class FileCache:
                 result = function(*arguments, **keywords)
             finally:
                 del tracker.collectors[id(paths)]
-            if paths and not tracker.is_shared:
-                paths = select_named(paths.copy(), tracker.labels) | (paths & tracker.reopened)
-            tracker.reopened_by_call.get(tracker.reopened).update(paths)
+            call = tracker.find_call()
+            # A path may have the value of any item that uses the process at the same time.
+            if paths and not (tracker.is_batch or tracker.is_concurrent):
+                paths = select_named(paths.copy(), call.items) | (paths & call.reopened)
+            call.reopened.update(paths)
             return result, paths
 
         functools.update_wrapper(self, function)

@@ -1,6 +1,6 @@
 """Notices the state of a worker that makes a result depend on other items: generators of random numbers, and caches.
 
-A finding is a kind, and a name or a hash. It is stored with the result, so that the pool also warns when it reuses that.
+A finding is a kind, and a name or a hash. It is stored with the result, so a reused result warns again.
 """
 
 from __future__ import annotations
@@ -47,8 +47,10 @@ def is_generator(value: object) -> bool:
 
 def find_global_generators() -> dict[str, Any]:
     """Returns the generators behind the functions of the loaded modules `random` and `numpy.random`."""
-    found = {name: getattr(sys.modules.get(name), "shuffle", None) for name in ("random", "numpy.random")}
-    return {name: method.__self__ for name, method in found.items() if hasattr(method, "__self__")}  # type: ignore[union-attr]
+    found: dict[str, Any] = {
+        name: getattr(sys.modules.get(name), "shuffle", None) for name in ("random", "numpy.random")
+    }
+    return {name: method.__self__ for name, method in found.items() if hasattr(method, "__self__")}
 
 
 def is_numpy_seeded() -> bool:
@@ -120,7 +122,7 @@ class StateWatcher:
             ].SeedSequence()
         self.opened.clear()
 
-    def examine(self, labels: list[str]) -> list[tuple[str, str]]:
+    def examine(self, items: list[Any]) -> list[tuple[str, str]]:
         """Returns the findings for the call that has just ended."""
         findings = [(READ_ARGUMENTS, hash_arguments(sys.argv))] if getattr(sys.argv, "is_read", False) else []
         began = time.monotonic()
@@ -128,7 +130,7 @@ class StateWatcher:
             self.calls_left -= 1
             drawn, changed = self.compare_state()
             findings += filter(None, [self.judge_draw(name, generator) for name, generator in drawn])
-            self.find_caches(changed, labels)
+            self.find_caches(changed, items)
             self.next_time = began + PAUSE_FACTOR * (time.monotonic() - began)
         if self.opened:
             self.opened.clear()
@@ -141,13 +143,13 @@ class StateWatcher:
             return INITIALIZED_GENERATOR, name
         return {"random": None, "numpy.random": (NUMPY_GENERATOR, name)}.get(name, (COPIED_GENERATOR, name))
 
-    def find_caches(self, changed: list[str], labels: list[str]) -> None:
+    def find_caches(self, changed: list[str], items: list[Any]) -> None:
         if changed:
             self.tracker.listen()
-        own_files = select_named(self.opened.copy(), labels) if self.opened else set()
+        own_files = select_named(self.opened.copy(), items) if self.opened else set()
         for name, files in list(self.kept_files.items()):
             # One change is no sign if each call reads its own files: a model may load at the first call.
-            if name in changed if own_files else not select_named(files, labels):
+            if name in changed if own_files else not select_named(files, items):
                 self.caches.add(name)
         self.kept_files.update({name: own_files for name in changed if own_files})
 
@@ -179,7 +181,8 @@ class StateWatcher:
         variables = [variable for scope in scopes.values() for variable in list_members(scope)]
         for module in [sys.modules[name] for name in self.modules if name in sys.modules]:
             variables += [(f"{module.__name__}.{name}", value) for name, value in list_members(vars(module))]
-        return variables + [(getattr(root, "__name__", type(root).__name__), root) for root in self.roots]
+        roots = [root.__self__ if type(root) is types.MethodType else root for root in self.roots]
+        return variables + [(getattr(root, "__name__", type(root).__name__), root) for root in roots]
 
     def walk_value(self, name: str, value: Any, depth: int, seen: set[int]) -> Iterator[tuple[str, Any]]:
         """Returns a value and those within it, each with the name of the nearest variable."""
@@ -195,7 +198,8 @@ class StateWatcher:
         elif kind in (types.MethodType, types.BuiltinMethodType):
             members = [(name, value.__self__)]
         elif kind is functools.partial:
-            members = [(name, part) for part in (value.func, *value.args)] + list_members(value.keywords)
+            members = [(name, value.func), *[(f"{name}.args", part) for part in value.args]]
+            members += list_members(value.keywords)
         elif kind in (dict, list, tuple, collections.defaultdict) and len(value) <= MAX_MEMBERS:
             members = [(name, part) for part in list(value.values() if isinstance(value, dict) else value)]
         elif (

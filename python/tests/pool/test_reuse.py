@@ -1,5 +1,7 @@
 """Tests which functions `marea.Pool` reuses, and what it says about the others."""
 
+import functools
+import hashlib
 import os
 import random
 import shutil
@@ -12,7 +14,7 @@ import numpy
 from test_package import PACKAGES, FolderTest, run_python, write_file
 
 import marea
-from marea._staging import Calling, stage_job
+from marea._staging import WORKER_FILE, Calling, stage_job
 
 
 class ReuseTest(FolderTest):
@@ -44,6 +46,24 @@ class ReuseTest(FolderTest):
         self.assertIn("1 reused", self.start(script.format(default=1, factor=2)))
         log = self.start(script.format(default=2, factor=3))
         self.assertIn("has changed: the definition of `Trial`, the definition of `scale`\n", log)
+
+    def test_a_cached_file_counts_for_each_item_that_uses_it(self):
+        @functools.lru_cache
+        def load(year):
+            return int(Path(f"{year}.txt").read_text())
+
+        def grow(year):
+            return load(year) - load(year - 1)
+
+        for name, function, options in [
+            ("plain", grow, {}),
+            ("batches", lambda years: list(map(grow, years)), {"batch": 2}),
+            ("threads", grow, {"concurrency": 2}),
+        ]:
+            for text, expected in [("10", [0, 0, 0, 0]), ("15", [0, 5, -5, 0])]:
+                for year in range(2019, 2024):
+                    write_file(f"{year}.txt", text if year == 2021 else "10")
+                self.assertEqual(marea.Pool(1, name=name, **options).map(function, range(2020, 2024)), expected, name)
 
     def test_the_note_names_what_has_changed(self):
         script = """
@@ -91,11 +111,18 @@ class ReuseTest(FolderTest):
 
     def test_another_version_of_the_workers_repeats_nothing(self):
         shutil.copytree(Path(PACKAGES, "marea"), "marea", ignore=shutil.ignore_patterns("__pycache__"))
-        script = "import marea; marea.Pool(1).map(abs, [1])"
+        script = """
+            import marea
+            for name in ["observed", "unobserved"]: marea.Pool(1, name=name, no_observe=name != "observed").map(abs, [1])
+        """
         self.start(script)
-        for path in Path("marea/_worker").glob("*.py"):
+        for path in set(Path("marea/_worker").glob("*.py")) - {Path("marea/_worker", WORKER_FILE.name)}:
             path.write_text(path.read_text() + "# A comment.\n")
-        self.assertIn("1 reused", self.start(script))
+        self.assertEqual(self.start(script).count("1 reused"), 2)
+
+    def test_the_file_that_stored_results_depend_on_is_unchanged(self):
+        digest = hashlib.sha256(WORKER_FILE.read_bytes()).hexdigest()
+        self.assertEqual(digest[:16], "a5eaa8976d5d57c3", "extend marea_pool_job.py instead")
 
 
 class WarningTest(FolderTest):

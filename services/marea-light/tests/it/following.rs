@@ -240,8 +240,10 @@ fn a_file_of_a_shared_folder_stays_an_input_after_edits_during_two_starts() {
 
 #[test]
 fn a_start_says_that_a_piece_has_changed_the_input_of_a_reused_one() {
-    let notes =
-        [("", "b changed while the pieces ran"), ("--no-observe", "a piece has changed b, which a reused piece names")];
+    let notes = [
+        ("", "2 pieces run again, because a has changed"),
+        ("--no-observe", "a piece has changed b, which a reused piece names"),
+    ];
     for (option, note) in notes {
         let user = User::new(PROGRAM);
         user.write("jobs", "sort a > b\ncat b\n");

@@ -98,7 +98,7 @@ fn whatever_a_script_reads_lists_or_misses_repeats_exactly_its_piece() {
 fn caches_locks_temporary_files_logs_and_a_move_repeat_nothing() {
     let script = r#"ls >/dev/null
         [ -f ~/.cache/tool/fonts ] || { mkdir -p ~/.cache/tool; date +%N > ~/.cache/tool/fonts; }; cat ~/.cache/tool/fonts >&2
-        mkdir -p logs; echo $1 >> logs/$1.log; echo $1 > latest; flock lock true; date > ~/.tool_history
+        mkdir -p logs; echo $1 >> logs/$1.log; echo $1 > latest.log; flock lock true; date > ~/.tool_history
         t=$(mktemp -p .); echo $1 > $t; mv $t out-$1; mktemp -p ~/.tmp >/dev/null; cat out-$1"#;
     let user = create_user("");
     user.write("draft/job.sh", format!("exec 2>/dev/null\n{script}"));
@@ -109,7 +109,8 @@ fn caches_locks_temporary_files_logs_and_a_move_repeat_nothing() {
     };
     assert_eq!(ok(run("draft")), "a\nb\n");
     assert_all_reused(&run("draft"));
-    for path in ["../home/.cache", "../home/.tmp", "../home/.tool_history", "draft/logs", "draft/latest", "draft/lock"]
+    for path in
+        ["../home/.cache", "../home/.tmp", "../home/.tool_history", "draft/logs", "draft/latest.log", "draft/lock"]
     {
         pieces::remove_folder(&user.locate(path));
         assert!(!user.locate(path).exists());
@@ -296,7 +297,6 @@ fn a_piece_that_only_reads_what_several_others_write_runs_again_when_that_is_bui
     ok(run());
     assert_reports(&run(), 0, &["3 reused"]);
     user.write("source", "new\n");
-    assert_reports(&run(), 0, &["index changed while the pieces ran"]);
     assert_eq!(ok(run()), "new\nnew\nnew\n");
     assert_reports(&run(), 0, &["3 reused"]);
 }

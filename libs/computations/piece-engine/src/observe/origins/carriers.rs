@@ -67,6 +67,12 @@ impl ObservedFiles {
             carriers.iter().for_each(|carrier| reader.read(carrier));
         }
         self.find_missed_files(execution, uses);
+        // When the piece runs again for those, a later run may have changed its other inputs, too.
+        if !uses.wanted.is_empty() {
+            uses.wanted.extend(carriers.into_iter().map(|carrier| carrier.path));
+            uses.wanted.sort_unstable();
+            uses.wanted.dedup();
+        }
         self.find_repeated_writes(execution, uses);
     }
 
@@ -250,7 +256,7 @@ impl CarrierReader<'_> {
         }
         let changes = self.inherit_paths(carrier, version);
         let is_repeated = !is_scratch && !version.origin.has_failed && !files.is_of_this_start(version);
-        if is_repeated && carrier.unchanged.is_none() {
+        if is_repeated && carrier.unchanged.is_none() && !version.file().edited.is_empty() {
             self.uses.wanted.push(path.clone());
         }
         if is_repeated {

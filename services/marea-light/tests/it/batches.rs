@@ -98,3 +98,16 @@ fn a_loop_that_hides_failures_gets_a_warning() {
     assert_reports(&careful, 1, &["2 of 3 pieces done"]);
     assert!(!careful.err.contains("loop"), "{}", careful.err);
 }
+
+#[test]
+fn the_text_of_sh_gets_every_piece_of_a_batch() {
+    let user = User::new(PROGRAM);
+    let run = |options: &str, text: &str| user.run_with(&format!("run r --range 1..3 {options} -- sh -c"), &[text]);
+    assert_eq!(ok(run("--batch 3", r#"echo "$@""#)), "1 2 3\n");
+    assert_eq!(ok(run("--batch 3", r#"echo "$0" "$@""#)), "1 2 3\n");
+    assert_eq!(
+        ok(user.run_shell("run r --range 1..3 --batch 3", r#"sh -c 'for n; do echo $n; done' "{}""#)),
+        "1\n2\n3\n"
+    );
+    assert_reports(&run("", r#"echo "$1""#), 0, &["takes the value of the piece for $0"]);
+}

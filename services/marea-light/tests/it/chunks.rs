@@ -182,3 +182,13 @@ fn a_quote_after_a_backslash_ends_no_cell() {
     let ran = user.run("run r --chunks a.csv --heading --chunk-size 40 -- sed -n 2p");
     assert_eq!(ok(ran), "1,\"a 5\\\" nail\n".repeat(4));
 }
+
+#[test]
+fn a_heading_that_a_filter_writes_in_another_way_is_in_the_result_once() {
+    let user = User::new(PROGRAM);
+    user.write("t", format!("\"id\",\"kind\"\n{}", "1,\"x\"\n".repeat(8)));
+    for (filter, heading) in [("tr -d '\"'", "id,kind\n"), ("tr ,a-z ';A-Z'", "\"ID\";\"KIND\"\n")] {
+        let output = ok(user.run_shell("run r --chunks t --heading --chunk-size 20", filter));
+        assert!(output.starts_with(heading) && output.lines().count() == 9, "{output}");
+    }
+}

@@ -118,7 +118,7 @@ impl Pipeline {
                 return assert_eq!(self.read_result(), expected);
             }
             for warning in warnings {
-                let named = [".cache/table", "state.", "mid/"].into_iter().find(|path| warning.contains(path));
+                let named = [".cache/table", "state.", "mid/", "index"].into_iter().find(|path| warning.contains(path));
                 if named.expect("the warning names a file") == ".cache/table" && warning.contains("delete") {
                     pieces::remove_folder(&self.user.locate(".cache"));
                 }

@@ -54,6 +54,10 @@ fn rows_come_from_json_lines_and_from_free_text_between_tabs() {
     let user = User::new(PROGRAM);
     user.write("in.jsonl", "{\"id\": 1, \"tree\": \"oak\"}\n\n{\"tree\": [\"ash\"], \"id\": 2.50}\n");
     assert_eq!(ok(user.run("run j --rows in.jsonl -- echo {id} {tree}")), "1 oak\n2.50 [\"ash\"]\n");
+    user.write("in.jsonl", "# trees, by hand\n{\"id\": 1, \"tree\": \"oak\"}\n// {\"id\": 2}\n");
+    let ran = user.run("run j --rows in.jsonl -- echo {id} {tree}");
+    assert_reports(&ran, 0, &["in.jsonl:1: skipped 2 comments"]);
+    assert_eq!(ran.out, "1 oak\n");
     user.write("in.tsv", "id\ttext\tlabel\n1\t\"It began\ta\n2\t\"Stop\" it\tb\n3\tand ended.\"\tc\n");
     assert_eq!(ok(user.run("run t --rows in.tsv -- echo {text}")), "\"It began\n\"Stop\" it\nand ended.\"\n");
     user.write("in.data", b"PAR1\x15\x04\x15\0PAR1");

@@ -15,7 +15,7 @@ use super::{
     links::hash_link,
     listings::{list_names, locate_entry},
     modules::list_modules,
-    origins::{OWN_RUN, OutdatedFile, Staleness, describe_unknown_origin},
+    origins::{OWN_RUN, OutdatedFile, Remedy, describe_unknown_origin},
     places::{is_named_log, is_sqlite_log},
     states::{MAX_INSPECTED_BYTES, describe_system_file, read_stat},
 };
@@ -190,14 +190,13 @@ impl ObservedFiles {
         let Some(version) = version.filter(|version| is_known || version.is_output()) else { return false };
         let other_settings = || self.find_other_settings(&version).filter(|_| is_known);
         let Some(staleness) = self.find_staleness(&version, viewer).or_else(other_settings) else { return false };
-        findings.push(match staleness.run {
-            // Its writer runs again in this start, and may make it again.
-            Some(run) if !is_known && run == viewer.run && version.run == run => Finding::Change(staleness.cause),
-            run => {
-                let staleness = Staleness { run: run.filter(|_| !is_known), ..staleness };
-                Finding::Outdated(OutdatedFile { path: path.clone(), staleness })
-            }
-        });
+        // Its writer runs again in this start, and may make it again.
+        if !is_known && version.run == viewer.run && staleness.remedy == Remedy::Start(viewer.run) {
+            findings.push(Finding::Change(staleness.cause));
+        } else {
+            let staleness = if is_known { staleness.until_deleted(path) } else { staleness };
+            findings.push(Finding::Outdated(OutdatedFile { path: path.clone(), staleness }));
+        }
         true
     }
 

@@ -21,7 +21,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 pub(super) use self::{
     carriers::{Carrier, Execution, describe_unknown_origin},
-    staleness::{OutdatedFile, Staleness, Verdicts},
+    staleness::{OutdatedFile, Remedy, Verdicts},
     versions::WrittenFile,
 };
 use super::{places::Places, states::MAX_INSPECTED_BYTES};

@@ -14,7 +14,7 @@ use pieces::{
 
 use super::{
     OWN_RUN, OutdatedFile, Version, WrittenFile, locate_parent,
-    staleness::{Staleness, Verdict},
+    staleness::{Remedy, Staleness, Verdict},
 };
 use crate::observe::{ObservedFiles, examine::Viewer, hash_quickly, places::is_named_log, uses::ReadUses};
 
@@ -82,7 +82,7 @@ impl ObservedFiles {
             let is_own = |version: &Version| version.run == OWN_RUN;
             matches!(file.kind, VersionKind::Output(_)) && !self.origins().list_versions(&file.path).iter().any(is_own)
         };
-        let new: Vec<&WrittenFile> = uses.written.iter().filter(is_new).collect();
+        let new: Vec<&WrittenFile> = uses.written.iter().filter(|_| !execution.has_failed).filter(is_new).collect();
         let Some(earlier) = (!new.is_empty() || !uses.appended.is_empty()).then(execution.read_earlier).flatten()
         else {
             return;
@@ -211,10 +211,9 @@ impl CarrierReader<'_> {
         let staleness = files.find_staleness(version, Viewer::OWN).or_else(|| files.find_other_settings(version));
         if let Some(staleness) = staleness {
             // Repeating the piece would not help until the file is made again.
-            if let Some(now) = carrier.unchanged.filter(|_| staleness.run == Some(OWN_RUN)) {
-                self.uses.replace(carrier, PathState::Outdated(now));
-            }
-            files.note_outdated(path, staleness);
+            let stays = carrier.unchanged.filter(|_| !is_foreign && staleness.remedy == Remedy::Start(OWN_RUN));
+            stays.into_iter().for_each(|now| self.uses.replace(carrier, PathState::Outdated(now)));
+            files.note_outdated(path, if stays.is_some() { staleness.until_deleted(path) } else { staleness });
         }
     }
 
@@ -284,7 +283,15 @@ impl CarrierReader<'_> {
             None if may_be_checked => {}
             None => self.uses.continued.push((path.clone(), carrier.order)),
         }
-        files.note_outdated(path, Staleness { run: None, ..staleness });
+        let is_gone = self.is_removed(carrier);
+        files.note_outdated(
+            path,
+            if is_gone {
+                Staleness { remedy: Remedy::Start(OWN_RUN), ..staleness }
+            } else {
+                staleness.until_deleted(path)
+            },
+        );
     }
 
     /// Adds the unchanged paths of an origin, and returns the changes.

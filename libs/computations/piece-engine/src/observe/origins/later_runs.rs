@@ -90,7 +90,7 @@ impl ObservedFiles {
         let has_outputs = !findings.iter().any(Finding::is_change);
         let staleness = || self.find_staleness_of_parts(version, usize::MAX, viewer);
         let is_reusable =
-            has_outputs && !version.origin.has_failed && staleness().is_none_or(|found| found.run.is_none());
+            has_outputs && !version.origin.has_failed && staleness().is_none_or(|found| found.needs_deletion());
         self.verdicts.lock().reusable.insert(key, is_reusable);
         is_reusable
     }

@@ -26,8 +26,27 @@ pub(in crate::observe) struct Staleness {
     pub cause: Cause,
     /// The file of its own origin that has changed or is outdated.
     pub source: RawText,
-    /// The first run to repeat; `None` if that would not help, because the chain has an outdated cache.
-    pub run: Option<usize>,
+    pub remedy: Remedy,
+}
+
+/// What brings a chain of origins up to date.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(in crate::observe) enum Remedy {
+    /// Starting the run with this position again, and then the later ones.
+    Start(usize),
+    /// Deleting this file, which the pieces use as long as it exists.
+    Delete(RawText),
+}
+
+impl Staleness {
+    /// Returns the same change for a file that no piece makes again by itself.
+    pub fn until_deleted(self, path: &RawText) -> Self {
+        Self { remedy: Remedy::Delete(path.clone()), ..self }
+    }
+
+    pub fn needs_deletion(&self) -> bool {
+        matches!(self.remedy, Remedy::Delete(_))
+    }
 }
 
 /// A file that a piece has read, and that is outdated.
@@ -64,7 +83,7 @@ pub(in crate::observe) struct Verdicts {
 }
 
 fn choose_worst<'s>(changes: impl Iterator<Item = &'s Staleness>) -> Option<Staleness> {
-    changes.min_by_key(|change| change.run.is_none()).cloned()
+    changes.min_by_key(|change| change.needs_deletion()).cloned()
 }
 
 impl ObservedFiles {
@@ -93,7 +112,7 @@ impl ObservedFiles {
         let settings = version.origin.settings;
         let differs = version.run == OWN_RUN && settings != 0 && self.start.settings.is_some_and(|now| now != settings);
         let cause = Cause::without_path(CauseKind::Settings);
-        differs.then_some(Staleness { cause, source: RawText::default(), run: Some(OWN_RUN) })
+        differs.then_some(Staleness { cause, source: RawText::default(), remedy: Remedy::Start(OWN_RUN) })
     }
 
     /// Returns the verdicts about all that the piece of a version had read, each with true if other pieces share its paths.
@@ -169,8 +188,10 @@ impl ObservedFiles {
             let is_changed = findings.iter().any(Finding::is_change);
             let describe = |finding| match finding {
                 Finding::Change(cause) => {
-                    let run = Some(version.run).filter(|_| cause.kind != CauseKind::Tainted);
-                    Some(Staleness { source: cause.path.clone(), cause, run })
+                    let is_continued = cause.kind == CauseKind::Tainted && cause.path.as_path().exists();
+                    let remedy =
+                        if is_continued { Remedy::Delete(cause.path.clone()) } else { Remedy::Start(version.run) };
+                    Some(Staleness { source: cause.path.clone(), cause, remedy })
                 }
                 Finding::Outdated(OutdatedFile { path, staleness }) => Some(Staleness { source: path, ..staleness }),
                 _ => None,
@@ -199,13 +220,14 @@ impl ObservedFiles {
         }
     }
 
-    /// Returns true if the pieces of a run have caused a change themselves: by a new file, or in a log or a cache.
+    /// Returns true if the pieces of a run have caused a change themselves: by a new or removed file, or in a log or a cache.
     fn is_own_work(&self, run: usize, Staleness { cause, source, .. }: &Staleness) -> bool {
         let is_new = matches!(cause.kind, CauseKind::Appeared | CauseKind::NewEntry);
         let explains = |version: &Version| match version.file().kind {
             _ if version.run != run => false,
             VersionKind::Shared(_) => true,
             VersionKind::Scratch(_) => run != OWN_RUN || is_new,
+            VersionKind::Packed | VersionKind::Removed => true,
             _ => is_new,
         };
         cause.path == *source
@@ -216,9 +238,12 @@ impl ObservedFiles {
     /// Returns the warning about an outdated file.
     pub(in crate::observe) fn describe_outdated(&self, OutdatedFile { path, staleness }: &OutdatedFile) -> String {
         let reason = staleness.cause.describe(false);
-        let advice = match staleness.run.filter(|run| *run != OWN_RUN) {
-            Some(run) => format!("start the run `{}` again, and then the later steps", self.origins().run(run).name),
-            None => "delete it, and start again".to_owned(),
+        let advice = match &staleness.remedy {
+            Remedy::Start(run) => {
+                format!("start the run `{}` again, and then the later steps", self.origins().run(*run).name)
+            }
+            Remedy::Delete(file) if file == path => "delete it, and start again".to_owned(),
+            Remedy::Delete(file) => format!("delete {file}, and start all steps again"),
         };
         format!("warning: pieces have read {path}, which is outdated, because {reason}; {advice}")
     }

@@ -24,7 +24,7 @@ mod value_paths;
 mod writes;
 
 use std::{
-    collections::{BTreeMap, HashMap, HashSet},
+    collections::{BTreeMap, BTreeSet, HashMap, HashSet},
     ffi::OsString,
     path::Path,
     sync::{Arc, OnceLock},
@@ -109,6 +109,8 @@ pub(crate) struct ObservedFiles {
     /// Read when they are first needed.
     origins: OnceLock<Origins>,
     verdicts: Mutex<Verdicts>,
+    /// The outdated files that the user should delete.
+    outdated: Mutex<BTreeSet<RawText>>,
     races: Mutex<Races>,
     checked: Mutex<CheckMemory>,
     /// By a hash of the folder and its listing.
@@ -134,6 +136,7 @@ impl ObservedFiles {
             notes: Mutex::default(),
             origins: OnceLock::new(),
             verdicts: Mutex::default(),
+            outdated: Mutex::default(),
             races: Mutex::default(),
             links: LinkReader::default(),
             places: Places::new(&surroundings).into(),
@@ -273,7 +276,8 @@ impl ObservedFiles {
     /// Returns remarks about the reused pieces, and about those that have run so far.
     pub fn list_notes(&self) -> Vec<String> {
         let changes = self.writes.lock().list_notes(|path| self.is_ignored(path.as_path()));
-        self.notes.lock().values().cloned().chain(changes).collect()
+        let outdated = self.list_outdated();
+        self.notes.lock().values().cloned().chain(outdated).chain(changes).collect()
     }
 
     fn add_note(&self, topic: &'static str, note: impl FnOnce() -> String) {

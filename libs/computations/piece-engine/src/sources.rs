@@ -14,7 +14,7 @@ mod tests;
 
 pub use chunks::list_chunks;
 pub use earlier::list_earlier;
-pub use files::{FileSearch, FoundFiles};
+pub use files::{FileSearch, FoundFiles, RemovedFiles};
 pub use lines::{list_lines, visit_lines};
 pub use objects::{MAX_OBJECTS, ObjectLister};
 pub use own_outputs::OwnOutputs;

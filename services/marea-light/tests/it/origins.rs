@@ -46,6 +46,114 @@ fn an_outdated_cache_is_named_at_each_start_and_its_deletion_repeats_its_readers
 }
 
 #[test]
+fn one_table_never_mixes_the_results_from_an_old_and_a_new_cache() {
+    let make = "[ -e .cache/t ] || { mkdir .cache; cp raw .cache/t; }";
+    let scripts = [
+        // Every piece adds to the cache.
+        (format!("{make}; head -n 1 .cache/t; echo $1 >> .cache/t"), 1),
+        // The piece that makes it ends last.
+        (
+            format!(
+                "if [ $1 = 1 ]; then {make}; : > .cache/made; until [ -e .cache/3 ]; do sleep 0.02; done; fi
+                until [ -e .cache/made ]; do sleep 0.02; done; cat .cache/t; : > .cache/$1"
+            ),
+            2,
+        ),
+    ];
+    for ((script, workers), starts_between) in scripts.iter().flat_map(|script| [(script, false), (script, true)]) {
+        let user = create_user(script);
+        let run = || user.run(&format!("run r --range 1..3 --workers {workers} -- sh job.sh"));
+        ok(run());
+        user.write("raw", "new\n");
+        starts_between.then(|| assert_reports(&run(), 0, &["is outdated, because"]));
+        pieces::remove_folder(&user.locate(".cache"));
+        assert_eq!(ok(run()), "new\nnew\nnew\n", "{script}");
+    }
+}
+
+#[test]
+fn a_table_that_a_function_prepares_or_fills_is_named_after_a_change() {
+    let sources = [
+        (
+            "import os, shutil\nif not os.path.exists('t'): shutil.copy('raw', 't')\nT = open('t').read()\ndef f(n): return T",
+            "read t, which is outdated",
+        ),
+        (
+            "import sqlite3\ndef f(n):\n    db = sqlite3.connect('t', isolation_level=None)\n    db.execute('create table if not exists m (n, v)')\n    \
+             found = db.execute('select v from m where n = ?', [n]).fetchone()\n    \
+             if not found: db.execute('insert into m values (?, ?)', [n, open('raw').read()])\n    db.close()\n    return found",
+            "its own earlier output t;",
+        ),
+    ];
+    for (source, warning) in sources {
+        let user = create_user("");
+        user.write("f.py", source);
+        let run = || user.run("run r --range 1..2 --workers 1 --call f.py:f");
+        ok(run());
+        user.write("raw", "new\n");
+        assert_reports(&run(), 0, &[warning]);
+    }
+}
+
+#[test]
+fn a_secret_in_the_name_of_a_cache_is_not_stored() {
+    let mut user = create_user("mkdir -p .cache; echo > .cache/$KEY");
+    user.variables.push(("KEY", "s3cr3t-value".to_owned()));
+    user.variables.push(("XDG_STATE_HOME", user.locate("../kept").display().to_string()));
+    ok(user.run("run r --once --secret KEY -- sh job.sh"));
+    let found = Command::new("grep").args(["-r", "s3cr3t"]).arg(user.locate("../kept")).status().expect("runs");
+    assert_eq!(found.code(), Some(1));
+}
+
+#[test]
+fn saved_files_and_long_chains_have_origins() {
+    let user = create_user("");
+    let chain = "if [ {} = 1 ]; then cp raw 1; else cp $(({} - 1)) {}; fi";
+    ok(user.run_shell("run chain --range 1..100 --workers 1", chain));
+    ok(user.run_shell("run saving --once --save saved", "cp raw {out}/copy"));
+    ok(user.run_shell("run joining --range 1..1 --save joined --join cat>{out}/copy", "cat raw; : {}"));
+    let readers = [("100", "chain"), ("saved/copy", "saving"), ("joined/copy", "joining")];
+    let read = |(path, run): (&str, &str)| user.run(&format!("run read-{run} --once -- cat {path}"));
+    readers.into_iter().for_each(|reader| _ = ok(read(reader)));
+    user.write("raw", "new\n");
+    for reader in readers {
+        assert_reports(&read(reader), 0, &[&format!("because raw has changed; start the run `{}`", reader.1)]);
+    }
+}
+
+#[test]
+fn the_files_that_a_later_run_has_packed_stay_pieces() {
+    for each in ["mid/?", "mid"] {
+        let user = create_user("mkdir -p mid; cat raw in/$1 > mid/$1");
+        ["in/a", "in/b"].iter().for_each(|path| user.write(path, "1\n"));
+        let start = || {
+            ok(run_job(&user));
+            let counts = ok(user.run(&format!("run count --each {each} -- wc -l")));
+            ok(user.run(&format!("run pack --each {each} -- gzip -f")));
+            counts
+        };
+        (0..2).for_each(|_| assert_eq!(start(), "2 mid/a\n2 mid/b\n"));
+        user.write("in/b", "1\n2\n");
+        assert_eq!(start(), "2 mid/a\n3 mid/b\n");
+    }
+}
+
+#[test]
+fn an_edit_by_an_earlier_step_repeats_the_later_ones() {
+    let user = create_user("");
+    user.write("store", "a\nb\n");
+    let start = || {
+        ok(user.run_shell("run load --once", "sed -i \"1s/.*/$(cat raw)/\" store"));
+        ok(user.run_shell("run copy --once", "sed -i \"2s/.*/$(head -n 1 store)/\" store"));
+        ok(user.run("run show --once -- cat store"))
+    };
+    start();
+    user.write("raw", "new\n");
+    (0..2).for_each(|_| assert_eq!(start(), "new\nnew\n"));
+    assert_quietly_reused(&user.run_shell("run load --once", "sed -i \"1s/.*/$(cat raw)/\" store"));
+}
+
+#[test]
 fn a_file_carries_only_what_was_read_before_it_was_closed() {
     let scripts = [
         ("[ -e .cache/t ] || { mkdir .cache; cp raw .cache/t; }; cat in/$1 .cache/t", " 1 reused"),
@@ -205,7 +313,7 @@ fn a_run_that_only_reads_a_file_runs_again_when_another_has_corrected_it() {
 #[test]
 fn a_piece_that_runs_again_is_told_about_the_files_of_its_earlier_run() {
     let cases = [
-        ("[ -e $1.out ] && exit; cp raw $1.out", "its own earlier output a.out"),
+        ("[ -e $1.out ] && exit; cp raw $1.out", "read a.out, which is outdated"),
         ("cat raw >> table.csv", "appended to table.csv, which still has its earlier lines"),
         ("grep -q old raw || [ -e $1.done ] || : > $1.done", "written a.done, which it had looked for in vain"),
     ];

@@ -92,7 +92,7 @@ impl Pipeline {
     fn change(&self, random: &mut StdRng) {
         let source = SOURCES.choose(random).expect("some");
         let made = MADE.choose(random).expect("some");
-        let action = random.random_range(0..8);
+        let action = random.random_range(0..10);
         println!("action {action} with {source} and {made}");
         match action {
             0 => self.link(["r1", "r2"].choose(random).expect("some")),
@@ -103,6 +103,7 @@ impl Pipeline {
                 let ran = self.prepare_step(self.steps[0]).env("CRASH", name).output().expect("started");
                 print!("{}", Ran::from(ran).err);
             }
+            4 => ["in/d", "mid/d", "packed/d"].iter().for_each(|path| pieces::remove_folder(&self.user.locate(path))),
             _ => self.user.write(source, format!("{}\n", random.random_range(0..3))),
         }
     }

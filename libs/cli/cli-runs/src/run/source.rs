@@ -9,7 +9,10 @@ use std::{
 
 use cli_base::{failure::Failure, report, text_file::TextFile};
 use encoding_rs::{Encoding, UTF_8};
-use piece_engine::sources::{FileSearch, FoundFiles, OwnOutputs, list_chunks, list_lines, list_rows, visit_lines};
+use piece_engine::{
+    local::RunInspector,
+    sources::{FileSearch, FoundFiles, OwnOutputs, list_chunks, list_lines, list_rows, visit_lines},
+};
 use pieces::{
     IoContext as _, Piece, PieceList, RawText, Source,
     sources::{ChunkRules, NumberRange, Separator},
@@ -179,7 +182,14 @@ pub fn find_files(
         let is_wanted = || here.starts_with(folder) || named.iter().any(|named| named.starts_with(folder));
         (save.as_deref() == Some(folder) || is_saved()) && !is_wanted()
     };
-    let found = FileSearch { option, limit, is_skipped: &is_skipped, own: &find_own_outputs(options) }.find(paths)?;
+    let own = find_own_outputs(options);
+    let is_local_list = option == "--each" && options.image.is_none();
+    let folder = runs.as_ref().filter(|_| is_local_list).map(|runs| runs.locate(&here, options.name.as_str()));
+    // A run that cannot be read has no earlier pieces, and its start reports why.
+    let earlier = folder.filter(|folder| !folder.list_neighbors(&[&here]).is_empty());
+    let removed = earlier.and_then(|folder| RunInspector::open(&folder, own.clone()).ok()?.find_removed_files().ok());
+    let found = FileSearch { option, limit, is_skipped: &is_skipped, own: &own, removed: &removed.unwrap_or_default() }
+        .find(paths)?;
     found.describe_left_out().for_each(|text| report!("{option}: {text}"));
     Ok(found)
 }

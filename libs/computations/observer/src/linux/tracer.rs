@@ -182,7 +182,7 @@ impl TracerState {
         let call = find_call(number);
         match call {
             // A thread that executes a program gets the id of its process.
-            Some(Call::Cores | Call::Use(Access::Run, _)) => self.cores.release(),
+            Some(Call::Cores | Call::Use(Access::Run, _)) => self.cores.note_request(tracee),
             _ => self.cores.note_call(tracee),
         }
         let obstacle = match call {

@@ -51,7 +51,7 @@ impl Executor {
         find_exported(is_unknown).map_or(Ok(()), |name| {
             let name = RawText::from(name.as_str());
             let message = format!("`{name}` is an exported function, which only bash can call");
-            Err(Error::invalid(message, format!("call it as: -- bash -c '{name} \"$1\"' _ {{}}")))
+            Err(Error::invalid(message, format!("give the command as: -- bash -c '{name} \"$1\"' _ {{}}")))
         })
     }
 

@@ -30,7 +30,7 @@ pub(crate) fn read_change_time(stat: FileStat) -> u64 {
 }
 
 /// Returns by how much the timestamps of a file may lag behind the clock.
-pub(super) fn find_clock_tick(stat: FileStat) -> Duration {
+pub(crate) fn find_clock_tick(stat: FileStat) -> Duration {
     // FAT counts in steps of two seconds. Linux updates its coarse clock every 10 ms or more often.
     if stat.changed.1 == 0 { Duration::from_secs(2) } else { Duration::from_millis(12) }
 }
@@ -76,7 +76,12 @@ pub(crate) fn read_file(path: &Path, stat: impl Into<FileStat>, known: Option<Fi
 }
 
 fn hash_content(path: &Path, bytes: u64) -> io::Result<u64> {
-    let mut file = File::open(path)?.take(bytes);
+    hash_bytes(File::open(path)?, bytes)
+}
+
+/// Returns the content of the fingerprint that a file with these bytes has.
+pub(crate) fn hash_bytes(content: impl io::Read, bytes: u64) -> io::Result<u64> {
+    let mut file = content.take(bytes);
     let mut buffer = vec![0; bytes.min(BUFFER_BYTES) as usize];
     let mut hash = Xxh3Default::new();
     loop {

@@ -8,7 +8,7 @@ use std::{
 
 use pieces::{
     Change, Error, Fingerprint, MAX_PIECES, Piece, PieceInput, RawText, Record, Result, SeenPath, Usage,
-    local::{LocalRuns, RunFolder},
+    local::{LocalRuns, Plan, RunFolder},
     observed::{ObservedPath, PathState},
     plan::{Cause, CauseKind},
     results::{PieceState, RunData as _},
@@ -19,7 +19,7 @@ use super::memory::Memory;
 use crate::{
     follow::{PROGRAM_PREFIX, fingerprint::read_path},
     observe::{ObservedFiles, StartFacts, Surroundings},
-    sources::{FileSearch, OwnOutputs},
+    sources::{FileSearch, OwnOutputs, RemovedFiles},
 };
 
 /// What a piece has done with a path.
@@ -188,12 +188,25 @@ impl RunInspector {
         Ok(unlisted.into_iter().min().map(|path| Cause { kind: CauseKind::Appeared, path }.describe(false)))
     }
 
+    /// Returns the files of the latest start that another run has made, and that a later one has packed or removed.
+    pub fn find_removed_files(&self) -> Result<RemovedFiles> {
+        let plan = Plan::open(&self.folder)?;
+        let pieces = plan.read_pieces().flatten().filter(|_| !self.memory.last_start.each.is_empty());
+        Ok(self.files.find_removed(pieces.map(|planned| planned.listed.piece.value().clone())))
+    }
+
     /// Returns the files that `--each` would find now.
     fn find_each_files(&self) -> Result<HashSet<RawText>> {
         let name = self.folder.read_description()?.unwrap_or_default().name;
         let runs = LocalRuns::new(self.folder.locate_state().to_owned());
         let is_skipped = |folder: &Path| runs.holds_outputs(&name, folder);
-        let search = FileSearch { option: "--each", limit: MAX_PIECES, is_skipped: &is_skipped, own: &self.own };
+        let search = FileSearch {
+            option: "--each",
+            limit: MAX_PIECES,
+            is_skipped: &is_skipped,
+            own: &self.own,
+            removed: &self.find_removed_files()?,
+        };
         let arguments: Vec<PathBuf> =
             self.memory.last_start.each.iter().map(|path| path.as_path().to_owned()).collect();
         // The records show which files are gone.
@@ -225,6 +238,7 @@ fn name_use(state: &PathState) -> PathUse {
         | PathState::Unconfirmed(_)
         | PathState::Replaced(_)
         | PathState::Tainted
+        | PathState::Unsettled
         | PathState::Disturbed
         | PathState::Link(_) => PathUse::Read,
         PathState::Listed(_) => PathUse::Listed,

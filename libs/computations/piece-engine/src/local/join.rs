@@ -59,6 +59,7 @@ fn run_command(pool: &Pool<'_>, data: &LocalData, template: &Template) -> Result
         program: program.as_ref(),
         list_patterns: &Vec::new,
         read_earlier: &|| super::work::find_last_observation(data.list_joins().ok()?),
+        finds_secret: &|text| pool.context.executor.finds_secret(text),
         // It runs alone.
         began: crate::clock::read_clock(),
         has_failed: !record.is_success(),

@@ -4,7 +4,7 @@ use std::{
     collections::VecDeque,
     io::Write,
     num::NonZero,
-    path::PathBuf,
+    path::{Path, PathBuf},
     sync::{Arc, mpsc},
     time::Duration,
 };
@@ -327,6 +327,7 @@ impl LocalRun {
                 record.into_iter().flat_map(|record| record.files).map(|file| file.path).collect()
             };
             pool.files.observed.note_saved(save, records.map(|record| record.map(list_paths)))?;
+            add_saved_origins(pool, &data, save)?;
         }
         let mut memory = pool.memory.lock();
         memory.writes = pool.files.observed.settle(pool.start, self.stopped().is_none());
@@ -382,6 +383,21 @@ impl LocalRun {
             Some(Stop::Signal(_)) | None => tracker.status.end(Phase::Interrupted, "the run was interrupted"),
         }
     }
+}
+
+/// Stores the origins of the files that `--save` will write. Those of `--join` come from all pieces.
+fn add_saved_origins(pool: &Pool<'_>, data: &LocalData, folder: &Path) -> Result<()> {
+    let observed = &pool.files.observed;
+    let records = || data.read_pieces().filter_map(|state| state.ok()?.record);
+    let list_reads = |record: Record| record.observed.map(|observed| *observed);
+    match data.joined() {
+        Some(join) => observed
+            .add_saved_origin(folder, join, data, || records().chain([join.clone()]).filter_map(list_reads).collect()),
+        None => records().for_each(|record| {
+            observed.add_saved_origin(folder, &record, data, || Vec::from_iter(list_reads(record.clone())))
+        }),
+    }
+    observed.write_sets()
 }
 
 /// Keeps the results from being reused that may come from the files of simultaneous pieces.

@@ -23,8 +23,10 @@ use super::{
 use crate::{
     Tracker,
     clock::read_clock,
-    follow::fingerprint::read_change_time,
-    follow::{Follower, fingerprint::read_path},
+    follow::{
+        Follower,
+        fingerprint::{read_change_time, read_path},
+    },
     observe::{ObservedFiles, StartFacts, Surroundings, WriteMemory, list_lookup_variables},
     planner::{Decision, Planner},
 };

@@ -261,6 +261,7 @@ impl WorkerThread<'_> {
             program: self.program.as_ref(),
             list_patterns: &|| if pieces.len() == 1 { named.list_patterns(&pieces[0]) } else { vec![] },
             read_earlier: &|| find_last_observation(self.earlier.find_all(pieces[0].id).ok()?),
+            finds_secret: &|text| self.pool.context.executor.finds_secret(text),
             began: paths[0].began,
             has_failed,
         };

@@ -93,7 +93,7 @@ impl ObservedFiles {
             Finding::SystemUpdate(path) => self.add_note("system", || {
                 format!("libraries or settings of the system, such as {path}, have changed since reused results were computed; that repeats nothing, unless you add --again")
             }),
-            Finding::Outdated(file) => self.add_note("outdated", || self.describe_outdated(&file)),
+            Finding::Outdated(file) => self.note_outdated(&file),
             Finding::Remark(topic, note) => self.add_note(topic, || note),
             Finding::Change(_) | Finding::NewModule(_) => {}
         }
@@ -154,7 +154,7 @@ impl ObservedFiles {
                 let (count, limit) = match finding {
                     Finding::Change(_) => (&mut counts[0], MAX_SET_CHANGES),
                     Finding::SystemUpdate(_) => (&mut counts[1], 1),
-                    Finding::Outdated(_) => (&mut counts[2], 1),
+                    Finding::Outdated(_) => (&mut counts[2], MAX_SET_CHANGES),
                     Finding::Remark(..) => (&mut counts[3], MAX_SET_CHANGES),
                     Finding::NewModule(_) => return true,
                 };

@@ -1,21 +1,21 @@
 //! Compares one observed path with the disk.
 
-use std::{collections::HashSet, fs};
+mod folders;
 
-use observer::{FileKind, FolderEntry};
+use std::fs;
+
+use observer::FileKind;
 use pieces::{
     Fingerprint, RawText, WRITE_BITS,
-    observed::{Listing, ObservedPath, PathState, SetId},
-    pattern::matches_part,
+    observed::{ObservedPath, PathState},
     plan::{Cause, CauseKind},
 };
 
+pub(super) use self::folders::FolderVerdict;
 use super::{
-    ObservedFiles, hash_quickly,
+    ObservedFiles,
     links::hash_link,
-    listings::{list_names, locate_entry},
-    modules::list_modules,
-    origins::{OWN_RUN, OutdatedFile, Remedy, describe_unknown_origin},
+    origins::{OWN_RUN, OutdatedFile},
     places::{is_named_log, is_sqlite_log},
     states::{MAX_INSPECTED_BYTES, describe_system_file, read_stat},
 };
@@ -27,7 +27,11 @@ use crate::{
 /// Maximum number of changes that are kept for a set. The first decides, unless `--keep-results` passes over it.
 pub(super) const MAX_SET_CHANGES: usize = 64;
 /// Maximum number of origins that are followed from one path. Runs may read each other's files in a circle.
-const MAX_DEPTH: u8 = 32;
+const MAX_DEPTH: u16 = 10_000;
+/// Number of origins that are followed on the stack of one thread.
+const DEPTH_PER_THREAD: u16 = 32;
+/// A state that never changes, because no file has this stamp. It replaces one that `--keep-results` has passed over.
+const NOTHING: PathState = PathState::Replaced(0);
 
 /// What has happened to a path.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -55,7 +59,7 @@ pub(super) struct Viewer {
     /// Its position among the runs of the working folder.
     pub run: usize,
     /// Number of origins that have led to the path.
-    depth: u8,
+    depth: u16,
 }
 
 impl Viewer {
@@ -69,13 +73,14 @@ impl Viewer {
     pub fn enter(self, run: usize) -> Option<Self> {
         (self.depth < MAX_DEPTH).then_some(Self { run, depth: self.depth + 1 })
     }
-}
 
-/// What has happened to a listed folder.
-#[derive(Clone)]
-pub(super) struct FolderVerdict {
-    findings: Vec<Finding>,
-    renewed: Option<PathState>,
+    /// Calls a function that follows further origins; in a long chain, on another stack.
+    pub fn call<T: Send>(self, follow: impl FnOnce() -> T + Send) -> T {
+        match self.depth.is_multiple_of(DEPTH_PER_THREAD) {
+            true => std::thread::scope(|scope| scope.spawn(follow).join().expect("examining does not panic")),
+            false => follow(),
+        }
+    }
 }
 
 fn change(kind: CauseKind, path: &RawText) -> Finding {
@@ -129,15 +134,15 @@ impl ObservedFiles {
             _ if self.is_ignored(path.as_path()) => return None,
             PathState::Log => (self.examine_log(observed, findings), PathState::Log),
             PathState::Replaced(stamp) => {
-                let staleness =
-                    self.origins().find_earlier(path, *stamp).and_then(|input| self.find_staleness(&input, viewer));
-                findings.extend(
-                    staleness.map(|staleness| Finding::Outdated(OutdatedFile { path: path.clone(), staleness })),
-                );
+                self.examine_replaced(viewer, path, *stamp, findings);
                 return None;
             }
-            // No file has this stamp, so that state counts from then on.
-            PathState::Tainted => (Some(CauseKind::Tainted), PathState::Replaced(0)),
+            PathState::Unsettled => {
+                let earlier_findings = findings.len();
+                self.examine_unsettled(viewer, path, findings);
+                return (findings.len() > earlier_findings).then_some(NOTHING);
+            }
+            PathState::Tainted => (Some(CauseKind::Tainted), NOTHING),
             PathState::System(state) => {
                 let has_changed = read_stat(path.as_path()).map(describe_system_file) != Some(*state);
                 findings.extend(has_changed.then(|| Finding::SystemUpdate(path.clone())));
@@ -155,7 +160,7 @@ impl ObservedFiles {
             PathState::Link(target) => {
                 let now = hash_link(path.as_path());
                 let kind = if path.as_path().symlink_metadata().is_ok() { CauseKind::Changed } else { CauseKind::Gone };
-                ((now != Some(*target)).then_some(kind), now.map_or(PathState::Replaced(0), PathState::Link))
+                ((now != Some(*target)).then_some(kind), now.map_or(NOTHING, PathState::Link))
             }
             _ => self.examine_file(viewer, observed, findings)?,
         };
@@ -174,30 +179,6 @@ impl ObservedFiles {
             findings.push(Finding::Remark("lost log", note));
         }
         None
-    }
-
-    /// Adds what has happened to the origin of a file that a piece has read. Returns true if that file is outdated.
-    fn examine_origin(
-        &self,
-        viewer: Viewer,
-        ObservedPath(path, state): &ObservedPath,
-        now: Fingerprint,
-        findings: &mut Vec<Finding>,
-    ) -> bool {
-        let origins = self.origins();
-        let version = origins.may_know(path, now.stamp).then(|| origins.find_current(path, now)).flatten();
-        let is_known = matches!(state, PathState::Outdated(_));
-        let Some(version) = version.filter(|version| is_known || version.is_output()) else { return false };
-        let other_settings = || self.find_other_settings(&version).filter(|_| is_known);
-        let Some(staleness) = self.find_staleness(&version, viewer).or_else(other_settings) else { return false };
-        // Its writer runs again in this start, and may make it again.
-        if !is_known && version.run == viewer.run && staleness.remedy == Remedy::Start(viewer.run) {
-            findings.push(Finding::Change(staleness.cause));
-        } else {
-            let staleness = if is_known { staleness.until_deleted(path) } else { staleness };
-            findings.push(Finding::Outdated(OutdatedFile { path: path.clone(), staleness }));
-        }
-        true
     }
 
     /// Returns the change of a file or folder, and its state now; `None` if pieces have caused the change.
@@ -249,13 +230,14 @@ impl ObservedFiles {
                 };
                 let is_same =
                     now.identify() == before.identify() || now.stamp & WRITE_BITS == before.stamp & WRITE_BITS;
-                let is_reported = matches!(state, PathState::Outdated(_));
-                if is_reported && self.examine_origin(viewer, observed, now, findings) {
+                let mut own = vec![];
+                let is_outdated =
+                    matches!(state, PathState::Outdated(_)) && self.examine_origin(viewer, observed, now, &mut own);
+                if is_same || is_outdated {
+                    findings.append(&mut own);
                     return None;
-                } else if is_reported && is_same && self.origins().find_current(path, now).is_none() {
-                    findings.push(Finding::Remark("killed", describe_unknown_origin(path)));
                 }
-                return (!is_same).then_some((Some(CauseKind::Changed), PathState::Read(now)));
+                return Some((Some(CauseKind::Changed), PathState::Read(now)));
             }
             PathState::Disturbed => {
                 (Some(CauseKind::ChangedMeanwhile), read(None, MAX_COMPARED_BYTES).map_or(other, PathState::Read))
@@ -287,87 +269,5 @@ impl ObservedFiles {
         let is_own = about.is_some_and(|about| self.places.own.is_redirected(&about));
         let mut is_later_work = || self.is_later_work(viewer, observed, now.fingerprint(), findings);
         (!is_excused && !is_own && !is_later_work()).then_some((kind, now))
-    }
-
-    /// Returns the names that a folder has now and that a set lacks, and those that are gone.
-    fn compare_names(&self, before: SetId, now: &[RawText]) -> Option<[Vec<RawText>; 2]> {
-        let before = self.sets.lock().find(before)?;
-        let new = now.iter().filter(|name| before.paths.binary_search_by(|path| path.0.cmp(name)).is_err());
-        let gone = before.paths.iter().map(|path| &path.0).filter(|name| now.binary_search(name).is_err());
-        Some([new.cloned().collect(), gone.cloned().collect()])
-    }
-
-    /// Does the same as `examine` for a listed folder, which is read only once.
-    fn examine_folder(
-        &self,
-        viewer: Viewer,
-        folder: &RawText,
-        state: &PathState,
-        findings: &mut Vec<Finding>,
-    ) -> Option<PathState> {
-        let key = hash_quickly(&(viewer.run, folder, state));
-        let examine = || {
-            let mut findings = vec![];
-            let renewed = match state {
-                PathState::Listed(listing) => self.examine_listing(viewer, folder, listing, &mut findings),
-                _ => self.examine_modules(folder, state.find_names().unwrap_or_default(), &mut findings),
-            };
-            self.folder_verdicts.lock().entry(key).or_insert(FolderVerdict { findings, renewed }).clone()
-        };
-        let known = self.folder_verdicts.lock().get(&key).cloned();
-        let verdict = known.unwrap_or_else(examine);
-        findings.extend(verdict.findings);
-        verdict.renewed
-    }
-
-    fn examine_listing(
-        &self,
-        viewer: Viewer,
-        folder: &RawText,
-        listing: &Listing,
-        findings: &mut Vec<Finding>,
-    ) -> Option<PathState> {
-        let now = list_names(&FolderEntry::list(folder.as_path()));
-        let Some([new, gone]) = self.compare_names(listing.names, &now) else {
-            findings.push(change(CauseKind::Unrecorded, folder));
-            return None;
-        };
-        let gone_paths: HashSet<RawText> = gone.iter().map(|name| locate_entry(folder, name)).collect();
-        let mut remarks = vec![];
-        let earlier_findings = findings.len();
-        for (names, kind, since) in [(new, CauseKind::NewEntry, listing.start), (gone, CauseKind::Gone, 0)] {
-            let is_match = |name: &&RawText| {
-                let is_shown = |part: &RawText| !name.0.starts_with(b".") || part.0.starts_with(b".");
-                listing.patterns.is_empty()
-                    || listing.patterns.iter().any(|part| is_shown(part) && matches_part(&part.0, &name.0))
-            };
-            let counts = |path: &RawText| {
-                let is_own =
-                    self.places.own.is_redirected_path(path.as_path()) || self.places.own.holds_results(path.as_path());
-                let mut writes = self.writes.lock();
-                is_own.then(|| writes.note_entry(path));
-                !is_own && !writes.is_written_since(path, since) && !self.is_ignored(path.as_path())
-            };
-            let paths = names.iter().filter(is_match).map(|name| locate_entry(folder, name)).filter(counts);
-            let paths =
-                paths.filter(|path| !self.is_later_entry(viewer, path, &gone_paths, listing.start, &mut remarks));
-            findings.extend(paths.take(MAX_SET_CHANGES).map(|path| change(kind, &path)));
-        }
-        let has_changed = findings.len() > earlier_findings;
-        findings.extend(remarks.into_iter().take(1));
-        has_changed.then(|| PathState::Listed(Listing { names: self.add_names(now), ..listing.clone() }))
-    }
-
-    fn examine_modules(&self, folder: &RawText, names: SetId, findings: &mut Vec<Finding>) -> Option<PathState> {
-        let now = list_modules(folder.as_path(), &FolderEntry::list(folder.as_path()));
-        let Some([new, _]) = self.compare_names(names, &now) else {
-            findings.push(change(CauseKind::Unrecorded, folder));
-            return None;
-        };
-        let paths = new.iter().map(|name| locate_entry(folder, name));
-        let counts = |path: &RawText| !self.is_ignored(path.as_path()) && !self.writes.lock().is_written_since(path, 0);
-        let earlier_findings = findings.len();
-        findings.extend(paths.filter(counts).map(Finding::NewModule));
-        (findings.len() > earlier_findings).then(|| PathState::Searched(self.add_names(now)))
     }
 }

@@ -130,7 +130,7 @@ impl LedPaths {
 pub(super) struct KeptFiles {
     /// The paths that count for all later pieces. Each set has the one before it as its parent.
     common: Option<SetId>,
-    /// Their hashes.
+    /// Their hashes, and the ids of the sets that they come from.
     known: HashSet<u64>,
     led: LedPaths,
     /// The paths that only the values of simultaneous pieces have assigned, by their names as calls report them.
@@ -151,6 +151,14 @@ impl KeptFiles {
         paths.retain(|path| self.known.insert(hash_quickly(path)));
         if !paths.is_empty() {
             self.common = Some(files.sets.lock().add(PathSet { parent: self.common, paths }));
+        }
+    }
+
+    /// Lets the paths of these sets count for all later pieces.
+    pub fn add_sets(&mut self, files: &ObservedFiles, sets: &[(SetId, u32)]) {
+        for (id, _) in sets {
+            let set = self.known.insert(*id).then(|| files.sets.lock().find(*id)).flatten();
+            set.into_iter().for_each(|set| self.add_common(files, set.paths.clone()));
         }
     }
 

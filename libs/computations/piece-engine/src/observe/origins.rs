@@ -2,26 +2,29 @@
 
 mod carriers;
 mod later_runs;
+mod reruns;
 mod staleness;
+mod verdicts;
 mod versions;
 
 use std::{
-    collections::HashMap,
+    collections::{HashMap, HashSet},
     path::Path,
     sync::{Arc, OnceLock},
 };
 
 use parking_lot::Mutex;
 use pieces::{
-    Error, Fingerprint, RawText, Result, Start, WRITE_BITS,
-    local::{FileVersion, Origin, OriginLog, PathSets, RunFolder, VersionKind},
+    Error, Fingerprint, PieceId, RawText, Result, Start, WRITE_BITS,
+    local::{FileVersion, Origin, OriginLog, PathSets, Plan, RunFolder, VersionKind},
     observed::{PathSet, SetId},
 };
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 pub(super) use self::{
-    carriers::{Carrier, Execution, describe_unknown_origin},
-    staleness::{OutdatedFile, Remedy, Verdicts},
+    carriers::{Carrier, Execution},
+    staleness::OutdatedFile,
+    verdicts::Verdicts,
     versions::WrittenFile,
 };
 use super::{places::Places, states::MAX_INSPECTED_BYTES};
@@ -39,6 +42,8 @@ pub(super) struct FolderRun {
     folder: RunFolder,
     log: Mutex<OriginLog>,
     sets: OnceLock<PathSets>,
+    /// Numbers of the ids of the pieces of its latest start; `None` if they cannot be read.
+    pieces: OnceLock<Option<HashSet<u64>>>,
 }
 
 /// A version of a file, with its origin.
@@ -61,7 +66,7 @@ impl Version {
     }
 
     fn has_stamp(&self, stamp: u64) -> bool {
-        self.file().kind.state().is_some_and(|state| state.stamp & WRITE_BITS == stamp & WRITE_BITS)
+        stamp != 0 && self.file().kind.state().is_some_and(|state| state.stamp & WRITE_BITS == stamp & WRITE_BITS)
     }
 
     /// Returns true if a file in this state is as the piece has left it.
@@ -177,6 +182,7 @@ impl Origins {
                 folder,
                 log: log.into(),
                 sets: OnceLock::new(),
+                pieces: OnceLock::new(),
             }
         };
         // The own run comes last, because this start adds to it.
@@ -187,6 +193,29 @@ impl Origins {
 
     pub fn run(&self, run: usize) -> &FolderRun {
         &self.runs[run]
+    }
+
+    /// Returns true if the piece of a version is still in the list of its run.
+    fn is_listed(&self, version: &Version) -> bool {
+        let run = &self.runs[version.run];
+        let read = || {
+            let plan = Plan::open(&run.folder).ok()?;
+            let numbers = plan.read_pieces().map(|planned| Some(planned.ok()?.listed.id.to_number()));
+            numbers.chain([Some(PieceId::JOIN.to_number())]).collect()
+        };
+        run.pieces.get_or_init(read).as_ref().is_none_or(|pieces| pieces.contains(&version.origin.piece))
+    }
+
+    /// Returns the runs that have written a version, in their order.
+    fn list_editors(&self, version: &Version) -> Vec<String> {
+        let editors = &version.file().editors;
+        if editors.is_empty() { vec![self.runs[version.run].name.clone()] } else { editors.clone() }
+    }
+
+    /// Returns true if the run of a version comes after another run, among those that write its file.
+    fn is_later(&self, version: &Version, run: usize) -> bool {
+        let find = |run: usize| version.file().editors.iter().position(|name| *name == self.runs[run].name);
+        version.run != run && find(run) <= find(version.run)
     }
 
     /// Returns a set of another run.

@@ -45,6 +45,8 @@ pub(crate) struct RecordedPiece<'p> {
     pub list_patterns: &'p dyn Fn() -> Vec<RawText>,
     /// Returns what it has used when it last succeeded.
     pub read_earlier: &'p dyn Fn() -> Option<Box<Observation>>,
+    /// Returns true if a text contains a secret.
+    pub finds_secret: &'p dyn Fn(&[u8]) -> bool,
     /// Time at which it began, in microseconds since 1970.
     pub began: u64,
     /// True if it has failed or was stopped.
@@ -100,18 +102,20 @@ impl<'f> Recorder<'f> {
         let number = files.count_piece();
         if let Some(opening) = opening {
             self.end_process();
-            let ReadUses { mut paths, blind_spot, .. } = self.read_trace(piece, opening, TraceOwner::Opening, number);
+            let ReadUses { mut paths, sets, blind_spot, .. } =
+                self.read_trace(piece, opening, TraceOwner::Opening, number);
             paths.extend(program());
-            self.kept = Some(KeptFiles::new(files, paths, blind_spot));
+            self.kept.insert(KeptFiles::new(files, paths, blind_spot)).add_sets(files, &sets);
         }
         let owner = if self.kept.is_some() { TraceOwner::Resident } else { TraceOwner::Command };
         let (companions, unclaimed) = self.separate_writes(piece, &mut own);
-        let ReadUses { mut paths, mut blind_spot, .. } = self.read_trace(piece, own, owner, number);
+        let ReadUses { mut paths, mut sets, mut blind_spot, .. } = self.read_trace(piece, own, owner, number);
         self.turn_into_logs(&mut paths, &unclaimed);
         let mut inherited = None;
         match &mut self.kept {
             Some(kept) => {
                 kept.add_piece(files, &piece.listed.piece, &companions, &mut paths, &mut blind_spot);
+                kept.add_sets(files, &std::mem::take(&mut sets));
                 inherited = kept.share(files, &list_shared_files(&call, &files.places));
             }
             None => paths.extend(program()),
@@ -131,7 +135,7 @@ impl<'f> Recorder<'f> {
             });
         }
         let mut observation = Observation { blind_spot, ..files.share_paths(paths, number) };
-        observation.sets.extend(inherited);
+        observation.sets.extend(sets.into_iter().map(|(id, _)| id).chain(inherited));
         observation
     }
 
@@ -196,6 +200,7 @@ impl<'f> Recorder<'f> {
             find_patterns: &find_patterns,
             folders: &mut self.listed,
             has_value: &|path| texts.find_form(&path.0).is_some(),
+            has_secret: &|path| (piece.finds_secret)(&path.0),
             killed: &self.killed,
             order: 0,
             links: HashSet::new(),

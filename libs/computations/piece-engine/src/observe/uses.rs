@@ -1,5 +1,7 @@
 //! Decides what each path of a trace is for its piece: an input, an output, a log or nothing.
 
+mod carriers;
+mod found;
 mod written;
 
 use std::{
@@ -15,19 +17,19 @@ use pieces::{
     observed::{Listing, ObservedPath, PathState},
 };
 
+pub(super) use self::found::ReadUses;
 use self::written::{has_written, is_lock};
 use super::{
     ObservedFiles,
     links::{Links, hash_link},
     listings::ListedFolders,
     lookups::Lookups,
-    origins::{Carrier, WrittenFile},
-    places::{PathClass, locate_source},
+    places::PathClass,
     races::SharedUse,
     states::{MAX_INSPECTED_BYTES, describe_system_file, read_stat},
 };
 use crate::follow::{
-    fingerprint::{MAX_COMPARED_BYTES, read_change_time, stamp_file},
+    fingerprint::{MAX_COMPARED_BYTES, stamp_file},
     is_executable,
 };
 
@@ -61,6 +63,8 @@ pub(super) struct UseReader<'r, 'f> {
     pub folders: &'r mut ListedFolders<'f>,
     /// Returns true if a value of the piece is in a path.
     pub has_value: &'r dyn Fn(&RawText) -> bool,
+    /// Returns true if a secret is in a path.
+    pub has_secret: &'r dyn Fn(&RawText) -> bool,
     /// When the starts ran that were killed.
     pub killed: &'r [Range<u64>],
     /// The order of the use that is being read.
@@ -68,57 +72,6 @@ pub(super) struct UseReader<'r, 'f> {
     /// The links that were added.
     pub links: HashSet<PathBuf>,
     pub found: ReadUses,
-}
-
-/// What a trace means.
-#[derive(Default)]
-pub(super) struct ReadUses {
-    pub paths: Vec<ObservedPath>,
-    /// For each of them, when it was first used.
-    pub orders: Vec<u32>,
-    /// Number of the paths that the trace itself has.
-    own_paths: usize,
-    pub carriers: Vec<Carrier>,
-    pub written: Vec<WrittenFile>,
-    /// Written files with Python's bytecode, each with its source.
-    pub bytecode: Vec<(RawText, Fingerprint, ObservedPath)>,
-    /// Files to which the piece has appended, and that have the lines of earlier starts.
-    pub appended: Vec<RawText>,
-    /// Outdated files that it has read and written again, with their orders.
-    pub continued: Vec<(RawText, u32)>,
-    /// Paths that it has missed as another run had made them.
-    pub wanted: Vec<RawText>,
-    /// Files over which it may have collided with other pieces.
-    pub shared: Vec<(RawText, SharedUse)>,
-    /// Inputs that were opened for writing, too, with their states.
-    pub writable: Vec<(RawText, FileStat)>,
-    pub blind_spot: Option<String>,
-}
-
-impl ReadUses {
-    pub fn new(blind_spot: Option<String>) -> Self {
-        Self { blind_spot, ..Self::default() }
-    }
-
-    pub fn add(&mut self, order: u32, path: ObservedPath) {
-        self.paths.push(path);
-        self.orders.push(order);
-    }
-
-    /// Gives a file that the piece has left unchanged another state.
-    pub fn replace(&mut self, carrier: &Carrier, state: PathState) {
-        let is_file = |state: &PathState| state.fingerprint().is_some() || *state == PathState::FileExists;
-        // The paths of the trace are sorted by their orders, and the inherited ones follow.
-        let first = self.orders[..self.own_paths].partition_point(|order| *order < carrier.order);
-        let mut own = self.paths[first..self.own_paths]
-            .iter_mut()
-            .zip(&self.orders[first..])
-            .take_while(|(_, order)| **order == carrier.order);
-        match own.find(|(path, _)| path.0 == carrier.path && is_file(&path.1)) {
-            Some((path, _)) => path.1 = state,
-            None => self.add(carrier.order, ObservedPath(carrier.path.clone(), state)),
-        }
-    }
 }
 
 /// What the other paths of a trace say about one of them.
@@ -354,42 +307,6 @@ impl UseReader<'_, '_> {
             }
         }
         self.add(name, state);
-    }
-
-    /// Notes a file that existed, if a piece may have written it. `unchanged` is `None` if this one has changed it.
-    fn add_carrier(&mut self, used: &FileUse, name: &RawText, class: PathClass, unchanged: Option<Fingerprint>) {
-        let Some(stat) = used.found else { return };
-        let stamp = stamp_file(stat);
-        let is_of_killed_start = self.killed.iter().any(|period| period.contains(&read_change_time(stat)))
-            && (unchanged.is_none() || !self.named.contains(&used.path));
-        if is_of_killed_start || self.files.origins().may_know(name, stamp) {
-            self.found.carriers.push(Carrier {
-                path: name.clone(),
-                order: self.order,
-                stamp,
-                unchanged,
-                is_read: used.has_any(&[Access::Read, Access::Run]),
-                is_cache: class == PathClass::Cache,
-                is_of_killed_start,
-            });
-        }
-    }
-
-    /// Follows Python's bytecode. Python takes it for current if its source has the same size and second.
-    fn read_bytecode(&mut self, used: &FileUse, after: Option<Option<FileStat>>, neighbors: &Neighbors<'_>) {
-        let ObservedFiles { places, states, .. } = self.files;
-        let Some(source) = locate_source(&used.path).filter(|source| !places.is_in_state(source)) else { return };
-        let name = places.shorten(&used.path);
-        if after.is_some() {
-            let read =
-                states.read_path(&source).map(|state| ObservedPath(places.shorten(&source), PathState::Read(state)));
-            let states = states.read_path(&used.path).zip(read);
-            self.found.bytecode.extend(states.map(|(state, source)| (name, state, source)));
-        } else if !neighbors.sources.contains(&*source) {
-            let killed = std::mem::take(&mut self.killed);
-            self.add_carrier(used, &name, PathClass::Cache, used.found.map(describe_stamp));
-            self.killed = killed;
-        }
     }
 }
 

@@ -12,7 +12,7 @@ use std::{
 use pieces::{
     Error, IoContext as _, Piece, PieceKind, PieceList, RawText, Result, check_count,
     format::format_count,
-    pattern::{PatternMatch, is_pattern, visit_matches},
+    pattern::{PathPattern, PatternMatch, is_pattern, visit_matches},
     template::names::remove_dots,
 };
 use walkdir::{DirEntry, WalkDir};
@@ -32,6 +32,17 @@ pub struct FileSearch<'s> {
     pub is_skipped: &'s dyn Fn(&Path) -> bool,
     /// Files that are skipped.
     pub own: &'s OwnOutputs,
+    /// Files that count although they are gone.
+    pub removed: &'s RemovedFiles,
+}
+
+/// The files of an earlier start that one run has made, and that a later run has packed or removed.
+#[derive(Debug, Default)]
+pub struct RemovedFiles {
+    /// Their paths. They stay pieces, because the run that made them does not make them again.
+    pub paths: Vec<PathBuf>,
+    /// The files that they were packed into, which become no pieces.
+    pub archives: HashSet<PathBuf>,
 }
 
 /// Why an entry is left out.
@@ -43,6 +54,8 @@ enum Omission {
     Device,
     Missing,
     OwnOutput,
+    Archive,
+    Removed,
 }
 
 impl Omission {
@@ -63,6 +76,8 @@ impl Omission {
             Self::Device => "devices and pipes are no files",
             Self::Missing => "it does not exist",
             Self::OwnOutput => "it is the output of this command",
+            Self::Archive => "a later run has packed the files of earlier pieces into it",
+            Self::Removed => "a later run has removed it; to keep its result, put the pattern in quotes",
         }
     }
 }
@@ -83,14 +98,23 @@ impl FileSearch<'_> {
     /// Finds the files. Folders include their subfolders, without hidden entries. Fails if an argument has no file.
     pub fn find(&self, arguments: &[PathBuf]) -> Result<FoundFiles> {
         let mut found = FoundFiles::default();
+        let mut removed: Vec<&PathBuf> = self.removed.paths.iter().collect();
         for argument in arguments {
             let before = found.places.len();
+            // A shell may have turned a pattern into many thousand files.
+            if !self.removed.paths.is_empty() && !argument.is_file() {
+                let pattern = PathPattern::parse(argument.as_os_str().as_bytes(), false).unwrap_or_default();
+                let mut matches = self.removed.paths.iter().filter(|path| pattern.matches(path));
+                matches.try_for_each(|path| self.add_file(path, &mut found))?;
+                removed.retain(|path| !pattern.matches(path));
+            }
             let is_pattern = is_pattern(argument.as_os_str().as_bytes());
             match fs::metadata(argument) {
                 Ok(about) if about.is_dir() => self.add_folder(argument, &mut found)?,
                 Ok(about) if about.is_file() => self.add_named_file(argument, &mut found)?,
                 Ok(_) => return Err(self.refuse(argument, "is neither a file nor a folder", "")),
                 Err(_) if is_pattern => self.add_matches(argument, &mut found)?,
+                Err(_) if found.places.len() > before => {}
                 Err(error) => return Err(self.refuse(argument, &format!("cannot be read: {}", describe(&error)), "")),
             }
             // A shell turns `*` into many arguments, of which some may be empty folders.
@@ -113,6 +137,7 @@ impl FileSearch<'_> {
                 false => self.refuse(first, "contains no file", "hidden files count only if you name them"),
             });
         }
+        removed.into_iter().for_each(|path| found.leave_out(path, Omission::Removed));
         let FoundFiles { bytes, places, .. } = &mut found;
         let path = |(start, length): &(usize, u32)| &bytes[*start..][..*length as usize];
         places.sort_unstable_by(|a, b| path(a).cmp(path(b)));
@@ -141,8 +166,12 @@ impl FileSearch<'_> {
             found.leave_out(path, Omission::OwnOutput);
             return Ok(());
         }
-        check_count(found.places.len() as u64 + 1, self.limit)?;
         let path = remove_dots(path);
+        if self.removed.archives.contains(&path) {
+            found.leave_out(&path, Omission::Archive);
+            return Ok(());
+        }
+        check_count(found.places.len() as u64 + 1, self.limit)?;
         found.places.push((found.bytes.len(), path.as_os_str().len() as u32));
         found.bytes.extend_from_slice(path.as_os_str().as_bytes());
         Ok(())

@@ -108,9 +108,15 @@ fn files_are_sorted_and_hidden_or_skipped_ones_are_left_out() {
     let is_skipped = |folder: &Path| folder.ends_with("saved");
     let find = |arguments: &str, limit: u32| {
         let paths: Vec<_> = arguments.split(' ').map(|argument| root.path().join(argument)).collect();
-        FileSearch { option: "--each", limit, is_skipped: &is_skipped, own: &OwnOutputs::default() }
-            .find(&paths)
-            .and_then(|found| found.list(limit))
+        FileSearch {
+            option: "--each",
+            limit,
+            is_skipped: &is_skipped,
+            own: &OwnOutputs::default(),
+            removed: &RemovedFiles::default(),
+        }
+        .find(&paths)
+        .and_then(|found| found.list(limit))
     };
     let cases = [
         ("in", "in/a.csv|in/b.txt|in/deep/c.txt"),

@@ -63,6 +63,10 @@ pub struct FileVersion {
     /// The write stamps of the earlier contents from which edits have led to this one, the oldest first.
     #[serde(default, skip_serializing_if = "is_default")]
     pub edited: Vec<u64>,
+    /// The names of the runs that have written the file since it was last replaced, in the order of their first writes.
+    /// Empty if only one has.
+    #[serde(default, skip_serializing_if = "is_default")]
+    pub editors: Vec<String>,
 }
 
 /// One execution of a piece that has written or removed files.

@@ -41,7 +41,14 @@ impl Template {
         let swallowed = is_swallowed.then(|| {
             "`sh -c TEXT` takes the value of the piece for $0, and not for $1; write `_ {}` after the text".to_owned()
         });
-        [operator, listed, foreign, variable, swallowed].into_iter().flatten().collect()
+        let reads_only_first = |(_, text): (usize, Vec<u8>)| {
+            let has = |mark: &str| memchr::memmem::find(&text, mark.as_bytes()).is_some();
+            has("$1") && !["@", "$*", "shift", "for ", "$2"].into_iter().any(has)
+        };
+        let unread = (self.names_inner_shell() && self.list_swallowed_values().any(reads_only_first)).then(|| {
+            "the text of `sh -c` reads only $1, which is the first piece of a batch; all are in \"$@\"".to_owned()
+        });
+        [operator, listed, foreign, variable, swallowed, unread].into_iter().flatten().collect()
     }
 
     /// Returns the warning about a loop over the pieces of a batch that continues after a failure.

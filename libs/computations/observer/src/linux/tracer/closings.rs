@@ -14,8 +14,8 @@ use crate::event::Event;
 
 /// Maximum number of open files that are watched. Each costs every call a `stat`; the others count as open until the end.
 const MAX_OPEN_FILES: usize = 4;
-/// Maximum number of files that a command is seen to close. Each costs a search through its processes.
-const MAX_CLOSINGS: u32 = 10_000;
+/// Maximum number of open files of its processes that are looked at for one command.
+const MAX_LOOKS: u32 = 50_000;
 
 struct OpenFile {
     path: NamedPath,
@@ -29,7 +29,7 @@ pub(super) struct ClosingWatch {
     open: Vec<OpenFile>,
     /// Hashes of the paths that were reported as closed.
     closed: HashSet<u64>,
-    closings: u32,
+    looks: u32,
 }
 
 impl ClosingWatch {
@@ -38,7 +38,7 @@ impl ClosingWatch {
         if self.closed.remove(&xxh3_64(&path.absolute)) {
             events.write(&Event::Reopened(&path.absolute));
         }
-        let has_room = self.open.len() < MAX_OPEN_FILES && self.closings < MAX_CLOSINGS;
+        let has_room = self.open.len() < MAX_OPEN_FILES && self.looks < MAX_LOOKS;
         if has_room && !path.is_virtual() && self.open.iter().all(|file| file.path.absolute != path.absolute) {
             self.open.push(OpenFile { path: path.clone(), holder: None });
         }
@@ -53,9 +53,11 @@ impl ClosingWatch {
             let Some(about) = fs::metadata(file.path.as_path()).ok().filter(fs::Metadata::is_file) else {
                 return false;
             };
-            file.holder = find_holder(processes.clone(), about.ino()).map(|entry| (entry, about.ino()));
+            file.holder = list_open_files(processes.clone())
+                .inspect(|_| self.looks += 1)
+                .find(|entry| refers_to(entry, about.ino()))
+                .map(|entry| (entry, about.ino()));
             if file.holder.is_none() {
-                self.closings += 1;
                 self.closed.insert(xxh3_64(&file.path.absolute));
                 events.write(&Event::Closed { path: &file.path.absolute, state: (&about).into() });
             }
@@ -68,7 +70,7 @@ fn refers_to(entry: &Path, inode: u64) -> bool {
     fs::metadata(entry).is_ok_and(|about| about.ino() == inode)
 }
 
-fn find_holder(processes: impl Iterator<Item = Tracee>, inode: u64) -> Option<PathBuf> {
+fn list_open_files(processes: impl Iterator<Item = Tracee>) -> impl Iterator<Item = PathBuf> {
     let entries = processes.filter_map(|process| fs::read_dir(format!("/proc/{}/fd", process.0)).ok()).flatten();
-    entries.flatten().map(|entry| entry.path()).find(|entry| refers_to(entry, inode))
+    entries.flatten().map(|entry| entry.path())
 }

@@ -104,8 +104,14 @@ impl CoreSharing {
         bound.iter().try_for_each(|(thread, _)| sched_setaffinity(Pid::from_raw(thread.0), &shared)).ok()
     }
 
+    /// Notes that a thread is about to read or set its cores, or to get another id.
+    pub fn note_request(&mut self, thread: Tracee) {
+        self.release();
+        self.bindings.remove(&thread);
+    }
+
     /// Gives all threads their cores back.
-    pub fn release(&mut self) {
+    fn release(&mut self) {
         self.bound.release();
         self.burst = None;
     }

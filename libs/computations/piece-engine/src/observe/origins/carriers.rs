@@ -8,15 +8,19 @@ use std::{
 use pieces::{
     Fingerprint, PieceId, RawText, WRITE_BITS,
     local::VersionKind,
-    observed::{Observation, ObservedPath, PathState},
+    observed::{Observation, ObservedPath, PathSet, PathState},
     plan::CauseKind,
 };
 
 use super::{
-    OWN_RUN, OutdatedFile, Version, WrittenFile, locate_parent,
-    staleness::{Remedy, Staleness, Verdict},
+    OWN_RUN, OutdatedFile, Version,
+    staleness::{Remedy, Staleness},
+    verdicts::Verdict,
 };
-use crate::observe::{ObservedFiles, examine::Viewer, hash_quickly, places::is_named_log, uses::ReadUses};
+use crate::observe::{ObservedFiles, examine::Viewer, hash_quickly, uses::ReadUses};
+
+/// Inherited paths are stored as a set from this number on, so that no reader has to handle each of them.
+const MIN_INHERITED_SET: usize = 32;
 
 /// A file that a piece has found, and that another execution may have written.
 pub(in crate::observe) struct Carrier {
@@ -32,6 +36,8 @@ pub(in crate::observe) struct Carrier {
     pub is_cache: bool,
     /// True if it was written during a start that was killed.
     pub is_of_killed_start: bool,
+    /// True if it was written during this start.
+    pub is_new: bool,
 }
 
 /// One execution of a piece.
@@ -69,94 +75,11 @@ impl ObservedFiles {
         self.find_missed_files(execution, uses);
         // When the piece runs again for those, a later run may have changed its other inputs, too.
         if !uses.wanted.is_empty() {
-            uses.wanted.extend(carriers.into_iter().map(|carrier| carrier.path));
+            uses.wanted.extend(carriers.iter().map(|carrier| carrier.path.clone()));
             uses.wanted.sort_unstable();
             uses.wanted.dedup();
         }
-        self.find_repeated_writes(execution, uses);
-    }
-
-    /// Warns if a piece that runs again appends to its earlier lines, or writes a file that it had looked for in vain.
-    fn find_repeated_writes(&self, execution: &Execution<'_>, uses: &ReadUses) {
-        let is_new = |file: &&WrittenFile| {
-            let is_own = |version: &Version| version.run == OWN_RUN;
-            matches!(file.kind, VersionKind::Output(_)) && !self.origins().list_versions(&file.path).iter().any(is_own)
-        };
-        let new: Vec<&WrittenFile> = uses.written.iter().filter(|_| !execution.has_failed).filter(is_new).collect();
-        let Some(earlier) = (!new.is_empty() || !uses.appended.is_empty()).then(execution.read_earlier).flatten()
-        else {
-            return;
-        };
-        let note_sought = |path: &RawText| {
-            self.add_file_note("sought", path, || {
-                format!("a piece that ran again has written {path}, which it had looked for in vain; if it skips work while that file exists, delete the file after a change")
-            });
-        };
-        let had_written =
-            |file: &&&WrittenFile| earlier.paths.iter().any(|path| path.0 == file.path && path.1.is_write());
-        new.iter().filter(|file| file.is_sought && !had_written(file)).for_each(|file| note_sought(&file.path));
-        self.visit_paths(&earlier, |_| true, |ObservedPath(path, state)| match state {
-            PathState::Missing if new.iter().any(|file| file.path == *path) => note_sought(path),
-            PathState::Log if uses.appended.contains(path) && !is_named_log(path) => self.add_file_note("appended", path, || {
-                format!("warning: a piece that ran again has appended to {path}, which still has its earlier lines; delete the file and use --again, or print the lines instead")
-            }),
-            _ => {}
-        });
-    }
-
-    /// Warns if a piece has missed a file that one run has made and another has removed, and asks for it.
-    fn find_missed_files(&self, execution: &Execution<'_>, uses: &mut ReadUses) {
-        let origins = self.origins();
-        let is_missed = |path: &RawText| {
-            let is_maker = |version: &Version| version.run != OWN_RUN && version.is_output();
-            let maker = origins.may_know(path, 0).then(|| origins.list_versions(path).into_iter().find(is_maker));
-            let Some((maker, removal)) = maker.flatten().zip(origins.find_removal(path)) else { return false };
-            let [maker, remover] = [maker.run, removal.run].map(|run| &origins.run(run).name);
-            self.add_file_note("missed", path, || {
-                format!("warning: pieces have missed {path}, which the run `{remover}` has removed; start `{maker}` again, which makes it, and then the later steps")
-            });
-            true
-        };
-        let missing = uses.paths.iter().filter(|path| path.1 == PathState::Missing && is_missed(&path.0));
-        uses.wanted.extend(missing.map(|path| path.0.clone()).collect::<Vec<_>>());
-        let is_listed = |path: &&ObservedPath| matches!(path.1, PathState::Listed(_));
-        let mut listed: HashSet<RawText> = uses.paths.iter().filter(is_listed).map(|path| path.0.clone()).collect();
-        let Some(earlier) = (!listed.is_empty()).then(execution.read_earlier).flatten() else { return };
-        let own: HashSet<&RawText> = uses.written.iter().map(|file| &file.path).collect();
-        let mut missed = vec![];
-        self.visit_paths(
-            &earlier,
-            |_| true,
-            |ObservedPath(path, state)| {
-                let was_input = matches!(state, PathState::Read(_) | PathState::Replaced(_));
-                let folder = locate_parent(path);
-                if was_input
-                    && listed.contains(&folder)
-                    && !own.contains(path)
-                    && !path.as_path().exists()
-                    && is_missed(path)
-                {
-                    listed.remove(&folder);
-                    missed.push((folder, path.clone()));
-                }
-            },
-        );
-        for (folder, path) in missed {
-            uses.wanted.push(folder);
-            uses.add(0, ObservedPath(path, PathState::Tainted));
-        }
-    }
-
-    fn note_outdated(&self, path: &RawText, staleness: Staleness) {
-        self.add_file_note("outdated", path, || {
-            self.describe_outdated(&OutdatedFile { path: path.clone(), staleness })
-        });
-    }
-
-    fn note_own_output(&self, path: &RawText) {
-        self.add_file_note("own output", path, || {
-            format!("warning: a piece that ran again has found its own earlier output {path}; if it must not build on that, delete or restore the file, and start again")
-        });
+        self.find_repeated_writes(execution, uses, &carriers);
     }
 }
 
@@ -167,7 +90,15 @@ impl CarrierReader<'_> {
             Some(now) => origins.find_current(&carrier.path, now),
             None => origins.find_earlier(&carrier.path, carrier.stamp),
         };
+        // A piece that still runs may have written the same content again.
+        let version = version.filter(|version| {
+            !carrier.is_new || version.has_stamp(carrier.stamp) || self.files.is_of_this_start(version)
+        });
+        let is_scratch = carrier.is_cache || !self.files.places.is_in_working_folder(&carrier.path);
         match version {
+            None if carrier.is_new && is_scratch && carrier.is_read => {
+                self.uses.add(carrier.order, ObservedPath(carrier.path.clone(), PathState::Unsettled));
+            }
             Some(version) if self.is_own(&version) || matches!(version.file().kind, VersionKind::Scratch(_)) => {
                 self.inherit(carrier, &version)
             }
@@ -192,7 +123,7 @@ impl CarrierReader<'_> {
         let is_foreign = version.run != OWN_RUN;
         if is_foreign && self.continues_own_edit(version) {
             files.note_own_output(path);
-            self.uses.wanted.push(path.clone());
+            return self.uses.wanted.push(path.clone());
         } else if is_foreign && carrier.unchanged.is_some() && self.was_read_unedited(version) {
             let run = &files.origins().run(version.run).name;
             files.add_file_note("edited", path, || {
@@ -213,7 +144,8 @@ impl CarrierReader<'_> {
             // Repeating the piece would not help until the file is made again.
             let stays = carrier.unchanged.filter(|_| !is_foreign && staleness.remedy == Remedy::Start(OWN_RUN));
             stays.into_iter().for_each(|now| self.uses.replace(carrier, PathState::Outdated(now)));
-            files.note_outdated(path, if stays.is_some() { staleness.until_deleted(path) } else { staleness });
+            let staleness = if stays.is_some() { staleness.until_deleted(path) } else { staleness };
+            files.note_outdated(&OutdatedFile { path: path.clone(), staleness });
         }
     }
 
@@ -258,9 +190,20 @@ impl CarrierReader<'_> {
         if is_repeated && carrier.unchanged.is_none() && !version.file().edited.is_empty() {
             self.uses.wanted.push(path.clone());
         }
-        if is_repeated {
+        if !self.handle_changes(carrier, &changes, is_scratch, is_repeated) && is_repeated {
             files.note_own_output(path);
         }
+    }
+
+    /// Marks a file whose origin has changed. Returns true if it has got a warning.
+    fn handle_changes(
+        &mut self,
+        carrier: &Carrier,
+        changes: &[Staleness],
+        is_scratch: bool,
+        is_repeated: bool,
+    ) -> bool {
+        let Carrier { path, .. } = carrier;
         // A program that has seen the change can check its cache.
         let is_seen = |change: &&Staleness| {
             let hash = hash_quickly(&change.source);
@@ -268,52 +211,65 @@ impl CarrierReader<'_> {
             change.cause.kind == CauseKind::Settings || (has_looked && change.cause.kind != CauseKind::Tainted)
         };
         let unseen = changes.iter().find(|change| !is_seen(change));
-        let Some(staleness) = unseen.or(changes.first()).cloned() else { return };
+        let Some(staleness) = unseen.or(changes.first()).cloned() else { return false };
         let may_be_checked = unseen.is_none();
+        let mut remedy = Remedy::Delete(path.clone());
         match carrier.unchanged {
-            Some(now) if is_scratch && may_be_checked && !is_inside => {
-                return self.uses.replace(carrier, PathState::Unconfirmed(now));
+            Some(now) if is_scratch && may_be_checked && !self.files.places.is_in_working_folder(path) => {
+                self.uses.replace(carrier, PathState::Unconfirmed(now));
+                return false;
             }
             Some(now) => self.uses.replace(carrier, PathState::Outdated(now)),
-            None if is_scratch && may_be_checked => return,
+            None if is_scratch && may_be_checked => return false,
             None if self.is_removed(carrier) => {
-                self.uses.add(carrier.order, ObservedPath(path.clone(), PathState::Tainted))
+                self.uses.add(carrier.order, ObservedPath(path.clone(), PathState::Tainted));
+                remedy = Remedy::Start(OWN_RUN);
             }
-            None if may_be_checked && is_repeated => return,
+            None if may_be_checked && is_repeated => return false,
             None if may_be_checked => {}
             None => self.uses.continued.push((path.clone(), carrier.order)),
         }
-        let is_gone = self.is_removed(carrier);
-        files.note_outdated(
-            path,
-            if is_gone {
-                Staleness { remedy: Remedy::Start(OWN_RUN), ..staleness }
-            } else {
-                staleness.until_deleted(path)
-            },
-        );
+        self.files.note_outdated(&OutdatedFile { path: path.clone(), staleness: Staleness { remedy, ..staleness } });
+        true
     }
 
     /// Adds the unchanged paths of an origin, and returns the changes.
     fn inherit_paths(&mut self, carrier: &Carrier, version: &Version) -> Vec<Staleness> {
-        let is_written = |path: &RawText| self.written.contains(&hash_quickly(path));
-        // What excuses a change for another run need not do so for the own one.
-        let holds = |path: &ObservedPath| version.run == OWN_RUN || !self.files.has_changed(path);
         // A cache to which every piece adds would otherwise pass on the files of all of them.
         let is_collected = !version.file().edited.is_empty() && !self.is_own(version);
         let mut changes = vec![];
         for (verdict, is_shared) in self.files.list_verdicts(version) {
-            let counts = |change: &&Staleness| change.cause.kind == CauseKind::Tainted || !is_written(&change.source);
+            let counts = |change: &&Staleness| {
+                change.cause.kind == CauseKind::Tainted || !self.written.contains(&hash_quickly(&change.source))
+            };
             changes.extend(verdict.changes.iter().filter(counts).cloned());
             if (is_shared || !is_collected)
                 && self.inherited.insert(Arc::as_ptr(&verdict), Arc::clone(&verdict)).is_none()
             {
-                let paths = verdict.current.iter().filter(|path| !is_written(&path.0) && holds(path));
-                paths.for_each(|path| self.uses.add(carrier.order, path.clone()));
+                self.add_current(&verdict, version.run, carrier.order);
             }
         }
         changes.extend(self.files.find_other_settings(version));
         changes
+    }
+
+    /// Adds the unchanged paths of a verdict, without those that the piece has written.
+    fn add_current(&mut self, verdict: &Verdict, run: usize, order: u32) {
+        let files = self.files;
+        // What excuses a change for another run need not do so for the own one.
+        let paths = || verdict.current.iter().filter(|path| run == OWN_RUN || !files.has_changed(path));
+        let store = || {
+            let paths: Vec<ObservedPath> = paths().cloned().collect();
+            let hashes = paths.iter().map(|path| hash_quickly(&path.0)).collect();
+            (files.sets.lock().add(PathSet { parent: None, paths }), hashes)
+        };
+        let set = (verdict.current.len() >= MIN_INHERITED_SET).then(|| verdict.inherited.get_or_init(store));
+        match set.filter(|(_, hashes)| hashes.is_disjoint(&self.written)) {
+            Some((id, _)) => self.uses.sets.push((*id, order)),
+            None => paths()
+                .filter(|path| !self.written.contains(&hash_quickly(&path.0)))
+                .for_each(|path| self.uses.add(order, path.clone())),
+        }
     }
 
     /// Handles a file that a piece may have written when its start was killed.

@@ -9,9 +9,13 @@ use pieces::{
 };
 
 use super::{OWN_RUN, Version};
-use crate::observe::{
-    ObservedFiles,
-    examine::{Finding, Viewer},
+use crate::{
+    observe::{
+        ObservedFiles,
+        examine::{Finding, Viewer},
+        hash_quickly,
+    },
+    sources::RemovedFiles,
 };
 
 impl ObservedFiles {
@@ -34,7 +38,9 @@ impl ObservedFiles {
             Some(stamp) if now.is_some() || origins.is_of(later, path) => later.file().edited.contains(&stamp),
             _ => now.is_none(),
         };
-        let Some(later) = later.filter(|later| later.run != viewer.run && continues(later)) else { return false };
+        let Some(later) = later.filter(|later| origins.is_later(later, viewer.run) && continues(later)) else {
+            return false;
+        };
         let versions = origins.list_versions(path);
         match state {
             PathState::Output(_) | PathState::OutputFolder => {
@@ -45,31 +51,35 @@ impl ObservedFiles {
                 is_edit || (!is_wanted() && self.would_reuse(&later, viewer))
             }
             PathState::Log => true,
-            PathState::Missing | PathState::Disturbed | PathState::Tainted => false,
+            PathState::Missing | PathState::Disturbed => false,
             _ if now.is_some() => self.find_skipped_maker(&later).is_some_and(|maker| Some(maker) == stamp),
             _ => self.accepts_removal(path, &later, findings),
         }
     }
 
-    /// Returns true if a removed input repeats nothing: a piece has made it, or it was packed.
+    /// Returns true if a removed input repeats nothing: a piece that is still listed has made it, or it was packed.
     fn accepts_removal(&self, path: &RawText, removal: &Version, findings: &mut Vec<Finding>) -> bool {
-        let is_made = self.origins().list_versions(path).iter().any(|version| version.file().kind.state().is_some());
+        let origins = self.origins();
+        let maker = origins.list_versions(path).into_iter().find(|version| version.file().kind.state().is_some());
+        let is_made = maker.is_some();
         let is_packed = removal.file().kind == VersionKind::Packed;
         if is_packed && !is_made {
-            let run = &self.origins().run(removal.run).name;
+            let run = &origins.run(removal.run).name;
             let note = format!(
                 "reused results come from {path}, which the run `{run}` has packed or moved since; to compute them without it, use --again"
             );
             findings.push(Finding::Remark("packed input", note));
         }
-        is_packed || is_made
+        maker.map_or(is_packed, |maker| origins.is_listed(&maker))
     }
 
     /// If a version is an edit of another run's output, and that run has been started last, returns the stamp of that
     /// output. The steps are being started again then, and those before the edit have seen that output.
     pub(super) fn find_skipped_maker(&self, edit: &Version) -> Option<u64> {
         let origins = self.origins();
-        let is_skipped = |maker: &Version| origins.run(maker.run).start > origins.run(edit.run).start;
+        let is_skipped = |maker: &Version| {
+            origins.is_later(edit, maker.run) && origins.run(maker.run).start > origins.run(edit.run).start
+        };
         let find = |stamp: &&u64| origins.find_earlier(&edit.file().path, **stamp).as_ref().is_some_and(is_skipped);
         edit.file().edited.iter().rev().find(find).copied()
     }
@@ -113,6 +123,33 @@ impl ObservedFiles {
         let is_packed = |file: &FileVersion| file.kind == VersionKind::Packed && gone.contains(&file.path);
         let find_version = || self.origins().find_current(path, self.states.read_path(path.as_path())?);
         !gone.is_empty() && find_version().filter(is_later).is_some_and(|new| new.origin.files.iter().any(is_packed))
+    }
+
+    /// Finds those of these files that one run has made and a later one has packed or removed.
+    pub(crate) fn find_removed(&self, paths: impl Iterator<Item = RawText>) -> RemovedFiles {
+        let origins = self.origins();
+        let is_maker = |version: &Version| version.run != OWN_RUN && version.is_output() && origins.is_listed(version);
+        let mut removed = RemovedFiles::default();
+        let mut packers = HashSet::new();
+        let mut listed = HashSet::new();
+        for path in paths {
+            listed.insert(hash_quickly(&path.as_path()));
+            let versions = origins.list_versions(&path);
+            if !versions.iter().any(is_maker) {
+                continue;
+            } else if !path.as_path().exists() && origins.find_removal(&path).is_some() {
+                removed.paths.push(path.as_path().to_owned());
+            }
+            // One piece may have packed many files.
+            let is_packer = |version: &&Version| {
+                version.file().kind == VersionKind::Packed && packers.insert((version.run, version.offset))
+            };
+            let files = versions.iter().filter(is_packer).flat_map(|packer| &packer.origin.files);
+            let outputs = files.filter(|file| matches!(file.kind, VersionKind::Output(_)));
+            removed.archives.extend(outputs.map(|file| file.path.as_path().to_owned()));
+        }
+        removed.archives.retain(|archive| !listed.contains(&hash_quickly(&archive.as_path())));
+        removed
     }
 
     /// Returns true if the pieces have appended to another run's output, and that run has made it again since.

@@ -1,23 +1,21 @@
 //! Decides whether a file is outdated: something that its piece had read has changed since.
 
-use std::{collections::HashMap, sync::Arc};
-
 use pieces::{
-    RawText,
+    Fingerprint, RawText,
     local::VersionKind,
-    observed::{Listing, ObservedPath, PathSet, PathState, SetId},
-    pattern::PathPattern,
+    observed::{ObservedPath, PathState},
     plan::{Cause, CauseKind},
 };
 
-use super::{OWN_RUN, Version};
+use super::{OWN_RUN, Version, carriers::describe_unknown_origin, verdicts::choose_worst};
 use crate::observe::{
     ObservedFiles,
     examine::{Finding, Viewer},
 };
 
-/// Maximum number of parts of origins whose verdicts are remembered. All are forgotten then.
-const MAX_PART_VERDICTS: usize = 10_000;
+/// Maximum number of files to delete that are remembered, and of those that a note names.
+const MAX_OUTDATED_FILES: usize = 1_000;
+const MAX_NAMED_FILES: usize = 5;
 
 /// Why a file is outdated.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -56,36 +54,6 @@ pub(in crate::observe) struct OutdatedFile {
     pub staleness: Staleness,
 }
 
-/// What has happened to some paths of an origin.
-#[derive(Default)]
-pub(super) struct Verdict {
-    /// Those that are unchanged.
-    pub current: Vec<ObservedPath>,
-    pub changes: Vec<Staleness>,
-}
-
-#[derive(Clone)]
-struct SetVerdict {
-    own: Arc<Verdict>,
-    parent: Option<SetId>,
-    /// The change that counts most, in the set or in its parents.
-    worst: Option<Staleness>,
-}
-
-/// What is known about the origins, by their runs.
-#[derive(Default)]
-pub(in crate::observe) struct Verdicts {
-    sets: HashMap<(usize, SetId), SetVerdict>,
-    /// By the offset of the origin and the position of the part.
-    parts: HashMap<(usize, u64, usize), Arc<Verdict>>,
-    /// True for the origins whose pieces their runs would reuse.
-    pub(super) reusable: HashMap<(usize, u64), bool>,
-}
-
-fn choose_worst<'s>(changes: impl Iterator<Item = &'s Staleness>) -> Option<Staleness> {
-    changes.min_by_key(|change| change.needs_deletion()).cloned()
-}
-
 impl ObservedFiles {
     /// Returns why a version is outdated.
     pub(in crate::observe) fn find_staleness(&self, version: &Version, viewer: Viewer) -> Option<Staleness> {
@@ -95,12 +63,14 @@ impl ObservedFiles {
     /// Does the same for this many parts of its origin.
     pub(super) fn find_staleness_of_parts(&self, version: &Version, parts: usize, viewer: Viewer) -> Option<Staleness> {
         let viewer = viewer.enter(version.run).filter(|_| !self.is_of_this_start(version))?;
-        let mut changes = vec![];
-        for (position, part) in version.origin.reads.iter().enumerate().take(parts) {
-            changes.extend(choose_worst(self.judge_part(version, position, viewer).changes.iter()));
-            changes.extend(part.sets.iter().filter_map(|id| self.judge_set(version, *id, viewer)?.worst));
-        }
-        choose_worst(changes.iter())
+        viewer.call(|| {
+            let mut changes = vec![];
+            for (position, part) in version.origin.reads.iter().enumerate().take(parts) {
+                changes.extend(self.judge_part(version, position, viewer).changes.first().cloned());
+                changes.extend(part.sets.iter().filter_map(|id| self.judge_set(version, *id, viewer)?.worst));
+            }
+            choose_worst(changes.iter())
+        })
     }
 
     pub(super) fn is_of_this_start(&self, version: &Version) -> bool {
@@ -115,136 +85,99 @@ impl ObservedFiles {
         differs.then_some(Staleness { cause, source: RawText::default(), remedy: Remedy::Start(OWN_RUN) })
     }
 
-    /// Returns the verdicts about all that the piece of a version had read, each with true if other pieces share its paths.
-    pub(super) fn list_verdicts(&self, version: &Version) -> Vec<(Arc<Verdict>, bool)> {
-        let viewer = Viewer::of_run(version.run);
-        let mut verdicts = vec![];
-        for (position, part) in version.origin.reads.iter().enumerate().take(version.file().parts) {
-            verdicts.push((self.judge_part(version, position, viewer), false));
-            for id in &part.sets {
-                let judge = |id: Option<SetId>| self.judge_set(version, id?, viewer);
-                verdicts.extend(
-                    std::iter::successors(judge(Some(*id)), |set| judge(set.parent)).map(|set| (set.own, true)),
-                );
-            }
-        }
-        verdicts
-    }
-
-    fn judge_part(&self, version: &Version, position: usize, viewer: Viewer) -> Arc<Verdict> {
-        let key = (version.run, version.offset, position);
-        if let Some(known) = self.verdicts.lock().parts.get(&key) {
-            return Arc::clone(known);
-        }
-        let verdict = Arc::new(self.judge_paths(version, &version.origin.reads[position].paths, viewer));
-        let parts = &mut self.verdicts.lock().parts;
-        if parts.len() == MAX_PART_VERDICTS {
-            parts.clear();
-        }
-        parts.insert(key, Arc::clone(&verdict));
-        verdict
-    }
-
-    fn find_set(&self, run: usize, id: SetId) -> Option<Arc<PathSet>> {
-        if run == OWN_RUN { self.sets.lock().find(id) } else { self.origins().find_foreign_set(run, id) }
-    }
-
-    /// Returns `None` if the set is lost.
-    fn judge_set(&self, version: &Version, id: SetId, viewer: Viewer) -> Option<SetVerdict> {
-        let find_known = |id: SetId| self.verdicts.lock().sets.get(&(version.run, id)).cloned();
-        let mut pending = vec![];
-        let mut next = Some(id);
-        while let Some(id) = next.filter(|id| find_known(*id).is_none()) {
-            let set = self.find_set(version.run, id)?;
-            next = set.parent;
-            pending.push((id, set));
-        }
-        let mut verdict = next.and_then(find_known);
-        for (id, set) in pending.into_iter().rev() {
-            let own = Arc::new(self.judge_paths(version, &set.paths, viewer));
-            let inherited = verdict.and_then(|parent| parent.worst);
-            let worst = choose_worst(own.changes.iter().chain(&inherited));
-            let judged = SetVerdict { own, parent: set.parent, worst };
-            self.verdicts.lock().sets.insert((version.run, id), judged.clone());
-            verdict = Some(judged);
-        }
-        verdict
-    }
-
-    fn judge_paths(&self, version: &Version, paths: &[ObservedPath], viewer: Viewer) -> Verdict {
-        if self.is_of_this_start(version) {
-            let current = paths.iter().filter_map(|path| self.import_path(version.run, path)).collect();
-            return Verdict { current, changes: vec![] };
-        }
-        let ignored: Vec<PathPattern> =
-            version.origin.ignored.iter().filter_map(|text| PathPattern::parse(&text.0, true)).collect();
-        let counts = |change: &Staleness| {
-            !self.places.matches_any(&ignored, change.source.as_path()) && !self.is_own_work(version.run, change)
+    /// Adds what has happened to the origin of a file that a piece has read. Returns true if that file is outdated.
+    pub(in crate::observe) fn examine_origin(
+        &self,
+        viewer: Viewer,
+        ObservedPath(path, state): &ObservedPath,
+        now: Fingerprint,
+        findings: &mut Vec<Finding>,
+    ) -> bool {
+        let origins = self.origins();
+        let is_known = matches!(state, PathState::Outdated(_));
+        let Some(version) = origins.may_know(path, now.stamp).then(|| origins.find_current(path, now)).flatten() else {
+            findings.extend(is_known.then(|| Finding::Remark("killed", describe_unknown_origin(path))));
+            return false;
         };
-        let mut verdict = Verdict::default();
-        for path in paths.iter().filter_map(|path| self.import_path(version.run, path)) {
-            let mut findings = vec![];
-            self.examine_as(viewer, &path, &mut findings);
-            let is_changed = findings.iter().any(Finding::is_change);
-            let describe = |finding| match finding {
-                Finding::Change(cause) => {
-                    let is_continued = cause.kind == CauseKind::Tainted && cause.path.as_path().exists();
-                    let remedy =
-                        if is_continued { Remedy::Delete(cause.path.clone()) } else { Remedy::Start(version.run) };
-                    Some(Staleness { source: cause.path.clone(), cause, remedy })
+        if version.run != viewer.run && self.find_skipped_maker(&version).is_some() {
+            let run = &origins.run(version.run).name;
+            let note = format!(
+                "{path} still has the edit of the run `{run}`; if that is no step any more, delete the file, and start all steps again"
+            );
+            findings.push(Finding::Remark("skipped edit", note));
+        }
+        let staleness = (is_known || version.is_output()).then(|| self.find_staleness(&version, viewer)).flatten();
+        let Some(staleness) = staleness.or_else(|| self.find_other_settings(&version).filter(|_| is_known)) else {
+            return false;
+        };
+        // Its writer runs again in this start, and may make it again.
+        if !is_known && version.run == viewer.run && staleness.remedy == Remedy::Start(viewer.run) {
+            findings.push(Finding::Change(staleness.cause));
+        } else {
+            let staleness = if is_known { staleness.until_deleted(path) } else { staleness };
+            findings.push(Finding::Outdated(OutdatedFile { path: path.clone(), staleness }));
+        }
+        true
+    }
+
+    /// Adds what has happened to the origin of another run's output, which the piece has edited or removed.
+    pub(in crate::observe) fn examine_replaced(
+        &self,
+        viewer: Viewer,
+        path: &RawText,
+        stamp: u64,
+        findings: &mut Vec<Finding>,
+    ) {
+        let Some(input) = self.origins().find_earlier(path, stamp) else { return };
+        if !path.as_path().exists() && !self.origins().is_listed(&input) {
+            findings.push(Finding::Change(Cause { kind: CauseKind::Gone, path: path.clone() }));
+        } else if let Some(staleness) = self.find_staleness(&input, viewer) {
+            findings.push(Finding::Outdated(OutdatedFile { path: path.clone(), staleness }));
+        }
+    }
+
+    /// Adds what has happened to the origin of a cache that the piece has read before its writer had ended.
+    pub(in crate::observe) fn examine_unsettled(&self, viewer: Viewer, path: &RawText, findings: &mut Vec<Finding>) {
+        let is_cache =
+            |version: &Version| version.run == viewer.run && matches!(version.file().kind, VersionKind::Scratch(_));
+        let version = self.origins().list_versions(path).into_iter().find(is_cache);
+        let staleness = version.and_then(|version| self.find_staleness(&version, viewer));
+        findings.extend(staleness.map(|staleness| Finding::Change(staleness.cause)));
+    }
+
+    /// Warns about an outdated file.
+    pub(in crate::observe) fn note_outdated(&self, OutdatedFile { path, staleness }: &OutdatedFile) {
+        if self.is_ignored(path.as_path()) {
+            return;
+        } else if let Remedy::Delete(file) = &staleness.remedy {
+            let mut files = self.outdated.lock();
+            let has_room = files.len() < MAX_OUTDATED_FILES;
+            files.extend(has_room.then(|| file.clone()));
+        }
+        self.add_note("outdated", || {
+            let reason = staleness.cause.describe(false);
+            let advice = match &staleness.remedy {
+                Remedy::Start(run) => {
+                    format!("start the run `{}` again, and then the later steps", self.origins().run(*run).name)
                 }
-                Finding::Outdated(OutdatedFile { path, staleness }) => Some(Staleness { source: path, ..staleness }),
-                _ => None,
+                Remedy::Delete(file) if file == path => {
+                    "delete it, and start again, or use --ignore if its program checks it".to_owned()
+                }
+                Remedy::Delete(file) => format!("delete {file}, and start all steps again"),
             };
-            verdict.changes.extend(findings.into_iter().filter_map(describe).filter(&counts));
-            verdict.current.extend(Some(path).filter(|_| !is_changed));
-        }
-        verdict
+            format!("warning: pieces have read {path}, which is outdated, because {reason}; {advice}")
+        });
     }
 
-    /// Returns a path of an origin as this start can examine it; `None` if it cannot make a file outdated.
-    fn import_path(&self, run: usize, path: &ObservedPath) -> Option<ObservedPath> {
-        match &path.1 {
-            state if state.is_write() => None,
-            PathState::System(_) | PathState::Searched(_) => None,
-            _ if run == OWN_RUN => Some(path.clone()),
-            // Each run has an environment of its own.
-            PathState::Program(_) | PathState::Library(_) | PathState::Variable(_) => None,
-            // Only that run knows which entries are its saved or redirected results.
-            PathState::Listed(listing) if path.0.0 == b"." && listing.patterns.is_empty() => None,
-            PathState::Listed(listing) => {
-                let names = self.sets.lock().add(PathSet::clone(&*self.find_set(run, listing.names)?));
-                Some(ObservedPath(path.0.clone(), PathState::Listed(Listing { names, ..listing.clone() })))
-            }
-            _ => Some(path.clone()),
-        }
-    }
-
-    /// Returns true if the pieces of a run have caused a change themselves: by a new or removed file, or in a log or a cache.
-    fn is_own_work(&self, run: usize, Staleness { cause, source, .. }: &Staleness) -> bool {
-        let is_new = matches!(cause.kind, CauseKind::Appeared | CauseKind::NewEntry);
-        let explains = |version: &Version| match version.file().kind {
-            _ if version.run != run => false,
-            VersionKind::Shared(_) => true,
-            VersionKind::Scratch(_) => run != OWN_RUN || is_new,
-            VersionKind::Packed | VersionKind::Removed => true,
-            _ => is_new,
-        };
-        cause.path == *source
-            && cause.kind != CauseKind::Tainted
-            && self.origins().list_versions(source).iter().any(explains)
-    }
-
-    /// Returns the warning about an outdated file.
-    pub(in crate::observe) fn describe_outdated(&self, OutdatedFile { path, staleness }: &OutdatedFile) -> String {
-        let reason = staleness.cause.describe(false);
-        let advice = match &staleness.remedy {
-            Remedy::Start(run) => {
-                format!("start the run `{}` again, and then the later steps", self.origins().run(*run).name)
-            }
-            Remedy::Delete(file) if file == path => "delete it, and start again".to_owned(),
-            Remedy::Delete(file) => format!("delete {file}, and start all steps again"),
-        };
-        format!("warning: pieces have read {path}, which is outdated, because {reason}; {advice}")
+    /// Returns a remark with all files that should be deleted, if the warning names only one of them.
+    pub(in crate::observe) fn list_outdated(&self) -> Option<String> {
+        let files = self.outdated.lock();
+        let first = files.first().filter(|_| files.len() > 1)?;
+        let has_all = |folder: &&std::path::Path| files.iter().all(|file| file.as_path().starts_with(folder));
+        let folder = first.as_path().ancestors().find(has_all).filter(|folder| folder.parent().is_some());
+        let names: Vec<String> = files.iter().take(MAX_NAMED_FILES).map(RawText::to_string).collect();
+        let more = if files.len() > MAX_NAMED_FILES { ", and more" } else { "" };
+        let place = folder.map(|folder| format!(" in {}", RawText::from(folder))).unwrap_or_default();
+        Some(format!("several files{place} are outdated: {}{more}", names.join(", ")))
     }
 }

@@ -1,18 +1,24 @@
 //! Stores the origin of the files that a piece has written.
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, path::Path};
 
 use pieces::{
-    Fingerprint, RawText, Record, WRITE_BITS,
+    Bundles, Extent, Fingerprint, OutputFile, RawText, Record, WRITE_BITS,
     local::{FileVersion, Origin, VersionKind},
     observed::{Observation, ObservedPath, PathState},
 };
 
 use super::{Execution, OWN_RUN, Version, identify_execution};
-use crate::observe::{ObservedFiles, uses::ReadUses};
+use crate::{
+    follow::fingerprint::{MAX_COMPARED_BYTES, hash_bytes},
+    observe::{ObservedFiles, uses::ReadUses},
+};
 
 /// Maximum number of runs that are remembered to have edited a file one after the other.
 const MAX_EDITS: usize = 64;
+
+/// Maximum number of parts of an origin. The files that were closed between the first and the last ones share a part.
+const MAX_PARTS: usize = 64;
 
 /// A path that a piece has written or removed.
 pub(in crate::observe) struct WrittenFile {
@@ -37,36 +43,48 @@ impl ObservedFiles {
         number: u32,
     ) {
         let wanted = uses.wanted.iter().map(|path| describe_file(path, VersionKind::Wanted));
-        let written: Vec<(&WrittenFile, Vec<u64>)> =
-            uses.written.iter().filter_map(|file| Some((file, self.list_edits(file)?))).collect();
-        let has_origin = |(file, edited): &&(&WrittenFile, Vec<u64>)| {
-            !matches!(file.kind, VersionKind::Shared(_)) || !edited.is_empty()
-        };
-        let cuts: Vec<u32> =
-            BTreeSet::from_iter(written.iter().filter(has_origin).map(|(file, _)| file.closed)).into_iter().collect();
-        let mut parts = vec![vec![]; cuts.len()];
-        let tainted =
-            uses.continued.iter().map(|(path, order)| (ObservedPath(path.clone(), PathState::Tainted), *order));
-        let reads = uses.paths.iter().zip(&uses.orders).filter(|(path, _)| !parts.is_empty() && !path.1.is_write());
-        let reads: Vec<_> = reads.map(|(path, order)| (path.clone(), *order)).chain(tainted).collect();
-        for (path, order) in reads {
-            parts
-                .get_mut(cuts.partition_point(|cut| *cut <= order))
-                .into_iter()
-                .for_each(|part| part.push(path.clone()));
+        let mut files: Vec<(FileVersion, u32)> =
+            uses.written.iter().filter_map(|file| Some((self.continue_version(file)?, file.closed))).collect();
+        let has_origin = |file: &FileVersion| !matches!(file.kind, VersionKind::Shared(_)) || !file.edited.is_empty();
+        let closed: BTreeSet<u32> =
+            files.iter().filter(|(file, _)| has_origin(file)).map(|(_, closed)| *closed).collect();
+        let mut cuts = Vec::from_iter(closed);
+        if cuts.len() > MAX_PARTS {
+            cuts.drain(MAX_PARTS / 2..cuts.len() - MAX_PARTS / 2);
         }
-        let mut reads: Vec<Observation> = parts.into_iter().map(|paths| self.share_paths(paths, number)).collect();
+        let mut reads = self.divide_reads(uses, &cuts, number);
         if let Some(first) = reads.first_mut() {
             first.sets.extend(kept.sets);
             first.paths.extend(kept.paths);
         }
-        let describe = |(file, edited): (&WrittenFile, Vec<u64>)| FileVersion {
-            parts: cuts.binary_search(&file.closed).map_or(0, |position| position + 1),
-            edited,
-            ..describe_file(&file.path, file.kind)
-        };
-        let files = written.into_iter().map(describe).chain(wanted).collect();
+        for (file, closed) in files.iter_mut().filter(|(file, _)| has_origin(file)) {
+            file.parts = cuts.partition_point(|cut| cut < closed) + 1;
+        }
+        let files = files.into_iter().map(|(file, _)| file).chain(wanted).collect();
         self.store_origin(Origin { has_failed: execution.has_failed, reads, ..self.begin_origin(execution, files) });
+    }
+
+    /// Returns what a piece has read before each of these orders, and after the one before it.
+    fn divide_reads(&self, uses: &ReadUses, cuts: &[u32], number: u32) -> Vec<Observation> {
+        let mut parts = vec![Observation::default(); cuts.len()];
+        let locate = |order: &u32| cuts.partition_point(|cut| cut <= order);
+        for (path, order) in uses.paths.iter().zip(&uses.orders).filter(|(path, _)| !path.1.is_write()) {
+            parts.get_mut(locate(order)).into_iter().for_each(|part| part.paths.push(path.clone()));
+        }
+        for (path, order) in &uses.continued {
+            parts
+                .get_mut(locate(order))
+                .into_iter()
+                .for_each(|part| part.paths.push(ObservedPath(path.clone(), PathState::Tainted)));
+        }
+        for (id, order) in &uses.sets {
+            parts.get_mut(locate(order)).into_iter().for_each(|part| part.sets.push(*id));
+        }
+        let share = |part: Observation| {
+            let shared = self.share_paths(part.paths, number);
+            Observation { sets: [part.sets, shared.sets].concat(), ..shared }
+        };
+        parts.into_iter().map(share).collect()
     }
 
     /// Stores the origin of Python's bytecode, which depends on nothing but its source.
@@ -85,32 +103,73 @@ impl ObservedFiles {
     /// Lets the outputs of a reused piece have its record as their origin. They may have that of another edition, one
     /// that `--keep-results` has outdated, or none.
     pub(in crate::observe) fn renew_origin(&self, record: &Record, observation: &Observation) {
-        let execution = identify_execution(record.start, record.kept_changes);
         let renew = |ObservedPath(path, state): &ObservedPath| {
             let PathState::Output(state) = state else { return None };
-            let origins = self.origins();
-            if origins.find_own_execution(path) == Some(execution) || self.writes.lock().find_log(path).is_some() {
+            if self.has_origin(path, record) || self.writes.lock().find_log(path).is_some() {
                 return None;
             }
-            let own = origins.list_versions(path).into_iter().find(|version| version.run == OWN_RUN);
-            let edited = own.map(|own| own.file().edited.clone()).unwrap_or_default();
-            Some(FileVersion { parts: 1, edited, ..describe_file(path, VersionKind::Output(*state)) })
+            let own = self.origins().list_versions(path).into_iter().find(|version| version.run == OWN_RUN);
+            let kind = VersionKind::Output(*state);
+            Some(FileVersion { kind, ..own.map_or_else(|| describe_file(path, kind), |own| own.file().clone()) })
         };
-        let files: Vec<FileVersion> = observation.paths.iter().filter_map(renew).collect();
-        if !files.is_empty() {
-            let paths = observation.paths.iter().filter(|path| !path.1.is_write()).cloned().collect();
-            self.store_origin(Origin {
-                start: record.start,
-                kept_changes: record.kept_changes,
-                files,
-                piece: record.id.to_number(),
-                ended: record.ended,
-                has_failed: false,
-                settings: self.start.settings.unwrap_or_default(),
-                ignored: self.start.ignored.clone(),
-                reads: vec![Observation { sets: observation.sets.clone(), paths, blind_spot: None }],
-            });
+        self.add_record_origin(record, observation.paths.iter().filter_map(renew).collect(), || {
+            vec![observation.clone()]
+        });
+    }
+
+    /// Gives the files that `--save` is about to write the origin of their record. `list_reads` returns what that depends on.
+    pub(crate) fn add_saved_origin(
+        &self,
+        folder: &Path,
+        record: &Record,
+        data: &dyn Bundles,
+        list_reads: impl FnOnce() -> Vec<Observation>,
+    ) {
+        let describe = |(file, place): (&OutputFile, Extent)| {
+            let path = self.places.shorten(&self.places.locate(folder).join(file.path.as_path()));
+            let content =
+                (file.bytes <= MAX_COMPARED_BYTES && !self.has_origin(&path, record)).then(|| data.open_extent(place));
+            let content = content?.and_then(|content| hash_bytes(content, file.bytes)).ok()?;
+            Some(describe_file(
+                &path,
+                VersionKind::Output(Fingerprint { content, bytes: file.bytes, ..Fingerprint::default() }),
+            ))
+        };
+        self.add_record_origin(record, record.list_files().filter_map(describe).collect(), list_reads);
+    }
+
+    fn has_origin(&self, path: &RawText, record: &Record) -> bool {
+        self.origins().find_own_execution(path) == Some(identify_execution(record.start, record.kept_changes))
+    }
+
+    fn add_record_origin(
+        &self,
+        record: &Record,
+        mut files: Vec<FileVersion>,
+        list_reads: impl FnOnce() -> Vec<Observation>,
+    ) {
+        if files.is_empty() {
+            return;
         }
+        files.iter_mut().for_each(|file| file.parts = 1);
+        let mut reads = Observation::default();
+        for observation in list_reads() {
+            reads.sets.extend(observation.sets);
+            reads.paths.extend(observation.paths.into_iter().filter(|path| !path.1.is_write()));
+        }
+        reads.sets.sort_unstable();
+        reads.sets.dedup();
+        self.store_origin(Origin {
+            start: record.start,
+            kept_changes: record.kept_changes,
+            files,
+            piece: record.id.to_number(),
+            ended: record.ended,
+            has_failed: false,
+            settings: self.start.settings.unwrap_or_default(),
+            ignored: self.start.ignored.clone(),
+            reads: vec![reads],
+        });
     }
 
     fn begin_origin(&self, execution: &Execution<'_>, files: Vec<FileVersion>) -> Origin {
@@ -131,25 +190,37 @@ impl ObservedFiles {
         }
     }
 
-    /// Returns the stamps from which edits have led to a written file; `None` if it needs no new version.
-    fn list_edits(&self, file: &WrittenFile) -> Option<Vec<u64>> {
-        let versions = self.origins().list_versions(&file.path);
-        let is_shared = matches!(file.kind, VersionKind::Shared(_));
-        let own = versions.first().filter(|latest| is_shared && self.is_of_this_start(latest));
-        let earlier = file.earlier.and_then(|stamp| versions.iter().find(|version| version.has_stamp(stamp)).or(own));
-        let mut edited = earlier.map(|earlier: &Version| earlier.file().edited.clone()).unwrap_or_default();
+    /// Returns the version of a written file with the edits that have led to it; `None` if it needs no new one.
+    fn continue_version(&self, file: &WrittenFile) -> Option<FileVersion> {
+        let origins = self.origins();
+        let versions = origins.list_versions(&file.path);
+        let is_shared = |kind: VersionKind| matches!(kind, VersionKind::Shared(_));
+        let is_own_log =
+            |latest: &&Version| is_shared(file.kind) && is_shared(latest.file().kind) && self.is_of_this_start(latest);
+        let own_log = versions.first().filter(is_own_log);
+        let mut version = describe_file(&file.path, file.kind);
+        let earlier =
+            file.earlier.and_then(|stamp| versions.iter().find(|version| version.has_stamp(stamp)).or(own_log));
+        version.edited = earlier.map(|earlier| earlier.file().edited.clone()).unwrap_or_default();
+        let is_own = earlier.is_some_and(|earlier| earlier.run == OWN_RUN);
         // A log has a version for each write only if it continues the file of another run.
-        let is_continued = earlier.is_some_and(|earlier| earlier.run != OWN_RUN) || !edited.is_empty();
-        if is_shared && !is_continued {
-            return own.is_none().then_some(edited);
+        if is_shared(file.kind) && version.edited.is_empty() && (is_own || earlier.is_none()) {
+            return own_log.is_none().then_some(version);
         }
-        let is_own_edit = earlier.is_some_and(|earlier| earlier.run == OWN_RUN && !edited.is_empty());
-        edited.extend(file.earlier.filter(|_| !is_own_edit).map(|stamp| stamp & WRITE_BITS));
-        edited.drain(..edited.len().saturating_sub(MAX_EDITS));
-        Some(edited)
+        let is_same_edit = is_own && !version.edited.is_empty();
+        version.edited.extend(file.earlier.filter(|_| !is_same_edit).map(|stamp| stamp & WRITE_BITS));
+        version.edited.drain(..version.edited.len().saturating_sub(MAX_EDITS));
+        // The order of the runs outlasts an edit by hand.
+        if let Some(before) = earlier.or(versions.first()).filter(|_| file.earlier.is_some()) {
+            let name = &origins.run(OWN_RUN).name;
+            let mut editors = origins.list_editors(before);
+            editors.extend((!editors.contains(name)).then(|| name.clone()));
+            version.editors = if editors.len() > 1 { editors } else { vec![] };
+        }
+        Some(version)
     }
 }
 
 fn describe_file(path: &RawText, kind: VersionKind) -> FileVersion {
-    FileVersion { path: path.clone(), kind, parts: 0, edited: vec![] }
+    FileVersion { path: path.clone(), kind, parts: 0, edited: vec![], editors: vec![] }
 }

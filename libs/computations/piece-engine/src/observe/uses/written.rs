@@ -42,7 +42,9 @@ impl UseReader<'_, '_> {
                 .find_scratch(&used.path, |folder| neighbors.created_folders.contains(folder))
                 .filter(|_| !is_named()),
         };
-        let is_lock = after.or(used.found).is_some_and(|stat| is_lock(used, stat));
+        // Nothing is stored about either.
+        let is_lock = after.or(used.found).is_some_and(|stat| is_lock(used, stat))
+            || ((scratch.is_some() || (after.is_none() && !used.reads_earlier)) && (self.has_secret)(&name));
         let is_file = after.or(used.found).is_none_or(|stat| stat.kind == FileKind::File);
         if is_file && !is_lock {
             used.reads_earlier.then(|| self.add_carrier(used, &name, class, None));
@@ -134,6 +136,16 @@ impl UseReader<'_, '_> {
                     self.add(name.clone(), PathState::OutputFolder);
                 }
             }
+            // A process may prepare a cache for its pieces.
+            FileKind::File
+                if self.owner == TraceOwner::Opening
+                    && !used.has_any(&[Access::Append])
+                    && !self.is_still_written(used) =>
+            {
+                writes.lock().note_log(&name, used.reads_earlier);
+                used.has_any(&[Access::Read]).then(|| self.add(name.clone(), PathState::Read(read_state())));
+                version = VersionKind::Scratch(read_state());
+            }
             FileKind::File if self.owner == TraceOwner::Opening || self.is_still_written(used) => {
                 writes.lock().note_log(&name, used.has_any(&[Access::Read]));
                 let is_read = used.has_any(&[Access::Read]);
@@ -142,11 +154,11 @@ impl UseReader<'_, '_> {
             FileKind::File => {
                 let is_appended = used.has_any(&[Access::Append]) && !used.has_any(&[Access::Write, Access::Remove]);
                 if is_appended && writes.lock().note_append(&name, self.is_fresh(used, &name)) {
-                    self.found.appended.push(name.clone());
+                    self.found.appended.insert(name.clone());
                 }
                 let is_only_appended = is_appended && !used.has_any(&[Access::Read]);
                 let is_log = writes.lock().note_write(&name, self.piece, used.reads_earlier) || is_only_appended;
-                if !is_log || used.has_any(&OVERWRITES) {
+                if !is_log || used.before.is_none() || used.has_any(&OVERWRITES) {
                     version = VersionKind::Output(read_state());
                 }
                 let output = version.state().filter(|_| !is_log);

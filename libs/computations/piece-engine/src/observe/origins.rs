@@ -195,7 +195,18 @@ impl Origins {
         &self.runs[run]
     }
 
-    /// Returns true if the piece of a version is still in the list of its run.
+    /// Returns the first of the versions of a path that another run has made, if the pieces of all are still listed.
+    fn find_maker(&self, path: &RawText) -> Option<Version> {
+        let mut outputs = self.list_versions(path);
+        outputs.retain(|version| version.run != OWN_RUN && version.is_output());
+        outputs.iter().all(|version| self.is_listed(version)).then(|| outputs.pop()).flatten()
+    }
+
+    /// Returns true if a piece has written a path, and its run no longer lists that piece.
+    fn is_abandoned(&self, path: &RawText) -> bool {
+        self.list_versions(path).iter().any(|version| version.is_output() && !self.is_listed(version))
+    }
+
     fn is_listed(&self, version: &Version) -> bool {
         let run = &self.runs[version.run];
         let read = || {

@@ -60,8 +60,7 @@ impl ObservedFiles {
     /// Returns true if a removed input repeats nothing: a piece that is still listed has made it, or it was packed.
     fn accepts_removal(&self, path: &RawText, removal: &Version, findings: &mut Vec<Finding>) -> bool {
         let origins = self.origins();
-        let maker = origins.list_versions(path).into_iter().find(|version| version.file().kind.state().is_some());
-        let is_made = maker.is_some();
+        let is_made = origins.list_versions(path).iter().any(|version| version.file().kind.state().is_some());
         let is_packed = removal.file().kind == VersionKind::Packed;
         if is_packed && !is_made {
             let run = &origins.run(removal.run).name;
@@ -70,7 +69,7 @@ impl ObservedFiles {
             );
             findings.push(Finding::Remark("packed input", note));
         }
-        maker.map_or(is_packed, |maker| origins.is_listed(&maker))
+        (is_made || is_packed) && !origins.is_abandoned(path)
     }
 
     /// If a version is an edit of another run's output, and that run has been started last, returns the stamp of that
@@ -128,18 +127,17 @@ impl ObservedFiles {
     /// Finds those of these files that one run has made and a later one has packed or removed.
     pub(crate) fn find_removed(&self, paths: impl Iterator<Item = RawText>) -> RemovedFiles {
         let origins = self.origins();
-        let is_maker = |version: &Version| version.run != OWN_RUN && version.is_output() && origins.is_listed(version);
         let mut removed = RemovedFiles::default();
         let mut packers = HashSet::new();
         let mut listed = HashSet::new();
         for path in paths {
             listed.insert(hash_quickly(&path.as_path()));
-            let versions = origins.list_versions(&path);
-            if !versions.iter().any(is_maker) {
+            if origins.find_maker(&path).is_none() {
                 continue;
             } else if !path.as_path().exists() && origins.find_removal(&path).is_some() {
                 removed.paths.push(path.as_path().to_owned());
             }
+            let versions = origins.list_versions(&path);
             // One piece may have packed many files.
             let is_packer = |version: &&Version| {
                 version.file().kind == VersionKind::Packed && packers.insert((version.run, version.offset))

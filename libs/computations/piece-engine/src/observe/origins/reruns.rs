@@ -75,8 +75,7 @@ impl ObservedFiles {
     /// Warns if one run has made a file and another has removed it, and returns true then.
     fn note_missed(&self, path: &RawText) -> bool {
         let origins = self.origins();
-        let is_maker = |version: &Version| version.run != OWN_RUN && version.is_output() && origins.is_listed(version);
-        let maker = origins.may_know(path, 0).then(|| origins.list_versions(path).into_iter().find(is_maker)).flatten();
+        let maker = origins.may_know(path, 0).then(|| origins.find_maker(path)).flatten();
         let Some((maker, removal)) = maker.and_then(|maker| Some((maker, origins.find_removal(path)?))) else {
             return false;
         };

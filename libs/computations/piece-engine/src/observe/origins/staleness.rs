@@ -129,7 +129,7 @@ impl ObservedFiles {
         findings: &mut Vec<Finding>,
     ) {
         let Some(input) = self.origins().find_earlier(path, stamp) else { return };
-        if !path.as_path().exists() && !self.origins().is_listed(&input) {
+        if !path.as_path().exists() && self.origins().is_abandoned(path) {
             findings.push(Finding::Change(Cause { kind: CauseKind::Gone, path: path.clone() }));
         } else if let Some(staleness) = self.find_staleness(&input, viewer) {
             findings.push(Finding::Outdated(OutdatedFile { path: path.clone(), staleness }));

@@ -54,6 +54,9 @@ pub(super) enum Call {
     },
     /// Traces a process, or starts one that nobody may trace.
     Trace,
+    /// Installs a filter of its own, which may forbid installing any further one.
+    #[cfg_attr(not(target_arch = "x86_64"), expect(dead_code, reason = "only x86-64 has a second filter"))]
+    Sandbox,
     /// Reads or sets the cores on which a thread may run.
     Cores,
     /// Creates an io_uring.
@@ -77,15 +80,19 @@ const fn has_path(flags: usize) -> Condition {
     Condition::LacksBits(flags, libc::AT_EMPTY_PATH as u32)
 }
 
-type CallRule = (c_long, Call, Condition);
+pub(super) type CallRule = (c_long, Call, Condition);
+
+/// On x86-64, only the processes within pipes stop at these.
+pub(super) const PRINTING_CALLS: &[CallRule] = &[
+    (libc::SYS_write, Call::Print { is_vector: false }, Condition::Equals(0, 2)),
+    (libc::SYS_writev, Call::Print { is_vector: true }, Condition::Equals(0, 2)),
+];
 
 /// The most frequent ones come first.
 const COMMON_CALLS: &[CallRule] = &[
-    (libc::SYS_write, Call::Print { is_vector: false }, Condition::Equals(0, 2)),
     (libc::SYS_openat, Call::Open(at(0)), Condition::Always),
     (libc::SYS_newfstatat, Call::Stat(at(0), 3), has_path(3)),
     (libc::SYS_statx, Call::Stat(at(0), 2), has_path(2)),
-    (libc::SYS_writev, Call::Print { is_vector: true }, Condition::Equals(0, 2)),
     (libc::SYS_clone, Call::Trace, Condition::HasBits(0, libc::CLONE_UNTRACED as u32)),
     (libc::SYS_execve, Call::Use(Access::Run, plain(0)), Condition::Always),
     (libc::SYS_execveat, Call::Use(Access::Run, at(0)), Condition::Always),
@@ -122,7 +129,7 @@ const COMMON_CALLS: &[CallRule] = &[
 const RENAMEAT: c_long = if cfg!(target_arch = "x86_64") { 264 } else { 38 };
 
 #[cfg(target_arch = "x86_64")]
-const OLDER_CALLS: &[CallRule] = &[
+const PLATFORM_CALLS: &[CallRule] = &[
     (libc::SYS_open, Call::Open(plain(0)), Condition::Always),
     (libc::SYS_creat, Call::Use(Access::Truncate, plain(0)), Condition::Always),
     (libc::SYS_stat, Call::Use(Access::Stat, plain(0)), Condition::Always),
@@ -137,15 +144,18 @@ const OLDER_CALLS: &[CallRule] = &[
     (libc::SYS_link, Call::Link(plain(0), plain(1)), Condition::Always),
     (libc::SYS_rename, Call::Rename(plain(0), plain(1)), Condition::Always),
     (libc::SYS_dup2, Call::Duplicate, Condition::Below(1, 2)),
+    (libc::SYS_seccomp, Call::Sandbox, Condition::Below(0, 2)),
+    (libc::SYS_prctl, Call::Sandbox, Condition::Equals(0, libc::PR_SET_SECCOMP as u32)),
 ];
 
 #[cfg(not(target_arch = "x86_64"))]
-const OLDER_CALLS: &[CallRule] = &[];
+const PLATFORM_CALLS: &[CallRule] = PRINTING_CALLS;
 
+/// Returns the calls at which every process stops.
 pub(super) fn list_calls() -> impl Iterator<Item = &'static CallRule> {
-    COMMON_CALLS.iter().chain(OLDER_CALLS)
+    COMMON_CALLS.iter().chain(PLATFORM_CALLS)
 }
 
 pub(super) fn find_call(number: c_long) -> Option<Call> {
-    list_calls().find(|(own, ..)| *own == number).map(|(_, call, _)| *call)
+    list_calls().chain(PRINTING_CALLS).find(|(own, ..)| *own == number).map(|(_, call, _)| *call)
 }

@@ -2,6 +2,8 @@
 
 mod closings;
 mod cores;
+#[cfg(target_arch = "x86_64")]
+mod error_filter;
 mod events;
 mod files;
 mod imports;
@@ -21,7 +23,7 @@ use self::{
     files::FileWatch,
     imports::ImportWatch,
     paths::NamedPath,
-    pipes::PipeState,
+    pipes::{PipeState, Printing},
     ptrace::{Report, Tracee},
 };
 use super::{
@@ -57,6 +59,8 @@ struct TracerState {
     events: EventWriter,
     files: FileWatch,
     cores: CoreSharing,
+    #[cfg(target_arch = "x86_64")]
+    installer: error_filter::FilterInstaller,
     /// True if the processes of the current command are being killed.
     is_aborted: bool,
 }
@@ -77,6 +81,8 @@ pub(super) fn serve() -> io::Result<()> {
         events: EventWriter::open()?,
         files: FileWatch::default(),
         cores: CoreSharing::default(),
+        #[cfg(target_arch = "x86_64")]
+        installer: error_filter::FilterInstaller::default(),
         is_aborted: false,
     };
     while let Some((tracee, report)) = ptrace::await_report() {
@@ -96,7 +102,12 @@ impl TracerState {
                 return;
             }
             Report::Ready => {}
-            Report::Call => self.note_call(tracee),
+            Report::Call => {
+                if self.note_call(tracee) && self.begin_printing(tracee) {
+                    return;
+                }
+            }
+            Report::Returned => self.end_printing(tracee),
             Report::Started { is_thread } => self.add_thread(tracee, is_thread),
             Report::Signal(number) => {
                 signal = number;
@@ -145,6 +156,8 @@ impl TracerState {
         self.threads.remove(&tracee);
         self.unannounced.remove(&tracee);
         self.cores.remove_thread(tracee);
+        #[cfg(target_arch = "x86_64")]
+        self.installer.remove_thread(tracee);
         if let Some(process) = self.processes.remove(&tracee) {
             let parent = process.parent.and_then(|parent| self.processes.get_mut(&parent));
             process.pipes.end(&process.program, status, parent.map(|parent| &mut parent.pipes), &mut self.events);
@@ -175,10 +188,40 @@ impl TracerState {
         }
     }
 
-    fn note_call(&mut self, tracee: Tracee) {
-        let Some(leader) = self.threads.get(&tracee).copied() else { return };
-        let Some(process) = self.processes.get_mut(&leader) else { return };
-        let Some((number, arguments)) = tracee.read_call() else { return };
+    fn set_printing(&mut self, tracee: Tracee, printing: Printing) {
+        let process = self.threads.get(&tracee).and_then(|leader| self.processes.get_mut(leader));
+        process.into_iter().for_each(|process| process.pipes.printing = printing);
+    }
+
+    /// Lets a thread install the filter for writes to standard error. Returns true if it has been resumed for that.
+    #[cfg(target_arch = "x86_64")]
+    fn begin_printing(&mut self, tracee: Tracee) -> bool {
+        self.set_printing(tracee, Printing::Hidden);
+        self.installer.begin(tracee).is_some()
+    }
+
+    #[cfg(target_arch = "x86_64")]
+    fn end_printing(&mut self, tracee: Tracee) {
+        if self.installer.end(tracee) {
+            self.set_printing(tracee, Printing::Seen);
+        }
+    }
+
+    /// On ARM64, every process has that filter.
+    #[cfg(not(target_arch = "x86_64"))]
+    fn begin_printing(&mut self, tracee: Tracee) -> bool {
+        self.set_printing(tracee, Printing::Seen);
+        false
+    }
+
+    #[cfg(not(target_arch = "x86_64"))]
+    fn end_printing(&mut self, _: Tracee) {}
+
+    /// Notes the call at which a thread has stopped. Returns true if its writes to standard error must be seen from now on.
+    fn note_call(&mut self, tracee: Tracee) -> bool {
+        let Some(leader) = self.threads.get(&tracee).copied() else { return false };
+        let Some(process) = self.processes.get_mut(&leader) else { return false };
+        let Some((number, arguments)) = tracee.read_call() else { return false };
         let call = find_call(number);
         match call {
             // A thread that executes a program gets the id of its process.
@@ -187,8 +230,15 @@ impl TracerState {
         }
         let obstacle = match call {
             Some(Call::Cores) | None => None,
-            Some(Call::Duplicate) => return process.pipes.note_duplicate(tracee, arguments, &mut self.events),
-            Some(Call::Print { is_vector }) => return process.pipes.note_message(tracee, arguments, is_vector),
+            Some(Call::Sandbox) => return process.pipes.printing == Printing::Unseen,
+            Some(Call::Duplicate) => {
+                process.pipes.note_duplicate(tracee, arguments, &mut self.events);
+                return process.pipes.printing == Printing::Unseen && process.pipes.is_in_pipe();
+            }
+            Some(Call::Print { is_vector }) => {
+                process.pipes.note_message(tracee, arguments, is_vector);
+                None
+            }
             Some(Call::Signal { has_pidfd }) => {
                 let receivers = pipes::find_receivers(tracee, arguments[0] as i32, has_pidfd);
                 // `timeout` ends with its group, but a program that kills only itself has crashed.
@@ -197,7 +247,8 @@ impl TracerState {
                     .processes
                     .iter_mut()
                     .filter(|(id, _)| (is_group || **id != leader) && receivers.contains(**id));
-                return others.for_each(|(_, other)| other.pipes.expect_signal(arguments[1] as i32));
+                others.for_each(|(_, other)| other.pipes.expect_signal(arguments[1] as i32));
+                return false;
             }
             Some(Call::Trace) => Some("traces processes itself"),
             Some(call) => {
@@ -212,5 +263,6 @@ impl TracerState {
             self.is_aborted = true;
             self.processes.keys().for_each(|process| process.kill());
         }
+        false
     }
 }

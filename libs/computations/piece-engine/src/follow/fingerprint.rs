@@ -54,6 +54,12 @@ fn join_stamps(write: u64, all: u64) -> u64 {
     (write & WRITE_BITS) | (all & !WRITE_BITS)
 }
 
+/// Returns a fingerprint without reading the file. It differs from the file's as soon as the stamp does.
+pub(crate) fn describe_attributes(stat: FileStat) -> Fingerprint {
+    let modified = hash_numbers(stat.modified.into());
+    Fingerprint { content: stat.bytes, modified, bytes: stat.bytes, stamp: stamp_file(stat), is_recent: false }
+}
+
 /// Returns the fingerprint of a regular file; `None` for anything else.
 pub(crate) fn read_path(path: &Path, known: Option<Fingerprint>) -> Option<Fingerprint> {
     let about = fs::metadata(path).ok().filter(Metadata::is_file)?;

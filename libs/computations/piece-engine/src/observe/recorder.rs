@@ -203,6 +203,7 @@ impl<'f> Recorder<'f> {
             has_secret: &|path| (piece.finds_secret)(&path.0),
             killed: &self.killed,
             order: 0,
+            is_surveyed: false,
             links: HashSet::new(),
             found: ReadUses::new(trace.blind_spot),
         }

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use pieces::Fingerprint;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
-use crate::follow::fingerprint::{MAX_COMPARED_BYTES, read_file, stamp_file};
+use crate::follow::fingerprint::{MAX_COMPARED_BYTES, describe_attributes, read_file, stamp_file};
 
 /// Files of which a piece has read only size and times are compared by content up to this size. `ls -l` must not cost
 /// the reading of a whole folder.
@@ -34,9 +34,9 @@ impl StateReader {
     /// Returns the fingerprint of a file that is compared by content up to `limit` bytes. `known` is an earlier one.
     pub fn read(&self, path: &Path, stat: FileStat, known: Option<Fingerprint>, limit: u64) -> Fingerprint {
         let stamp = stamp_file(stat);
-        if let Some(known) =
-            known.filter(|known| known.stamp == stamp && !known.is_recent && known.bytes < MIN_SHARED_BYTES)
-        {
+        // Other pieces must not get a fingerprint that has only the attributes.
+        let is_private = |known: &Fingerprint| known.bytes < MIN_SHARED_BYTES || *known == describe_attributes(stat);
+        if let Some(known) = known.filter(|known| known.stamp == stamp && !known.is_recent && is_private(known)) {
             return known;
         }
         let key = xxh3_64_with_seed(&stamp.to_le_bytes(), u64::from(stat.bytes > limit));

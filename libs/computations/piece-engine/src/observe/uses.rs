@@ -6,6 +6,7 @@ mod written;
 
 use std::{
     collections::{HashMap, HashSet},
+    ffi::OsStr,
     fs,
     ops::Range,
     path::{Path, PathBuf},
@@ -29,13 +30,17 @@ use super::{
     states::{MAX_INSPECTED_BYTES, describe_system_file, read_stat},
 };
 use crate::follow::{
-    fingerprint::{MAX_COMPARED_BYTES, stamp_file},
+    fingerprint::{MAX_COMPARED_BYTES, describe_attributes, stamp_file},
     is_executable,
 };
 
 const WRITES: [Access; 4] = [Access::Write, Access::Append, Access::MakeFolder, Access::Remove];
 /// Maximum number of interpreters that are scripts themselves, as in Linux.
 const MAX_INTERPRETERS: usize = 4;
+
+/// If a piece reads only the attributes of more files in the folders that it lists, as `find` and `du` do, they are
+/// compared by size and time. Reading their contents would take longer than the piece.
+const MAX_SURVEYED_FILES: usize = 1_000;
 
 /// Whose trace it is.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -69,6 +74,8 @@ pub(super) struct UseReader<'r, 'f> {
     pub killed: &'r [Range<u64>],
     /// The order of the use that is being read.
     pub order: u32,
+    /// True if that use is one of very many looks at the attributes of listed files.
+    pub is_surveyed: bool,
     /// The links that were added.
     pub links: HashSet<PathBuf>,
     pub found: ReadUses,
@@ -119,8 +126,17 @@ impl UseReader<'_, '_> {
     pub fn read_all(mut self, uses: &[FileUse]) -> ReadUses {
         let mut neighbors = Neighbors::new(uses);
         neighbors.relative_folders.extend(self.named_above.iter().map(PathBuf::as_path));
+        let listed = uses.iter().filter(|used| used.has_any(&[Access::List, Access::Expand]));
+        let listed: HashSet<&OsStr> = listed.map(|used| used.path.as_os_str()).collect();
+        let is_surveyed = |used: &FileUse| {
+            let is_listed = || used.path.parent().is_some_and(|folder| listed.contains(folder.as_os_str()));
+            used.has_only(Access::Stat) && used.found.is_some_and(|stat| stat.kind == FileKind::File) && is_listed()
+        };
+        let is_survey =
+            !listed.is_empty() && uses.iter().filter(|used| is_surveyed(used)).nth(MAX_SURVEYED_FILES).is_some();
         for used in uses {
             self.order = used.order;
+            self.is_surveyed = is_survey && is_surveyed(used);
             self.read_lookups(used);
             self.read_use(used, &neighbors);
         }
@@ -178,7 +194,7 @@ impl UseReader<'_, '_> {
         let is_relative =
             used.is_relative || neighbors.relative_folders.iter().any(|folder| used.path.starts_with(folder));
         let name = || if is_relative { places.shorten_relative(&used.path) } else { places.shorten(&used.path) };
-        if class == PathClass::Plain {
+        if class == PathClass::Plain && !self.is_surveyed {
             self.read_links(used, is_relative);
         }
         match (class, neighbors.written.get(&*used.path)) {
@@ -279,6 +295,9 @@ impl UseReader<'_, '_> {
                 (class != PathClass::Cache).then(|| self.add(name, PathState::FileExists));
             }
             return;
+        }
+        if self.is_surveyed && class == PathClass::Plain && !self.files.places.own.may_be_redirected(stat.inode) {
+            return self.add(name, PathState::Inspected(describe_attributes(stat)));
         }
         let about = fs::metadata(&used.path).ok();
         let now = about.as_ref().map(FileStat::from);

@@ -38,6 +38,10 @@ impl OwnOutputs {
         self.files.contains(&identify(about))
     }
 
+    pub(crate) fn may_be_redirected(&self, inode: u64) -> bool {
+        self.files.iter().any(|(_, own)| *own == inode)
+    }
+
     pub(crate) fn is_redirected_path(&self, path: &Path) -> bool {
         !self.files.is_empty() && fs::metadata(path).is_ok_and(|about| self.is_redirected(&about))
     }

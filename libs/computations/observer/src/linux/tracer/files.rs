@@ -161,7 +161,7 @@ impl StoppedCall<'_> {
                 self.watch.is_elsewhere = true;
                 self.note_blind_spot("which mounts files or enters a container");
             }
-            Call::Duplicate | Call::Print { .. } | Call::Signal { .. } | Call::Trace | Call::Cores => {}
+            Call::Duplicate | Call::Print { .. } | Call::Signal { .. } | Call::Trace | Call::Cores | Call::Sandbox => {}
         }
         Ok(())
     }

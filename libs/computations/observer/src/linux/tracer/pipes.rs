@@ -15,9 +15,20 @@ const MESSAGE_BYTES: usize = 1_024;
 /// Programs whose children write into their pipe as commands of their own.
 const SHELLS: [&str; 7] = ["sh", "dash", "bash", "zsh", "ksh", "mksh", "busybox"];
 
+/// Whether a process stops at its writes to standard error.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(super) enum Printing {
+    #[default]
+    Unseen,
+    Seen,
+    /// It cannot install the filter for that, so any error of it may have a message.
+    Hidden,
+}
+
 /// The part of a process in pipes.
 #[derive(Default)]
 pub(super) struct PipeState {
+    pub printing: Printing,
     pipes: ProcessPipes,
     /// The pipes that are its standard input and output from its parent.
     inherited: [Option<u64>; 2],
@@ -46,7 +57,12 @@ impl PipeState {
         };
         let shell_output = self.pipes.output.or(self.pipes.shell_output).filter(is_shell);
         let inherited = [self.pipes.input.or(self.inherited[0]), self.pipes.output.or(self.inherited[1])];
-        Self { pipes: ProcessPipes { shell_output, ..ProcessPipes::default() }, inherited, ..Self::default() }
+        Self {
+            pipes: ProcessPipes { shell_output, ..ProcessPipes::default() },
+            inherited,
+            printing: self.printing,
+            ..Self::default()
+        }
     }
 
     /// Notes that standard input or output is about to be replaced.
@@ -69,6 +85,11 @@ impl PipeState {
         }
     }
 
+    /// Returns true if its standard output is a pipe that the command has made.
+    pub fn is_in_pipe(&self) -> bool {
+        self.pipes.output.or(self.inherited[1]).is_some()
+    }
+
     /// Notes a write to standard error.
     pub fn note_message(&mut self, tracee: Tracee, [_, address, count, _]: [u64; 4], is_vector: bool) {
         /// Size of an `iovec`, and the most of them that are read.
@@ -76,8 +97,7 @@ impl PipeState {
         const MAX_VECTORS: u64 = 8;
         // Whoever redirects to `/dev/null` expects errors.
         let is_discarded = || fs::read_link(format!("/proc/{}/fd/2", tracee.0)).is_ok_and(|file| file == *"/dev/null");
-        let is_in_pipe = self.pipes.output.or(self.inherited[1]).is_some();
-        if !is_in_pipe || (self.message.is_none() && is_discarded()) {
+        if !self.is_in_pipe() || (self.message.is_none() && is_discarded()) {
             return;
         }
         let read_vector = |number: u64| {
@@ -118,7 +138,8 @@ impl PipeState {
         let is_unexpected = |signal: &i32| *signal != libc::SIGPIPE && self.expected_signals & 1 << (signal & 63) == 0;
         let own_signal = libc::WIFSIGNALED(status).then(|| libc::WTERMSIG(status)).filter(is_unexpected);
         let signal = own_signal.or(self.child_signal.filter(|signal| code == 128 + signal));
-        let message = self.message.filter(|_| code != 0 && !self.has_lost_reader && code != 128 + libc::SIGPIPE);
+        let message = self.message.or((self.printing == Printing::Hidden).then(Vec::new));
+        let message = message.filter(|_| code != 0 && !self.has_lost_reader && code != 128 + libc::SIGPIPE);
         let ProcessPipes { input, output, shell_output } = self.pipes;
         if (signal.is_some() || message.is_some()) && input.or(output).or(shell_output).is_some() {
             let message = message.as_deref().unwrap_or_default();

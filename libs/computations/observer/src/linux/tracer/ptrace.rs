@@ -22,6 +22,8 @@ pub(super) enum Report {
     Ended(c_int),
     /// The filter has stopped it.
     Call,
+    /// The call has returned for which [`Tracee::resume_until_return`] has resumed it.
+    Returned,
     /// It has started a process or a thread.
     Started { is_thread: bool },
     /// It is about to get this signal.
@@ -45,6 +47,7 @@ pub(super) fn await_report() -> Option<(Tracee, Report)> {
     };
     let report = match status >> 16 {
         _ if !libc::WIFSTOPPED(status) => Report::Ended(status),
+        0 if libc::WSTOPSIG(status) == libc::SIGTRAP | 0x80 => Report::Returned,
         0 => Report::Signal(libc::WSTOPSIG(status)),
         libc::PTRACE_EVENT_SECCOMP => Report::Call,
         libc::PTRACE_EVENT_FORK | libc::PTRACE_EVENT_VFORK => Report::Started { is_thread: false },
@@ -90,12 +93,21 @@ impl Tracee {
     /// fail.
     pub fn attach(self) -> io::Result<()> {
         let descendants = libc::PTRACE_O_TRACEFORK | libc::PTRACE_O_TRACEVFORK | libc::PTRACE_O_TRACECLONE;
-        self.command(libc::PTRACE_SEIZE.into(), descendants | libc::PTRACE_O_TRACESECCOMP | libc::PTRACE_O_EXITKILL)
+        self.command(
+            libc::PTRACE_SEIZE.into(),
+            descendants | libc::PTRACE_O_TRACESECCOMP | libc::PTRACE_O_TRACESYSGOOD | libc::PTRACE_O_EXITKILL,
+        )
     }
 
     /// Lets it continue, with a signal or 0. That fails only if it has been killed, which is reported next.
     pub fn resume(self, signal: c_int) {
         let _ = self.command(libc::PTRACE_CONT.into(), signal);
+    }
+
+    /// Lets it continue until its call returns.
+    #[cfg(target_arch = "x86_64")]
+    pub fn resume_until_return(self) {
+        let _ = self.command(libc::PTRACE_SYSCALL.into(), 0);
     }
 
     /// Leaves it paused until SIGCONT.
@@ -129,10 +141,26 @@ impl Tracee {
         (vector.iov_len == size_of_val(registers)).then_some(())
     }
 
-    fn read_registers(self) -> Option<libc::user_regs_struct> {
+    pub fn read_registers(self) -> Option<libc::user_regs_struct> {
         // SAFETY: the registers are integers.
         let mut registers = unsafe { std::mem::zeroed() };
         self.transfer_registers(libc::PTRACE_GETREGSET.into(), &mut registers).map(|()| registers)
+    }
+
+    #[cfg(target_arch = "x86_64")]
+    pub fn write_registers(self, mut registers: libc::user_regs_struct) -> Option<()> {
+        self.transfer_registers(libc::PTRACE_SETREGSET.into(), &mut registers)
+    }
+
+    /// Writes whole words into its memory.
+    #[cfg(target_arch = "x86_64")]
+    pub fn write_memory(self, address: u64, bytes: &[u8]) -> io::Result<()> {
+        for (at, word) in (address as usize..).step_by(size_of::<usize>()).zip(bytes.as_chunks().0) {
+            let word = std::ptr::without_provenance_mut(usize::from_ne_bytes(*word));
+            // SAFETY: the request takes the word itself, and changes only the tracee.
+            unsafe { self.request(libc::PTRACE_POKEDATA.into(), at, word) }?;
+        }
+        Ok(())
     }
 
     /// Returns the number and the first arguments of the call at which it has stopped.
@@ -154,7 +182,7 @@ impl Tracee {
         let call = registers.orig_rax as c_long;
         if call >= 0 && call != libc::SYS_close && registers.rax as i64 == -i64::from(libc::EINTR) {
             registers.rax = RESTART_WITHOUT_HANDLER as u64;
-            self.transfer_registers(libc::PTRACE_SETREGSET.into(), &mut registers);
+            self.write_registers(registers);
         }
     }
 

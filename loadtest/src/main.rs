@@ -116,6 +116,8 @@ enum Scenario {
     PiecesCall,
     /// `marea run` with pieces that import numpy and compute for a second, compared with xargs. Downloads numpy.
     PiecesNumpy,
+    /// `find` over a large folder and a program that prints much to standard error, observed and not, on busy cores. Downloads packages.
+    PiecesObserved,
     /// `marea run` again after 100,000 pieces that each read 300 common files.
     PiecesReused,
     /// `marea run --call` with a real model, compared with two hand-written loops. Downloads the model.
@@ -221,6 +223,7 @@ async fn measure(scenario: Scenario, cli: &Cli) -> Result<Vec<Row>> {
         Scenario::Audience => audience::measure().await,
         Scenario::Pieces => pieces::measure().await,
         Scenario::PiecesCall => pieces::heavy::measure_calls().await,
+        Scenario::PiecesObserved => pieces::observed::measure_many_calls().await,
         Scenario::PiecesNumpy => pieces::observed::measure_numpy().await,
         Scenario::PiecesReused => pieces::observed::measure_recognition().await,
         Scenario::PiecesModel => pieces::heavy::measure_model().await,

@@ -1,6 +1,6 @@
-//! Measures what observing costs: for pieces that import a large package, and for the check of a finished run.
+//! Measures what observing costs: for pieces that import a large package or make many calls, and for the check of a finished run.
 
-use std::{fs, path::Path};
+use std::{fs, path::Path, process::Stdio};
 
 use anyhow::{Context as _, Result, ensure};
 use tokio::process::Command;
@@ -10,12 +10,16 @@ use super::{
     heavy::{ROUNDS, Rounds, install_packages, locate, run_peers},
     run_marea, run_marea_with,
 };
-use crate::report::{Row, percentile};
+use crate::report::{NO_GOAL, Row, percentile};
 
 /// Number of pieces that import numpy and compute for about a second.
 const NUMPY_PIECES: u32 = 20;
 /// Goal: Marea's time for them divided by that of xargs.
 const MAX_NUMPY_RATIO: f64 = 1.05;
+/// Packages whose environment has about 17,000 files.
+const LARGE_PACKAGES: [&str; 5] = ["scipy", "pandas", "matplotlib", "scikit-learn", "sympy"];
+/// Number of starts of each command with many calls. On busy cores, their times vary widely.
+const BUSY_ROUNDS: usize = 15;
 /// Number of the files of the finished run, and of those that all its pieces read.
 const FILES: u32 = 100_000;
 const COMMON_FILES: u32 = 300;
@@ -51,6 +55,49 @@ pub async fn measure_numpy() -> Result<Vec<Row>> {
         goal: "≤ 1.05 times the time",
         met: ours / xargs <= MAX_NUMPY_RATIO,
     }])
+}
+
+/// Measures commands that make many calls, with and without observing, while two loops keep the cores busy.
+pub async fn measure_many_calls() -> Result<Vec<Row>> {
+    let folder = tempfile::tempdir()?;
+    let folder = folder.path();
+    let programs = install_packages(folder, &LARGE_PACKAGES.map(AsRef::as_ref)).await?;
+    let environment = programs.parent().context("the environment has no folder")?.display().to_string();
+    let python = programs.join("python3").display().to_string();
+    let printing = "import sys\nfor line in range(50000): print(line, file=sys.stderr)";
+    let commands = [
+        ("`find -size +1k` over a large virtual environment", vec!["find", &environment, "-size", "+1k"]),
+        ("Python printing 50,000 lines to standard error", vec![&python, "-c", printing]),
+    ];
+    // Each ends when this process closes its input.
+    let start_loop = || {
+        let source = "import sys, threading\ndef spin():\n    while True: pass\n\
+                      threading.Thread(target=spin, daemon=True).start()\nsys.stdin.read()";
+        Command::new(&python).args(["-c", source]).stdin(Stdio::piped()).kill_on_drop(true).spawn()
+    };
+    let _loops = [start_loop()?, start_loop()?];
+    let mut rows = vec![];
+    for (what, command) in commands {
+        let mut times = [vec![], vec![]];
+        for _ in 0..BUSY_ROUNDS {
+            for (options, times) in
+                [&["--once", "--"][..], &["--once", "--no-observe", "--"]].into_iter().zip(&mut times)
+            {
+                times.push(run_marea(folder, &[options, &command].concat(), &mut tokio::io::sink()).await?.seconds);
+                fs::remove_dir_all(folder.join("state"))?;
+            }
+        }
+        let [observed, unobserved] = times.map(|mut times| percentile(&mut times, 50.0));
+        rows.push(Row {
+            what: format!("`marea run`, {what}, beside two busy loops, median of {BUSY_ROUNDS}"),
+            ours: format!("{observed:.2} s"),
+            bare: format!("`--no-observe`: {unobserved:.2} s"),
+            ratio: format!("{:.1}", observed / unobserved),
+            goal: NO_GOAL,
+            met: true,
+        });
+    }
+    Ok(rows)
 }
 
 /// Measures the start of a finished run, with the printing of its result, next to `find` over the same files.

@@ -329,3 +329,13 @@ fn a_secret_that_a_script_takes_for_a_path_is_not_stored() {
     let explained = ok(user.run("explain r -o wide"));
     assert!(explained.contains(" other\n") && !explained.contains("s3cr3t"), "{explained}");
 }
+
+#[test]
+fn a_piece_that_reads_the_sizes_of_very_many_files_depends_on_each() {
+    let user = create_user("find data -size +1 -type f");
+    (0..1_100).for_each(|number| user.write(format!("data/{number}"), "small"));
+    ok(run_job(&user, ""));
+    assert_all_reused(&run_job(&user, ""));
+    user.write("data/7", "large".repeat(200));
+    assert_eq!(ok(run_job(&user, "")), "data/7\ndata/7\n");
+}

@@ -76,3 +76,28 @@ fn an_error_with_a_message_is_named_also_when_reused_and_fails_with_pipefail() {
         assert_reports(&user.run_shell("run r --range 1..1 --pipefail", text), 1, &[&named, message, "1 failed"]);
     }
 }
+
+#[test]
+fn the_message_of_a_program_with_a_filter_of_its_own_is_seen_within_a_pipe() {
+    let source = r#"#include <linux/filter.h>
+#include <linux/seccomp.h>
+#include <sys/prctl.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+int main(void) {
+    struct sock_filter rules[] = {
+        BPF_STMT(BPF_LD | BPF_W | BPF_ABS, 0), BPF_JUMP(BPF_JMP | BPF_JEQ, SYS_seccomp, 0, 1),
+        BPF_STMT(BPF_RET, SECCOMP_RET_KILL_PROCESS), BPF_STMT(BPF_RET, SECCOMP_RET_ALLOW)};
+    struct sock_fprog program = {4, rules};
+    if (prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0) || prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program)) return 9;
+    execl("/bin/sh", "sh", "-c", "cat nothing | cat", (char *)0);
+}
+"#;
+    let user = User::new(PROGRAM);
+    crate::obstacles::compile(&user, "sandboxed", source, "-O0");
+    assert_reports(
+        &user.run("run r --once -- ./sandboxed"),
+        0,
+        &["`cat` within a pipe ended with exit code 1 (cat: nothing"],
+    );
+}

@@ -13,6 +13,8 @@ use crate::event::Event;
 
 /// Most bytes that the caller has not read yet. That is about a million paths.
 const MAX_UNREAD_BYTES: u64 = 128 << 20;
+/// From this many bytes after the last known position on, each event looks at the position.
+const MAX_UNCHECKED_BYTES: u64 = 8 << 20;
 
 pub(super) struct EventWriter {
     /// Its position is shared with the caller, who moves it by reading.
@@ -35,25 +37,29 @@ impl EventWriter {
 
     /// Writes an event, unless it repeats an access that the caller has not read yet.
     pub fn write(&mut self, event: &Event<'_>) {
-        let position = self.file.stream_position().unwrap_or_default();
-        if std::mem::replace(&mut self.position, position) != position {
-            self.reported.clear();
-            self.is_full = false;
+        let key = match event {
+            Event::Access { access, path, state, .. } => {
+                Some(xxh3_64_with_seed(path, (*access as u64) << 1 | u64::from(state.is_some())))
+            }
+            Event::BlindSpot(_) => Some(0),
+            _ => None,
+        };
+        // A new event needs no look at the position, unless memory may have to be freed.
+        let is_repeated = key.is_some_and(|key| self.reported.contains(&key));
+        if is_repeated || self.length - self.position > MAX_UNCHECKED_BYTES {
+            let position = self.file.stream_position().unwrap_or_default();
+            if std::mem::replace(&mut self.position, position) != position {
+                self.reported.clear();
+                self.is_full = false;
+            }
         }
-        if self.length.saturating_sub(position) > MAX_UNREAD_BYTES && !matches!(event, Event::Obstacle(_)) {
+        if self.length.saturating_sub(self.position) > MAX_UNREAD_BYTES && !matches!(event, Event::Obstacle(_)) {
             if !std::mem::replace(&mut self.is_full, true) {
                 self.append(&Event::BlindSpot("it uses more than a million paths"));
             }
             return;
         }
-        let is_new = match event {
-            Event::Access { access, path, state, .. } => {
-                self.reported.insert(xxh3_64_with_seed(path, (*access as u64) << 1 | u64::from(state.is_some())))
-            }
-            Event::BlindSpot(_) => self.reported.insert(0),
-            _ => true,
-        };
-        if is_new {
+        if key.is_none_or(|key| self.reported.insert(key)) {
             self.append(event);
         }
     }

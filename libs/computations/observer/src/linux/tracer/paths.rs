@@ -1,12 +1,16 @@
 //! Makes the paths of a process absolute, at the time of its call: the folders and links on the way may be gone later.
 
 use std::{
+    cell::RefCell,
     collections::HashSet,
-    ffi::OsStr,
-    fs, io,
+    ffi::{CString, OsStr},
+    fs::{self, File},
+    io,
     os::unix::ffi::{OsStrExt as _, OsStringExt as _},
     path::Path,
 };
+
+use rustix::path::DecInt;
 
 use super::ptrace::Tracee;
 
@@ -26,6 +30,22 @@ pub(super) struct NamedPath {
 
 fn to_path(bytes: &[u8]) -> &Path {
     Path::new(OsStr::from_bytes(bytes))
+}
+
+/// Returns the path of an open file. Programs that walk through folders need one for each call.
+fn read_open_path(tracee: Tracee, file: i32) -> io::Result<Vec<u8>> {
+    thread_local! {
+        /// The folder with the open files of the latest tracee.
+        static LATEST: RefCell<Option<(Tracee, File)>> = const { RefCell::new(None) };
+    }
+    let read = |folder: &File| rustix::fs::readlinkat(folder, DecInt::new(file), vec![]).map(CString::into_bytes);
+    LATEST.with_borrow_mut(|latest| {
+        // The folder of a thread that has ended is empty, even if another has its id.
+        match latest.as_ref().filter(|(own, _)| *own == tracee).and_then(|(_, folder)| read(folder).ok()) {
+            Some(path) => Ok(path),
+            None => Ok(read(&latest.insert((tracee, File::open(format!("/proc/{}/fd", tracee.0))?)).1)?),
+        }
+    })
 }
 
 /// Appends a relative path to a folder. With `is_real`, the folder has no links.
@@ -55,8 +75,10 @@ fn append_path(mut folder: Vec<u8>, mut is_real: bool, text: &[u8], detours: &mu
 impl NamedPath {
     /// Returns the path of an open file, or for `AT_FDCWD` that of the working folder.
     pub fn of_open(tracee: Tracee, file: i32) -> io::Result<Self> {
-        let link = if file == libc::AT_FDCWD { "cwd".to_owned() } else { format!("fd/{file}") };
-        let absolute = fs::read_link(format!("/proc/{}/{link}", tracee.0))?.into_os_string().into_vec();
+        let absolute = match file {
+            libc::AT_FDCWD => fs::read_link(format!("/proc/{}/cwd", tracee.0))?.into_os_string().into_vec(),
+            _ => read_open_path(tracee, file)?,
+        };
         // Such as `pipe:[7]`.
         let is_file = absolute.starts_with(b"/");
         is_file.then(|| Self::new(absolute)).ok_or_else(|| io::ErrorKind::NotFound.into())

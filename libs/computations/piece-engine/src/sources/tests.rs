@@ -113,7 +113,7 @@ fn files_are_sorted_and_hidden_or_skipped_ones_are_left_out() {
             limit,
             is_skipped: &is_skipped,
             own: &OwnOutputs::default(),
-            removed: &RemovedFiles::default(),
+            removed: &Default::default(),
         }
         .find(&paths)
         .and_then(|found| found.list(limit))

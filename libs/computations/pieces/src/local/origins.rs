@@ -134,7 +134,7 @@ impl OriginLog {
         let file = File::open(&path).ok();
         let mut length = 0;
         if let Some(mut reader) = file.as_ref().map(FrameReader::new) {
-            while let Ok(Some(head)) = reader.read_part::<Origin, _>(|bytes| read_named(bytes)) {
+            while let Ok(Some(head)) = reader.read_part::<Origin, _>(read_named) {
                 visit(std::mem::replace(&mut length, reader.offset), head);
             }
         }

@@ -182,6 +182,18 @@ fn a_cache_of_a_tool_gets_no_warning_after_an_edit_of_the_script() {
 }
 
 #[test]
+fn a_cache_of_a_tool_does_not_pass_on_the_input_of_its_writer() {
+    let user = create_user(
+        "cat in/$1; [ -e ~/.cache/fonts ] || { mkdir ~/.cache; cp raw ~/.cache/fonts; }; cat ~/.cache/fonts",
+    );
+    ["in/a", "in/b"].iter().for_each(|path| user.write(path, "1\n"));
+    ok(run_job(&user));
+    user.write("in/a", "2\n");
+    let ran = run_job(&user);
+    assert!(ran.err.contains(" 1 reused") && !ran.err.contains("warning"), "{}", ran.err);
+}
+
+#[test]
 fn bytecode_that_python_takes_for_current_is_named() {
     let user = create_user("unset PYTHONDONTWRITEBYTECODE; python3 -c 'import helper'");
     user.write("helper.py", "print('old')");

@@ -238,7 +238,7 @@ fn name_use(state: &PathState) -> PathUse {
         | PathState::Unconfirmed(_)
         | PathState::Replaced(_)
         | PathState::Tainted
-        | PathState::Unsettled
+        | PathState::Unsettled(_)
         | PathState::Disturbed
         | PathState::Link(_) => PathUse::Read,
         PathState::Listed(_) => PathUse::Listed,

@@ -137,9 +137,9 @@ impl ObservedFiles {
                 self.examine_replaced(viewer, path, *stamp, findings);
                 return None;
             }
-            PathState::Unsettled => {
+            PathState::Unsettled(start) => {
                 let earlier_findings = findings.len();
-                self.examine_unsettled(viewer, path, findings);
+                self.examine_unsettled(viewer, path, *start, findings);
                 return (findings.len() > earlier_findings).then_some(NOTHING);
             }
             PathState::Tainted => (Some(CauseKind::Tainted), NOTHING),

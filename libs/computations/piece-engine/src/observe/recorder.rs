@@ -244,7 +244,9 @@ impl<'f> Recorder<'f> {
     fn follow_origins(&mut self, piece: &RecordedPiece<'_>, found: &mut ReadUses, owner: TraceOwner, number: u32) {
         let files = self.files;
         let RecordedPiece { read_earlier, has_failed, .. } = *piece;
-        let execution = Execution { piece: piece.listed.id, has_failed, read_earlier, known: &self.known };
+        let texts = LazyCell::new(|| ValueTexts::new(&piece.listed.piece, &files.places));
+        let has_value = &|path: &RawText| texts.find_form(&path.0).is_some();
+        let execution = Execution { piece: piece.listed.id, has_failed, read_earlier, has_value, known: &self.known };
         files.read_carriers(&execution, found);
         for (path, state, source) in found.bytecode.drain(..) {
             files.add_bytecode(&execution, &path, state, source);

@@ -46,6 +46,8 @@ pub(in crate::observe) struct Execution<'e> {
     pub has_failed: bool,
     /// Returns what the piece has used when it last succeeded.
     pub read_earlier: &'e dyn Fn() -> Option<Box<Observation>>,
+    /// Returns true if a value of the piece is in a path.
+    pub has_value: &'e dyn Fn(&RawText) -> bool,
     /// Hashes of the paths that its process has used for earlier pieces.
     pub known: &'e HashSet<u64>,
 }
@@ -58,8 +60,8 @@ struct CarrierReader<'r> {
     /// Hashes of the paths that the piece itself has read, and of those that it has written.
     seen: HashSet<u64>,
     written: HashSet<u64>,
-    /// The verdicts whose paths it has inherited. They are kept, because their addresses identify them.
-    inherited: HashMap<*const Verdict, Arc<Verdict>>,
+    /// The verdicts whose paths it has inherited, with true if it has taken all. They are kept, because their addresses identify them.
+    inherited: HashMap<(*const Verdict, bool), Arc<Verdict>>,
 }
 
 impl ObservedFiles {
@@ -97,7 +99,10 @@ impl CarrierReader<'_> {
         let is_scratch = carrier.is_cache || !self.files.places.is_in_working_folder(&carrier.path);
         match version {
             None if carrier.is_new && is_scratch && carrier.is_read => {
-                self.uses.add(carrier.order, ObservedPath(carrier.path.clone(), PathState::Unsettled));
+                self.uses.add(
+                    carrier.order,
+                    ObservedPath(carrier.path.clone(), PathState::Unsettled(self.files.start.time)),
+                );
             }
             Some(version) if self.is_own(&version) || matches!(version.file().kind, VersionKind::Scratch(_)) => {
                 self.inherit(carrier, &version)
@@ -237,39 +242,47 @@ impl CarrierReader<'_> {
     fn inherit_paths(&mut self, carrier: &Carrier, version: &Version) -> Vec<Staleness> {
         // A cache to which every piece adds would otherwise pass on the files of all of them.
         let is_collected = !version.file().edited.is_empty() && !self.is_own(version);
+        let unrelated = if self.is_own(version) { &[] } else { self.files.list_unrelated(version) };
         let mut changes = vec![];
-        for (verdict, is_shared) in self.files.list_verdicts(version) {
+        for (verdict, is_shared) in self.files.list_verdicts(version, Viewer::of_run(version.run)) {
             let counts = |change: &&Staleness| {
-                change.cause.kind == CauseKind::Tainted || !self.written.contains(&hash_quickly(&change.source))
+                change.cause.kind == CauseKind::Tainted || !self.is_left_out(&change.source, unrelated)
             };
             changes.extend(verdict.changes.iter().filter(counts).cloned());
-            if (is_shared || !is_collected)
-                && self.inherited.insert(Arc::as_ptr(&verdict), Arc::clone(&verdict)).is_none()
-            {
-                self.add_current(&verdict, version.run, carrier.order);
+            let key = (Arc::as_ptr(&verdict), unrelated.is_empty());
+            if (is_shared || !is_collected) && self.inherited.insert(key, Arc::clone(&verdict)).is_none() {
+                self.add_current(&verdict, version.run, carrier.order, unrelated);
             }
         }
         changes.extend(self.files.find_other_settings(version));
         changes
     }
 
-    /// Adds the unchanged paths of a verdict, without those that the piece has written.
-    fn add_current(&mut self, verdict: &Verdict, run: usize, order: u32) {
+    fn is_left_out(&self, path: &RawText, unrelated: &[RawText]) -> bool {
+        self.written.contains(&hash_quickly(path)) || unrelated.contains(path)
+    }
+
+    /// Adds the unchanged paths of a verdict, without the unrelated ones and those that the piece has written.
+    fn add_current(&mut self, verdict: &Verdict, run: usize, order: u32, unrelated: &[RawText]) {
         let files = self.files;
         // What excuses a change for another run need not do so for the own one.
-        let paths = || verdict.current.iter().filter(|path| run == OWN_RUN || !files.has_changed(path));
+        let holds =
+            |path: &&ObservedPath| path.1 != PathState::Disturbed && (run == OWN_RUN || !files.has_changed(path));
+        let paths = || verdict.current.iter().filter(holds);
         let store = || {
             let paths: Vec<ObservedPath> = paths().cloned().collect();
             let hashes = paths.iter().map(|path| hash_quickly(&path.0)).collect();
             (files.sets.lock().add(PathSet { parent: None, paths }), hashes)
         };
+        let is_whole = |hashes: &HashSet<u64>| {
+            hashes.is_disjoint(&self.written) && !unrelated.iter().any(|path| hashes.contains(&hash_quickly(path)))
+        };
         let set = (verdict.current.len() >= MIN_INHERITED_SET).then(|| verdict.inherited.get_or_init(store));
-        match set.filter(|(_, hashes)| hashes.is_disjoint(&self.written)) {
-            Some((id, _)) => self.uses.sets.push((*id, order)),
-            None => paths()
-                .filter(|path| !self.written.contains(&hash_quickly(&path.0)))
-                .for_each(|path| self.uses.add(order, path.clone())),
+        if let Some((id, _)) = set.filter(|(_, hashes)| is_whole(hashes)) {
+            return self.uses.sets.push((*id, order));
         }
+        let paths: Vec<&ObservedPath> = paths().filter(|path| !self.is_left_out(&path.0, unrelated)).collect();
+        paths.into_iter().for_each(|path| self.uses.add(order, path.clone()));
     }
 
     /// Handles a file that a piece may have written when its start was killed.

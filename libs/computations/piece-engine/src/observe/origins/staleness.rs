@@ -1,7 +1,7 @@
 //! Decides whether a file is outdated: something that its piece had read has changed since.
 
 use pieces::{
-    Fingerprint, RawText,
+    Fingerprint, RawText, Start,
     local::VersionKind,
     observed::{ObservedPath, PathState},
     plan::{Cause, CauseKind},
@@ -137,12 +137,31 @@ impl ObservedFiles {
     }
 
     /// Adds what has happened to the origin of a cache that the piece has read before its writer had ended.
-    pub(in crate::observe) fn examine_unsettled(&self, viewer: Viewer, path: &RawText, findings: &mut Vec<Finding>) {
-        let is_cache =
-            |version: &Version| version.run == viewer.run && matches!(version.file().kind, VersionKind::Scratch(_));
-        let version = self.origins().list_versions(path).into_iter().find(is_cache);
-        let staleness = version.and_then(|version| self.find_staleness(&version, viewer));
-        findings.extend(staleness.map(|staleness| Finding::Change(staleness.cause)));
+    pub(in crate::observe) fn examine_unsettled(
+        &self,
+        viewer: Viewer,
+        path: &RawText,
+        start: Start,
+        findings: &mut Vec<Finding>,
+    ) {
+        let is_cache = |version: &Version| {
+            version.run == viewer.run
+                && version.origin.start >= start
+                && matches!(version.file().kind, VersionKind::Scratch(_))
+        };
+        let Some(version) = self.origins().list_versions(path).into_iter().find(is_cache) else { return };
+        let Some(viewer) = viewer.enter(version.run) else { return };
+        let verdicts = viewer.call(|| self.list_verdicts(&version, viewer));
+        let unrelated = self.list_unrelated(&version);
+        let mut changes = verdicts.iter().flat_map(|(verdict, _)| &verdict.changes);
+        let change = changes.find(|change| !change.needs_deletion() && !unrelated.contains(&change.source));
+        findings.extend(change.map(|change| Finding::Change(change.cause.clone())));
+    }
+
+    /// Returns the files of an origin that other pieces do not inherit. A cache that many projects share is hardly made from
+    /// the input of the piece that happened to come first.
+    pub(super) fn list_unrelated<'v>(&self, version: &'v Version) -> &'v [RawText] {
+        if self.places.is_in_working_folder(&version.file().path) { &[] } else { &version.origin.own_files }
     }
 
     /// Warns about an outdated file.

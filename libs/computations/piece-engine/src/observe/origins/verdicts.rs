@@ -66,8 +66,7 @@ fn describe_change(run: usize, cause: Cause) -> Staleness {
 
 impl ObservedFiles {
     /// Returns the verdicts about all that the piece of a version had read, each with true if other pieces share its paths.
-    pub(super) fn list_verdicts(&self, version: &Version) -> Vec<(Arc<Verdict>, bool)> {
-        let viewer = Viewer::of_run(version.run);
+    pub(super) fn list_verdicts(&self, version: &Version, viewer: Viewer) -> Vec<(Arc<Verdict>, bool)> {
         let mut verdicts = vec![];
         for (position, part) in version.origin.reads.iter().enumerate().take(version.file().parts) {
             verdicts.push((self.judge_part(version, position, viewer), false));
@@ -157,6 +156,8 @@ impl ObservedFiles {
         match &path.1 {
             state if state.is_write() => None,
             PathState::System(_) | PathState::Searched(_) => None,
+            // Simultaneous pieces read each other's caches, so their origins would form circles.
+            PathState::Unsettled(_) => None,
             _ if run == OWN_RUN => Some(path.clone()),
             // Each run has an environment of its own.
             PathState::Program(_) | PathState::Library(_) | PathState::Variable(_) => None,

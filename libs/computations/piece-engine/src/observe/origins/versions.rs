@@ -20,6 +20,9 @@ const MAX_EDITS: usize = 64;
 /// Maximum number of parts of an origin. The files that were closed between the first and the last ones share a part.
 const MAX_PARTS: usize = 64;
 
+/// Maximum number of the files of an origin that are known to belong to its piece.
+const MAX_OWN_FILES: usize = 256;
+
 /// A path that a piece has written or removed.
 pub(in crate::observe) struct WrittenFile {
     pub path: RawText,
@@ -60,8 +63,19 @@ impl ObservedFiles {
         for (file, closed) in files.iter_mut().filter(|(file, _)| has_origin(file)) {
             file.parts = cuts.partition_point(|cut| cut < closed) + 1;
         }
-        let files = files.into_iter().map(|(file, _)| file).chain(wanted).collect();
-        self.store_origin(Origin { has_failed: execution.has_failed, reads, ..self.begin_origin(execution, files) });
+        let files: Vec<FileVersion> = files.into_iter().map(|(file, _)| file).chain(wanted).collect();
+        let is_outside = |file: &FileVersion| {
+            matches!(file.kind, VersionKind::Scratch(_)) && !self.places.is_in_working_folder(&file.path)
+        };
+        let candidates = reads.iter().filter(|_| files.iter().any(is_outside)).flat_map(|part| &part.paths);
+        let is_own = |path: &&ObservedPath| !matches!(path.1, PathState::Cached(_)) && (execution.has_value)(&path.0);
+        let own_files = candidates.filter(is_own).take(MAX_OWN_FILES).map(|path| path.0.clone()).collect();
+        self.store_origin(Origin {
+            has_failed: execution.has_failed,
+            own_files,
+            reads,
+            ..self.begin_origin(execution, files)
+        });
     }
 
     /// Returns what a piece has read before each of these orders, and after the one before it.
@@ -168,6 +182,7 @@ impl ObservedFiles {
             has_failed: false,
             settings: self.start.settings.unwrap_or_default(),
             ignored: self.start.ignored.clone(),
+            own_files: vec![],
             reads: vec![reads],
         });
     }

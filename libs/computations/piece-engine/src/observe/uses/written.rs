@@ -76,7 +76,10 @@ impl UseReader<'_, '_> {
     }
 
     fn add_version(&mut self, used: &FileUse, name: &RawText, kind: VersionKind, after: Option<FileStat>) {
-        let closed = used.closed.filter(|(_, state)| after.is_some_and(|after| after.has_same_content(*state)));
+        // Programs may set the times of a file afterwards.
+        let is_final =
+            |state: &FileStat| after.is_some_and(|after| (after.inode, after.bytes) == (state.inode, state.bytes));
+        let closed = used.closed.filter(|(_, state)| is_final(state));
         let continues = used.reads_earlier || after.is_none() || !used.has_any(&OVERWRITES);
         // The state of a link is that of its target, which the piece has not written.
         if after.is_none() || !used.path.is_symlink() {

@@ -213,6 +213,13 @@ impl Places {
         self.normalize(path).as_path().is_relative()
     }
 
+    /// Returns true for a cache that is hardly made from the input of the piece that happened to write it: compiled code,
+    /// or one that many projects share.
+    pub fn is_tool_cache(&self, path: &RawText) -> bool {
+        !self.is_in_working_folder(path)
+            || path.as_path().parent().is_some_and(|folder| folder.ends_with("__pycache__"))
+    }
+
     /// Returns a text without the working folder.
     pub fn remove_working_folder(&self, text: &[u8]) -> String {
         let remove = |text: String, folder: &PathBuf| text.replace(&*folder.to_string_lossy(), ".");

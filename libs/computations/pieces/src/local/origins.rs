@@ -92,7 +92,7 @@ pub struct Origin {
     /// The arguments of `--ignore`.
     #[serde(skip_serializing_if = "is_default")]
     pub ignored: Vec<RawText>,
-    /// The files among `reads` that a value of the piece leads to, if it has written a cache outside the working folder.
+    /// The files among `reads` that a value of the piece leads to, if it has written the cache of a tool.
     #[serde(skip_serializing_if = "is_default")]
     pub own_files: Vec<RawText>,
     /// What it has read, in parts that end where it has closed a file.

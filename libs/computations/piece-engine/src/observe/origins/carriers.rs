@@ -242,7 +242,9 @@ impl CarrierReader<'_> {
     fn inherit_paths(&mut self, carrier: &Carrier, version: &Version) -> Vec<Staleness> {
         // A cache to which every piece adds would otherwise pass on the files of all of them.
         let is_collected = !version.file().edited.is_empty() && !self.is_own(version);
-        let unrelated = if self.is_own(version) { &[] } else { self.files.list_unrelated(version) };
+        // Outside the working folder, a tool may keep a file for each input.
+        let may_be_own = self.is_own(version) && !self.files.places.is_in_working_folder(&carrier.path);
+        let unrelated = if may_be_own { &[] } else { self.files.list_unrelated(version) };
         let mut changes = vec![];
         for (verdict, is_shared) in self.files.list_verdicts(version, Viewer::of_run(version.run)) {
             let counts = |change: &&Staleness| {

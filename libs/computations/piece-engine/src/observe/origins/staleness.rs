@@ -158,10 +158,9 @@ impl ObservedFiles {
         findings.extend(change.map(|change| Finding::Change(change.cause.clone())));
     }
 
-    /// Returns the files of an origin that other pieces do not inherit. A cache that many projects share is hardly made from
-    /// the input of the piece that happened to come first.
+    /// Returns the files of an origin that other pieces do not inherit.
     pub(super) fn list_unrelated<'v>(&self, version: &'v Version) -> &'v [RawText] {
-        if self.places.is_in_working_folder(&version.file().path) { &[] } else { &version.origin.own_files }
+        if self.places.is_tool_cache(&version.file().path) { &version.origin.own_files } else { &[] }
     }
 
     /// Warns about an outdated file.

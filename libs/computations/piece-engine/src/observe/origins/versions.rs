@@ -64,10 +64,9 @@ impl ObservedFiles {
             file.parts = cuts.partition_point(|cut| cut < closed) + 1;
         }
         let files: Vec<FileVersion> = files.into_iter().map(|(file, _)| file).chain(wanted).collect();
-        let is_outside = |file: &FileVersion| {
-            matches!(file.kind, VersionKind::Scratch(_)) && !self.places.is_in_working_folder(&file.path)
-        };
-        let candidates = reads.iter().filter(|_| files.iter().any(is_outside)).flat_map(|part| &part.paths);
+        let is_of_tool =
+            |file: &FileVersion| matches!(file.kind, VersionKind::Scratch(_)) && self.places.is_tool_cache(&file.path);
+        let candidates = reads.iter().filter(|_| files.iter().any(is_of_tool)).flat_map(|part| &part.paths);
         let is_own = |path: &&ObservedPath| !matches!(path.1, PathState::Cached(_)) && (execution.has_value)(&path.0);
         let own_files = candidates.filter(is_own).take(MAX_OWN_FILES).map(|path| path.0.clone()).collect();
         self.store_origin(Origin {

@@ -107,9 +107,18 @@ impl Up {
             testkit::report_unsuitable("the memory of a process is read from /proc of Linux");
             return None;
         }
-        let status = std::fs::read_to_string(format!("/proc/{}/status", self.pid())).expect("the process runs");
-        let line = status.lines().find(|line| line.starts_with("RssAnon:")).expect("Linux says it");
-        Some(line.split_whitespace().nth(1).and_then(|number| number.parse().ok()).expect("a number"))
+        let maps = std::fs::read_to_string(format!("/proc/{}/smaps", self.pid())).expect("the process runs");
+        let mut is_writable = false;
+        let mut kibibytes = 0;
+        for line in maps.lines() {
+            match line.split_whitespace().collect::<Vec<_>>()[..] {
+                // The loader has made private copies of the read-only pages with addresses.
+                ["Anonymous:", number, _] if is_writable => kibibytes += number.parse::<u64>().expect("a number"),
+                [range, permissions, ..] if !range.ends_with(':') => is_writable = permissions.contains('w'),
+                _ => {}
+            }
+        }
+        Some(kibibytes)
     }
 
     /// Runs a command against it.

@@ -229,7 +229,7 @@ fn listening_beyond_this_computer_without_tokens_is_refused() {
 fn an_idle_process_is_small() {
     let (_dir, up) = ephemeral();
     let Some(kibibytes) = up.read_memory() else { return };
-    assert!(kibibytes <= 20 << 10, "{kibibytes} KiB");
+    assert!((1..=15 << 10).contains(&kibibytes), "{kibibytes} KiB");
 }
 
 #[test]

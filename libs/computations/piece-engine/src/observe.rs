@@ -73,7 +73,7 @@ pub(crate) struct Surroundings<'s> {
     pub read_variable: &'s dyn Fn(&str) -> Option<OsString>,
 }
 
-/// What the origins of the files of a start say about it.
+/// The facts about a start that the origins of its files record.
 #[derive(Default)]
 pub(crate) struct StartFacts {
     pub time: Start,
@@ -168,7 +168,7 @@ impl ObservedFiles {
         self.sets.lock().write(&self.folder)
     }
 
-    /// Returns the pieces that may have read what a simultaneous one wrote, each with such a file.
+    /// Returns the pieces that may have read the file of a simultaneous one, each with that file.
     pub fn take_race_losers(&self) -> HashMap<PieceId, RawText> {
         std::mem::take(&mut self.races.lock().losers)
     }

@@ -56,7 +56,7 @@ pub enum PathState {
     Replaced(u64),
     /// It may have read other content than in a fresh folder, so its result does not count again.
     Tainted,
-    /// It has read a cache in this start, before the piece that wrote it had ended. The run's origins say what it depends on.
+    /// It has read a cache in this start, before the piece that wrote it had ended. Only the origins have its sources.
     Unsettled(crate::Start),
 }
 

@@ -269,7 +269,7 @@ impl WorkerThread<'_> {
     }
 }
 
-/// Returns what a piece has used when it last succeeded. Its records are the newest first.
+/// Returns the observation of a piece's last success. Its records are the newest first.
 pub(super) fn find_last_observation(records: Vec<Record>) -> Option<Box<Observation>> {
     records.into_iter().find(Record::is_success)?.observed
 }

@@ -41,7 +41,7 @@ pub(super) enum Finding {
     NewModule(RawText),
     /// This file of the operating system has been updated.
     SystemUpdate(RawText),
-    /// The file is unchanged, but what it was made from is not.
+    /// The file is unchanged, but its origin is not.
     Outdated(OutdatedFile),
     /// Something that repeats nothing, with its topic.
     Remark(&'static str, String),

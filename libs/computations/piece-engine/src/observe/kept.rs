@@ -191,7 +191,7 @@ impl KeptFiles {
         }
     }
 
-    /// Returns what the process has read so far that counts for a piece.
+    /// Returns the paths so far that count for a piece.
     pub fn select(&self, files: &ObservedFiles, piece: &Piece) -> Observation {
         let paths = self.led.select(&ValueTexts::new(piece, &files.places)).cloned().collect();
         Observation { sets: Vec::from_iter(self.common), paths, blind_spot: None }

@@ -1,4 +1,4 @@
-//! Finds the piece that has written a file, in any run of the working folder. The submodules decide what follows from that.
+//! Finds the piece that has written a file, in any run of the working folder. The submodules draw the conclusions.
 
 mod carriers;
 mod later_runs;
@@ -89,7 +89,7 @@ struct Place {
     next: Option<u32>,
 }
 
-/// What a place is looked up by.
+/// The kinds of keys of the index.
 #[derive(Clone, Copy)]
 enum Key {
     Path,

@@ -11,7 +11,7 @@ const MAX_PATHS: usize = 50_000;
 /// Maximum number of pieces that are remembered for one path: one for each of the most workers that a run may have.
 const MAX_USERS: usize = 1_000;
 
-/// What a piece has done with a file that it has written, or that has changed while it ran.
+/// A piece's use of a file that it has written, or that has changed while it ran.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct SharedUse {
     pub overwrites: bool,
@@ -32,7 +32,7 @@ pub(super) struct Period {
 pub(super) struct Races {
     /// The users of each path, in the order of their ends. The first generation is the newer one.
     users: [HashMap<u64, VecDeque<(Period, SharedUse)>>; 2],
-    /// The pieces that may have read what another one wrote, each with such a file.
+    /// The pieces that may have read the file of another one, each with that file.
     pub losers: HashMap<PieceId, RawText>,
 }
 

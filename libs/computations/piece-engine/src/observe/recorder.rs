@@ -43,7 +43,7 @@ pub(crate) struct RecordedPiece<'p> {
     pub program: Option<&'p RawText>,
     /// Returns all patterns that the shell of the command expands; none if they are not known.
     pub list_patterns: &'p dyn Fn() -> Vec<RawText>,
-    /// Returns what it has used when it last succeeded.
+    /// Returns the observation of its last success.
     pub read_earlier: &'p dyn Fn() -> Option<Box<Observation>>,
     /// Returns true if a text contains a secret.
     pub finds_secret: &'p dyn Fn(&[u8]) -> bool,
@@ -240,7 +240,7 @@ impl<'f> Recorder<'f> {
         }
     }
 
-    /// Adds what the piece inherits from the files that it has read, and stores the origin of those that it has written.
+    /// Adds the paths that the piece inherits, and stores the origin of the files that it has written.
     fn follow_origins(&mut self, piece: &RecordedPiece<'_>, found: &mut ReadUses, owner: TraceOwner, number: u32) {
         let files = self.files;
         let RecordedPiece { read_earlier, has_failed, .. } = *piece;

@@ -23,7 +23,7 @@ const FILE: &str = "origins";
 /// Bytes that are read at once for a single origin. Most are shorter.
 const ORIGIN_BUFFER_BYTES: usize = 512;
 
-/// What a piece has made of a path.
+/// The state in which a piece has left a path.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum VersionKind {
     /// An output.
@@ -55,7 +55,7 @@ impl VersionKind {
 pub struct FileVersion {
     /// The path, as records have it.
     pub path: RawText,
-    /// What it is.
+    /// Its kind.
     pub kind: VersionKind,
     /// Number of the parts of [`Origin::reads`] that the piece had read when it closed the file.
     #[serde(default, skip_serializing_if = "is_default")]
@@ -95,7 +95,7 @@ pub struct Origin {
     /// The files among `reads` that a value of the piece leads to, if it has written the cache of a tool.
     #[serde(skip_serializing_if = "is_default")]
     pub own_files: Vec<RawText>,
-    /// What it has read, in parts that end where it has closed a file.
+    /// The paths that it has read, in parts that end where it has closed a file.
     #[serde(skip_serializing_if = "is_default")]
     pub reads: Vec<Observation>,
 }

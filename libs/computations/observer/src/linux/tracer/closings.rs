@@ -1,4 +1,4 @@
-//! Finds out when a written file is closed, without a stop at `close`. What a command reads afterwards is not in the file.
+//! Finds out when a written file is closed, without a stop at `close`. Later reads cannot affect that file.
 
 use std::{
     collections::HashSet,

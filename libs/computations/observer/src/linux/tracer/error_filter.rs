@@ -17,7 +17,7 @@ const SYSCALL_BYTES: u64 = 2;
 /// A call that waits until its thread has installed the filter.
 struct PostponedCall {
     registers: libc::user_regs_struct,
-    /// Where the filter is on the stack, and what was there.
+    /// The place of the filter on the stack, and the bytes that were there.
     address: u64,
     memory: Vec<u8>,
 }

@@ -44,7 +44,7 @@ pub(in crate::observe) struct Carrier {
 pub(in crate::observe) struct Execution<'e> {
     pub piece: PieceId,
     pub has_failed: bool,
-    /// Returns what the piece has used when it last succeeded.
+    /// Returns the observation of the piece's last success.
     pub read_earlier: &'e dyn Fn() -> Option<Box<Observation>>,
     /// Returns true if a value of the piece is in a path.
     pub has_value: &'e dyn Fn(&RawText) -> bool,
@@ -65,7 +65,7 @@ struct CarrierReader<'r> {
 }
 
 impl ObservedFiles {
-    /// Adds what a piece inherits to its paths.
+    /// Adds the inherited paths to those of a piece.
     pub(in crate::observe) fn read_carriers(&self, execution: &Execution<'_>, uses: &mut ReadUses) {
         let carriers = std::mem::take(&mut uses.carriers);
         if !carriers.is_empty() {
@@ -154,7 +154,7 @@ impl CarrierReader<'_> {
         }
     }
 
-    /// Returns true if a version is an edit of what this piece has written before.
+    /// Returns true if a version is an edit of this piece's earlier output.
     fn continues_own_edit(&self, version: &Version) -> bool {
         let find = |stamp: &u64| self.files.origins().find_earlier(&version.file().path, *stamp);
         version.file().edited.iter().filter_map(find).any(|earlier| self.is_own(&earlier))
@@ -177,7 +177,7 @@ impl CarrierReader<'_> {
         was_read
     }
 
-    /// Handles a file that may disappear without a repeat: a cache, or what an earlier execution of the piece has left.
+    /// Handles a file that may disappear without a repeat: a cache, or a file of an earlier execution of the piece.
     fn inherit(&mut self, carrier: &Carrier, version: &Version) {
         let files = self.files;
         let Carrier { path, .. } = carrier;
@@ -267,7 +267,7 @@ impl CarrierReader<'_> {
     /// Adds the unchanged paths of a verdict, without the unrelated ones and those that the piece has written.
     fn add_current(&mut self, verdict: &Verdict, run: usize, order: u32, unrelated: &[RawText]) {
         let files = self.files;
-        // What excuses a change for another run need not do so for the own one.
+        // A change that another run may pass over can still count for the own one.
         let holds =
             |path: &&ObservedPath| path.1 != PathState::Disturbed && (run == OWN_RUN || !files.has_changed(path));
         let paths = || verdict.current.iter().filter(holds);

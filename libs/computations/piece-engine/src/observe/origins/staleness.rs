@@ -27,7 +27,7 @@ pub(in crate::observe) struct Staleness {
     pub remedy: Remedy,
 }
 
-/// What brings a chain of origins up to date.
+/// The way to bring a chain of origins up to date.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::observe) enum Remedy {
     /// Starting the run with this position again, and then the later ones.
@@ -85,7 +85,7 @@ impl ObservedFiles {
         differs.then_some(Staleness { cause, source: RawText::default(), remedy: Remedy::Start(OWN_RUN) })
     }
 
-    /// Adds what has happened to the origin of a file that a piece has read. Returns true if that file is outdated.
+    /// Examines the origin of a file that a piece has read. Returns true if that file is outdated.
     pub(in crate::observe) fn examine_origin(
         &self,
         viewer: Viewer,
@@ -120,7 +120,7 @@ impl ObservedFiles {
         true
     }
 
-    /// Adds what has happened to the origin of another run's output, which the piece has edited or removed.
+    /// Examines the origin of another run's output, which the piece has edited or removed.
     pub(in crate::observe) fn examine_replaced(
         &self,
         viewer: Viewer,
@@ -136,7 +136,7 @@ impl ObservedFiles {
         }
     }
 
-    /// Adds what has happened to the origin of a cache that the piece has read before its writer had ended.
+    /// Examines the origin of a cache that the piece has read before its writer had ended.
     pub(in crate::observe) fn examine_unsettled(
         &self,
         viewer: Viewer,

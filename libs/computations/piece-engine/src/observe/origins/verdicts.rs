@@ -24,7 +24,7 @@ use crate::observe::{
 /// Maximum number of parts of origins whose verdicts are remembered. All are forgotten then.
 const MAX_PART_VERDICTS: usize = 10_000;
 
-/// What has happened to some paths of an origin.
+/// The result of examining some paths of an origin.
 #[derive(Default)]
 pub(super) struct Verdict {
     /// Those that are unchanged.
@@ -43,7 +43,7 @@ pub(super) struct SetVerdict {
     pub worst: Option<Staleness>,
 }
 
-/// What is known about the origins, by their runs.
+/// The verdicts about the origins, by their runs.
 #[derive(Default)]
 pub(in crate::observe) struct Verdicts {
     sets: HashMap<(usize, SetId), SetVerdict>,

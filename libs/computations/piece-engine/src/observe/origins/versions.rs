@@ -36,7 +36,7 @@ pub(in crate::observe) struct WrittenFile {
 }
 
 impl ObservedFiles {
-    /// Stores the origin of a piece's files. `kept` is what its process had read before, and `number` identifies the
+    /// Stores the origin of a piece's files. `kept` has the earlier reads of its process, and `number` identifies the
     /// piece for [`ObservedFiles::share_paths`].
     pub(in crate::observe) fn add_origin(
         &self,
@@ -77,7 +77,7 @@ impl ObservedFiles {
         });
     }
 
-    /// Returns what a piece has read before each of these orders, and after the one before it.
+    /// Returns the paths that a piece has read before each of these orders, and after the one before it.
     fn divide_reads(&self, uses: &ReadUses, cuts: &[u32], number: u32) -> Vec<Observation> {
         let mut parts = vec![Observation::default(); cuts.len()];
         let locate = |order: &u32| cuts.partition_point(|cut| cut <= order);
@@ -130,7 +130,7 @@ impl ObservedFiles {
         });
     }
 
-    /// Gives the files that `--save` is about to write the origin of their record. `list_reads` returns what that depends on.
+    /// Gives the files that `--save` is about to write the origin of their record. `list_reads` returns its inputs.
     pub(crate) fn add_saved_origin(
         &self,
         folder: &Path,

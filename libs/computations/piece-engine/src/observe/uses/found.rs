@@ -1,4 +1,4 @@
-//! What the trace of a piece means, before it becomes its record and the origin of its files.
+//! The paths of a trace by their roles, before they become a record and an origin.
 
 use std::collections::HashSet;
 
@@ -13,7 +13,7 @@ use crate::observe::{
     races::SharedUse,
 };
 
-/// What a trace means.
+/// The paths of one trace, by their roles.
 #[derive(Default)]
 pub(in crate::observe) struct ReadUses {
     pub paths: Vec<ObservedPath>,

@@ -311,6 +311,20 @@ fn two_steps_that_edit_in_place_apply_each_edit_once() {
 }
 
 #[test]
+fn runs_that_use_each_others_files_in_a_circle_end() {
+    let user = create_user("");
+    ["x", "y"].iter().for_each(|path| user.write(path, "1\n"));
+    for texts in [["cat y > x", "cat x > y"], ["echo 1 > x; sed -i s/1/2/ y", "echo 1 > y; sed -i s/1/2/ x"]] {
+        for _ in 0..3 {
+            ["one", "two"]
+                .iter()
+                .zip(texts)
+                .for_each(|(name, text)| _ = ok(user.run_shell(&format!("run {name} --once"), text)));
+        }
+    }
+}
+
+#[test]
 fn a_run_that_only_reads_a_file_runs_again_when_another_has_corrected_it() {
     let user = create_user("");
     ok(user.run_shell("run make --once", "cp raw text"));
@@ -340,6 +354,9 @@ fn a_piece_that_runs_again_is_told_about_the_files_of_its_earlier_run() {
 #[test]
 fn a_table_to_which_the_pieces_have_appended_is_missed() {
     let user = create_user("echo $1 >> table.csv");
+    let pack = || user.run_with("run packing --range 1..2 --join", &["gzip -f table.csv; echo", "--", "sh", "job.sh"]);
+    ok(pack());
+    assert!(!pack().err.contains("is gone"));
     ok(run_job(&user));
     fs::remove_file(user.locate("table.csv")).expect("removed");
     (0..2).for_each(|_| assert_reports(&run_job(&user), 0, &["warning: table.csv, which reused pieces", " 2 reused"]));

@@ -132,7 +132,7 @@ impl ObservedFiles {
                 (counts.then_some(CauseKind::OtherProgram), PathState::Program(now))
             }
             _ if self.is_ignored(path.as_path()) => return None,
-            PathState::Log => (self.examine_log(observed, findings), PathState::Log),
+            PathState::Log => (self.examine_log(path, findings), PathState::Log),
             PathState::Replaced(stamp) => {
                 self.examine_replaced(viewer, path, *stamp, findings);
                 return None;
@@ -169,11 +169,10 @@ impl ObservedFiles {
     }
 
     /// Returns the change of a file to which the piece has added.
-    fn examine_log(&self, log: &ObservedPath, findings: &mut Vec<Finding>) -> Option<CauseKind> {
-        let path = &log.0;
+    fn examine_log(&self, path: &RawText, findings: &mut Vec<Finding>) -> Option<CauseKind> {
         if path.as_path().exists() {
             return self.is_made_again(path).then_some(CauseKind::OutputChanged);
-        } else if !is_named_log(path) && !self.is_later_work(Viewer::OWN, log, None, findings) {
+        } else if !is_named_log(path) && !self.was_removed(path) {
             let note =
                 format!("warning: {path}, which reused pieces have written to, is gone; to make it again, use --again");
             findings.push(Finding::Remark("lost log", note));

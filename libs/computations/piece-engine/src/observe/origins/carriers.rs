@@ -1,6 +1,7 @@
 //! Applies the origins of the files that a piece has read to its record, and warns about those that it should not trust.
 
 use std::{
+    cell::OnceCell,
     collections::{HashMap, HashSet},
     sync::Arc,
 };
@@ -60,6 +61,8 @@ struct CarrierReader<'r> {
     /// Hashes of the paths that the piece itself has read, and of those that it has written.
     seen: HashSet<u64>,
     written: HashSet<u64>,
+    /// Hashes of the files of its last success, each with its write stamp.
+    earlier_inputs: OnceCell<HashSet<u64>>,
     /// The verdicts whose paths it has inherited, with true if it has taken all. They are kept, because their addresses identify them.
     inherited: HashMap<(*const Verdict, bool), Arc<Verdict>>,
 }
@@ -71,7 +74,15 @@ impl ObservedFiles {
         if !carriers.is_empty() {
             let seen = uses.paths.iter().map(|path| hash_quickly(&path.0)).collect();
             let written = uses.written.iter().map(|file| hash_quickly(&file.path)).collect();
-            let mut reader = CarrierReader { files: self, execution, uses, seen, written, inherited: HashMap::new() };
+            let mut reader = CarrierReader {
+                files: self,
+                execution,
+                uses,
+                seen,
+                written,
+                earlier_inputs: OnceCell::new(),
+                inherited: HashMap::new(),
+            };
             carriers.iter().for_each(|carrier| reader.read(carrier));
         }
         self.find_missed_files(execution, uses);
@@ -163,18 +174,17 @@ impl CarrierReader<'_> {
     /// Returns true if the piece is a step between the run that makes a file and the one that has edited it.
     fn was_read_unedited(&self, version: &Version) -> bool {
         let Some(stamp) = self.files.find_skipped_maker(version) else { return false };
-        let mut was_read = false;
-        for earlier in (self.execution.read_earlier)().iter() {
-            self.files.visit_paths(
-                earlier,
-                |_| true,
-                |ObservedPath(path, state)| {
-                    let has_stamp = state.fingerprint().is_some_and(|state| state.stamp & WRITE_BITS == stamp);
-                    was_read |= has_stamp && *path == version.file().path;
-                },
-            );
-        }
-        was_read
+        let list = || {
+            let mut inputs = HashSet::new();
+            let mut add = |ObservedPath(path, state): &ObservedPath| {
+                inputs.extend(state.fingerprint().map(|state| hash_quickly(&(path, state.stamp & WRITE_BITS))));
+            };
+            (self.execution.read_earlier)()
+                .iter()
+                .for_each(|earlier| self.files.visit_paths(earlier, |_| true, &mut add));
+            inputs
+        };
+        self.earlier_inputs.get_or_init(list).contains(&hash_quickly(&(&version.file().path, stamp)))
     }
 
     /// Handles a file that may disappear without a repeat: a cache, or a file of an earlier execution of the piece.

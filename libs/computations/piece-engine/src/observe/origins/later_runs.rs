@@ -50,7 +50,6 @@ impl ObservedFiles {
                 let is_wanted = || origins.is_wanted(path, own.map_or(0, |own| own.origin.ended));
                 is_edit || (!is_wanted() && self.would_reuse(&later, viewer))
             }
-            PathState::Log => true,
             PathState::Missing | PathState::Disturbed => false,
             _ if now.is_some() => self.find_skipped_maker(&later).is_some_and(|maker| Some(maker) == stamp),
             _ => self.accepts_removal(path, &later, findings),
@@ -90,13 +89,17 @@ impl ObservedFiles {
             return *known;
         }
         let Some(inner) = viewer.enter(version.run) else { return true };
-        let mut findings = vec![];
-        for file in &version.origin.files {
-            if let VersionKind::Output(state) = file.kind {
-                self.examine_as(inner, &ObservedPath(file.path.clone(), PathState::Output(state)), &mut findings);
+        // Two runs may each edit an output of the other.
+        self.verdicts.lock().reusable.insert(key, true);
+        let has_outputs = inner.call(|| {
+            let mut findings = vec![];
+            for file in &version.origin.files {
+                if let VersionKind::Output(state) = file.kind {
+                    self.examine_as(inner, &ObservedPath(file.path.clone(), PathState::Output(state)), &mut findings);
+                }
             }
-        }
-        let has_outputs = !findings.iter().any(Finding::is_change);
+            !findings.iter().any(Finding::is_change)
+        });
         let staleness = || self.find_staleness_of_parts(version, usize::MAX, viewer);
         let is_reusable =
             has_outputs && !version.origin.has_failed && staleness().is_none_or(|found| found.needs_deletion());
@@ -148,6 +151,11 @@ impl ObservedFiles {
         }
         removed.archives.retain(|archive| !listed.contains(&hash_quickly(&archive.as_path())));
         removed
+    }
+
+    /// Returns true if a piece or `--join` of any run has removed a file.
+    pub(in crate::observe) fn was_removed(&self, path: &RawText) -> bool {
+        self.origins().find_removal(path).is_some()
     }
 
     /// Returns true if the pieces have appended to another run's output, and that run has made it again since.

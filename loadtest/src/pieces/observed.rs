@@ -1,4 +1,5 @@
-//! Measures what observing costs: for pieces that import a large package or make many calls, and for the check of a finished run.
+//! Measures the cost of observing pieces that import a large package or make many calls, and of checking a finished
+//! run.
 
 use std::{fs, path::Path, process::Stdio};
 
@@ -89,7 +90,7 @@ pub async fn measure_many_calls() -> Result<Vec<Row>> {
         }
         let [observed, unobserved] = times.map(|mut times| percentile(&mut times, 50.0));
         rows.push(Row {
-            what: format!("`marea run`, {what}, beside two busy loops, median of {BUSY_ROUNDS}"),
+            what: format!("`marea run`, {what}, while two loops keep the cores busy, median of {BUSY_ROUNDS}"),
             ours: format!("{observed:.2} s"),
             bare: format!("`--no-observe`: {unobserved:.2} s"),
             ratio: format!("{:.1}", observed / unobserved),

@@ -58,13 +58,18 @@ impl FileUse {
         accesses.iter().any(|access| self.accesses & 1 << *access as u32 != 0)
     }
 
+    /// Returns true if the file was emptied, replaced or removed, so that nothing of its earlier content is left.
+    pub fn is_overwritten(&self) -> bool {
+        self.has_any(&[Access::Truncate, Access::Replace, Access::Remove])
+    }
+
     /// Returns true if no other access has happened.
     pub fn has_only(&self, access: Access) -> bool {
         self.accesses == 1 << access as u32
     }
 
     fn merge(&mut self, later: &Self) {
-        let has_earlier = self.before.is_some() && !self.has_any(&[Access::Truncate, Access::Replace, Access::Remove]);
+        let has_earlier = self.before.is_some() && !self.is_overwritten();
         self.reads_earlier |= later.reads_earlier && has_earlier;
         self.closed = if later.writer.is_some() { later.closed } else { self.closed };
         self.accesses |= later.accesses;
@@ -83,7 +88,7 @@ pub struct PipeFailure {
     pub signal: Option<i32>,
     /// Its exit code. Without a signal, it has also written to standard error.
     pub code: i32,
-    /// The end of what it wrote there; empty if a shell wrote it.
+    /// The end of that output; empty if a shell wrote it.
     pub message: Vec<u8>,
 }
 

@@ -1,4 +1,4 @@
-//! The time that records and origins store.
+//! The current time, in the unit of records, origins and change times.
 
 /// Returns the microseconds since 1970.
 pub(crate) fn read_clock() -> u64 {

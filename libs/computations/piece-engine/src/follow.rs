@@ -28,8 +28,10 @@ use self::{
     code::{CodeFile, CodeFinder},
     reader::{PathReader, Sight},
 };
-use crate::shell_functions;
-use crate::sources::{FoundFiles, OwnOutputs};
+use crate::{
+    shell_functions,
+    sources::{FoundFiles, OwnOutputs},
+};
 
 pub(crate) use self::{
     code::{PROGRAM_PREFIX, search_program},

@@ -272,7 +272,7 @@ impl<'e> Watched<'e> {
         Ok(())
     }
 
-    /// Copies what is in pipes that children of the ended process keep open.
+    /// Copies the remaining output from pipes that children of the ended process keep open.
     fn copy_rest(&mut self, buffer: &mut [u8], output: OutputSink<'_>) -> Result<()> {
         for pipe in 0..2 {
             let waiting = self.pipes[pipe].as_ref().map_or(Ok(0), rustix::io::ioctl_fionread).during(WATCH)?;

@@ -11,8 +11,10 @@ use pieces::{Error, Invocation, IoContext as _, RawText, Result, Template, templ
 use rustix::io::Errno;
 
 use super::Executor;
-use crate::follow::{is_executable, search_program};
-use crate::shell_functions::find_exported;
+use crate::{
+    follow::{is_executable, search_program},
+    shell_functions::find_exported,
+};
 
 impl Executor {
     /// Checks that the program of a command exists, so that its absence is reported once and not for each piece.

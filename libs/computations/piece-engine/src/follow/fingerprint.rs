@@ -8,10 +8,11 @@ use std::{
     time::Duration,
 };
 
-use jiff::Timestamp;
 use observer::FileStat;
 use pieces::{Fingerprint, WRITE_BITS};
 use xxhash_rust::xxh3::{Xxh3Default, xxh3_64};
+
+use crate::clock::read_clock;
 
 /// Files up to this size are compared by content. Reading a larger one could take longer than its piece.
 pub(crate) const MAX_COMPARED_BYTES: u64 = 64 << 20;
@@ -36,8 +37,7 @@ pub(crate) fn find_clock_tick(stat: FileStat) -> Duration {
 }
 
 fn is_recent(stat: FileStat) -> bool {
-    let now = Timestamp::now().as_microsecond().unsigned_abs();
-    now.abs_diff(read_change_time(stat)) < find_clock_tick(stat).as_micros() as u64
+    read_clock().abs_diff(read_change_time(stat)) < find_clock_tick(stat).as_micros() as u64
 }
 
 fn hash_numbers<const N: usize>(numbers: [i64; N]) -> u64 {

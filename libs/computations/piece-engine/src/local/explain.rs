@@ -191,8 +191,10 @@ impl RunInspector {
     /// Returns the files of the latest start that another run has made, and that a later one has packed or removed.
     pub fn find_removed_files(&self) -> Result<RemovedFiles> {
         let plan = Plan::open(&self.folder)?;
-        let pieces = plan.read_pieces().flatten().filter(|_| !self.memory.last_start.each.is_empty());
-        Ok(self.files.find_removed(pieces.map(|planned| planned.listed.piece.value().clone())))
+        if self.memory.last_start.each.is_empty() {
+            return Ok(RemovedFiles::default());
+        }
+        Ok(self.files.find_removed(plan.read_pieces().flatten().map(|planned| planned.listed.piece.value().clone())))
     }
 
     /// Returns the files that `--each` would find now.

@@ -64,8 +64,7 @@ fn run_command(pool: &Pool<'_>, data: &LocalData, template: &Template) -> Result
         began: crate::clock::read_clock(),
         has_failed: !record.is_success(),
     };
-    let observed =
-        watch.take_trace().map(|trace| Recorder::new(&pool.files.observed, pool.start, false).record(&piece, trace));
+    let observed = watch.take_trace().map(|trace| Recorder::new(&pool.files.observed, false).record(&piece, trace));
     let mut record = Record { observed: observed.map(Box::new), ..record };
     if !record.is_fully_observed() {
         pool.files.note_unobserved();

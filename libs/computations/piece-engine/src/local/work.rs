@@ -47,7 +47,7 @@ pub(super) fn run_pieces(
             pool.run.gpus.get(number).into_iter().for_each(|gpus| worker.set_variable(GPU_VARIABLE, gpus));
             scope.spawn(move || {
                 let program = pool.context.commands.shared().and_then(Template::find_searched_program);
-                let recorder = Recorder::new(&pool.files.observed, pool.start, pool.context.run.work.is_resident());
+                let recorder = Recorder::new(&pool.files.observed, pool.context.run.work.is_resident());
                 pool.note_error(
                     WorkerThread { pool, earlier, worker, recorder, programs, program, bundle, held: None }.work(feed),
                 );

@@ -159,7 +159,7 @@ impl Places {
             home: (surroundings.read_variable)("HOME").map(|home| remove_dots(home.as_ref())),
             caches: CACHE_VARIABLES.into_iter().filter_map(read_folder).collect(),
             temporary: TEMPORARY_FOLDERS.into_iter().map(PathBuf::from).chain(read_folder("TMPDIR")).collect(),
-            ignored: surroundings.start.ignored.iter().filter_map(|text| PathPattern::parse(&text.0, true)).collect(),
+            ignored: parse_ignored(&surroundings.start.ignored),
             own: surroundings.own.clone(),
             here,
         }
@@ -319,4 +319,9 @@ impl Places {
             |pattern: &PathPattern| pattern.matches(if pattern.is_absolute() { &absolute } else { relative.as_path() });
         patterns.iter().any(is_match)
     }
+}
+
+/// Parses the values of `--ignore`.
+pub(super) fn parse_ignored(texts: &[RawText]) -> Vec<PathPattern> {
+    texts.iter().filter_map(|text| PathPattern::parse(&text.0, true)).collect()
 }

@@ -9,7 +9,7 @@ use std::{
 
 use observer::{FileStat, FileUse, Trace};
 use pieces::{
-    ListedPiece, PieceId, RawText, SeenPath, Start,
+    ListedPiece, PieceId, RawText, SeenPath,
     observed::{Observation, ObservedPath, PathState},
     template::names::remove_dots,
 };
@@ -55,7 +55,6 @@ pub(crate) struct RecordedPiece<'p> {
 
 pub(crate) struct Recorder<'f> {
     files: &'f ObservedFiles,
-    start: Start,
     listed: ListedFolders<'f>,
     /// What the resident process may have kept; `None` for other commands.
     kept: Option<KeptFiles>,
@@ -72,11 +71,10 @@ pub(crate) struct Recorder<'f> {
 }
 
 impl<'f> Recorder<'f> {
-    pub fn new(files: &'f ObservedFiles, start: Start, is_resident: bool) -> Self {
+    pub fn new(files: &'f ObservedFiles, is_resident: bool) -> Self {
         let listed = ListedFolders::new(files);
         Self {
             files,
-            start,
             listed,
             kept: is_resident.then(KeptFiles::default),
             writable: HashMap::new(),
@@ -190,16 +188,16 @@ impl<'f> Recorder<'f> {
         let named_above: Vec<PathBuf> = above.map(|path| files.places.locate(path)).collect();
         let find_patterns = |folder: &RawText| select_patterns(&(piece.list_patterns)(), folder);
         let texts = LazyCell::new(|| ValueTexts::new(&piece.listed.piece, &files.places));
+        let has_value = &|path: &RawText| texts.find_form(&path.0).is_some();
         let mut found = UseReader {
             files,
             piece: piece.listed.id,
-            start: self.start,
             owner,
             named: &named,
             named_above: &named_above,
             find_patterns: &find_patterns,
             folders: &mut self.listed,
-            has_value: &|path| texts.find_form(&path.0).is_some(),
+            has_value,
             has_secret: &|path| (piece.finds_secret)(&path.0),
             killed: &self.killed,
             order: 0,
@@ -212,7 +210,7 @@ impl<'f> Recorder<'f> {
             self.listed.clear();
         }
         self.find_races(piece, &mut found);
-        self.follow_origins(piece, &mut found, owner, number);
+        self.follow_origins(piece, has_value, &mut found, owner, number);
         let mut writes = files.writes.lock();
         found.paths.iter().for_each(|path| writes.note_path(path));
         if owner != TraceOwner::Command {
@@ -241,11 +239,16 @@ impl<'f> Recorder<'f> {
     }
 
     /// Adds the paths that the piece inherits, and stores the origin of the files that it has written.
-    fn follow_origins(&mut self, piece: &RecordedPiece<'_>, found: &mut ReadUses, owner: TraceOwner, number: u32) {
+    fn follow_origins(
+        &mut self,
+        piece: &RecordedPiece<'_>,
+        has_value: &dyn Fn(&RawText) -> bool,
+        found: &mut ReadUses,
+        owner: TraceOwner,
+        number: u32,
+    ) {
         let files = self.files;
         let RecordedPiece { read_earlier, has_failed, .. } = *piece;
-        let texts = LazyCell::new(|| ValueTexts::new(&piece.listed.piece, &files.places));
-        let has_value = &|path: &RawText| texts.find_form(&path.0).is_some();
         let execution = Execution { piece: piece.listed.id, has_failed, read_earlier, has_value, known: &self.known };
         files.read_carriers(&execution, found);
         for (path, state, source) in found.bytecode.drain(..) {

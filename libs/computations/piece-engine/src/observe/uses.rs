@@ -14,7 +14,7 @@ use std::{
 
 use observer::{Access, FileKind, FileStat, FileUse};
 use pieces::{
-    Fingerprint, PieceId, RawText, Start,
+    Fingerprint, PieceId, RawText,
     observed::{Listing, ObservedPath, PathState},
 };
 
@@ -57,7 +57,6 @@ pub(super) enum TraceOwner {
 pub(super) struct UseReader<'r, 'f> {
     pub files: &'r ObservedFiles,
     pub piece: PieceId,
-    pub start: Start,
     pub owner: TraceOwner,
     /// The absolute paths that the command names.
     pub named: &'r HashSet<PathBuf>,
@@ -247,7 +246,7 @@ impl UseReader<'_, '_> {
         if (is_listed || used.has_any(&[Access::Expand])) && !places.is_temporary_folder(&used.path) {
             let names = self.folders.find_names(&used.path, &name, false);
             let patterns = if is_listed { vec![] } else { (self.find_patterns)(&name) };
-            self.add(name, PathState::Listed(Listing { names, start: self.start, patterns }));
+            self.add(name, PathState::Listed(Listing { names, start: self.files.start.time, patterns }));
         } else if !neighbors.has_children(&used.path)
             && !places.contains_working_folder(&used.path)
             && !used.has_any(&[Access::Search, Access::MakeFolder])

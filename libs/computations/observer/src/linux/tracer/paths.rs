@@ -121,7 +121,7 @@ impl NamedPath {
     }
 }
 
-/// The symbolic links that a command has made. What it uses through them counts under its own path.
+/// The symbolic links that a command has made. A file that is used through one counts under its real path.
 #[derive(Default)]
 pub(super) struct OwnLinks(HashSet<Vec<u8>>);
 

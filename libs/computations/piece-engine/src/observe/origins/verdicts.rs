@@ -8,7 +8,6 @@ use std::{
 use pieces::{
     local::VersionKind,
     observed::{Listing, ObservedPath, PathSet, PathState, SetId},
-    pattern::PathPattern,
     plan::{Cause, CauseKind},
 };
 
@@ -19,6 +18,7 @@ use super::{
 use crate::observe::{
     ObservedFiles,
     examine::{Finding, MAX_SET_CHANGES, Viewer},
+    places::parse_ignored,
 };
 
 /// Maximum number of parts of origins whose verdicts are remembered. All are forgotten then.
@@ -128,8 +128,7 @@ impl ObservedFiles {
                 |path: ObservedPath| describe_change(OWN_RUN, Cause { kind: CauseKind::Tainted, path: path.0 });
             return Verdict { current, changes: tainted.into_iter().map(describe).collect(), ..Verdict::default() };
         }
-        let ignored: Vec<PathPattern> =
-            version.origin.ignored.iter().filter_map(|text| PathPattern::parse(&text.0, true)).collect();
+        let ignored = parse_ignored(&version.origin.ignored);
         let counts = |change: &Staleness| {
             !self.places.matches_any(&ignored, change.source.as_path()) && !self.is_own_work(version.run, change)
         };

@@ -31,8 +31,8 @@ impl UseReader<'_, '_> {
         // Python checks its bytecode, and the user's own files are those that the command names.
         let may_be_left = class != PathClass::Incidental && (unchanged.is_none() || !self.named.contains(&used.path));
         let is_of_killed_start = may_be_left && self.killed.iter().any(|period| period.contains(&changed));
-        let is_new =
-            class != PathClass::Incidental && changed + find_clock_tick(stat).as_micros() as u64 > self.start * 1_000;
+        let is_new = class != PathClass::Incidental
+            && changed + find_clock_tick(stat).as_micros() as u64 > self.files.start.time * 1_000;
         if is_of_killed_start || is_new || self.files.origins().may_know(name, stamp) {
             self.found.carriers.push(Carrier {
                 path: name.clone(),

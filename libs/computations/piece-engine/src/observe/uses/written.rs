@@ -18,8 +18,6 @@ use crate::{
 
 /// Ends of the names of locks, and of the files that SQLite keeps next to a database.
 const LOCK_ENDINGS: [&str; 7] = [".lock", ".lck", ".pid", "LOCK", "-lock", "-shm", "-journal"];
-/// Accesses after which a file has nothing of its earlier content.
-const OVERWRITES: [Access; 3] = [Access::Truncate, Access::Replace, Access::Remove];
 
 impl UseReader<'_, '_> {
     pub(super) fn read_write(
@@ -80,7 +78,7 @@ impl UseReader<'_, '_> {
         let is_final =
             |state: &FileStat| after.is_some_and(|after| (after.inode, after.bytes) == (state.inode, state.bytes));
         let closed = used.closed.filter(|(_, state)| is_final(state));
-        let continues = used.reads_earlier || after.is_none() || !used.has_any(&OVERWRITES);
+        let continues = used.reads_earlier || after.is_none() || !used.is_overwritten();
         // The state of a link is that of its target, which the piece has not written.
         if after.is_none() || !used.path.is_symlink() {
             self.found.written.push(WrittenFile {
@@ -112,7 +110,7 @@ impl UseReader<'_, '_> {
             return self.add_version(used, name, VersionKind::Shared(describe_stamp(stat)), Some(stat));
         }
         // A file that grows with each piece would be read again and again.
-        let state = match used.before.is_none() || used.has_any(&OVERWRITES) {
+        let state = match used.before.is_none() || used.is_overwritten() {
             true => self.files.states.read(&used.path, stat, None, MAX_COMPARED_BYTES),
             false => describe_stamp(stat),
         };
@@ -161,7 +159,7 @@ impl UseReader<'_, '_> {
                 }
                 let is_only_appended = is_appended && !used.has_any(&[Access::Read]);
                 let is_log = writes.lock().note_write(&name, self.piece, used.reads_earlier) || is_only_appended;
-                if !is_log || used.before.is_none() || used.has_any(&OVERWRITES) {
+                if !is_log || used.before.is_none() || used.is_overwritten() {
                     version = VersionKind::Output(read_state());
                 }
                 let output = version.state().filter(|_| !is_log);

@@ -74,7 +74,9 @@ pub async fn check_autoscaler(user: &User) {
         ready.parse::<u32>().unwrap_or(0)
     };
     assert_eq!(count_pods().await, 1);
-    let (before, began, mut sent) = (count_ballots(user, "bands").await, Instant::now(), 0);
+    let before = count_ballots(user, "bands").await;
+    let began = Instant::now();
+    let mut sent = 0;
     while count_pods().await < 2 {
         assert!(began.elapsed() < PATIENCE, "no pod was added: {}", user.kubectl("describe hpa tally").await);
         let standings = user.ask_marea("contest standings bands").await.unwrap_or_default();

@@ -37,7 +37,8 @@ pub async fn kill_each_pod(user: &User) {
 /// Kills the pods of a workload, such as `deployment/tally`, and waits for a new one.
 pub async fn kill_pods(user: &User, workload: &str) {
     let name = workload.split_once('/').expect("a kind and a name").1;
-    let (pods, node) = (user.list_pods(name).await, &user.cluster.node);
+    let pods = user.list_pods(name).await;
+    let node = &user.cluster.node;
     let mut processes = node.find_processes("");
     // Not by their variables, which some servers overwrite to change their title.
     processes.retain(|process| {

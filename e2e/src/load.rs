@@ -22,11 +22,13 @@ const TASK_PAUSE: Duration = Duration::from_secs(3);
 pub async fn cast(user: &User, ids: impl Iterator<Item = String>) {
     let ballots: Vec<_> =
         ids.map(|id| json!({"id": id, "name": "Luna", "album": "Mar", "year": 1990, "rank": 3})).collect();
-    let (url, body) = (format!("{}/votes/bands", user.login().url), json!(ballots).to_string());
+    let url = format!("{}/votes/bands", user.login().url);
+    let body = json!(ballots).to_string();
     await_ok("a vote is accepted", async || {
         let request = user.http.post(&url).header("content-type", "application/json").body(body.clone());
         let response = request.send().await.map_err(|e| format!("{e:?}"))?;
-        let (status, text) = (response.status(), response.text().await.unwrap_or_default());
+        let status = response.status();
+        let text = response.text().await.unwrap_or_default();
         assert!(!status.is_client_error() || status == 429, "{status} {text}");
         (status == 202).then_some(()).ok_or(text)
     })
@@ -79,7 +81,8 @@ async fn submit_until(user: &User, prefix: &str, end: &CancellationToken) -> Vec
 
 /// Runs a check while votes and tasks arrive. Then checks that each accepted vote counts once, and each task is done.
 pub async fn run_under_load(user: &User, name: &str, check: impl Future<Output = ()>) {
-    let (before, end) = (count_ballots(user, "bands").await, CancellationToken::new());
+    let before = count_ballots(user, "bands").await;
+    let end = CancellationToken::new();
     let checking = async {
         Box::pin(check).await;
         end.cancel();

@@ -79,7 +79,8 @@ pub async fn check_outage(user: &User) {
     let sent = (WAITING_BATCHES * BATCH_BALLOTS) as u64;
     let (page, depth, ballots) = await_ok("the page has the depth of RabbitMQ", async || {
         let page = read_page(user).await?;
-        let (shown, counted) = (find_number(&page, "queue-tally", "<strong>"), ask_broker(user).await);
+        let shown = find_number(&page, "queue-tally", "<strong>");
+        let counted = ask_broker(user).await;
         let ballots = find_number(&page, "waiting", ">").unwrap_or_default();
         let agrees = shown == Some(counted) && counted >= WAITING_BATCHES as u64 && ballots.abs_diff(sent) < sent / 20;
         agrees

@@ -45,7 +45,8 @@ pub async fn check_upgrades(user: &User, old_programs: &Path, new_programs: &Pat
 
 /// Applies the overlay with its public passwords, creates the other Secrets with kubectl, and stores some data.
 async fn install_by_hand(user: &User) {
-    let (host, password) = ("task-servers.marea", "0123456789abcdef".repeat(4));
+    let host = "task-servers.marea";
+    let password = "0123456789abcdef".repeat(4);
     user.kubectl(&format!("apply --server-side -f {}", workspace().join("k8s/base/namespace.yaml").display())).await;
     for secret in [
         format!("marea-admin token={ADMIN_TOKEN}"),
@@ -75,7 +76,8 @@ async fn install_by_hand(user: &User) {
 
 /// Runs `k8s/install` on a context of this name. Also returns the calls of the stand-ins, one per line.
 async fn install_with_stand_ins(user: &User, context: &str, options: &str) -> (Ran, String) {
-    let (folder, calls) = (user.cluster.home().join("stand-ins"), user.cluster.home().join("calls"));
+    let folder = user.cluster.home().join("stand-ins");
+    let calls = user.cluster.home().join("calls");
     fs::create_dir_all(&folder).expect("a folder of our own is writable");
     user.write("calls", "");
     let script = format!(

@@ -58,12 +58,15 @@ pub async fn measure() -> Result<Vec<Row>> {
             .fill("`marea up --share`")
             .await?
     };
-    let (servers, mongo) = (Servers::start(1).await?, Mongo::start().await.context("no MongoDB")?);
-    let (ingest, mut variables) = (servers.start_ingest().await?, servers.variables());
+    let servers = Servers::start(1).await?;
+    let mongo = Mongo::start().await.context("no MongoDB")?;
+    let ingest = servers.start_ingest().await?;
+    let mut variables = servers.variables();
     variables.push(("MAREA_MONGO", mongo.url("marea")));
     let tally = start_service("tally", &variables, servers.folder.path()).await?;
     let [forms, receipts] = [&ingest.url, &tally.url].map(|url| url.trim_start_matches("http://").parse());
-    let (organizer, reader) = (Client::new(&ingest.url, None)?, Client::new(&tally.url, None)?);
+    let organizer = Client::new(&ingest.url, None)?;
+    let reader = Client::new(&tally.url, None)?;
     let hall = Hall { forms: forms?, receipts: receipts?, organizer, reader };
     Ok(vec![embedded, hall.fill("RabbitMQ, Redis and MongoDB").await?])
 }
@@ -73,7 +76,10 @@ impl Hall {
         let choices = (0..8).map(|number| format!("song{number}")).collect();
         let answers = TemplateAnswers { title: "Best song?".into(), choices, ..TemplateAnswers::default() };
         self.organizer.put_contest("hall", ContestSource::Template(&answers), PutContestOptions::default()).await?;
-        let (cpu, start, forms, receipts) = (CpuTime::now(), Instant::now(), self.forms, self.receipts);
+        let cpu = CpuTime::now();
+        let start = Instant::now();
+        let forms = self.forms;
+        let receipts = self.receipts;
         let phones = (0..PHONES)
             .map(|number| tokio::spawn(use_phone(number, start + DURATION * number / PHONES, forms, receipts)));
         let times = try_join_all(phones.collect::<Vec<_>>()).await?.into_iter().collect::<Result<Vec<_>>>()?;
@@ -85,8 +91,9 @@ impl Hall {
             Ok(())
         };
         until("each vote counts once", COUNT_TIMEOUT, probe).await.map_err(|why| anyhow!(why))?;
-        let (p50, p99, shown) =
-            (percentile(&mut received, 50.0), percentile(&mut received, 99.0), percentile(&mut counted, 99.0));
+        let p50 = percentile(&mut received, 50.0);
+        let p99 = percentile(&mut received, 99.0);
+        let shown = percentile(&mut counted, 99.0);
         Ok(Row {
             what: format!("{PHONES} phones from two addresses load the form and vote within 10 s, {place}"),
             ours: format!(
@@ -110,7 +117,8 @@ async fn use_phone(number: u32, due: Instant, forms: SocketAddr, receipts: Socke
     let answers = format!("_n={}&choice=song{}", find_attribute(&form, "name=\"_n\" value")?, number % 8);
     let (status, page) = connection.send(Method::POST, "/vote/hall", answers).await?;
     ensure!(status == 202, "a vote was answered with {status}");
-    let (received, receipt) = (due.elapsed(), find_attribute(&page, "data-next")?);
+    let received = due.elapsed();
+    let receipt = find_attribute(&page, "data-next")?;
     if receipts != forms {
         connection = Connection::open(own, receipts).await?;
     }

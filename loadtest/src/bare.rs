@@ -19,7 +19,8 @@ pub async fn inserts(folder: &Path, body: &[u8], writers: usize, time: Duration)
     let database = Database::open(folder)?;
     database.create_tables("CREATE TABLE IF NOT EXISTS bare (body BLOB NOT NULL) STRICT").await?;
     let insert = || {
-        let (database, body) = (database.clone(), body.to_vec());
+        let database = database.clone();
+        let body = body.to_vec();
         async move {
             let insert = move |t: &rusqlite::Transaction<'_>| t.execute("INSERT INTO bare VALUES (?1)", [body]);
             database.write(insert).await.map(drop).context("insert")

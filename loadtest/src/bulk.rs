@@ -67,7 +67,8 @@ struct StreamResult {
 /// Sends messages on several connections, one stream each. Every message is acknowledged.
 async fn run_streams(url: &str, ballots: &[String], seconds: u32) -> Result<StreamResult> {
     let message = message(ballots)?;
-    let (began, time) = (Instant::now(), Duration::from_secs(seconds.into()));
+    let began = Instant::now();
+    let time = Duration::from_secs(seconds.into());
     let streams = (0..CONNECTIONS / 4).map(|_| run_stream(url, &message, began + time));
     let all_replies = try_join_all(streams).await?;
     let accepted: u64 = all_replies.iter().map(|replies| replies.accepted).sum();
@@ -90,7 +91,9 @@ async fn run_stream(url: &str, message: &CastRequest, until: Instant) -> Result<
     let messages = stream::repeat_with(move || message.clone());
     let messages = messages.take_while(move |_| futures::future::ready(Instant::now() < until));
     let mut replies = IngestClient::new(channel).cast_stream(messages).await?.into_inner();
-    let (mut accepted, mut millis, mut last) = (0, vec![], Instant::now());
+    let mut accepted = 0;
+    let mut millis = vec![];
+    let mut last = Instant::now();
     while let Some(reply) = replies.message().await? {
         ensure!(reply.rejections == 0, "{} ballots were rejected", reply.rejections);
         accepted += u64::from(reply.accepted);

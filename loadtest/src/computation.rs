@@ -72,7 +72,8 @@ async fn run_task(installation: &TaskInstallation) -> Result<f64> {
         format!("--set=SAMPLES={SAMPLES}"),
     ]);
     command.args(["--wait", "--timeout=15m"]).env("MAREA_SERVER", &installation.gateway.url).kill_on_drop(true);
-    let (before, began) = (CpuTime::now(), Instant::now());
+    let before = CpuTime::now();
+    let began = Instant::now();
     let output = command.output().await?;
     ensure!(output.status.success(), "marea run: {}", String::from_utf8_lossy(&output.stderr));
     let seconds = print_run("marea run", began, &before);
@@ -84,7 +85,8 @@ async fn run_task(installation: &TaskInstallation) -> Result<f64> {
 /// Starts the same processes without Marea, and returns the seconds until the last one ends. They get the variables of
 /// the task's pods, except for the virtual host and the folder.
 async fn run_by_hand(rabbit: &RabbitMq, mut variables: BTreeMap<String, String>) -> Result<f64> {
-    let (logs, program) = (tempfile::tempdir()?, binary("swj")?);
+    let logs = tempfile::tempdir()?;
+    let program = binary("swj")?;
     variables.insert("AMQP_URL".to_owned(), rabbit.create_vhost(BY_HAND).await);
     let folder = variables.get_mut("STORAGE_URL").context("the task has no folder")?;
     *folder = format!("{folder}/{BY_HAND}");
@@ -93,7 +95,8 @@ async fn run_by_hand(rabbit: &RabbitMq, mut variables: BTreeMap<String, String>)
         command.arg(role).env_clear().envs(&variables);
         Process::start(name, command, &logs.path().join(name))
     };
-    let (before, began) = (CpuTime::now(), Instant::now());
+    let before = CpuTime::now();
+    let began = Instant::now();
     let _workers: Vec<Process> = (0..WORKERS).map(|number| start("work", &format!("worker-{number}"))).collect();
     for role in ["split", "join"] {
         let process = start(role, role);

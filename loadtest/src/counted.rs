@@ -90,7 +90,8 @@ pub async fn measure(seconds: u32, rounds: usize) -> Result<Vec<Row>> {
 
 async fn measure_build(build: &Build, votes: &[String], list: &Path, seconds: u32) -> Result<Round> {
     let (servers, mongo) = tokio::join!(Servers::start(1), Mongo::start());
-    let (servers, mongo) = (servers?, mongo.context("no MongoDB")?);
+    let servers = servers?;
+    let mongo = mongo.context("no MongoDB")?;
     let ingest = servers.start_ingest_of(build).await?;
     let variables = [servers.variables(), vec![("MAREA_MONGO", mongo.url("marea"))]].concat();
     let tally = start_program(build, "tally", &variables, servers.folder.path()).await?;
@@ -113,8 +114,10 @@ async fn measure_build(build: &Build, votes: &[String], list: &Path, seconds: u3
 /// Returns `None` if the peer cannot be built.
 async fn measure_peer(list: &Path, seconds: u32) -> Result<Option<Rates>> {
     let (servers, mongo) = tokio::join!(Servers::start(1), Mongo::start());
-    let (servers, mongo) = (servers?, mongo.context("no MongoDB")?);
-    let (amqp, redis) = (servers.rabbit.url(0), servers.redis.urls().remove(0));
+    let servers = servers?;
+    let mongo = mongo.context("no MongoDB")?;
+    let amqp = servers.rabbit.url(0);
+    let redis = servers.redis.urls().remove(0);
     let Some(peer) = start_counting_peer(&amqp, &mongo.url("peer"), &redis, servers.folder.path()).await? else {
         return Ok(None);
     };

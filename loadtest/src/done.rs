@@ -30,7 +30,8 @@ const TASK_TIMEOUT: Duration = Duration::from_secs(60);
 pub async fn in_up() -> Result<Vec<Row>> {
     let up = Up::start(&[]).await?;
     let mut millis = time_tasks(&Client::new(&up.url, None)?).await?;
-    let (p50, p99) = (percentile(&mut millis, 50.0), percentile(&mut millis, 99.0));
+    let p50 = percentile(&mut millis, 50.0);
+    let p99 = percentile(&mut millis, 99.0);
     Ok(vec![Row {
         what: "POST → DONE of five ConfigMaps, `marea up`".into(),
         ours: format!("p50 {p50:.1} ms, p99 {p99:.1} ms"),
@@ -48,7 +49,8 @@ pub async fn on_the_api_server() -> Result<Vec<Row>> {
     let mut ours = time_tasks(&installation.client).await?;
     eprintln!("tasks of five objects, including their deletion: {}", CpuTime::now().since(&before).per(TASKS as f64));
     let mut bare = cluster::five_applies(&installation.kubernetes.client().await, TASKS, WARM_UP).await?;
-    let (p50, bare) = (percentile(&mut ours, 50.0), percentile(&mut bare, 50.0));
+    let p50 = percentile(&mut ours, 50.0);
+    let bare = percentile(&mut bare, 50.0);
     let passive = Row {
         what: "POST → DONE of five ConfigMaps, real API server".into(),
         ours: format!("p50 {p50:.1} ms"),
@@ -57,13 +59,15 @@ pub async fn on_the_api_server() -> Result<Vec<Row>> {
         goal: "p50 ≤ 50 ms and ≤ 4×",
         met: p50 <= 50.0 && p50 <= 4.0 * bare,
     };
-    let (mut ours, mut bare) = (vec![], vec![]);
+    let mut ours = vec![];
+    let mut bare = vec![];
     let files = sample_files()?;
     for _ in 0..SAMPLES {
         ours.push(time_task(&installation.client, files.clone()).await?);
         bare.push(cluster::apply_and_watch(&installation.kubernetes.client().await, &files).await?);
     }
-    let (ours, bare) = (percentile(&mut ours, 50.0), percentile(&mut bare, 50.0));
+    let ours = percentile(&mut ours, 50.0);
+    let bare = percentile(&mut bare, 50.0);
     Ok(vec![
         passive,
         Row {

@@ -85,16 +85,20 @@ impl<D: GrowingData> Growth<D> {
 
     /// Adds items, waits until the server has processed them, and returns the rates.
     async fn add_items(&mut self, count: usize) -> Result<Vec<Figure>> {
-        let (before, began) = (self.server.up.seconds(), Instant::now());
-        let (mut left, mut accepting) = (count, Duration::ZERO);
+        let before = self.server.up.seconds();
+        let began = Instant::now();
+        let mut left = count;
+        let mut accepting = Duration::ZERO;
         while left > 0 {
-            let (sending, next) = (Instant::now(), left.min(D::MAX_WAITING));
+            let sending = Instant::now();
+            let next = left.min(D::MAX_WAITING);
             self.data.add(&self.server.up.url, next).await?;
             accepting += sending.elapsed();
             self.data.wait_until_processed(&self.server.up.url).await?;
             left -= next;
         }
-        let (elapsed, spent) = (began.elapsed(), self.server.up.seconds() - before);
+        let elapsed = began.elapsed();
+        let spent = self.server.up.seconds() - before;
         let rate = |time: Duration| count as f64 / time.as_secs_f64();
         Ok(vec![
             Figure::new("accepted", rate(accepting), "/s"),

@@ -90,7 +90,8 @@ async fn install_and_measure(cluster: &FullCluster, build: &Build, seconds: u32)
     let (service, port) = if build.name == BASELINE { ("ingest", 8084) } else { ("votes", 8080) };
     let direct = cluster.kubectl(&format!("--namespace marea get service {service} -o jsonpath={{.spec.clusterIP}}"));
     let urls = [cluster.find_front(), format!("http://{direct}:{port}")];
-    let (client, list) = (Client::new(&urls[0], Some(cluster.read_token("marea-demo")))?, cluster.home().join("votes"));
+    let client = Client::new(&urls[0], Some(cluster.read_token("marea-demo")))?;
+    let list = cluster.home().join("votes");
     write(&list, &ballots(VOTES))?;
     let restarts =
         || cluster.kubectl("--namespace marea get pods -o jsonpath={..restartCount}").replace(['0', ' '], "");
@@ -125,7 +126,8 @@ fn collect_programs(build: &Build, parent: &Path) -> Result<PathBuf> {
 /// Votes for some seconds, and waits until every accepted vote is counted.
 async fn vote(client: &Client, url: &str, list: &Path, seconds: u32) -> Result<Throughput> {
     let before = await_counted(client, 0).await?;
-    let (cpu, began) = (CpuTime::now(), Instant::now());
+    let cpu = CpuTime::now();
+    let began = Instant::now();
     let run = wrk::Run { script: "votes.lua", input: ("BALLOTS", list), connections: CONNECTIONS, seconds };
     let load = wrk::run(url, &run).await?;
     ensure!(load.failed == 0, "{} of {} votes failed", load.failed, load.requests);
@@ -142,7 +144,9 @@ async fn vote(client: &Client, url: &str, list: &Path, seconds: u32) -> Result<T
     // wrk does not wait for the last request of each connection.
     let counted = await_counted(client, wanted).await?;
     ensure!(counted <= wanted + u64::from(CONNECTIONS), "{counted} are counted, but only {wanted} were accepted");
-    let (accepted, p50, p99) = (load.rate(), load.p50 as f64 / 1e3, load.p99 as f64 / 1e3);
+    let accepted = load.rate();
+    let p50 = load.p50 as f64 / 1e3;
+    let p99 = load.p99 as f64 / 1e3;
     let description =
         format!("{rate:.0}/s counted, {accepted:.0}/s accepted, p50 {p50:.0} ms, p99 {p99:.0} ms; 1,000 votes: {cpu}");
     Ok(Throughput { rate, description })

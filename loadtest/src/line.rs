@@ -102,7 +102,10 @@ fn list_task_addresses(rabbit: &RabbitMq, s3: &S3) -> [(&'static str, String); 2
 
 /// Returns the settings with which cluster-applier manages the users of tasks.
 fn list_task_logins(rabbit: &RabbitMq, s3: &S3) -> [(&'static str, String); 4] {
-    let (endpoint, key, secret, region) = (s3.url(), s3.key(), s3.secret(), s3.region());
+    let endpoint = s3.url();
+    let key = s3.key();
+    let secret = s3.secret();
+    let region = s3.region();
     let options =
         format!("aws_endpoint={endpoint},aws_access_key_id={key},aws_secret_access_key={secret},aws_region={region}");
     [
@@ -132,7 +135,8 @@ struct TaskRun {
 pub async fn measure(count: usize, rounds: usize) -> Result<Vec<Row>> {
     let compared = Compared::measure(rounds, async |build| measure_build(build, count).await).await?;
     let [median, _] = compared.find_medians(|round| round.runs[0].rate);
-    let (ours, bare) = (median.runs[0].rate, median.bare_rate);
+    let ours = median.runs[0].rate;
+    let bare = median.bare_rate;
     let mut rows = vec![Row {
         what: format!("{count} tasks of one object, POST → DONE, real servers"),
         ours: format!("{ours:.0}/s"),

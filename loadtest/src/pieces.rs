@@ -43,7 +43,9 @@ struct RunUsage {
 pub async fn measure() -> Result<Vec<Row>> {
     let folder = tempfile::tempdir()?;
     let folder = folder.path();
-    let (mut ours, mut unobserved, mut xargs) = (vec![], vec![], vec![]);
+    let mut ours = vec![];
+    let mut unobserved = vec![];
+    let mut xargs = vec![];
     for _ in 0..ROUNDS {
         ours.push(run_echo(folder, PIECES, &["--again"]).await?.seconds);
         ensure!(
@@ -53,7 +55,8 @@ pub async fn measure() -> Result<Vec<Row>> {
         unobserved.push(run_echo(folder, PIECES, &["--again", "--no-observe"]).await?.seconds);
         xargs.push(run_peer(folder, "xargs", &["-P", "2", "-n", "1"]).await?);
     }
-    let (ours, xargs) = (percentile(&mut ours, 50.0), percentile(&mut xargs, 50.0));
+    let ours = percentile(&mut ours, 50.0);
+    let xargs = percentile(&mut xargs, 50.0);
     let unobserved = percentile(&mut unobserved, 50.0);
     let what = format!("`marea run`, {PIECES} pieces of `/bin/echo` on 2 workers, median of {ROUNDS}");
     let (parallel, ratio) = if has_parallel().await {
@@ -101,7 +104,8 @@ fn list_numbers(count: u32) -> String {
 
 /// Runs `/bin/echo` for the numbers from 1 to `count`, and checks the output.
 async fn run_echo(folder: &Path, count: u32, options: &[&str]) -> Result<RunUsage> {
-    let (range, mut output) = (format!("1..{count}"), Vec::<u8>::new());
+    let range = format!("1..{count}");
+    let mut output = Vec::<u8>::new();
     let mut arguments = vec!["--range", range.as_str()];
     arguments.extend_from_slice(options);
     arguments.extend(["--", "/bin/echo"]);
@@ -161,7 +165,8 @@ async fn has_parallel() -> bool {
 
 /// Runs `/bin/echo` for each number through another program, checks the output, and returns the seconds.
 async fn run_peer(folder: &Path, program: &str, options: &[&str]) -> Result<f64> {
-    let (input, output) = (folder.join("numbers"), folder.join("output"));
+    let input = folder.join("numbers");
+    let output = folder.join("output");
     fs::write(&input, list_numbers(PIECES))?;
     let mut command = Command::new(program);
     command.args(options).arg("/bin/echo").current_dir(folder).kill_on_drop(true);

@@ -68,7 +68,8 @@ struct Servers {
 
 impl Servers {
     async fn measure_with_folder(&self, seconds: u32) -> Result<Row> {
-        let (url, options) = (format!("file://{}", self.folder.path().join("records").display()), Options::default());
+        let url = format!("file://{}", self.folder.path().join("records").display());
+        let options = Options::default();
         let load = self.run_entrypoint("folder", &url, &options, seconds).await?;
         let blobs = ObjectBlobs::open(&url, &options)?;
         let bus = RabbitMqBus::connect(Config::new(self.rabbit.url(0))).await?;
@@ -80,7 +81,8 @@ impl Servers {
 
     async fn measure_with_s3(&self, seconds: u32) -> Result<Row> {
         let s3 = S3::start().await.context("no S3 server")?;
-        let (url, options) = (s3.create_bucket("records"), s3_options(&s3));
+        let url = s3.create_bucket("records");
+        let options = s3_options(&s3);
         let load = self.run_entrypoint("S3", &url, &options, seconds).await?;
         let puts = put_rate(&ObjectBlobs::open(&url, &options)?, seconds).await?;
         let what = "POST /yaml accepted, one RabbitMQ node, records in S3";

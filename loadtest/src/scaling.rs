@@ -62,7 +62,8 @@ struct GapResult {
 /// Fails if a service does not scale as it should.
 pub async fn measure(only: &[String]) -> Result<()> {
     let cluster = Box::pin(Cluster::start(Scaler::HorizontalPodAutoscalers)).await?;
-    let (mut driven, mut gaps) = (vec![], vec![]);
+    let mut driven = vec![];
+    let mut gaps = vec![];
     let is_wanted = |service: &&str| only.is_empty() || only.iter().any(|name| name == service);
     for load in LOADS.iter().filter(|load| load.services.iter().any(is_wanted)) {
         eprintln!("scaling: load on {}: {load}", load.services.join(", "));

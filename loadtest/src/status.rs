@@ -50,7 +50,8 @@ pub async fn measure(count: usize, seconds: u32) -> Result<Vec<Row>> {
 }
 
 fn result_row(what: String, read: &LoadResult, bare: &LoadResult) -> Row {
-    let (rate, p99) = (read.load.rate(), read.load.p99 as f64 / 1e3);
+    let rate = read.load.rate();
+    let p99 = read.load.p99 as f64 / 1e3;
     Row {
         what,
         ours: format!("{rate:.0}/s, p99 {p99:.1} ms, {:.0} µs of CPU time each", read.micros),

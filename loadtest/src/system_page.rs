@@ -25,11 +25,14 @@ const MAX_COST: f64 = 0.03;
 
 /// Measures the rate of votes in pairs of runs, and then the CPU time of the pages alone, with the history of the runs.
 pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
-    let (up, folder) = (Up::start(&[]).await?, tempfile::tempdir()?);
+    let up = Up::start(&[]).await?;
+    let folder = tempfile::tempdir()?;
     let list = folder.path().join("ballots");
     contest::write(&list, &ballots(VOTES))?;
     measure_rate(&up, &list, 0, seconds).await?;
-    let (mut with, mut without, mut ratios) = (vec![], vec![], vec![]);
+    let mut with = vec![];
+    let mut without = vec![];
+    let mut ratios = vec![];
     for pair in 0..PAIRS {
         // The database grows, so the order alternates.
         let order = if pair % 2 == 0 { [PAGES, 0] } else { [0, PAGES] };
@@ -40,7 +43,8 @@ pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
         ratios.push(with[pair] / without[pair]);
     }
     let ratio = percentile(&mut ratios, 50.0);
-    let (idle, viewed) = (measure_idle_cores(&up, 0).await?, measure_idle_cores(&up, PAGES).await?);
+    let idle = measure_idle_cores(&up, 0).await?;
+    let viewed = measure_idle_cores(&up, PAGES).await?;
     Ok(vec![Row {
         what: format!("single votes in `marea up` with {PAGES} open pages /system, median of {PAIRS} pairs"),
         ours: format!("{:.0}/s; without votes {viewed:.3} cores", percentile(&mut with, 50.0)),
@@ -80,7 +84,8 @@ async fn with_open_pages<T>(up: &Up, pages: u32, work: impl Future<Output = T>) 
 
 /// Requests the live part as the page's script does, until a request fails.
 async fn follow_page(url: String, mut pause: Duration) -> Result<()> {
-    let (client, url) = (http(), format!("{url}/changes/system"));
+    let client = http();
+    let url = format!("{url}/changes/system");
     loop {
         tokio::time::sleep(pause).await;
         let response = client.get(&url).header("accept-encoding", "gzip").send().await?.error_for_status()?;

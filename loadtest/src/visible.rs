@@ -59,7 +59,8 @@ pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
 
 /// Measures how many single votes are accepted and counted per second, and how far the standings are behind meanwhile.
 async fn measure_highest_rate(seconds: u32) -> Result<Row> {
-    let (up, folder) = (Up::start(&[]).await?, tempfile::tempdir()?);
+    let up = Up::start(&[]).await?;
+    let folder = tempfile::tempdir()?;
     let list = folder.path().join("ballots");
     contest::write(&list, &ballots(VOTES))?;
     let marks = Arc::new(MarkedVotes::default());
@@ -72,7 +73,8 @@ async fn measure_highest_rate(seconds: u32) -> Result<Row> {
     marks.wait_until_shown(&following).await?;
     following.abort();
     let mut millis = std::mem::take(&mut *marks.millis.lock().await);
-    let (p50, p99) = (percentile(&mut millis, 50.0), percentile(&mut millis, 99.0));
+    let p50 = percentile(&mut millis, 50.0);
+    let p99 = percentile(&mut millis, 99.0);
     Ok(Row {
         what: "single votes accepted and counted, `marea up`, durable, 256 connections".into(),
         ours: format!(
@@ -89,7 +91,8 @@ async fn measure_highest_rate(seconds: u32) -> Result<Row> {
 
 async fn measure_load(rate: f64, followers: usize, seconds: u32) -> Result<Vec<Row>> {
     let up = Up::start(&[]).await?;
-    let (marks, votes) = (Arc::new(MarkedVotes::default()), ballots(VOTES));
+    let marks = Arc::new(MarkedVotes::default());
+    let votes = ballots(VOTES);
     let pace = Pace { rate, connections: CONNECTIONS, seconds };
     let following = tokio::spawn(follow_standings(up.url.clone(), marks.clone()));
     let received = Arc::new(AtomicUsize::new(0));
@@ -100,10 +103,12 @@ async fn measure_load(rate: f64, followers: usize, seconds: u32) -> Result<Vec<R
         ensure!(awaiting.elapsed() < MARK_TIMEOUT, "not every client received the first standings");
         tokio::time::sleep(MARK_INTERVAL).await;
     }
-    let (before, already) = (up.seconds(), received.load(Ordering::Relaxed));
+    let before = up.seconds();
+    let already = received.load(Ordering::Relaxed);
     let casting = marks.cast(&up.url, Duration::from_secs(pace.seconds.into()));
     let (load, ()) = tokio::try_join!(paced::run(&up.url, &votes, pace), casting)?;
-    let (spent, received) = (up.seconds() - before, received.load(Ordering::Relaxed) - already);
+    let spent = up.seconds() - before;
+    let received = received.load(Ordering::Relaxed) - already;
     marks.wait_until_shown(&following).await?;
     following.abort();
     ensure!(crowd.try_join_next().is_none(), "a stream of standings ended");
@@ -121,7 +126,8 @@ async fn measure_load(rate: f64, followers: usize, seconds: u32) -> Result<Vec<R
 }
 
 fn result_row(load: &PacedResult, wanted: f64, crowd: &str, mut millis: Vec<f64>, cores: f64) -> Row {
-    let (p50, p99) = (percentile(&mut millis, 50.0), percentile(&mut millis, 99.0));
+    let p50 = percentile(&mut millis, 50.0);
+    let p99 = percentile(&mut millis, 99.0);
     let marked = format!("p50 {p50:.0} ms, p99 {p99:.0} ms of {} votes", millis.len());
     let PacedResult { rate, p99: answered, failed, .. } = load;
     Row {
@@ -138,7 +144,8 @@ impl MarkedVotes {
     /// Casts marked votes at a constant rate, whether or not earlier ones were answered. The time counts from before
     /// each request.
     async fn cast(&self, url: &str, time: Duration) -> Result<()> {
-        let (began, mut casting) = (Instant::now(), JoinSet::new());
+        let began = Instant::now();
+        let mut casting = JoinSet::new();
         for number in 0.. {
             tokio::time::sleep(MARK_INTERVAL).await;
             if began.elapsed() >= time {
@@ -171,7 +178,8 @@ impl MarkedVotes {
 
     /// Records the marked votes that the standings show.
     async fn record_shown(&self, standings: &str) {
-        let (mut waiting, mut millis) = (self.waiting.lock().await, self.millis.lock().await);
+        let mut waiting = self.waiting.lock().await;
+        let mut millis = self.millis.lock().await;
         waiting.retain(|name, cast| {
             let shows = standings.contains(name.as_str());
             if shows {

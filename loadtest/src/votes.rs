@@ -60,7 +60,8 @@ pub async fn measure(nodes: usize, seconds: u32) -> Result<Vec<Row>> {
     write(&list, &votes)?;
     run_each(&peers, &list, MIN_GOAL_CONNECTIONS, WARM_UP_SECONDS).await?;
     ours.run(&list, MIN_GOAL_CONNECTIONS, WARM_UP_SECONDS).await?;
-    let (mut rows, mut peers_maximum) = (vec![], 0.0_f64);
+    let mut rows = vec![];
+    let mut peers_maximum = 0.0_f64;
     for connections in CONNECTIONS {
         empty_queues(&started, &servers.rabbit).await?;
         let theirs = run_each(&peers, &list, connections, seconds).await?;
@@ -111,7 +112,8 @@ impl LoadResult {
     fn text(&self) -> String {
         let Load { p50, p99, failed, .. } = self.load;
         let failed = if failed > 0 { format!(", {failed} failed") } else { String::new() };
-        let (p50, p99) = (p50 as f64 / 1e3, p99 as f64 / 1e3);
+        let p50 = p50 as f64 / 1e3;
+        let p99 = p99 as f64 / 1e3;
         format!("{:.0}/s, p50 {p50:.1} ms, p99 {p99:.1} ms, {}{failed}", self.load.rate(), self.cores)
     }
 }
@@ -139,7 +141,8 @@ fn result_row(nodes: usize, connections: u32, ours: &LoadResult, peers: &[LoadRe
 /// sometimes pauses, which should not affect only one of them.
 async fn measure_open_loop(ours: &Server, peers: &[Server], votes: &[String], rate: f64, seconds: u32) -> Result<Row> {
     let pace = Pace { rate, connections: OPEN_LOOP_CONNECTIONS, seconds: seconds.max(3) };
-    let (mut own, mut theirs) = (vec![], vec![vec![]; peers.len()]);
+    let mut own = vec![];
+    let mut theirs = vec![vec![]; peers.len()];
     for _ in 0..OPEN_LOOP_ROUNDS {
         for (peer, rounds) in peers.iter().zip(&mut theirs) {
             rounds.push(paced::run(&peer.url, votes, pace).await?);

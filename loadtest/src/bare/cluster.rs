@@ -114,8 +114,8 @@ async fn delete(client: &Client, object: &Value) -> Result<()> {
 /// parent, and apply the object.
 pub async fn tasks(client: &Client, workers: usize, count: usize) -> Result<f64> {
     let one = |number: usize| async move {
-        let (mut object, parent) =
-            (config_map(&format!("bare-task-{number}")), config_map(&format!("bare-parent-{number}")));
+        let mut object = config_map(&format!("bare-task-{number}"));
+        let parent = config_map(&format!("bare-parent-{number}"));
         let api = api(client, &object)?;
         api.get_metadata_opt(name(&object)).await?;
         let made = send_apply(client, &parent, true).await?;

@@ -61,7 +61,8 @@ fn header(definition: &Definition, producer: Uuid, at: usize) -> Result<BatchHea
 pub async fn publish_batches(bus: &dyn Bus, definition: &Definition, batches: &[Bytes]) -> Result<()> {
     let key: Arc<str> = format!("votes.{}", definition.name).into();
     let one = |(index, body): (usize, &Bytes)| {
-        let (key, body) = (key.clone(), body.clone());
+        let key = key.clone();
+        let body = body.clone();
         async move {
             let id = Uuid::now_v7().to_string();
             let message = Message::binary(EVENT_TYPE, id, "contests/bands", Timestamp::now(), body);

@@ -96,15 +96,18 @@ pub async fn run_schedule(
     let start = Instant::now() + Duration::from_millis(200);
     let load = Arc::new(OpenLoop { schedule, requests, next: AtomicUsize::new(0), start });
     let workers = (0..connections).map(|_| {
-        let (load, address) = (load.clone(), address.clone());
+        let load = load.clone();
+        let address = address.clone();
         async move { tokio::spawn(async move { load.work(&address).await }).await? }
     });
-    let (mut millis, mut failed) = (vec![], 0);
+    let mut millis = vec![];
+    let mut failed = 0;
     for result in try_join_all(workers).await? {
         millis.extend(result.millis);
         failed += result.failed;
     }
-    let (p50, p99) = (percentile(&mut millis, 50.0), percentile(&mut millis, 99.0));
+    let p50 = percentile(&mut millis, 50.0);
+    let p99 = percentile(&mut millis, 99.0);
     Ok(PacedResult { rate: millis.len() as f64 / measured, p50, p99, failed, start })
 }
 
@@ -119,7 +122,8 @@ impl OpenLoop {
     async fn work(&self, address: &str) -> Result<ConnectionResult> {
         let mut stream = TcpStream::connect(address).await?;
         stream.set_nodelay(true)?;
-        let (mut result, mut buffer) = (ConnectionResult::default(), Vec::with_capacity(MAX_RESPONSE_BYTES));
+        let mut result = ConnectionResult::default();
+        let mut buffer = Vec::with_capacity(MAX_RESPONSE_BYTES);
         loop {
             let number = self.next.fetch_add(1, Ordering::Relaxed);
             let Some(&after) = self.schedule.get(number) else { return Ok(result) };

@@ -66,7 +66,8 @@ pub async fn start_counting_peer(amqp: &str, mongo: &str, redis: &str, folder: &
 
 impl Peer {
     async fn start(name: &'static str, mut command: Command, amqp: &str, folder: &Path) -> Result<Self> {
-        let (port, queue) = (free_port(), format!("peer.{name}"));
+        let port = free_port();
+        let queue = format!("peer.{name}");
         command.env("PORT", port.to_string()).env("AMQP", amqp).env("QUEUE", &queue);
         let process = Process::start(name, command, &folder.join(format!("{name}.log")));
         let url = format!("http://127.0.0.1:{port}");

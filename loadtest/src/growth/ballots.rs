@@ -44,7 +44,8 @@ impl GrowingData for CastBallots {
     const MAX_WAITING: usize = 200_000;
 
     async fn add(&mut self, url: &str, count: usize) -> Result<()> {
-        let (client, address) = (http(), format!("{url}/votes"));
+        let client = http();
+        let address = format!("{url}/votes");
         let send = |body: String| {
             let request = client.post(&address).header("content-type", "application/x-ndjson").body(body);
             async move {
@@ -61,7 +62,8 @@ impl GrowingData for CastBallots {
 
     /// Fails if the standings do not reach exactly the number of accepted ballots.
     async fn wait_until_processed(&self, url: &str) -> Result<()> {
-        let (client, accepted) = (Client::new(url, None)?, self.accepted);
+        let client = Client::new(url, None)?;
+        let accepted = self.accepted;
         let compare = || async {
             let standings = client.standings("bands", &[("tally", "bands"), ("top", "1")]).await;
             let counted = standings.map_err(|e| e.to_string())?.totals.counted;

@@ -42,7 +42,8 @@ impl Server {
     pub async fn start_again(&mut self) -> Result<()> {
         let ready = self.folder.path().join("ready");
         fs::remove_file(&ready)?;
-        let (process, began) = (&self.up.process, Instant::now());
+        let process = &self.up.process;
+        let began = Instant::now();
         process.restart();
         while !ready.exists() {
             let may_start = began.elapsed() < RESTART_TIMEOUT && !process.has_ended();
@@ -74,7 +75,8 @@ impl Server {
 
 /// Reads these addresses one after another, and returns the milliseconds of each read.
 pub async fn time_reads(addresses: &[String]) -> Result<Vec<f64>> {
-    let (client, mut millis) = (http(), vec![]);
+    let client = http();
+    let mut millis = vec![];
     for address in addresses {
         let began = Instant::now();
         client.get(address).send().await?.error_for_status()?.bytes().await?;

@@ -47,7 +47,8 @@ pub async fn measure() -> Result<Vec<Row>> {
     };
     let Times { echo: ours, persistent, job, tiny, repeat } = measured?;
     let persistent_rate = f64::from(PERSISTENT_PIECES) / persistent;
-    let (rate, job_rate) = (f64::from(PIECES) / ours, f64::from(COMPLETIONS) / job);
+    let rate = f64::from(PIECES) / ours;
+    let job_rate = f64::from(COMPLETIONS) / job;
     let describe_wait = |what: &str, seconds: f64, goal, limit: f64| Row {
         what: format!("`marea run --image`, idle installation, {what}, from command to result, median of {TINY_RUNS}"),
         ours: format!("{seconds:.2} s"),
@@ -87,9 +88,11 @@ async fn start_and_run() -> Option<Result<Times>> {
 async fn run_all(installation: &NodeInstallation) -> Result<Times> {
     // First, because Marea's pods are still ending when its command returns.
     let job = run_indexed_job(installation.cluster.client().await).await?;
-    let (folder, timeout) = (tempfile::tempdir()?, format!("{}s", TIMEOUT.as_secs()));
+    let folder = tempfile::tempdir()?;
+    let timeout = format!("{}s", TIMEOUT.as_secs());
     let options = ["--image", BUSYBOX_IMAGE, "--server", installation.url.as_str(), "--timeout", timeout.as_str()];
-    let (mut tiny, mut repeats) = (vec![], vec![]);
+    let mut tiny = vec![];
+    let mut repeats = vec![];
     for _ in 0..TINY_RUNS {
         tokio::time::sleep(TINY_PAUSE).await;
         tiny.push(run_echo(folder.path(), 3, &options).await?.seconds);
@@ -124,7 +127,8 @@ async fn run_indexed_job(client: kube::Client) -> Result<f64> {
             "template": {"spec": {"restartPolicy": "Never", "containers": [container]}},
         },
     }))?;
-    let (jobs, began) = (Api::<Job>::default_namespaced(client), Instant::now());
+    let jobs = Api::<Job>::default_namespaced(client);
+    let began = Instant::now();
     jobs.create(&PostParams::default(), &job).await?;
     loop {
         let status = jobs.get("indexed").await?.status.unwrap_or_default();

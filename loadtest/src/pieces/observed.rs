@@ -117,7 +117,8 @@ pub async fn measure_recognition() -> Result<Vec<Row>> {
     let arguments = ["--each", "in", "--call", "job.py:read"];
     let mut expected = vec![];
     run_marea(folder, &arguments, &mut expected).await?;
-    let (mut ours, mut find) = (vec![], vec![]);
+    let mut ours = vec![];
+    let mut find = vec![];
     for _ in 0..ROUNDS {
         let mut output = vec![];
         ours.push(run_marea(folder, &arguments, &mut output).await?.seconds);
@@ -127,7 +128,8 @@ pub async fn measure_recognition() -> Result<Vec<Row>> {
         peer.args(["in", "common", "-newer", "job.py"]).current_dir(folder);
         find.push(run_peers(vec![peer]).await?.0);
     }
-    let (ours, find) = (percentile(&mut ours, 50.0), percentile(&mut find, 50.0));
+    let ours = percentile(&mut ours, 50.0);
+    let find = percentile(&mut find, 50.0);
     Ok(vec![Row {
         what: format!(
             "`marea run` again, after {FILES} pieces that each read {COMMON_FILES} common files, median of {ROUNDS}"

@@ -20,7 +20,8 @@ const MAX_REPEAT_SECONDS: f64 = 2.0;
 
 /// Measures one run of each size.
 pub async fn measure() -> Result<Vec<Row>> {
-    let (few_folder, many_folder) = (tempfile::tempdir()?, tempfile::tempdir()?);
+    let few_folder = tempfile::tempdir()?;
+    let many_folder = tempfile::tempdir()?;
     let few = run_echo(few_folder.path(), FEW_PIECES, &[]).await?;
     let repeated = run_echo(few_folder.path(), FEW_PIECES, &[]).await?;
     let many = run_echo(many_folder.path(), MANY_PIECES, &[]).await?;
@@ -74,7 +75,8 @@ fn describe_repeat(noun: &str, usage: &RunUsage) -> Row {
 
 /// Runs one piece that prints [`OUTPUT_BYTES`].
 async fn run_large_output() -> Result<RunUsage> {
-    let (folder, range) = (tempfile::tempdir()?, format!("{OUTPUT_BYTES}..{OUTPUT_BYTES}"));
+    let folder = tempfile::tempdir()?;
+    let range = format!("{OUTPUT_BYTES}..{OUTPUT_BYTES}");
     let arguments = ["--range", range.as_str(), "--", "head", "-c", "{}", "/dev/zero"];
     let usage = run_marea(folder.path(), &arguments, &mut tokio::io::sink()).await?;
     ensure!(usage.output_bytes == OUTPUT_BYTES, "marea run printed {} of {OUTPUT_BYTES} bytes", usage.output_bytes);

@@ -23,7 +23,9 @@ const MAX_DECISION_SECONDS: f64 = 2.0;
 /// # Errors
 /// Fails if a server, a service or Locust does not start, or a load is not followed in time.
 pub async fn measure(seconds: u32, think: &str) -> Result<Vec<Row>> {
-    let (mut levels, mut samples, mut times) = (vec![], BTreeMap::new(), StepTimes::default());
+    let mut levels = vec![];
+    let mut samples = BTreeMap::new();
+    let mut times = StepTimes::default();
     for scaler in [Scaler::HorizontalPodAutoscalers, Scaler::Rules] {
         let cluster = Box::pin(Cluster::start(scaler)).await?;
         levels.extend(measure_levels(&cluster, scaler, seconds, think).await?);

@@ -45,7 +45,8 @@ pub async fn measure(seconds: u32, think: &str, other: Option<&Path>) -> Result<
         statistics.iter().fold((0, 0), |(n, bad), request| (n + request.num_requests, bad + request.num_failures));
     let votes = count_accepted(&statistics, "POST /votes");
     let lost = || async {
-        let (counted, open) = (count_votes(&cluster).await? - before, count_open_tasks(&cluster).await?);
+        let counted = count_votes(&cluster).await? - before;
+        let open = count_open_tasks(&cluster).await?;
         ensure!(counted == votes, "{counted} of {votes} votes were counted");
         ensure!(open == 0, "{open} tasks have not ended");
         Ok(())
@@ -124,7 +125,8 @@ async fn count_votes(cluster: &Cluster) -> Result<u64> {
 
 /// Returns the number of unfinished tasks.
 async fn count_open_tasks(cluster: &Cluster) -> Result<usize> {
-    let (mut open, mut cursor) = (0, None::<String>);
+    let mut open = 0;
+    let mut cursor = None::<String>;
     loop {
         let page = cluster.client.list_tasks(client::TaskFilter::default(), cursor.as_deref(), PAGE).await?;
         open += page.tasks.iter().filter(|task| !task.state.is_final()).count();

@@ -128,7 +128,8 @@ impl ServiceProgress {
     }
 
     async fn update(&mut self, cluster: &Cluster) -> Result<()> {
-        let (now, desired) = (cluster.observer.now(), cluster.observer.desired(self.service));
+        let now = cluster.observer.now();
+        let desired = cluster.observer.desired(self.service);
         // Requests count from the start; a backlog counts once it exceeds the target for one pod.
         if self.began.is_none() && (!self.is_backlog || cluster.depth(self.service).await? > self.target) {
             self.began = Some(now);

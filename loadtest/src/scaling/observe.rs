@@ -63,7 +63,8 @@ impl Observer {
         let samples = Arc::<Mutex<Vec<Sample>>>::default();
         let deployments: Api<Deployment> = Api::namespaced(client.clone(), "marea");
         let autoscalers: Api<HorizontalPodAutoscaler> = Api::namespaced(client, "marea");
-        let (into, from) = (Arc::clone(&samples), autoscalers.clone());
+        let into = Arc::clone(&samples);
+        let from = autoscalers.clone();
         let recording = tokio::spawn(async move {
             loop {
                 let parameters = ListParams::default();
@@ -114,7 +115,8 @@ impl Observer {
     pub async fn target(&self, service: &str) -> Result<f64> {
         let metrics = self.autoscalers.get(service).await?.spec.and_then(|spec| spec.metrics).unwrap_or_default();
         let metric = metrics.into_iter().next().context("an autoscaler without a metric")?;
-        let (external, pods) = (metric.external.map(|metric| metric.target), metric.pods.map(|metric| metric.target));
+        let external = metric.external.map(|metric| metric.target);
+        let pods = metric.pods.map(|metric| metric.target);
         let target = external.or(pods);
         parse_amount(&target.and_then(|target| target.average_value).context("an autoscaler without a target")?.0)
     }

@@ -43,7 +43,8 @@ impl Drop for FollowerTask {
 impl Pods {
     /// Starts to run processes for the pods.
     pub async fn follow(kubernetes: &Kubernetes, folder: &Path, front: Arc<Gateway>) -> Result<Self> {
-        let (running, images) = (SharedProcesses::default(), Images::default());
+        let running = SharedProcesses::default();
+        let images = Images::default();
         let kubelet = Kubelet {
             client: kubernetes.client().await,
             folder: folder.to_owned(),

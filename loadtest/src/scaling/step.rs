@@ -71,8 +71,10 @@ impl Drop for MetricServer {
 impl MetricServer {
     async fn start() -> Result<Self> {
         let listener = TcpListener::bind("127.0.0.1:0").await?;
-        let (address, load) = (listener.local_addr()?.to_string(), Arc::new(AtomicU32::new(LOW_LOAD)));
-        let (direct, scraped) = (load.clone(), load.clone());
+        let address = listener.local_addr()?.to_string();
+        let load = Arc::new(AtomicU32::new(LOW_LOAD));
+        let direct = load.clone();
+        let scraped = load.clone();
         // The adapter offers this series.
         let text = move || async move {
             format!("marea:service_queue_depth:sum{{service=\"step\"}} {}\n", scraped.load(Relaxed))
@@ -91,7 +93,8 @@ impl MetricServer {
 
 /// Repeats a step, and measures both autoscalers at the same time.
 pub async fn measure(cluster: &Cluster) -> Result<StepTimes> {
-    let (server, client) = (MetricServer::start().await?, cluster.kubernetes.client().await);
+    let server = MetricServer::start().await?;
+    let client = cluster.kubernetes.client().await;
     let job = format!(
         "  - job_name: step\n    honor_labels: true\n    static_configs: [{{targets: [\"{}\"]}}]\n",
         server.address

@@ -59,7 +59,8 @@ pub struct RequestStats {
 /// Fails if a server, a service or Locust does not start.
 pub async fn measure(seconds: u32, think: &str) -> Result<()> {
     let name = if think == "0,0" { "study-eager" } else { "study" };
-    let (mut levels, mut samples) = (vec![], BTreeMap::new());
+    let mut levels = vec![];
+    let mut samples = BTreeMap::new();
     for scaler in [Scaler::None, Scaler::HorizontalPodAutoscalers] {
         let cluster = Box::pin(Cluster::start(scaler)).await?;
         levels.extend(measure_levels(&cluster, scaler, seconds, think).await?);

@@ -44,14 +44,17 @@ pub async fn measure(seconds: u32) -> Result<Row> {
     let config = Config { listen: None, ..Config::default() };
     let tally = TallyService::new(&context, stores, &config);
     let stop = CancellationToken::new();
-    let (before, began) = (cpu::seconds(std::process::id()), Instant::now());
+    let before = cpu::seconds(std::process::id());
+    let began = Instant::now();
     let counting = {
-        let (tally, stop) = (tally.clone(), stop.clone());
+        let tally = tally.clone();
+        let stop = stop.clone();
         tokio::spawn(async move { tally::run_counting(&tally, &config, stop).await })
     };
     let total = count * batches::BALLOTS;
     wait_until_counted(&tally, &definition, total as u64).await?;
-    let (rate, spent) = (total as f64 / began.elapsed().as_secs_f64(), cpu::seconds(std::process::id()) - before);
+    let rate = total as f64 / began.elapsed().as_secs_f64();
+    let spent = cpu::seconds(std::process::id()) - before;
     stop.cancel();
     counting.await?;
     Ok(Row {
@@ -78,7 +81,8 @@ async fn open_parts(folder: &std::path::Path) -> Result<(Context, Stores)> {
 }
 
 async fn wait_until_counted(tally: &TallyService, definition: &Definition, total: u64) -> Result<()> {
-    let (definition, gate) = (Arc::new(definition.clone()), Gate::default());
+    let definition = Arc::new(definition.clone());
+    let gate = Gate::default();
     while tally.read_standings_data(definition.clone(), &gate).await?.counts().totals.counted < total {
         tokio::time::sleep(CHECK_INTERVAL).await;
     }

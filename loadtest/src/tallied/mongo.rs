@@ -43,8 +43,11 @@ pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
     variables.push(("MAREA_MONGO", mongo.url("marea")));
     let tally = start_service("tally", &variables, servers.folder.path()).await?;
     let pid = tally.process.pid().context("tally ended")?;
-    let (first, began, idle) = (read_counted(&tally.url).await?, Instant::now(), Cores::now(pid));
-    let (mut counted, mut last_progress) = (first, Instant::now());
+    let first = read_counted(&tally.url).await?;
+    let began = Instant::now();
+    let idle = Cores::now(pid);
+    let mut counted = first;
+    let mut last_progress = Instant::now();
     while counted < total {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let now = read_counted(&tally.url).await?;
@@ -116,7 +119,8 @@ async fn measure_inserts(url: &str, count: usize, indexed: bool) -> Result<f64> 
 }
 
 fn document(position: usize) -> Document {
-    let (id, batch) = (Uuid::now_v7().to_string(), Uuid::now_v7());
+    let id = Uuid::now_v7().to_string();
+    let batch = Uuid::now_v7();
     doc! {
         "_id": format!("bands//{id}"), "contest": "bands", "caller": "", "id": id,
         "time": mongodb::bson::DateTime::now(),

@@ -37,7 +37,8 @@ pub async fn measure(seconds: u32) -> Result<Row> {
     };
     let entries: Vec<LedgerEntry> = bodies.iter().map(entry).collect::<Result<_>>()?;
     let until = Timestamp::now() + SignedDuration::from_mins(10);
-    let (before, began) = (CpuTime::now(), Instant::now());
+    let before = CpuTime::now();
+    let began = Instant::now();
     let rounds = stream::iter(entries.chunks(ENTRIES_PER_ROUND).map(|round| counters.apply_entries(1, round, until)));
     rounds.buffer_unordered(CONCURRENT_ROUNDS).try_for_each(|_| futures::future::ready(Ok(()))).await?;
     let time: Duration = began.elapsed();

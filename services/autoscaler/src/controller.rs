@@ -116,11 +116,13 @@ impl Controller {
 
     async fn follow_rules(self: &Arc<Self>, stop: &CancellationToken) {
         let Dependencies { context, workloads, rule_file, built_in_rules, .. } = &self.dependencies;
-        let (file, built_in) = (rule_file.clone(), built_in_rules.clone());
+        let file = rule_file.clone();
+        let built_in = built_in_rules.clone();
         let mut reader = RuleReader::open(context, workloads, sources::catalog(), file, built_in).await;
         // Dropped, and thereby aborted, if the leadership is lost.
         let mut tasks = JoinSet::new();
-        let (mut stop_rules, mut searched) = (stop.child_token(), None::<Instant>);
+        let mut stop_rules = stop.child_token();
+        let mut searched = None::<Instant>;
         loop {
             let changed = reader.read_changes().await;
             if changed.is_some() || searched.is_none_or(|at| at.elapsed() >= SEARCH_INTERVAL) {

@@ -125,11 +125,13 @@ impl Autoscaler {
     /// Adds the API server to the readiness checks. Scaling continues while the records are unavailable. Once the API
     /// server has answered, the process stays ready without it too, so that `/system/flow` can report its outage.
     pub fn add_readiness_checks(&self) {
-        let (readiness, workloads) = (&self.0.dependencies.context.readiness, self.0.dependencies.workloads.clone());
+        let readiness = &self.0.dependencies.context.readiness;
+        let workloads = self.0.dependencies.workloads.clone();
         readiness.tolerate("records");
         let own_readiness = readiness.clone();
         readiness.add_check("cluster", move || {
-            let (readiness, workloads) = (own_readiness.clone(), workloads.clone());
+            let readiness = own_readiness.clone();
+            let workloads = workloads.clone();
             async move {
                 workloads.check_ready().await.map_err(|e| e.to_string())?;
                 readiness.tolerate("cluster");
@@ -202,7 +204,8 @@ pub fn routes(autoscaler: &Autoscaler) -> OpenApiRouter {
 /// If the kubeconfig or a setting is invalid, or the address is not available.
 pub async fn run(context: RecordsContext, config: Config, shutdown: CancellationToken) -> anyhow::Result<()> {
     let connection = cluster::connect(&find_cluster(&config)).await?;
-    let (client, namespace) = (connection.client, &connection.namespace);
+    let client = connection.client;
+    let namespace = &connection.namespace;
     let autoscaler = Autoscaler::new(&context, client, namespace, &config, "", &Secret::default());
     autoscaler.add_readiness_checks();
     let figures = ClusterFlow::new(&config.prometheus_url, autoscaler.0.dependencies.workloads.clone(), namespace)?;

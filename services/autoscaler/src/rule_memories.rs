@@ -74,7 +74,8 @@ impl RuleMemories {
         loop {
             match try_take_over(records, leader).await {
                 Ok(Some(state)) => {
-                    let (state, stored) = (Mutex::new(state), watch::Sender::new(0));
+                    let state = Mutex::new(state);
+                    let stored = watch::Sender::new(0);
                     return Self { records: records.clone(), state, save_request: Notify::new(), stored };
                 }
                 Ok(None) => {}

@@ -171,7 +171,8 @@ impl RuleReader {
         let administrator_keys = [TextKey::File, TextKey::BuiltIn];
         let texts = administrator_keys.iter().filter_map(|key| self.texts.get(key));
         let shareable_sources: Vec<_> = texts.flat_map(RuleText::sources).cloned().collect();
-        let (mut is_changed, mut found) = (false, BTreeSet::from(administrator_keys));
+        let mut is_changed = false;
+        let mut found = BTreeSet::from(administrator_keys);
         for config_map in config_maps {
             let scope = self.find_scope(&config_map.namespace, &shareable_sources).await;
             for (name, text) in config_map.files {

@@ -106,7 +106,8 @@ impl Cluster {
     /// only there. Rules of tasks may read the RabbitMQ for tasks even if it runs on this computer, whose other
     /// addresses are forbidden to them.
     pub fn create_autoscaler(&self, context: &CoreContext, settings: &Settings, rules: &str) -> Autoscaler {
-        let (mut config, task_rabbitmq) = (settings.scaling.clone(), &settings.applier.task_rabbitmq_admin);
+        let mut config = settings.scaling.clone();
+        let task_rabbitmq = &settings.applier.task_rabbitmq_admin;
         match self {
             Self::Simulated(sandbox) => {
                 Autoscaler::new(context, sandbox.client(), "default", &config, rules, task_rabbitmq)
@@ -115,7 +116,8 @@ impl Cluster {
                 if config.scaling_namespaces.is_empty() {
                     config.scaling_namespaces.extend(permissions.only_namespace.clone());
                 }
-                let (client, namespace) = (connection.client.clone(), &connection.namespace);
+                let client = connection.client.clone();
+                let namespace = &connection.namespace;
                 Autoscaler::new(context, client, namespace, &config, rules, task_rabbitmq)
             }
         }

@@ -88,7 +88,8 @@ async fn show_progress(
 }
 
 async fn show_fractal(address: SocketAddr, state: &DemoState, ui: &mut Ui) -> CommandResult {
-    let (here, folders) = (std::env::current_dir()?, state.list_folders());
+    let here = std::env::current_dir()?;
+    let folders = state.list_folders();
     let key = folders.first().map(|runs| runs.locate(&here, fractal::NAME).key()).unwrap_or_default();
     ui.print_line(format_args!(
         "Rendering a fractal in pieces on this computer: http://{}/runs/{key}",
@@ -100,7 +101,9 @@ async fn show_fractal(address: SocketAddr, state: &DemoState, ui: &mut Ui) -> Co
 
 /// Explains the demo's two tasks in `marea list`, because one of them gets a new revision every half minute.
 fn explain_tasks(ui: &mut Ui) -> CommandResult {
-    let (sample, service, program) = (task::NAME, rollouts::NAME, ui.program.clone());
+    let sample = task::NAME;
+    let service = rollouts::NAME;
+    let program = ui.program.clone();
     ui.print_line(format_args!(
         "The demo has two tasks. {sample} has the manifests of a computation. {service} gets a new"
     ))?;

@@ -69,7 +69,8 @@ pub fn run(options: UpOptions, ui: &mut Ui) -> CommandResult {
 
 /// Refuses to listen for other computers without tokens, unless the user allows it.
 fn refuse_open_access(options: &UpOptions, settings: &Settings) -> CommandResult {
-    let (listen, token) = (settings.own.listen, &settings.platform.admin_token);
+    let listen = settings.own.listen;
+    let token = &settings.platform.admin_token;
     if !token.is_empty() && !bootstrap::is_token(token) {
         return Err(Failure::usage("--admin-token has the wrong format").hint(bootstrap::TOKEN_HINT));
     }
@@ -109,7 +110,8 @@ async fn run_services(
         None if running.has_accepted_nothing().await => return stop::give_up_start(),
         None => return stop::drain(running, &signals, settings.platform.drain_seconds).await,
     }
-    let (broken, took) = (running.details(), began.elapsed());
+    let broken = running.details();
+    let took = began.elapsed();
     let unused = unused_data::find_unused_data(&settings, data).await?;
     ui.program = program_with_server(&ui.program, address);
     banner::print_start(

@@ -112,7 +112,8 @@ struct ReportCache {
 
 impl ProcessFlow {
     pub fn new(context: &Context, settings: &Settings, autoscaler: Autoscaler) -> Arc<Self> {
-        let (bus, is_embedded) = (context.bus.clone(), settings.platform.amqp.is_empty());
+        let bus = context.bus.clone();
+        let is_embedded = settings.platform.amqp.is_empty();
         let depths = Probe::new(MAX_DEPTH_AGE, DEPTH_TIMEOUT, move || read_depths(bus.clone(), is_embedded).boxed());
         let readiness = context.readiness.clone();
         let outages = Probe::new(MAX_CHECK_AGE, CHECK_TIMEOUT, move || {

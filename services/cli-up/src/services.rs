@@ -125,7 +125,8 @@ pub fn start(
     };
     let mut running = RunningServices::new(context.clone(), stop.clone());
     // At the end, ingest waits for the last request, and tally for the last confirmed ballot.
-    let (requests_ended, ballots_confirmed) = (CancellationToken::new(), CancellationToken::new());
+    let requests_ended = CancellationToken::new();
+    let ballots_confirmed = CancellationToken::new();
     running.spawn_infallible("http", cancel_after(server, requests_ended.clone()));
     running.spawn_infallible("ingest", contests.take_ballots(stop.clone(), requests_ended, ballots_confirmed.clone()));
     running.spawn_infallible("tally", contests.count_ballots(ballots_confirmed));
@@ -184,7 +185,8 @@ async fn run_service(
     stop: CancellationToken,
 ) -> (&'static str, anyhow::Result<()>) {
     // Guards are dropped in reverse order.
-    let (stop, failed) = (stop.drop_guard(), failed.drop_guard());
+    let stop = stop.drop_guard();
+    let failed = failed.drop_guard();
     let ended = service.await;
     match &ended {
         Ok(()) => drop((failed.disarm(), stop.disarm())),

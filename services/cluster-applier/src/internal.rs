@@ -51,7 +51,9 @@ type Shared = State<Arc<InternalApi>>;
 /// Returns the routes. Each requires the internal token. Those that use the cluster have a time-out and a rate limit.
 pub fn routes(context: &Context, clusters: &Clusters, servers: &TaskServers) -> OpenApiRouter {
     let limiter = RateLimiter::new(MAX_REQUESTS_PER_SECOND, MAX_BURST);
-    let (context, clusters, servers) = (context.clone(), clusters.clone(), servers.clone());
+    let context = context.clone();
+    let clusters = clusters.clone();
+    let servers = servers.clone();
     let api = Arc::new(InternalApi {
         context,
         clusters,

@@ -17,7 +17,8 @@ mod tests;
 /// only the fields that `Session::delete_task` and `Session::prune` use, because thousands of whole revisions may need
 /// gigabytes of memory.
 pub(crate) async fn read_inventory(history: &History<'_>, revisions: &[Revision]) -> Result<Rendered, Error> {
-    let (mut inventory, mut known) = (Rendered::default(), HashSet::new());
+    let mut inventory = Rendered::default();
+    let mut known = HashSet::new();
     let mut reduced = pin!(history.reduce_rendered(revisions.to_vec(), reduce_revision));
     while let Some(Rendered { objects, extra_kinds, needs, .. }) = reduced.try_next().await? {
         inventory.objects.extend(objects.into_iter().filter(|object| known.insert(object.manifest.clone())));

@@ -31,7 +31,8 @@ pub(crate) async fn end_command(
         publish_traced(context, &create_fact(command, valid.time, body), traceparent).await?;
     }
     // The metric measures the whole command, although its name says `step`.
-    let (ending, took) = (name_ending(valid.ending), Timestamp::now().duration_since(started).as_secs_f64());
+    let ending = name_ending(valid.ending);
+    let took = Timestamp::now().duration_since(started).as_secs_f64();
     metrics::histogram!("marea_task_step_duration_seconds", "ending" => ending).record(took);
     tracing::info!(task.id = %command.task, task.revision = command.revision, ending, "command ended");
     Ok(())

@@ -106,7 +106,8 @@ fn find_image_obstacle(spec: &RunSpec, pod: &Value) -> Option<String> {
         }
         let message = text(container, "/state/waiting/message").to_lowercase();
         let says = |words: &[&str]| words.iter().any(|word| message.contains(word));
-        let (image, is_denied) = (text(container, "/image"), says(&DENIED_IMAGE));
+        let image = text(container, "/image");
+        let is_denied = says(&DENIED_IMAGE);
         let problem = match &spec.run.options.pull_secret {
             _ if !is_denied && !says(&MISSING_IMAGE) => return None,
             _ if container["name"] != "worker" => {

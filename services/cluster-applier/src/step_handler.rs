@@ -51,7 +51,9 @@ impl Handler for StepHandler {
         let message = &delivery.message;
         let traceparent = message.headers.get(trace::HEADER).map(String::as_str);
         let step = TaskStep::from_message(message, self.now())?;
-        let (id, revision, stage) = (step.key.id, step.revision, step.action.name());
+        let id = step.key.id;
+        let revision = step.revision;
+        let stage = step.action.name();
         let span = tracing::info_span!("task.step", task.id = %id, task.revision = revision, task.stage = stage);
         trace::continue_trace(&span, traceparent);
         self.run_requested_step(step, traceparent, delivery.maybe_repeated).instrument(span).await
@@ -100,7 +102,8 @@ impl StepHandler {
     /// Runs a pending step early, without publishing the next one. The message of the pending step still arrives.
     /// Unless the command has ended by then, it runs the step again and continues the series.
     pub(crate) async fn run_step_early(&self, step: TaskStep) -> Result<(), HandlerError> {
-        let (traceparent, maybe_repeated) = (None, false);
+        let traceparent = None;
+        let maybe_repeated = false;
         if let Next::Step(next) = self.run_step_under_lease(step, traceparent, maybe_repeated).await? {
             self.memory.remember_pending(next);
         }
@@ -143,8 +146,10 @@ impl StepHandler {
         traceparent: Option<&'a str>,
     ) -> BoxFuture<'a, Result<Next, HandlerError>> {
         Box::pin(async move {
-            let (key, revision, series, records) =
-                (step.key.clone(), step.revision, step.series, &self.context.records);
+            let key = step.key.clone();
+            let revision = step.revision;
+            let series = step.series;
+            let records = &self.context.records;
             let (history, command, rendered, notes) = tokio::try_join!(
                 History::read(records, &key),
                 records.read_command(&key, revision),

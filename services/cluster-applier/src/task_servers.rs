@@ -59,7 +59,8 @@ pub(crate) fn find_outage(error: &StepError) -> Option<&str> {
 /// Returns a status that names the server which does not answer. The server is not an object in the cluster, so the
 /// status is reported for the Secret with the credentials.
 pub(crate) fn describe_outage(task: TaskId, outage: &str) -> ObjectStatus {
-    let (kind, name) = ("Secret".to_owned(), credentials_secret_name(task));
+    let kind = "Secret".to_owned();
+    let name = credentials_secret_name(task);
     ObjectStatus {
         object: ObjectRef { namespace: String::new(), api_version: "v1".to_owned(), kind, name },
         health: Health::Progressing,

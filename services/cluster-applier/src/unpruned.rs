@@ -16,7 +16,8 @@ mod tests;
 /// are refused. Objects that a prune kept on purpose are returned as a revision of their own. If several revisions in a
 /// row have the same object with the same manifest, only the newest of them contains it.
 pub(crate) async fn read_unpruned(history: &History<'_>, revision: Revision) -> Result<Vec<Rendered>, Error> {
-    let (mut found, mut unread) = (ChangedObjects::default(), vec![]);
+    let mut found = ChangedObjects::default();
+    let mut unread = vec![];
     let mut outcomes = RecordReader::for_outcomes(history);
     for (below, existing) in history.existing_records_below(revision) {
         match outcomes.read(below).await? {

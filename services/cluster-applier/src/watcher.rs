@@ -59,7 +59,8 @@ impl Watcher {
         let (sender, receiver) = mpsc::channel(MAX_QUEUED_CHANGES);
         let watches =
             self.clusters.engines().map(|engine| engine.watch(&self.namespaces, sender.clone(), shutdown.clone()));
-        let (context, search_due) = (&self.handler.context, watch::Sender::new(false));
+        let context = &self.handler.context;
+        let search_due = watch::Sender::new(false);
         let lease = hold_watch_lease(&*context.states, context.service, &search_due, &shutdown);
         let searches = shutdown.run_until_cancelled(search_when_due(context, &sender, &search_due));
         let extra_kinds = shutdown.run_until_cancelled(self.watch_extra_kinds(&sender));
@@ -70,7 +71,8 @@ impl Watcher {
     /// Watches the kinds that administrators allowed in addition to `schema::kinds::ALLOWED_KINDS`, and the pods that
     /// their operators create. Both stay watched after the permission was withdrawn, because tasks may still use it.
     async fn watch_extra_kinds(&self, changed: &mpsc::Sender<TaskKey>) {
-        let (mut known, mut known_namespaces) = (BTreeSet::new(), BTreeSet::new());
+        let mut known = BTreeSet::new();
+        let mut known_namespaces = BTreeSet::new();
         let mut watches = FuturesUnordered::new();
         loop {
             let tenants = self.handler.context.records.list_tenants().await.unwrap_or_else(|error| {
@@ -88,7 +90,8 @@ impl Watcher {
                     continue;
                 }
                 for engine in self.clusters.engines() {
-                    let (kind, changed) = (kind.clone(), changed.clone());
+                    let kind = kind.clone();
+                    let changed = changed.clone();
                     watches
                         .push(async move { engine.watch_extra_kind(&kind, &self.namespaces, changed).await }.boxed());
                 }

@@ -77,8 +77,9 @@ pub async fn run_computation(
     let idempotency_key = read_idempotency_key(request.headers())?.map(str::to_owned);
     let origin = Origin::new(caller, request.headers());
     let sent = read_computation(request).await?;
-    let (name, computation_hash, tenant) =
-        (sent.name().clone(), Some(hash_sent_computation(&sent)), &origin.caller.tenant);
+    let name = sent.name().clone();
+    let computation_hash = Some(hash_sent_computation(&sent));
+    let tenant = &origin.caller.tenant;
     let mut secrets = None;
     let files = match sent {
         SentComputation::Command(sent) => {
@@ -143,7 +144,8 @@ pub async fn rerun_computation(
     let headers = request.headers().clone();
     let origin = Origin::new(caller, &headers);
     let sent = read_computation(request).await?;
-    let (computation_hash, tenant) = (Some(hash_sent_computation(&sent)), &origin.caller.tenant);
+    let computation_hash = Some(hash_sent_computation(&sent));
+    let tenant = &origin.caller.tenant;
     let last = service.read_last_run(&key, &sent).await?;
     let mut secrets = None;
     let sources = match sent {
@@ -227,11 +229,13 @@ impl EntrypointService {
             return Err(invalid_computation(vec![Problem::error("invalid_name", message).at("name")]));
         }
         let (source, revisions) = history.follow_reverts(last).await?;
-        let (name, is_deleted) = (sent.name(), source.action == Action::Delete);
+        let name = sent.name();
+        let is_deleted = source.action == Action::Delete;
         let files = take_files(source)?;
         // If the task is being deleted, `add_command` refuses the request and explains that.
         let is_command = matches!(sent, SentComputation::Command(..));
-        let (runs_command, runs_programs) = (read_run_spec(&files).is_some(), is_computation(name, &files));
+        let runs_command = read_run_spec(&files).is_some();
+        let runs_programs = is_computation(name, &files);
         if !is_deleted && !(if is_command { runs_command } else { runs_programs }) {
             let what = if runs_command || runs_programs { "a computation of the other form" } else { "no computation" };
             let detail = format!("the task `{name}` runs {what}; choose another name, or delete the task first");

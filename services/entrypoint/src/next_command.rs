@@ -103,7 +103,8 @@ impl EntrypointService {
             if next.action == Action::Delete && last.action == Action::Delete {
                 return self.repeat_deletion(&history, &last).await;
             }
-            let (action, options) = (next.action.clone(), resolve_target(&history, &last, next.options.clone()).await?);
+            let action = next.action.clone();
+            let options = resolve_target(&history, &last, next.options.clone()).await?;
             let mut command = origin.new_command(key.id, last.name, last.revision + 1, action, options);
             let is_new = command.options.take_over && history.live_below(command.revision).await?.is_none();
             command.options.upgrade =

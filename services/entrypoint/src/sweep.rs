@@ -103,7 +103,8 @@ async fn sweep_records(context: &Context, config: &Config) {
             if let Err(error) = Box::pin(remove_old_data(context, config, &report)).await {
                 tracing::warn!(error = error.detail(), "old data not removed; the next sweep tries again");
             }
-            let (tasks, commands) = (report.tasks.len(), report.commands.len());
+            let tasks = report.tasks.len();
+            let commands = report.commands.len();
             tracing::info!(tasks, commands, keys = report.idempotency_keys, names = report.names, "sweep ended");
         }
         Err(error) => tracing::warn!(error = %error, "sweep failed"),

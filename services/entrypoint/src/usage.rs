@@ -125,7 +125,8 @@ impl EntrypointService {
         to: Date,
         by: Vec<UsageColumn>,
     ) -> Result<UsageReport, HttpError> {
-        let (mut by_cells, mut total) = (BTreeMap::new(), UsageRow::default());
+        let mut by_cells = BTreeMap::new();
+        let mut total = UsageRow::default();
         let add = |share: &Share| {
             let row = create_row(share, &by);
             let cells: Vec<_> = by.iter().map(|column| row.format_cell(*column)).collect();

@@ -428,7 +428,8 @@ impl ActiveContests {
 
     /// Returns one lane per contest, which sends its beats.
     fn first_lanes(&self) -> Vec<Arc<Lane>> {
-        let (contests, removed) = (self.contests.load_full(), self.removed.lock());
+        let contests = self.contests.load_full();
+        let removed = self.removed.lock();
         contests.values().chain(removed.values()).filter_map(|contest| contest.lanes.first().cloned()).collect()
     }
 

@@ -42,7 +42,8 @@ impl ActiveContest {
 
     /// Returns the voter's name in the log, and the key of the voter's rate limit, which differs for each choice.
     fn name_proven_voter(&self, sender: &Sender, ballot: &Ballot<'_>) -> Result<(String, String), Vec<BallotFault>> {
-        let (definition, voter) = (&self.definition, ballot.voter.as_deref().unwrap_or_default());
+        let definition = &self.definition;
+        let voter = ballot.voter.as_deref().unwrap_or_default();
         let rules = definition.voters;
         let proof = definition.audience.map(|audience| audience.voters).unwrap_or_default();
         let proven = self.signer.verify(proof, voter);

@@ -158,7 +158,8 @@ impl BallotCollector {
     pub(crate) fn new(ingest: &Ingest, contest: Arc<ActiveContest>, sender: Sender) -> Self {
         let segments = vec![Segment::default(); contest.lanes.len()];
         let (unconfirmed, result, last, has_generated_ids) = Default::default();
-        let (ingest, request) = (ingest.clone(), generate_request_id());
+        let ingest = ingest.clone();
+        let request = generate_request_id();
         Self { ingest, contest, sender, request, segments, unconfirmed, result, last, has_generated_ids }
     }
 
@@ -174,7 +175,8 @@ impl BallotCollector {
             Ok(ballot) => ballot,
             Err(faults) => return self.reject_ballot(position, faults),
         };
-        let (contest, client_id) = (self.contest.clone(), ballot.id.as_deref().map(str::to_owned));
+        let contest = self.contest.clone();
+        let client_id = ballot.id.as_deref().map(str::to_owned);
         let ballot = if contest.definition.has_drawn_fields() {
             let id = client_id.as_deref().map_or(BallotId::Indexed(self.request, position), BallotId::Client);
             self.ingest.draw_missing_fields(&contest, &self.sender.tenant, &id, ballot)
@@ -216,7 +218,9 @@ impl BallotCollector {
     }
 
     fn move_segment(&mut self, lane: usize) {
-        let (segment, tenant, request) = (&mut self.segments[lane], &self.sender.tenant, self.request);
+        let segment = &mut self.segments[lane];
+        let tenant = &self.sender.tenant;
+        let request = self.request;
         let ballots = segment.ballot_count();
         if ballots == 0 {
             return;

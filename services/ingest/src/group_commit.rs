@@ -72,7 +72,9 @@ pub struct GroupCommit {
 impl GroupCommit {
     /// Creates a group commit for a bus.
     pub fn new(bus: Arc<dyn Bus>, settings: BatchSettings) -> Self {
-        let (tasks, stop, producer) = (TaskTracker::new(), CancellationToken::new(), Uuid::now_v7());
+        let tasks = TaskTracker::new();
+        let stop = CancellationToken::new();
+        let producer = Uuid::now_v7();
         let (backpressure, meters, circuit_breaker) = Default::default();
         Self { bus, producer, settings, backpressure, meters, circuit_breaker, tasks, stop }
     }

@@ -54,7 +54,8 @@ impl GrpcService {
 
     /// Answers and counts a request. The messages of a stream are counted one by one with their replies.
     pub async fn answer_request(self, request: Request<Incoming>) -> Response {
-        let (method, ingest) = (GrpcMethod::from_path(request.uri().path()), self.ingest.clone());
+        let method = GrpcMethod::from_path(request.uri().path());
+        let ingest = self.ingest.clone();
         let response = self.check_and_route(method, request).await;
         // The status is in the headers if the whole call failed, else in the trailers.
         let failed = response.headers().get("grpc-status").map(|status| Code::from_bytes(status.as_bytes()));

@@ -35,7 +35,8 @@ _marea_tasks() {
 const ZSH_START: &str = "autoload -U is-at-least\n";
 
 pub fn run(shell: Shell, ui: &mut Ui) -> CommandResult {
-    let (mut parser, mut script) = (build_parser(), Vec::new());
+    let mut parser = build_parser();
+    let mut script = Vec::new();
     // Complete `marea`, whichever path it was called by.
     generate(shell, &mut parser, "marea", &mut script);
     let script = String::from_utf8_lossy(&script);

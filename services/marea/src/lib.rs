@@ -72,7 +72,8 @@ fn block_on(command: impl Future<Output = CommandResult>) -> CommandResult {
 /// Returns the program as printed commands name it: with the option `--server`, unless this command calls the default
 /// server. Without the option, a copied command would reach that server, where a task of the same name may exist.
 fn format_program(cli: &Cli) -> String {
-    let (program, server) = (ui::called_program(), &cli.global.server);
+    let program = ui::called_program();
+    let server = &cli.global.server;
     match cli.command {
         #[cfg(feature = "full")]
         cli::Command::Up(_) => program,

@@ -91,7 +91,8 @@ pub async fn read_logs(
     if !query.follow {
         return Ok(answer);
     }
-    let (access, stopping) = (service.context.access.clone(), service.context.stopping.clone());
+    let access = service.context.access.clone();
+    let stopping = service.context.stopping.clone();
     Ok(answer.map(|body| {
         let body = interrupt_on_revocation(interrupt_on_stop(body, stopping), access, &headers);
         idle_suspensions.suspend_limit_during(body)

@@ -58,7 +58,8 @@ impl StatusService {
 
     /// Finds a task by its id, its name, or the end of its id.
     async fn find_task(&self, tenant: &TenantName, text: &str) -> Result<TaskKey, FindError> {
-        let (records, states) = (&self.context.records, &*self.context.states);
+        let records = &self.context.records;
+        let states = &*self.context.states;
         TaskFinder { records, states, tenant }.find(text).await
     }
 }

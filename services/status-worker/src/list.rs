@@ -39,7 +39,8 @@ pub async fn list_tasks(
     Query(query): Query<TaskListQuery>,
 ) -> Result<Json<TaskPage<Arc<TaskStatus>>>, HttpError> {
     caller.require_scope(Scope::Read)?;
-    let (tenant, limit) = (&caller.tenant.name, query.page_size()?);
+    let tenant = &caller.tenant.name;
+    let limit = query.page_size()?;
     let page = match query.search_text()? {
         None => service.read_page(tenant, query.state, query.cursor, limit).await?,
         Some(name) => service.search_by_name(tenant, &name, &query, limit).await?,
@@ -56,7 +57,8 @@ impl StatusService {
         before: Option<TaskId>,
         limit: usize,
     ) -> Result<TaskStatusPage, HttpError> {
-        let (page, now) = (self.context.states.list_tasks(tenant, state, before, limit).await?, Timestamp::now());
+        let page = self.context.states.list_tasks(tenant, state, before, limit).await?;
+        let now = Timestamp::now();
         let checks = stream::iter(page.tasks).map(|task| async move {
             if is_abandoned(&task, now) { self.rebuild_if_outdated(task).await } else { Some(task) }
         });

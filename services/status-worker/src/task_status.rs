@@ -56,7 +56,8 @@ pub async fn get_status(
     headers: HeaderMap,
 ) -> Result<Response, HttpError> {
     caller.require_scope(Scope::Read)?;
-    let (wait, after) = (query.parse_wait()?, query.parse_known_version()?);
+    let wait = query.parse_wait()?;
+    let after = query.parse_known_version()?;
     let key = service.find_task(&caller.tenant.name, &id).await?;
     let is_stream = accepts(&headers, "text/event-stream");
     if wait.is_none() && !is_stream {

@@ -354,7 +354,9 @@ impl Auditor {
         if !is_due || audits.is_refreshing.swap(true, Ordering::Relaxed) {
             return;
         }
-        let (auditor, contest, audits) = (self.clone(), contest.to_owned(), audits.clone());
+        let auditor = self.clone();
+        let contest = contest.to_owned();
+        let audits = audits.clone();
         // Not awaited at shutdown, because it only reads.
         self.tasks.spawn(async move {
             let began = Instant::now();

@@ -117,7 +117,8 @@ impl BatchCounter {
         }
         let mut counted = self.update_counters(stored, until).await?.into_iter();
         let mut results = Vec::with_capacity(logged.len());
-        let (mut finished, mut finished_counted) = (0, 0);
+        let mut finished = 0;
+        let mut finished_counted = 0;
         for batch in logged {
             results.push(batch.and_then(|entry| {
                 counted.next().unwrap_or(Ok(()))?;
@@ -194,7 +195,8 @@ impl BatchCounter {
         batches: Vec<Result<CheckedBatch<'_>, CountError>>,
         verdicts: Vec<Vec<BallotVerdict>>,
     ) -> Result<Vec<EntryResult>, RoundError> {
-        let (mut verdicts, mut entries) = (verdicts.into_iter(), Vec::with_capacity(batches.len()));
+        let mut verdicts = verdicts.into_iter();
+        let mut entries = Vec::with_capacity(batches.len());
         // Rulings with the positions of their entries.
         let mut ruled = Vec::new();
         for checked in batches {

@@ -127,7 +127,8 @@ impl WaitingBatches {
 
     /// Takes the batches of a round. Skips those whose handler timed out, because they are delivered again.
     fn take_round(&mut self, max_bytes: usize) -> Vec<WaitingBatch> {
-        let (mut batches, mut bytes) = (Vec::new(), 0);
+        let mut batches = Vec::new();
+        let mut bytes = 0;
         while bytes < max_bytes
             && let Some(next) = self.0.pop_front()
         {
@@ -145,7 +146,8 @@ async fn run_round(counter: BatchCounter, waiting: Vec<WaitingBatch>) -> bool {
     #[expect(clippy::cast_precision_loss, reason = "a round is small")]
     metrics::histogram!("tally_round_batches").record(waiting.len() as f64);
     let count = waiting.len();
-    let (mut delivered, mut replies) = (Vec::with_capacity(count), Vec::with_capacity(count));
+    let mut delivered = Vec::with_capacity(count);
+    let mut replies = Vec::with_capacity(count);
     // Held until the end of the round.
     let mut byte_permits = Vec::with_capacity(count);
     for batch in waiting {

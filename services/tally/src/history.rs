@@ -65,7 +65,8 @@ struct RecordedContest {
 
 /// Takes samples of all contests until `shutdown`.
 pub async fn record_regularly(histories: &Histories, shutdown: CancellationToken) {
-    let (mut contests, mut due) = (HashMap::new(), DueContests::default());
+    let mut contests = HashMap::new();
+    let mut due = DueContests::default();
     loop {
         tokio::select! {
             () = shutdown.cancelled() => return,

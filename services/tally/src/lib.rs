@@ -156,7 +156,8 @@ struct ServiceParts {
 impl TallyService {
     /// Creates a tally that uses these stores.
     pub fn new(context: &CoreContext, stores: Stores, config: &Config) -> Self {
-        let (ballots, bus) = (&stores.ballots, &context.bus);
+        let ballots = &stores.ballots;
+        let bus = &context.bus;
         let settle_time = Duration::from_secs(config.settle_seconds);
         let gone_after = Duration::from_secs(config.gone_seconds);
 
@@ -245,7 +246,8 @@ impl TallyService {
 
     /// Adds log and counters to the readiness checks.
     pub fn add_readiness_checks(&self) {
-        let (log, counters) = (self.0.stores.ballots.clone(), self.0.stores.counters.clone());
+        let log = self.0.stores.ballots.clone();
+        let counters = self.0.stores.counters.clone();
         let readiness = &self.0.context.readiness;
         readiness.add_check("log", move || {
             let log = log.clone();

@@ -173,7 +173,8 @@ async fn read_page<T>(
     entries: &mut BoxStream<'_, Result<T, ballots::Error>>,
     entry_of: impl Fn(&T) -> &LedgerEntry,
 ) -> Result<Vec<T>, ballots::Error> {
-    let (mut page, mut increments) = (Vec::new(), 0);
+    let mut page = Vec::new();
+    let mut increments = 0;
     while page.len() < MAX_PAGE_ENTRIES && increments < MAX_PAGE_INCREMENTS {
         let Some(next) = entries.try_next().await? else { break };
         increments += entry_of(&next).increments.len();

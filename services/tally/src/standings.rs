@@ -99,7 +99,8 @@ impl StandingsReader {
         let audited = self.auditor.read_last_audit(&log_name, batches, is_closing).await;
         let finality = self.find_finality(&log_name, batches, close, audited.as_deref(), now);
         let audit = self.auditor.find_latest_audit(&log_name);
-        let (settled, is_final) = (finality != Finality::Provisional, finality == Finality::Final);
+        let settled = finality != Finality::Provisional;
+        let is_final = finality == Finality::Final;
         if let Some(close) = close.filter(|_| is_final) {
             self.announcer.note_end(&definition.name, &log_name, ContestEnd { closed: close.at, batches });
         }

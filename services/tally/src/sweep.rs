@@ -79,7 +79,8 @@ pub async fn sweep_regularly(sweeper: &Sweeper, every: Duration, shutdown: Cance
     record_finished(0, 0);
     let mut ticks = interval(CHECK_PAUSE);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let (mut incarnation, mut next): (Option<String>, _) = (None, Instant::now() + every);
+    let mut incarnation: Option<String> = None;
+    let mut next = Instant::now() + every;
     loop {
         tokio::select! {
             () = shutdown.cancelled() => return,
@@ -140,7 +141,8 @@ impl Sweeper {
         after_loss: bool,
         every: Duration,
     ) -> Result<SweepResult, StoreError> {
-        let (mut swept, mut failed) = (SweepResult::default(), None);
+        let mut swept = SweepResult::default();
+        let mut failed = None;
         for contest in self.list_due_contests(after_loss).await? {
             metrics::counter!("tally_rebuilds_total", "contest" => contest.name.clone()).increment(0);
             if !after_loss && !every.is_zero() && !self.stores.ballots.claim_sweep(&contest.name, every).await? {
@@ -260,7 +262,8 @@ impl Sweeper {
         let old_before = Timestamp::now() - settle_time;
         let until = counting_deadline(self.settle_time);
         let before = if all { Timestamp::MAX } else { old_before };
-        let (mut left, mut present) = (0, BatchCounts::new());
+        let mut left = 0;
+        let mut present = BatchCounts::new();
         // Entries that were never durable have generation 0.
         for older_generation in 0..contest.generation {
             let mut pages = self

@@ -60,7 +60,8 @@ impl ContestVerifier {
 
     /// Compares ledger, log and counters, repeatedly while ballots arrive.
     async fn compare_stores(&self, contest: &str, expires: bool) -> Result<VerifyResult, StoreError> {
-        let (mut attempt, mut last_gaps) = (1, None);
+        let mut attempt = 1;
+        let mut last_gaps = None;
         loop {
             let reports = self.processes.read_reports().await?;
             let Comparison { mut found, log_agrees } = self.compare_once(contest, expires).await?;

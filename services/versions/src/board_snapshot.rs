@@ -122,7 +122,8 @@ impl BoardInput<'_> {
             problem: None,
         }));
         let board = VersionBoard { environments, services };
-        let (encoded, next_change) = (EncodedJson::new(&board), clock.next_change());
+        let encoded = EncodedJson::new(&board);
+        let next_change = clock.next_change();
         BoardSnapshot { board: Arc::new(board), encoded, changes, next_change, at: now }
     }
 
@@ -179,7 +180,8 @@ impl BoardInput<'_> {
     }
 
     fn own_workloads(&self) -> impl Iterator<Item = OwnWorkload<'_>> {
-        let (owners, tenant) = (self.owners, self.tenant);
+        let owners = self.owners;
+        let tenant = self.tenant;
         let watched =
             self.environments.iter().filter_map(|(environment, observed)| Some((environment, observed.as_ref()?)));
         watched.flat_map(move |(environment, observed)| {

@@ -152,7 +152,8 @@ impl Versions {
 
     /// Returns the current board of a tenant.
     fn board(&self, tenant: &TenantName) -> Arc<BoardSnapshot> {
-        let (now, changes) = (Timestamp::now(), *self.0.changes.borrow());
+        let now = Timestamp::now();
+        let changes = *self.0.changes.borrow();
         // The lock is held, so that many requests after a change compute the board once.
         let mut boards = self.0.boards.lock();
         if let Some(current) = boards.get(tenant).filter(|known| known.is_current(now, changes)) {
@@ -171,7 +172,8 @@ impl Versions {
 
     /// Calls `read` with the data from which a tenant's board is computed. The data cannot change during the call.
     fn read_board_input<T>(&self, tenant: &TenantName, read: impl FnOnce(&BoardInput<'_>) -> T) -> T {
-        let (histories, environments) = (self.0.histories.summaries(), self.0.environments.read());
+        let histories = self.0.histories.summaries();
+        let environments = self.0.environments.read();
         let owners = self.0.owners.read();
         let services = histories.get(tenant);
         read(&BoardInput { tenant, services, environments: &environments, owners: &owners, deadline: self.0.deadline })

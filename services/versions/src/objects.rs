@@ -195,7 +195,9 @@ pub fn is_service(object: &WorkloadObject) -> bool {
 /// Describes a workload. Its earlier state and its pods are unknown here, so every change of the template counts as a
 /// change of the images. [`RunningWorkload::incomplete_since`] and the images of pods are left to the caller.
 pub fn describe_workload(kind: ControllerKind, object: &WorkloadObject) -> RunningWorkload {
-    let (metadata, spec, status) = (&object.metadata, &object.spec, object.status.clone().unwrap_or_default());
+    let metadata = &object.metadata;
+    let spec = &object.spec;
+    let status = object.status.clone().unwrap_or_default();
     let changed = find_template_change(metadata.managed_fields.as_deref().unwrap_or_default());
     let PodTemplate { metadata: pod_metadata, spec: pod_spec } = spec.template.clone().unwrap_or_default();
     let TemplateMetadata { labels, annotations } = pod_metadata.unwrap_or_default();
@@ -314,7 +316,8 @@ fn find_template_change(entries: &[ManagedFieldsEntry]) -> Option<Timestamp> {
 /// Describes a pod. `None` if the board does not need it: it has ended, has no workload, or is a healthy pod of a
 /// Deployment, whose template says what it runs.
 pub fn describe_pod(pod: &PodObject) -> Option<ObservedPod> {
-    let (metadata, status) = (&pod.metadata, pod.status.as_ref()?);
+    let metadata = &pod.metadata;
+    let status = pod.status.as_ref()?;
     let is_over = matches!(status.phase.as_deref(), Some("Succeeded" | "Failed"));
     if is_over || metadata.deletion_timestamp.is_some() {
         return None;

@@ -38,7 +38,9 @@ impl ProblemGauges {
 
 fn set_gauge((tenant, service, environment, state): &ProblemCell, value: f64) {
     let name = if *state == CellState::Failed { "versions_failed" } else { "versions_drifted" };
-    let (tenant, service, environment) = (tenant.to_string(), service.to_string(), environment.to_string());
+    let tenant = tenant.to_string();
+    let service = service.to_string();
+    let environment = environment.to_string();
     metrics::gauge!(name, "tenant" => tenant, "service" => service, "environment" => environment).set(value);
 }
 

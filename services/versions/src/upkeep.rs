@@ -28,7 +28,9 @@ struct UpkeepState {
 
 /// Works until the future is dropped.
 pub async fn run(versions: &Versions) {
-    let (mut gauges, mut has_failed, mut state) = (ProblemGauges::default(), false, UpkeepState::default());
+    let mut gauges = ProblemGauges::default();
+    let mut has_failed = false;
+    let mut state = UpkeepState::default();
     loop {
         let worked = versions.read_and_record(&mut state).await;
         if let Err(error) = &worked

@@ -205,7 +205,9 @@ impl Watch<'_> {
             None => Api::all_with(client, resource),
         };
         let create_watch = || ObjectWatch::new(self.client.clone(), api.resource_url(), None, WATCH_LIMITS);
-        let (mut watch, mut failures, mut has_warned) = (create_watch(), 0, false);
+        let mut watch = create_watch();
+        let mut failures = 0;
+        let mut has_warned = false;
         loop {
             let next = wait_for_change(&mut watch, &api, &describe).await;
             match next {
@@ -246,7 +248,8 @@ impl Watch<'_> {
         let pause = if is_refused { REFUSED_PAUSE } else { retry_pause };
         // A single failure is normal, for example when an API server restarts.
         let tolerated = if is_refused { 0 } else { 1 };
-        let (environment, kind) = (&self.part.name, self.scope.kind);
+        let environment = &self.part.name;
+        let kind = self.scope.kind;
         if *failures == tolerated + 1 {
             let kind = kind.map_or("Pod", ControllerKind::as_str);
             tracing::warn!(%environment, kind, error = %error.text, "cannot watch a cluster; retrying");
@@ -286,7 +289,8 @@ async fn list_objects<K: Clone + Debug + DeserializeOwned, T>(
     api: &Api<K>,
     describe: &impl Fn(K) -> T,
 ) -> Result<(Vec<T>, String), WatchFailure> {
-    let (mut listed, mut parameters) = (Vec::new(), ListParams::default().limit(PAGE_SIZE));
+    let mut listed = Vec::new();
+    let mut parameters = ListParams::default().limit(PAGE_SIZE);
     loop {
         let page = api.list(&parameters).await?;
         listed.extend(page.items.into_iter().map(describe));

@@ -31,7 +31,9 @@ impl SubmissionHandler {
         submitted: &Fact,
         traceparent: Option<&str>,
     ) -> Result<(), HandlerError> {
-        let (key, revision, records) = (submitted.key(), submitted.revision, &self.context.records);
+        let key = submitted.key();
+        let revision = submitted.revision;
+        let records = &self.context.records;
         let (history, command) = tokio::try_join!(History::read(records, &key), records.read_command(&key, revision))?;
         if self.is_superseded(&history, revision).await? {
             tracing::debug!(task.revision = revision, "revision superseded; skipped");

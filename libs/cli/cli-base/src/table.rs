@@ -60,7 +60,8 @@ impl Table {
     /// Removes the last rows, so that the table takes at most this many lines of a terminal with this many columns.
     /// Keeps the heading. Returns the number of removed rows.
     pub fn shorten(&mut self, lines: usize, columns: usize) -> usize {
-        let (widths, mut taken) = (self.widths(), 0);
+        let widths = self.widths();
+        let mut taken = 0;
         let fits = |row: &&Vec<Cell>| {
             taken += count_lines(row, &widths, columns);
             taken <= lines

@@ -51,7 +51,9 @@ impl TextFile {
         let failed = |e: io::Error| unreadable(path, &e);
         let assumed = encoding.unwrap_or(UTF_8);
         let mut pieces = ChunkDecoder::open(path, assumed).map_err(failed)?;
-        let (mut bytes, mut text, mut length) = (Sha256::new(), TextDigest::default(), 0);
+        let mut bytes = Sha256::new();
+        let mut text = TextDigest::default();
+        let mut length = 0;
         loop {
             let more = pieces.advance().map_err(failed)?;
             if length == 0 {
@@ -269,7 +271,8 @@ fn refuse_archive(path: &Path, bytes: &[u8]) -> Result<(), Failure> {
 /// Reports the line whose bytes are invalid in the encoding, and how to solve it. A byte-order mark overrides the
 /// `assumed` encoding.
 fn invalid_encoding(path: &Path, line: u64, assumed: &'static Encoding, participle: &str) -> Failure {
-    let (shown, marked) = (path.display(), read_marked_encoding(path));
+    let shown = path.display();
+    let marked = read_marked_encoding(path);
     let name = marked.unwrap_or(assumed).name();
     let failure = Failure::usage(format!("{shown}:{line}: this line is not {name}; nothing was {participle}"));
     if marked.unwrap_or(assumed) == UTF_8 && Utf8Lines::count(path).is_ok_and(|lines| lines.are_majority()) {

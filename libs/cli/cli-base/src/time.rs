@@ -5,7 +5,9 @@ use jiff::Timestamp;
 /// Returns the time since `then` in its largest units: `12s`, `3m20s`, `5h`, `4d`.
 pub fn format_age(then: Timestamp, now: Timestamp) -> String {
     let seconds = now.duration_since(then).as_secs().max(0);
-    let (minutes, hours, days) = (seconds / 60, seconds / 3_600, seconds / 86_400);
+    let minutes = seconds / 60;
+    let hours = seconds / 3_600;
+    let days = seconds / 86_400;
     match seconds {
         0..120 => format!("{seconds}s"),
         120..600 => format!("{minutes}m{}s", seconds % 60),

@@ -186,7 +186,8 @@ fn unrestricted_tenant(files: &[SourceFile]) -> Tenant {
 /// Returns the custom resources in the files. Only the server knows which of them the tenant may use.
 fn find_custom_kinds(files: &[SourceFile]) -> Vec<ExtraKind> {
     let define = |object: Value| {
-        let (api_version, kind) = (object["apiVersion"].as_str()?, object["kind"].as_str()?);
+        let api_version = object["apiVersion"].as_str()?;
+        let kind = object["kind"].as_str()?;
         let (group, _) = api_version.split_once('/')?;
         let is_custom = group.contains('.') && !group.ends_with(".k8s.io");
         // Extra kinds cannot have the name of a kind that every task may contain.

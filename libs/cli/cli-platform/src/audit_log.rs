@@ -11,7 +11,8 @@ const PAGE_SIZE: usize = 1_000;
 
 /// Runs the command `audit-log`.
 pub async fn run(client: &Client, options: &AuditLogOptions, ui: &mut Ui) -> CommandResult {
-    let (mut entries, mut cursor) = (vec![], None);
+    let mut entries = vec![];
+    let mut cursor = None;
     loop {
         let page = client.get_audit_log(cursor.as_deref(), (options.limit - entries.len()).min(PAGE_SIZE)).await?;
         entries.extend(page.entries);

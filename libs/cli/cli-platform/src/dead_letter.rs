@@ -43,7 +43,8 @@ async fn apply_action(client: &Client, ids: &[String], action: LetterAction, ui:
         LetterAction::Requeued => "requeued",
         LetterAction::Dropped => "dropped",
     };
-    let (mut done, mut failed) = (vec![], Ok(()));
+    let mut done = vec![];
+    let mut failed = Ok(());
     for ids in ids.chunks(CONCURRENT_REQUESTS) {
         let answers = join_all(ids.iter().map(|id| async move {
             match action {

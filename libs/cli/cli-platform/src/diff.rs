@@ -109,7 +109,8 @@ pub fn show_plan(plan: &DryRunResult, ui: &mut Ui) -> CommandResult {
 /// Prints short values on one line, and long ones as a unified diff.
 fn print_field(field: &FieldChange, ui: &mut Ui) -> CommandResult {
     let shown = |value: &Option<Value>| value.as_ref().map_or("(none)".to_owned(), Value::to_string);
-    let (from, to) = (shown(&field.from), shown(&field.to));
+    let from = shown(&field.from);
+    let to = shown(&field.to);
     let has_lines = [&field.from, &field.to].iter().any(|v| v.as_ref().is_some_and(has_lines));
     if !has_lines && from.len().max(to.len()) <= MAX_INLINE_VALUE {
         let line = format!("    {}: {from} → {to}", field.field);
@@ -117,7 +118,8 @@ fn print_field(field: &FieldChange, ui: &mut Ui) -> CommandResult {
     }
     let head = format!("    {}:", field.field);
     ui.print_line(escape_controls(&head))?;
-    let (from, to) = (value_lines(field.from.as_ref()), value_lines(field.to.as_ref()));
+    let from = value_lines(field.from.as_ref());
+    let to = value_lines(field.to.as_ref());
     if from == to {
         return Ok(ui.print_line("      only the line end after the last line differs")?);
     }

@@ -34,7 +34,8 @@ pub async fn check_revert(
     to: Revision,
     options: &RevisionOptions,
 ) -> CommandResult {
-    let (client, id) = (client.clone().retry_for(Duration::ZERO), task.id.to_string());
+    let client = client.clone().retry_for(Duration::ZERO);
+    let id = task.id.to_string();
     if options.confirm_prune {
         return Ok(());
     }

@@ -23,7 +23,8 @@ pub struct DifferingObject {
 
 /// Returns the objects that differ between two rendered revisions.
 pub fn compare_revisions(old: &Rendered, new: &Rendered) -> Vec<DifferingObject> {
-    let (old, new) = (format_objects(old), format_objects(new));
+    let old = format_objects(old);
+    let new = format_objects(new);
     let names = old.keys().chain(new.keys()).collect::<std::collections::BTreeSet<_>>();
     let diff = |name| diff_object(name, old.get(name), new.get(name));
     let differs = names.into_iter().map(|name| DifferingObject { object: name.clone(), diff: diff(name) });
@@ -51,7 +52,8 @@ fn object_reference(manifest: &Value) -> ObjectRef {
 }
 
 fn diff_object(name: &ObjectRef, old: Option<&String>, new: Option<&String>) -> String {
-    let (before, after) = (old.map_or("", String::as_str), new.map_or("", String::as_str));
+    let before = old.map_or("", String::as_str);
+    let after = new.map_or("", String::as_str);
     if before == after {
         return String::new();
     }

@@ -41,7 +41,8 @@ fn list(tenants: &[Tenant], ui: &mut Ui) -> CommandResult {
     let mut table = Table::new(&["NAME", "POLICY", "NAMESPACES", "ALLOWED"]);
     for tenant in tenants {
         let policy = tenant.policy.to_string();
-        let (namespaces, allowed) = (tenant.namespaces.join(","), list_permissions(tenant));
+        let namespaces = tenant.namespaces.join(",");
+        let allowed = list_permissions(tenant);
         table.row(vec![tenant.name.as_str().into(), policy.into(), namespaces.into(), allowed.into()]);
     }
     Ok(table.print(ui)?)

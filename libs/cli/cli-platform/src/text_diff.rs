@@ -59,7 +59,8 @@ impl ChangedLines<'_> {
     /// Moves the lines to `shown`.
     fn show(&mut self, shown: &mut Vec<String>) {
         let pairs = self.removed.len().min(self.added.len());
-        let (mut old, mut new) = (Vec::new(), Vec::new());
+        let mut old = Vec::new();
+        let mut new = Vec::new();
         for (removed, added) in self.removed.iter().zip(&self.added) {
             let (of_removed, of_added) = differing_ranges(removed, added);
             old.push(cut_line(removed, of_removed));
@@ -75,7 +76,8 @@ impl ChangedLines<'_> {
 fn differing_ranges(old: &str, new: &str) -> (Range<usize>, Range<usize>) {
     // The first character is the sign of the diff.
     let before = old.chars().zip(new.chars()).skip(1).take_while(|(a, b)| a == b).count() + 1;
-    let (old_length, new_length) = (old.chars().count(), new.chars().count());
+    let old_length = old.chars().count();
+    let new_length = new.chars().count();
     let rest = old_length.min(new_length) - before;
     let after = old.chars().rev().zip(new.chars().rev()).take(rest).take_while(|(a, b)| a == b).count();
     let start = before.saturating_sub(CONTEXT_IN_LINE);

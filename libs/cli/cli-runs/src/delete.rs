@@ -124,6 +124,9 @@ async fn request_deletion(
 
 /// Returns what the server would answer to another request to delete this task, which is already deleted.
 fn accepted_deletion(status: &TaskStatus) -> Accepted {
-    let (id, name, revision, state) = (status.id, status.name.clone(), status.desired_revision, status.state);
+    let id = status.id;
+    let name = status.name.clone();
+    let revision = status.desired_revision;
+    let state = status.state;
     Accepted { id, name, revision, state, links: BTreeMap::new() }
 }

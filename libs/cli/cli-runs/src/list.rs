@@ -108,7 +108,8 @@ async fn read_tasks(client: &Client, options: &ListOptions) -> Result<(Vec<TaskS
     // With `--hide-deleted`, most tasks of a page may be left out, so each request asks for `MAX_TASKS_PER_REQUEST`.
     // Without it, one task more than the limit shows that there are more.
     let page_size = if options.hide_deleted { MAX_TASKS_PER_REQUEST } else { limit.saturating_add(1) };
-    let (mut tasks, mut cursor) = (Vec::new(), None);
+    let mut tasks = Vec::new();
+    let mut cursor = None;
     loop {
         let page = client.list_tasks(wanted, cursor.as_deref(), page_size.min(MAX_TASKS_PER_REQUEST)).await?;
         tasks.extend(page.tasks.into_iter().filter(is_shown));

@@ -31,7 +31,8 @@ pub async fn log_in(options: LoginOptions, global: &GlobalOptions, ui: &mut Ui) 
         Some(503) => Failure::from(error).hint(""),
         _ => error.into(),
     })?;
-    let (url, code) = (escape_controls(&begun.url), escape_controls(&begun.user_code));
+    let url = escape_controls(&begun.url);
+    let code = escape_controls(&begun.user_code);
     report!("open this address in a browser, and confirm the code {code}:\n\n  {url}\n");
     let request = SessionRequest { proof: LoginProof::Device(begun.device_code.clone()), tenant: options.tenant };
     let session = await_session(&client, &begun, &request).await?;
@@ -88,7 +89,8 @@ async fn await_session(client: &Client, begun: &DeviceLogin, request: &SessionRe
 
 fn print_session(session: &Session, ui: &mut Ui) -> CommandResult {
     let Session { person, tenant, scopes, other_tenants, ends, token: _ } = session;
-    let (name, until) = (escape_controls(person), ends.strftime("%Y-%m-%d %H:%M UTC"));
+    let name = escape_controls(person);
+    let until = ends.strftime("%Y-%m-%d %H:%M UTC");
     let mut sentence = format!("logged in as {name} for tenant {tenant} ({}), until {until}", Scope::join(scopes));
     if let Some(other) = other_tenants.first() {
         let names: Vec<_> = other_tenants.iter().map(|name| name.as_str()).collect();

@@ -52,7 +52,8 @@ pub struct ProgressLine {
 impl ProgressLine {
     /// Formats the line for printing, with a column of this width for the subject.
     pub fn show(&self, width: usize, ui: &Ui) -> String {
-        let (subject, text) = (escape_controls(&self.subject), escape_controls(&self.text));
+        let subject = escape_controls(&self.subject);
+        let text = escape_controls(&self.text);
         let gap = match subject.width() > width {
             true => format!("\n{:indent$}", "", indent = width + OTHER_WIDTH),
             false => " ".to_owned(),

@@ -115,7 +115,8 @@ fn find_save_address(options: &ComputationOptions) -> Result<Option<BucketAddres
 
 /// Lists the objects of `--each` from this computer.
 async fn list_objects(address: &BucketAddress, options: &ComputationOptions) -> Result<(PieceList, Bucket), Failure> {
-    let (bucket, save) = (open_bucket(address, &options.run.set)?, find_save_address(options)?);
+    let bucket = open_bucket(address, &options.run.set)?;
+    let save = find_save_address(options)?;
     let list = move || bucket.list_pieces(save.as_ref()).map(|list| (list, bucket));
     Ok(tokio::task::spawn_blocking(list).await.map_err(Failure::failed)??)
 }

@@ -142,7 +142,9 @@ async fn print_result(run: &Run, status: &RunStatus, options: &ComputationOption
 
 /// Returns the failure of a run that has ended without success.
 fn explain_end(run: &Run, status: &RunStatus) -> Option<Failure> {
-    let (error, name, option) = (status.error.as_ref()?, &status.name, run.option());
+    let error = status.error.as_ref()?;
+    let name = &status.name;
+    let option = run.option();
     let again = "the same command runs only what is missing";
     Some(match (status.phase, status.failures.first()) {
         (Phase::Interrupted, _) => Failure::new(Exit::Interrupted, error).hint(again),

@@ -108,7 +108,8 @@ async fn watch_task(client: &Client, mut status: TaskStatus, ui: &mut Ui) -> Com
     let client = client.clone().retry_for(RETRY_TIME);
     let id = status.id.to_string();
     let mut progress = Progress::new(status.desired_revision, None);
-    let (mut revision, mut printed) = (status.desired_revision, None);
+    let mut revision = status.desired_revision;
+    let mut printed = None;
     loop {
         if revision != status.desired_revision {
             revision = status.desired_revision;

@@ -47,7 +47,8 @@ pub async fn run(options: &StopOptions, global: &GlobalOptions, ui: &mut Ui) -> 
             (before, await_end(read).await?)
         }
     };
-    let (name, counts) = (&after.name, after.describe_counts());
+    let name = &after.name;
+    let counts = after.describe_counts();
     let text = match after.phase {
         Phase::Interrupted if !before.phase.has_ended() => {
             format!("stopped {name}: {counts}; the same `{} run` continues it", ui.program)

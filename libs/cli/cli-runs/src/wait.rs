@@ -125,7 +125,8 @@ pub async fn run_until_interrupt(client: &Client, what: &Wait<'_>, ui: &mut Ui) 
 /// Waits for the end of a command.
 pub async fn run(client: &Client, what: &Wait<'_>, ui: &mut Ui) -> CommandResult {
     let client = client.clone().retry_for(RETRY_TIME);
-    let (accepted, until) = (what.accepted, Instant::now() + what.timeout);
+    let accepted = what.accepted;
+    let until = Instant::now() + what.timeout;
     let is_outdated =
         |end: &RevisionStatus| what.resumed.as_ref().is_some_and(|resumed| resumed.is_outdated(end, Instant::now()));
     let mut progress = Progress::new(accepted.revision, what.objects);

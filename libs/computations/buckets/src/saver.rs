@@ -99,7 +99,8 @@ impl FileSink for BucketSaver {
         };
         let mut content = SpooledTempFile::new(PART_BYTES as usize);
         let (bytes, hash) = open().and_then(|file| copy_and_hash(file, &mut content)).during("copy the result")?;
-        let (bucket, run) = (self.bucket.clone(), self.run.clone());
+        let bucket = self.bucket.clone();
+        let run = self.run.clone();
         let upload = Upload { bucket, key, content, bytes, hash, run, overwrites: self.overwrites };
         self.uploads.spawn_on(upload.send(), &self.bucket.runtime);
         self.await_uploads(if bytes > PART_BYTES { 0 } else { MAX_REQUESTS })
@@ -179,7 +180,8 @@ impl Upload {
 
     async fn write(&mut self, mode: PutMode) -> object_store::Result<bool> {
         let Self { bucket, key, content, bytes, hash, run, .. } = self;
-        let (bucket, key) = (&*bucket, &*key);
+        let bucket = &*bucket;
+        let key = &*key;
         let attributes = Attributes::from_iter([(RUN_KEY, run.clone()), (CONTENT_KEY, format!("{hash:032x}"))]);
         let part_bytes = PART_BYTES.max(bytes.div_ceil(MAX_PARTS));
         let mut read_part = || {

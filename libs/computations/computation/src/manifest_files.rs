@@ -122,7 +122,8 @@ spec:
 
     fn write_worker(&self) -> String {
         let Computation { name, workers, gpu, .. } = self.computation;
-        let (rule, scaling) = (write_scaling_rule(self.computation), write_scaling_annotations(self.computation));
+        let rule = write_scaling_rule(self.computation);
+        let scaling = write_scaling_annotations(self.computation);
         let annotations = self.write_needs() + &scaling;
         // Enough for most pieces of work. RabbitMQ gives those of a killed worker to another one.
         let grace = "terminationGracePeriodSeconds: 60
@@ -177,7 +178,8 @@ metadata:
     /// Returns the ConfigMap with the input files. Text stays readable.
     fn write_inputs(&self) -> Option<String> {
         let Computation { name, inputs, .. } = self.computation;
-        let (mut data, mut binary) = (Map::new(), Map::new());
+        let mut data = Map::new();
+        let mut binary = Map::new();
         for InputFile { name, content } in inputs {
             match std::str::from_utf8(content).ok().filter(|text| is_readable(text)) {
                 Some(text) => data.insert(name.clone(), text.into()),

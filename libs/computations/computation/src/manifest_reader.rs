@@ -92,7 +92,8 @@ struct ManifestReader<'o> {
 
 impl ManifestReader<'_> {
     fn read(&self) -> Option<Computation> {
-        let (settings, splitter) = (self.find("settings")?, &self.find("splitter")?["spec"]);
+        let settings = self.find("settings")?;
+        let splitter = &self.find("splitter")?["spec"];
         let container = &splitter["template"]["spec"]["containers"][0];
         let image = container["image"].as_str()?;
         let text = |value: &Value| value.as_str().map(str::to_owned);
@@ -128,7 +129,9 @@ impl ManifestReader<'_> {
     fn read_part(&self, role: &str, default_image: &str) -> Option<Part> {
         let container = &self.find(role)?["spec"]["template"]["spec"]["containers"][0];
         let words = |key: &str| serde_json::from_value::<Vec<String>>(container[key].clone()).unwrap_or_default();
-        let (image, command, args) = (container["image"].as_str()?, words("command"), words("args"));
+        let image = container["image"].as_str()?;
+        let command = words("command");
+        let args = words("args");
         if image == default_image && command.is_empty() && !args.is_empty() {
             return join_arguments(&args).map(Part::Arguments);
         }

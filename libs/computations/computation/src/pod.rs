@@ -30,11 +30,14 @@ impl PodTemplate<'_> {
     /// Returns the `spec` of the template as YAML.
     pub(crate) fn write_spec(&self) -> String {
         let Self { computation, run, role, container, setting, .. } = self;
-        let (name, image, run) = (&computation.name, write_scalar(&container.image), write_scalar(run));
+        let name = &computation.name;
+        let image = write_scalar(&container.image);
+        let run = write_scalar(run);
         let words = [("command", &container.command), ("args", &container.args)];
         let words = words.into_iter().filter(|(_, words)| !words.is_empty());
         let program: String = words.map(|(key, words)| write_lines(&json!({key: words}), 8)).collect();
-        let (resources, (mounts, volumes)) = (self.write_resources(), self.write_volumes());
+        let resources = self.write_resources();
+        let (mounts, volumes) = self.write_volumes();
         let start = self.start.map(write_start).unwrap_or_default();
         format!(
             "    spec:

@@ -69,7 +69,9 @@ data:
 /// Returns the ConfigMap with one rule per size of runners, as a further document.
 pub(crate) fn write_demand_rules(name: &TaskName, workers: Workers, sizes: u8) -> String {
     let write_rule = |size: u8| {
-        let (workload, queue, max) = (name_workers(name, size), name_demand_queue(size), workers.max());
+        let workload = name_workers(name, size);
+        let queue = name_demand_queue(size);
+        let max = workers.max();
         let rule = if size == 0 { name.as_str() } else { &workload };
         // The first workers start together with the coordinator, and must stay until it has created their queue.
         let missing = if size == 0 { "" } else { " when_empty: 0," };
@@ -97,8 +99,10 @@ pub(crate) fn write_demand_rules(name: &TaskName, workers: Workers, sizes: u8) -
 
 /// Returns the ConfigMap with the rule of a computation's own workers, as a further document.
 fn write_queue_rule(name: &TaskName, workers: Workers) -> String {
-    let (head, pace) = (write_rules_head(name), write_pace(IDLE_TIME).replace('\n', "\n    "));
-    let (min, max) = (workers.min(), workers.max());
+    let head = write_rules_head(name);
+    let pace = write_pace(IDLE_TIME).replace('\n', "\n    ");
+    let min = workers.min();
+    let max = workers.max();
     let number = if min == max { min.to_string() } else { format!("{min} to {max}") };
     format!(
         "---

@@ -76,7 +76,8 @@ pub fn find_argument_warnings(text: &str) -> Vec<String> {
 }
 
 fn find_unquoted_operator(text: &str) -> Option<&str> {
-    let (mut quote, mut characters) = (None, text.char_indices());
+    let mut quote = None;
+    let mut characters = text.char_indices();
     while let Some((at, character)) = characters.next() {
         match (quote, character) {
             (None | Some('"'), '\\') => drop(characters.next()),

@@ -90,7 +90,8 @@ impl RemoteData {
 impl ReadAhead {
     /// Takes the next outputs, and joins those that follow each other in a bundle.
     fn take_spans(&mut self) -> Vec<Extent> {
-        let (mut spans, mut bytes) = (Vec::<Extent>::new(), 0);
+        let mut spans = Vec::<Extent>::new();
+        let mut bytes = 0;
         while bytes < WINDOW_BYTES
             && spans.len() < MAX_SPANS
             && let Some(next) = self.upcoming.pop_front()

@@ -197,7 +197,8 @@ impl<'a> Form<'a> {
 
     fn render_field(&self, texts: &Texts, field: &BallotField) -> Markup {
         // A field that draws is required too, so that nobody votes by lot by mistake.
-        let (name, is_required) = (&field.name, !field.optional);
+        let name = &field.name;
+        let is_required = !field.optional;
         let is_rated = self.definition.voters.per.is_some_and(|per| self.definition.fields[per].name == *name);
         let is_chosen = |value: &str| self.answers.list(name).any(|answer| answer == value);
         let heading = html! {

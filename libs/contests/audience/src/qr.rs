@@ -11,7 +11,8 @@ const MARGIN: i32 = 4;
 /// Returns a QR code as SVG, black on white in any theme. Empty if the text is too long for one.
 pub fn draw_qr_code(text: &str) -> Markup {
     let Ok(code) = QrCode::encode_text(text, QrCodeEcc::Medium) else { return html! {} };
-    let (size, mut path) = (code.size(), String::new());
+    let size = code.size();
+    let mut path = String::new();
     for y in 0..size {
         let starts = (0..size).filter(|x| code.get_module(*x, y) && !code.get_module(x - 1, y));
         for x in starts {

@@ -162,7 +162,9 @@ impl BallotLog for EmbeddedBallots {
         from: usize,
         keys: &[KeyDigest],
     ) -> Result<Vec<KeyDigest>, Error> {
-        let (contest, tally, keys) = (contest.to_owned(), tally.to_owned(), keys.to_vec());
+        let contest = contest.to_owned();
+        let tally = tally.to_owned();
+        let keys = keys.to_vec();
         self.write("places", move |tx| tally_keys::register_keys(tx, &contest, &tally, from, &keys)).await
     }
 
@@ -208,7 +210,8 @@ impl BallotLog for EmbeddedBallots {
     }
 
     async fn mark_durable(&self, contest: &str, generation: u32, batches: &[Uuid]) -> Result<(), Error> {
-        let (contest, batches) = (contest.to_owned(), batches.to_vec());
+        let contest = contest.to_owned();
+        let batches = batches.to_vec();
         self.write("mark", move |tx| ledger::mark_durable(tx, &contest, generation, &batches)).await
     }
 
@@ -229,14 +232,16 @@ impl BallotLog for EmbeddedBallots {
     async fn query_log(&self, contest: &str, query: &LogQuery) -> Result<LogPage, Error> {
         let start = log::LogPosition::from_query(query)?;
         let _permit = self.searches.acquire(PERMIT_TIMEOUT).await?;
-        let (contest, query) = (contest.to_owned(), query.clone());
+        let contest = contest.to_owned();
+        let query = query.clone();
         self.scan("query", move |db| log::query_log(db, &contest, &query, &start)).await
     }
 
     async fn find_decided(&self, contest: &str, id: &str) -> Result<Option<LoggedBallot>, Error> {
         // One transaction logs a ballot and decides on it. An id has one row per tenant.
         let query = LogQuery { id: Some(id.to_owned()), limit: usize::MAX, ..LogQuery::default() };
-        let (contest, start) = (contest.to_owned(), log::LogPosition::from_query(&query)?);
+        let contest = contest.to_owned();
+        let start = log::LogPosition::from_query(&query)?;
         let _permit = self.receipts.acquire(PERMIT_TIMEOUT).await?;
         let page = self.scan("query", move |db| log::query_log(db, &contest, &query, &start)).await?;
         Ok(page.rows.into_iter().find(|row| row.tenant.is_empty()))

@@ -55,7 +55,8 @@ pub enum GateChangeError<E> {
 impl ContestRecords {
     /// Stores a definition as the current revision of its contest, after [`ContestRecords::check_definition`].
     pub async fn put_definition(&self, definition: &Definition) -> Result<(), Error> {
-        let (name, revision) = (definition.name.as_str(), definition.revision());
+        let name = definition.name.as_str();
+        let revision = definition.revision();
         let (current, is_new) = match self.read_current_revision(name).await {
             // The definition repairs it.
             Err(Error::Corrupt { .. }) => (None, false),
@@ -81,7 +82,8 @@ impl ContestRecords {
 
     /// Stores a definition without making it the current revision. Fails if it redefines a tally.
     pub async fn store_revision(&self, definition: &Definition) -> Result<(), Error> {
-        let (name, revision) = (definition.name.as_str(), definition.revision());
+        let name = definition.name.as_str();
+        let revision = definition.revision();
         let key = self.key(name, &revision.to_string())?;
         let body = Bytes::copy_from_slice(definition.canonical_json().as_bytes());
         match self.blobs.get(&key).await? {
@@ -223,7 +225,8 @@ impl ContestRecords {
 
     /// Returns the gate if there are changes after number `known`. Without changes, needs only a single read.
     pub async fn read_gate_after(&self, name: &str, known: u32) -> Result<Option<NumberedGate>, Error> {
-        let (mut number, mut last) = (known, None);
+        let mut number = known;
+        let mut last = None;
         while let Some(next) = self.read_next_gate(name, number).await? {
             number = next.number;
             last = Some(next);

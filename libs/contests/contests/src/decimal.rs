@@ -20,7 +20,8 @@ pub fn parse(text: &str, decimals: u8) -> Option<i64> {
     let (sign, digits) = text.strip_prefix('-').map_or((1, text), |digits| (-1, digits));
     let (whole, fraction) = digits.split_once(['.', ',']).unwrap_or((digits, ""));
     let are_digits = |text: &str| text.bytes().all(|byte| byte.is_ascii_digit());
-    let (kept, width) = (fraction.trim_end_matches('0'), usize::from(decimals));
+    let kept = fraction.trim_end_matches('0');
+    let width = usize::from(decimals);
     let is_number = are_digits(whole) && are_digits(fraction) && whole.len() + fraction.len() > 0;
     // `12,000` is more likely twelve thousand, unless the field has that many decimals.
     let is_ambiguous = fraction.len() == 3 && width < 3 && !whole.trim_start_matches('0').is_empty();
@@ -80,7 +81,8 @@ pub fn from_float(number: f64, decimals: u8) -> Option<i64> {
 
 /// Formats units with all decimals, such as `12.50`.
 pub fn format(units: i64, decimals: u8) -> String {
-    let (whole, fraction) = (units / scale(decimals), (units % scale(decimals)).abs());
+    let whole = units / scale(decimals);
+    let fraction = (units % scale(decimals)).abs();
     match (decimals, units < 0) {
         (0, _) => units.to_string(),
         (_, is_negative) => {

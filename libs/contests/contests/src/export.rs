@@ -95,7 +95,8 @@ impl<'d> BallotTable<'d> {
     /// Returns the line of a row of `GET /contests/{contest}/ballots`. For a secret contest, keeps it for
     /// [`BallotTable::finish`] instead.
     pub fn add_ballot(&mut self, row: &Map<String, Value>) -> Option<String> {
-        let (definition, mut cells) = (self.definition, Vec::new());
+        let definition = self.definition;
+        let mut cells = Vec::new();
         for column in self.list_own_columns() {
             cells.push(self.writer.format_text(row.get(*column).and_then(Value::as_str).unwrap_or_default()));
         }

@@ -90,7 +90,8 @@ impl<'d> Generator<'d> {
     fn draw_integer(&mut self, min: i64, max: i64) -> i64 {
         let low = if min == -MAX_INTEGER { 0.min(max) } else { min };
         let width = max.abs_diff(low).min(1_000) + 1;
-        let (first, second) = (self.random.below(width), self.random.below(width));
+        let first = self.random.below(width);
+        let second = self.random.below(width);
         let drawn = if width <= 10 { first.max(second) } else { first.min(second) };
         low.saturating_add_unsigned(drawn)
     }

@@ -57,7 +57,8 @@ fn apply_entry(
     entry: &PreparedEntry,
     until: i64,
 ) -> rusqlite::Result<EntryOutcome> {
-    let (slot, batch) = (entry.slot, entry.batch.as_bytes());
+    let slot = entry.slot;
+    let batch = entry.batch.as_bytes();
     let now = Timestamp::now().as_millisecond();
     let since = "SELECT time FROM tally_batch WHERE contest = ?1 AND generation = ?2 AND slot = ?3 AND batch = ?4";
     let parameters = params![entry.contest, generation, slot, batch];
@@ -126,7 +127,8 @@ impl CounterStore for EmbeddedCounterStore {
             batch: entry.batch,
             fields: list_increments(entry).collect(),
         };
-        let (prepared, until): (Vec<_>, _) = (entries.iter().map(prepare).collect(), until.as_millisecond());
+        let prepared: Vec<_> = entries.iter().map(prepare).collect();
+        let until = until.as_millisecond();
         self.write("tally_apply", move |tx| {
             prepared.iter().map(|entry| apply_entry(tx, generation, entry, until)).collect()
         })
@@ -148,13 +150,15 @@ impl CounterStore for EmbeddedCounterStore {
         before: Timestamp,
         limit: usize,
     ) -> Result<Vec<AppliedPart>, Error> {
-        let (slot, before) = (slot.clone(), before.as_millisecond());
+        let slot = slot.clone();
+        let before = before.as_millisecond();
         let read = self.database.scan(move |db| list_applied_parts(db, &slot, before, limit));
         measure("tally_remembered", async { Ok(read.await?) }).await
     }
 
     async fn forget_parts(&self, slot: &CounterSlot, parts: &[AppliedPart]) -> Result<(), Error> {
-        let (slot, parts) = (slot.clone(), parts.to_vec());
+        let slot = slot.clone();
+        let parts = parts.to_vec();
         self.write("tally_forget", move |tx| {
             let sql = "DELETE FROM tally_batch WHERE contest = ?1 AND generation = ?2 AND slot = ?3 AND batch = ?4";
             let mut delete = tx.prepare_cached(sql)?;

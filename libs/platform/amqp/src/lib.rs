@@ -94,7 +94,8 @@ async fn connect_socket(
     certificates: &Certificates,
     runtime: SocketRuntime,
 ) -> lapin::Result<AsyncTcpStream<LapinSocket>> {
-    let (host, port) = (uri.authority.host, uri.authority.port);
+    let host = uri.authority.host;
+    let port = uri.authority.port;
     let socket = runtime.tcp_connect(runtime.to_socket_addrs((host.clone(), port))).await?;
     let socket = match uri.scheme {
         AMQPScheme::AMQP => socket,

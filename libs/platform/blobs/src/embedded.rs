@@ -49,7 +49,8 @@ impl EmbeddedBlobs {
     }
 
     async fn insert(&self, statement: &'static str, key: &str, body: Bytes) -> Result<bool, Error> {
-        let (key, modified) = (key.to_owned(), Timestamp::now().as_millisecond());
+        let key = key.to_owned();
+        let modified = Timestamp::now().as_millisecond();
         let inserted =
             self.0.write_statement(move |tx| tx.prepare_cached(statement)?.execute(params![key, modified, &*body]));
         Ok(inserted.await? == 1)

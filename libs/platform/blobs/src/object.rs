@@ -173,7 +173,8 @@ impl Blobs for ObjectBlobs {
             Some(after) => self.store.list_with_offset(Some(&under), &self.object_path(after)?),
             None => self.store.list(Some(&under)),
         };
-        let (mut listed, mut found) = (listed.take(limit), vec![]);
+        let mut listed = listed.take(limit);
+        let mut found = vec![];
         // Only the first entry of a page has to wait for the store, so the deadline applies to each page.
         loop {
             match self.run_with_deadline(listed.try_next()).await? {

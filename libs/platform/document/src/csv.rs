@@ -75,7 +75,8 @@ pub struct Row {
 
 /// Reads the next row, which may span several lines, and adds their number to `lines`. Skips blank lines.
 pub fn read_row(reader: &mut impl BufRead, dialect: Dialect, lines: &mut u64) -> io::Result<Option<Row>> {
-    let (mut row, mut position) = (Row { line: 0, text: Vec::new(), open: false }, Position::Start);
+    let mut row = Row { line: 0, text: Vec::new(), open: false };
+    let mut position = Position::Start;
     loop {
         let before = row.text.len();
         if reader.read_until(b'\n', &mut row.text)? == 0 {

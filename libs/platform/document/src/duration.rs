@@ -8,7 +8,8 @@ const MAX_SECONDS: u64 = 100 * 366 * 86_400;
 
 /// Parses a positive length: numbers with their units, from the largest unit to the smallest.
 pub fn parse(text: &str) -> Option<Duration> {
-    let (mut rest, mut seconds) = (text, 0_u64);
+    let mut rest = text;
+    let mut seconds = 0_u64;
     for (unit, factor) in UNITS {
         let Some((digits, later)) = rest.split_once(unit) else { continue };
         let number = digits.parse::<u64>().ok().filter(|_| !digits.starts_with('+'))?;

@@ -68,8 +68,10 @@ fn is_stray(line: &str, at: usize, character: char) -> bool {
     if !is_disguised(character) {
         return false;
     }
-    let (before, after) = (&line[..at], &line[at + character.len_utf8()..]);
-    let (previous, next) = (before.chars().next_back(), after.chars().next());
+    let before = &line[..at];
+    let after = &line[at + character.len_utf8()..];
+    let previous = before.chars().next_back();
+    let next = after.chars().next();
     if character.is_whitespace() {
         // The places where YAML expects a space.
         return matches!(previous, None | Some(' ' | ':' | '-')) || matches!(next, None | Some('\r' | '\n'));

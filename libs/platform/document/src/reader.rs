@@ -179,7 +179,8 @@ impl Reader {
                 (None, None) => format!("expected one of {}", known.join(", ")),
             };
             // The value can begin several lines below its key.
-            let (line, column) = (narrow(key.referenced.line()), narrow(key.referenced.column()));
+            let line = narrow(key.referenced.line());
+            let column = narrow(key.referenced.column());
             let place = YamlValue { line, column, ..YamlValue::new(node, map.value.child_path(name)) };
             self.push_problem(&place, "unknown_key", format!("`{name}` is not a setting here; {suggestion}"));
         }

@@ -158,7 +158,8 @@ fn find_duplicate_keys(value: &Root, problems: &mut Vec<Problem>) {
 
 fn duplicate_key(key: &Spanned<String>, first: Location) -> Problem {
     let message = format!("duplicate key `{}`, first at {}:{}; keep one", key.value, first.line(), first.column());
-    let (line, column) = (narrow(key.defined.line()), narrow(key.defined.column()));
+    let line = narrow(key.defined.line());
+    let column = narrow(key.defined.column());
     Problem { line, column, ..Problem::error("yaml", message) }
 }
 

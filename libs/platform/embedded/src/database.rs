@@ -72,7 +72,8 @@ impl Database {
             .name("embedded-writer".to_owned())
             .spawn(move || writer::run_writer(connection, checkpointer, receiver))
             .map_err(|source| Error::from_io(folder, source))?;
-        let (readers, faults) = (ReaderPool::new(&path), FaultTracker::new(path));
+        let readers = ReaderPool::new(&path);
+        let faults = FaultTracker::new(path);
         let inner = Inner { readers, writer: Some((sender, thread)), _lock: lock, temporary, faults };
         Ok(Self { inner: Arc::new(inner), syncs: true })
     }

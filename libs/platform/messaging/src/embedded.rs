@@ -56,12 +56,14 @@ impl EmbeddedBus {
         let rows = database.write(store::recover).await?;
         let next_seq = database.read(store::read_highest_seq)? + 1;
         let (acks, writer) = AckQueue::new(database.clone());
-        let (queues, delayed) = (MemoryQueues::default(), DelayedMessages::default());
+        let queues = MemoryQueues::default();
+        let delayed = DelayedMessages::default();
         let shared = Arc::new(BusState { database, queues, delayed, acks, next_seq: AtomicI64::new(next_seq) });
         shared.enqueue(rows);
         let bus = Self { shared, stop: CancellationToken::new(), tasks: TaskTracker::new() };
         bus.tasks.spawn(writer.run(bus.stop.clone()));
-        let (shared, stop) = (bus.shared.clone(), bus.stop.clone());
+        let shared = bus.shared.clone();
+        let stop = bus.stop.clone();
         bus.tasks.spawn(async move { stop.run_until_cancelled(delayed_messages::deliver_when_due(&shared)).await });
         Ok(bus)
     }

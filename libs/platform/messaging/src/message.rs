@@ -223,7 +223,8 @@ pub(crate) fn check_queue_index(group: &QueueSet, index: usize) -> Result<(), Pu
 
 /// Refuses a body over the limit. Messages contain no manifests: consumers read them from object storage.
 pub(crate) fn check_size(message: &Message) -> Result<(), PublishError> {
-    let (bytes, limit) = (message.body.len(), MAX_MESSAGE_BYTES);
+    let bytes = message.body.len();
+    let limit = MAX_MESSAGE_BYTES;
     if bytes <= limit {
         return Ok(());
     }

@@ -81,8 +81,11 @@ impl Client {
 
     /// Runs a command on the server that holds `key`.
     pub async fn run<T: FromRedisValue>(&self, key: &str, command: &Cmd) -> Result<T, CommandError> {
-        let (slot, began) = (slot_of(key), Instant::now());
-        let (mut destination, mut pause, mut backoff) = (Destination::Master, Duration::ZERO, RETRY_BACKOFF);
+        let slot = slot_of(key);
+        let began = Instant::now();
+        let mut destination = Destination::Master;
+        let mut pause = Duration::ZERO;
+        let mut backoff = RETRY_BACKOFF;
         loop {
             let (node, asking) = match destination {
                 Destination::Master => (self.find_master(slot).await?, false),
@@ -193,7 +196,8 @@ impl Client {
             reason: format!("no answer within {} s", SLOT_MAP_TIMEOUT.as_secs()),
         };
         let request = |address: Address| {
-            let (node, command) = (self.find_or_add_node(&address), &command);
+            let node = self.find_or_add_node(&address);
+            let command = &command;
             async move {
                 let answer = node.send(command, false).await?;
                 let no_slots =

@@ -77,7 +77,8 @@ pub(crate) fn parse_slots(answer: &Value, queried: &Address) -> Option<Vec<SlotR
             _ => String::new(),
         };
         let host = if host.is_empty() || host == "?" { queried.host.clone() } else { host };
-        let (first, last) = (number(first)?, number(last)?);
+        let first = number(first)?;
+        let last = number(last)?;
         let master = Address { host, port: number(port)? };
         (first <= last && last < SLOTS).then_some(SlotRange { first, last, master })
     });

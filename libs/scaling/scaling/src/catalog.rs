@@ -52,7 +52,8 @@ impl Catalog {
     pub fn new(sources: impl IntoIterator<Item = SourceType>) -> Self {
         let check_source: SourceCheck = |_, _| Ok(());
         let check_quantity: QuantityCheck = |_, _, _| None;
-        let (strategies, sources) = (strategy::BUILT_IN.to_vec(), sources.into_iter().collect());
+        let strategies = strategy::BUILT_IN.to_vec();
+        let sources = sources.into_iter().collect();
         Self { strategies, sources, check_source, check_quantity }
     }
 

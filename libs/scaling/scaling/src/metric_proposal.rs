@@ -158,7 +158,8 @@ fn replace_missing(
         Some(MissingFallback { replicas, .. }) => (replicas, format!("`then_replicas` asks for {replicas}")),
         None => (replicas, "the number stays".to_owned()),
     };
-    let (place, since) = (&metric_input.place, format_time(since));
+    let place = &metric_input.place;
+    let since = format_time(since);
     let text = format!("metric `{name}` ({place}) has been missing since {since}: {reason}; {effect}");
     let reason = if reason == MissingReason::Simulated { MissingReason::Empty } else { reason };
     MetricProposal { name, measurement: Measurement::Missing(reason), replicas, text }

@@ -51,7 +51,8 @@ impl WeeklyPattern {
 
     /// Returns the factor by which the metric typically grows within the next `ahead`; `None` if too little is known.
     pub fn expected_growth(&self, now: Timestamp, ahead: Duration) -> Option<f64> {
-        let (start, end) = (now.as_second(), (now + ahead).as_second());
+        let start = now.as_second();
+        let end = (now + ahead).as_second();
         let present = self.typical_value(start).filter(|value| *value > 0.0)?;
         let step = usize::try_from(SLOT_SECONDS).ok()?;
         let times = (start..end).step_by(step).skip(1).chain([end]);
@@ -63,8 +64,10 @@ impl WeeklyPattern {
     #[expect(clippy::cast_precision_loss, reason = "seconds within a slot are few")]
     fn typical_value(&self, seconds: i64) -> Option<f64> {
         let shifted = seconds - SLOT_SECONDS / 2;
-        let (before, part) = (shifted.div_euclid(SLOT_SECONDS), shifted.rem_euclid(SLOT_SECONDS));
-        let (before, after) = (self.median(before)?, self.median(before + 1)?);
+        let slot = shifted.div_euclid(SLOT_SECONDS);
+        let part = shifted.rem_euclid(SLOT_SECONDS);
+        let before = self.median(slot)?;
+        let after = self.median(slot + 1)?;
         Some(before + (after - before) * part as f64 / SLOT_SECONDS as f64)
     }
 

@@ -205,7 +205,8 @@ impl<'r> Replay<'r> {
     }
 
     fn collect_measurements(&self, now: Timestamp) -> Measurements {
-        let (mut measurements, max_age) = (Measurements::default(), self.extend_limit(MAX_AGE));
+        let mut measurements = Measurements::default();
+        let max_age = self.extend_limit(MAX_AGE);
         for (query, at, measurement) in &self.latest {
             let age = Duration::try_from(now.duration_since(*at)).unwrap_or_default();
             let stale = Measurement::Missing(MissingReason::Stale { seconds: age.as_secs() });

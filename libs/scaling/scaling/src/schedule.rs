@@ -89,7 +89,8 @@ impl Window {
 /// Writes `mon–fri 08:00–20:00 Europe/Madrid`.
 impl fmt::Display for Window {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (from, to) = (self.from.strftime("%H:%M"), self.to.strftime("%H:%M"));
+        let from = self.from.strftime("%H:%M");
+        let to = self.to.strftime("%H:%M");
         write!(f, "{} {from}–{to} {}", self.describe_days(), self.time_zone.iana_name().unwrap_or("UTC"))
     }
 }

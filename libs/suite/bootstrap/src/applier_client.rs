@@ -51,7 +51,9 @@ impl ApplierClient {
         let http = http.expect("a client without certificates of its own can always be built");
         let url = url.trim_end_matches('/').to_owned();
         let slots = |count| Arc::new(Semaphore::new(count));
-        let (calls, downloads, followed_logs) = (slots(MAX_CALLS), slots(MAX_DOWNLOADS), slots(MAX_FOLLOWED_LOGS));
+        let calls = slots(MAX_CALLS);
+        let downloads = slots(MAX_DOWNLOADS);
+        let followed_logs = slots(MAX_FOLLOWED_LOGS);
         let token = token.list_entries().next().unwrap_or_default().into();
         Self { http, url, token, calls, downloads, followed_logs }
     }

@@ -50,7 +50,8 @@ impl Backend {
     /// # Errors
     /// Fails if waiting would not help.
     pub async fn connect<T>(&self, attempt: impl AsyncFn() -> Result<T, AttemptError>) -> Result<T, ConnectError> {
-        let (mut backoff, mut outage) = (BACKOFF, OutageLog::new(self));
+        let mut backoff = BACKOFF;
+        let mut outage = OutageLog::new(self);
         loop {
             match outage.watch_attempt(attempt()).await {
                 Ok(connected) => {

@@ -71,7 +71,8 @@ impl CoreContext {
 impl RecordsContext {
     /// Creates a context whose readiness depends on the records.
     pub fn with_records(service: &'static str, records: Records, access: Access) -> Self {
-        let (readiness, checked) = (Readiness::default(), records.clone());
+        let readiness = Readiness::default();
+        let checked = records.clone();
         readiness.add_check("records", move || {
             let records = checked.clone();
             async move { records.check_ready().await.map_err(|e| e.to_string()) }

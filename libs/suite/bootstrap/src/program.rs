@@ -135,7 +135,8 @@ async fn run_until_stopped<T: Settings>(
     config: T,
     work: impl AsyncFnOnce(Platform, T, CancellationToken) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
-    let (signals, drain_seconds) = (Signals::listen()?, platform.drain_seconds);
+    let signals = Signals::listen()?;
+    let drain_seconds = platform.drain_seconds;
     tracing::info!(service = program.name, version = program.version, "started");
     let deadline = async {
         signals.drain.cancelled().await;

@@ -16,7 +16,8 @@ impl Signals {
     /// Listens for signals until the runtime ends.
     pub fn listen() -> std::io::Result<Self> {
         let signals = Self::default();
-        let (interrupt, terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+        let interrupt = signal(SignalKind::interrupt())?;
+        let terminate = signal(SignalKind::terminate())?;
         tokio::spawn(signals.clone().watch(interrupt, terminate));
         Ok(signals)
     }

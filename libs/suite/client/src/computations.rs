@@ -84,7 +84,8 @@ impl Client {
         computation: &Computation,
         options: &RevisionOptions,
     ) -> Result<Accepted, Error> {
-        let (url, key) = (self.build_url(&["swj", task], &options.revision_query())?, new_idempotency_key());
+        let url = self.build_url(&["swj", task], &options.revision_query())?;
+        let key = new_idempotency_key();
         let complete = |r| attach_computation(r, computation).header("idempotency-key", &key);
         self.request_json(Method::PUT, url, complete).await
     }
@@ -99,7 +100,8 @@ impl Client {
     pub async fn rotate_credentials(&self, task: &str, revision: Revision) -> Result<Accepted, Error> {
         let revision = revision.to_string();
         let query = [("revision", revision.as_str()), ("rotate_credentials", "true")];
-        let (url, key) = (self.build_url(&["yaml", task], &query)?, new_idempotency_key());
+        let url = self.build_url(&["yaml", task], &query)?;
+        let key = new_idempotency_key();
         self.request_json(Method::PUT, url, |r| r.header("idempotency-key", &key)).await
     }
 }

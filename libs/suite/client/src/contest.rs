@@ -181,7 +181,8 @@ impl Client {
     /// Returns `count` codes of a contest, at most 10,000, beginning with the number `from`. The first number is 1, and a
     /// number always has the same code.
     pub async fn get_codes(&self, name: &str, from: u32, count: u32) -> Result<Codes, Error> {
-        let (from, count) = (from.to_string(), count.to_string());
+        let from = from.to_string();
+        let count = count.to_string();
         self.get_json(self.build_url(&["contests", name, "codes"], &[("from", &from), ("count", &count)])?).await
     }
 

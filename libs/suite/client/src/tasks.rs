@@ -81,7 +81,8 @@ impl RevisionOptions {
             OnFailure::Keep => "keep",
             OnFailure::Revert => "revert",
         });
-        let (deadline, target) = (self.ready_deadline.as_deref(), self.target.as_deref());
+        let deadline = self.ready_deadline.as_deref();
+        let target = self.target.as_deref();
         let Provenance { commit, uncommitted, author, message, followed_path, fingerprint, repair: _ } =
             &self.provenance;
         let [commit, author, message, followed_path, fingerprint] =
@@ -159,7 +160,8 @@ impl Client {
 
     /// Submits a new revision of a task.
     pub async fn replace_task(&self, task: &str, upload: &Upload) -> Result<Accepted, Error> {
-        let (url, key) = (self.build_url(&["yaml", task], &upload.options.revision_query())?, new_idempotency_key());
+        let url = self.build_url(&["yaml", task], &upload.options.revision_query())?;
+        let key = new_idempotency_key();
         self.request_json(Method::PUT, url, |r| upload.attach_files(r).header("idempotency-key", &key)).await
     }
 
@@ -178,7 +180,8 @@ impl Client {
 
     /// Reverts a task to an earlier revision.
     pub async fn revert_task(&self, task: &str, to: Revision, options: &RevisionOptions) -> Result<Accepted, Error> {
-        let (url, key) = (self.revert_url(task, to, options, &[])?, new_idempotency_key());
+        let url = self.revert_url(task, to, options, &[])?;
+        let key = new_idempotency_key();
         self.request_json(Method::PUT, url, |r| r.header("idempotency-key", &key)).await
     }
 
@@ -206,7 +209,8 @@ impl Client {
 
     /// Deletes a task.
     pub async fn delete_task(&self, task: &str) -> Result<Accepted, Error> {
-        let (url, key) = (self.build_url(&["yaml", task], &[])?, new_idempotency_key());
+        let url = self.build_url(&["yaml", task], &[])?;
+        let key = new_idempotency_key();
         self.request_json(Method::DELETE, url, |r| r.header("idempotency-key", &key)).await
     }
 
@@ -290,7 +294,8 @@ impl Client {
 
     /// Returns a task's status once its version differs from `after`, or after `wait`.
     pub async fn wait_for_status(&self, task: &str, after: u64, wait: Duration) -> Result<TaskStatus, Error> {
-        let (wait, after) = (format!("{}s", wait.as_secs().max(1)), after.to_string());
+        let wait = format!("{}s", wait.as_secs().max(1));
+        let after = after.to_string();
         self.get_json(self.build_url(&["status", task], &[("wait", &wait), ("after", &after)])?).await
     }
 
@@ -322,7 +327,8 @@ impl Client {
     pub async fn get_logs(&self, task: &str, wanted: LogSelection<'_>) -> Result<Lines, Error> {
         let tail = wanted.tail.map(|n| n.to_string());
         let follow = wanted.follow.then_some("true");
-        let (object, container) = (wanted.object, wanted.container);
+        let object = wanted.object;
+        let container = wanted.container;
         let query = present_parameters(
             [("object", object), ("container", container), ("tail", tail.as_deref()), ("follow", follow)].into_iter(),
         );

@@ -144,8 +144,9 @@ impl TaskServers {
         let rabbitmq = rabbitmq.as_ref().map(|server| limit_time(TaskServer::Rabbitmq, server.remove(&name)));
         let redis = redis.as_ref().map(|server| limit_time(TaskServer::Redis, server.remove(task)));
         let storage = storage.as_ref().map(|server| limit_time(TaskServer::Storage, server.remove(&name)));
-        let (rabbitmq, redis, storage) =
-            (OptionFuture::from(rabbitmq), OptionFuture::from(redis), OptionFuture::from(storage));
+        let rabbitmq = OptionFuture::from(rabbitmq);
+        let redis = OptionFuture::from(redis);
+        let storage = OptionFuture::from(storage);
         let (rabbitmq, redis, storage) = tokio::join!(rabbitmq, redis, storage);
         [rabbitmq, redis, storage].into_iter().flatten().collect()
     }

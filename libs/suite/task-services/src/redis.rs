@@ -119,7 +119,8 @@ impl Redis {
     /// Returns the variables for the pods of a task.
     pub fn list_variables(&self, account: &Account) -> BTreeMap<String, String> {
         let Account { name, password } = account;
-        let (host, port) = (self.address.host_str().unwrap_or_default(), self.address.port().unwrap_or(6379));
+        let host = self.address.host_str().unwrap_or_default();
+        let port = self.address.port().unwrap_or(6379);
         // Client libraries do not know the schemes for clusters.
         let scheme = self.address.scheme().trim_end_matches("-cluster");
         let variables = [

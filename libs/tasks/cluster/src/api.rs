@@ -265,7 +265,8 @@ pub(crate) async fn open_stream(client: &Client, request: Request<Body>, timeout
     if response.status().is_success() {
         return Ok(response.into_body());
     }
-    let (status, retry_after) = (response.status().as_u16(), retry_after(&response));
+    let status = response.status().as_u16();
+    let retry_after = retry_after(&response);
     let body = response.into_body().collect().await.map_err(|e| Error::Later(e.to_string()))?.to_bytes();
     let body = serde_json::from_slice(&body).unwrap_or_default();
     Err(Error::Refused(Box::new(Refusal::from_status(status, &body).with_retry_after(retry_after))))

@@ -166,7 +166,8 @@ impl Applier {
             unrecorded.into_iter().for_each(|(key, job)| records.put_job(key, job));
             Ok::<_, StepError>((namespace.to_owned(), TaskNamespace { parent, records, intents }))
         });
-        let (mut task_namespaces, mut errors) = (BTreeMap::new(), vec![]);
+        let mut task_namespaces = BTreeMap::new();
+        let mut errors = vec![];
         for prepared in join_all(preparing).await {
             match prepared {
                 Ok((namespace, task_namespace)) => drop(task_namespaces.insert(namespace, task_namespace)),
@@ -186,7 +187,8 @@ impl Applier {
         writes: &Writes,
         task_namespaces: &mut BTreeMap<String, TaskNamespace>,
     ) -> Result<(), StepError> {
-        let (Writes { completed, unconfirmed, .. }, manager) = (writes, self.cluster.task.manager());
+        let Writes { completed, unconfirmed, .. } = writes;
+        let manager = self.cluster.task.manager();
         for (desired, written) in completed {
             let Some(task_namespace) = task_namespaces.get_mut(&desired.object.namespace) else { continue };
             if let Some(job) = &written.deleted_job {
@@ -230,7 +232,8 @@ fn forget_missing_objects(task_namespaces: &mut BTreeMap<String, TaskNamespace>,
 
 /// Combines errors. Final errors take precedence, because a person has to fix the cause.
 fn combine_errors(errors: Vec<StepError>) -> Result<(), StepError> {
-    let (mut failed, mut later) = (vec![], vec![]);
+    let mut failed = vec![];
+    let mut later = vec![];
     for error in errors {
         match error {
             StepError::Failed(problems) => failed.extend(problems),

@@ -55,7 +55,8 @@ async fn find_scaled_workloads(
     namespace: &str,
     pruned: &[ObjectRef],
 ) -> Result<Option<BTreeSet<WorkloadName>>, Error> {
-    let (kind, keda_kind) = (AutoscalerKind::HORIZONTAL_POD_AUTOSCALER, AutoscalerKind::SCALED_OBJECT);
+    let kind = AutoscalerKind::HORIZONTAL_POD_AUTOSCALER;
+    let keda_kind = AutoscalerKind::SCALED_OBJECT;
     let Some(mut scaled) = list_workloads_scaled_by(cluster, kind, namespace, pruned).await? else { return Ok(None) };
     // Every account may read which APIs exist.
     let keda_api = format!("/apis/{}", keda_kind.api_version());

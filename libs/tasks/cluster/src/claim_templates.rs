@@ -15,7 +15,8 @@ const IMMUTABLE_FIELDS: [&str; 3] = ["serviceName", "podManagementPolicy", "sele
 /// the `live` object is known.
 pub(crate) fn explain_refusal(desired: &DesiredObject, live: Option<&Value>) -> Problem {
     let differs = live.and_then(|live| first_difference(&live["spec"], &desired.manifest["spec"]));
-    let (name, namespace) = (&desired.object.name, &desired.object.namespace);
+    let name = &desired.object.name;
+    let namespace = &desired.object.namespace;
     let recreate = format!(
         "delete the StatefulSet but not its pods (`kubectl delete statefulset {name} -n {namespace} --cascade=orphan`) \
          and apply again"
@@ -57,7 +58,8 @@ struct Difference {
 }
 
 fn first_difference(live: &Value, new: &Value) -> Option<Difference> {
-    let (old, templates) = (view::list(live, "/volumeClaimTemplates"), view::list(new, "/volumeClaimTemplates"));
+    let old = view::list(live, "/volumeClaimTemplates");
+    let templates = view::list(new, "/volumeClaimTemplates");
     for (i, template) in templates.iter().enumerate() {
         let path = format!("spec.volumeClaimTemplates[{i}]");
         let Some(before) = old.get(i) else { return Some(Difference { field: path, size: None }) };
@@ -92,7 +94,8 @@ pub(crate) fn first_changed_field(path: &str, live: &Value, new: &Value) -> Opti
             live.iter().zip(new).enumerate().find_map(|(i, (a, b))| first_changed_field(&format!("{path}[{i}]"), a, b))
         }
         (a, b) => {
-            let (a, b) = (text(a), text(b));
+            let a = text(a);
+            let b = text(b);
             let same = a == b || Quantity::parse(&a).is_some_and(|amount| Some(amount) == Quantity::parse(&b));
             (!same).then(|| path.to_owned())
         }

@@ -60,7 +60,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// If the kubeconfig, the pod's credentials or the proxy's URL are invalid.
 pub async fn connect(source: &Source) -> Result<Connection, Error> {
     let settings = load_settings(source).await?;
-    let (server, namespace) = (settings.config.cluster_url.to_string(), settings.config.default_namespace.clone());
+    let server = settings.config.cluster_url.to_string();
+    let namespace = settings.config.default_namespace.clone();
     let uses_plugin = settings.config.auth_info.exec.is_some();
     let client = settings.build_client().await?;
     let client = if uses_plugin { renewal::renewing_client(source.clone(), client) } else { client };

@@ -141,8 +141,10 @@ async fn release_kept_objects(cluster: &TaskApi, kinds: &KindsByNamespace, kept:
 }
 
 async fn release_object(cluster: &TaskApi, kind: &'static AllowedKind, object: &Value) -> Result<(), StepError> {
-    let (desired, manager) = (DesiredObject::from_live(kind, object), cluster.task.manager());
-    let (path, to_step_error) = (desired.path(), |error| object_error(&desired, error));
+    let desired = DesiredObject::from_live(kind, object);
+    let manager = cluster.task.manager();
+    let path = desired.path();
+    let to_step_error = |error| object_error(&desired, error);
     let mut live = Some(object.clone());
     for attempt in 0.. {
         let Some(patch) = live.as_ref().and_then(|live| build_release_patch(live, &manager)) else { break };
@@ -189,7 +191,8 @@ async fn report_remaining(cluster: &TaskApi, remaining: &[Value]) -> Deletion {
 
 /// Returns the kind with which an object was listed.
 fn find_listed_kind(kinds: &KindsByNamespace, object: &Value) -> Option<&'static AllowedKind> {
-    let (api_version, kind) = (view::text(object, "/apiVersion"), view::text(object, "/kind"));
+    let api_version = view::text(object, "/apiVersion");
+    let kind = view::text(object, "/kind");
     let mut listed = kinds.values().flatten().copied();
     listed.find(|listed| listed.kind == kind && listed.api_version() == api_version)
 }

@@ -56,7 +56,9 @@ pub(crate) fn hold_back(
     task_namespaces: &BTreeMap<String, TaskNamespace>,
     assessments: &mut [Assessment],
 ) -> Vec<ObjectRef> {
-    let (mut ready, mut held, mut due) = (ReadyObjects::new(pairs), vec![], vec![]);
+    let mut ready = ReadyObjects::new(pairs);
+    let mut held = vec![];
+    let mut due = vec![];
     for ((desired, live), assessment) in pairs.iter().zip(assessments) {
         if !need_not_wait(desired, live.as_ref(), task_namespaces) {
             held.push((desired, live, assessment));

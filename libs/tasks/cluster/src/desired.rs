@@ -85,7 +85,8 @@ pub(crate) fn desired_objects_and_checks(rendered: &Rendered) -> Vec<DesiredObje
 }
 
 fn find_kind(object: &RenderedObject, extra_kinds: &[ExtraKind]) -> Option<&'static AllowedKind> {
-    let (api_version, kind) = (view::text(&object.manifest, "/apiVersion"), view::text(&object.manifest, "/kind"));
+    let api_version = view::text(&object.manifest, "/apiVersion");
+    let kind = view::text(&object.manifest, "/kind");
     let find_extra = || {
         let extra = extra_kinds.iter().find(|extra| extra.matches(api_version, kind))?;
         Some(kinds::intern_extra_kind(api_version, kind, extra.name.plural()))

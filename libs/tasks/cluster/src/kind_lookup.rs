@@ -47,7 +47,8 @@ impl Engine {
         retry_time: Duration,
     ) -> Result<Vec<ExtraKind>, StepError> {
         let api = self.api.for_session(None, SendDeadline::unlimited(), retry_time);
-        let (mut found, mut problems) = (vec![], vec![]);
+        let mut found = vec![];
+        let mut problems = vec![];
         for ExtraKind { name, .. } in &tenant.extra_kinds {
             match define_kind(name, &find_versions(&api, name).await?, &found) {
                 Ok(kind) => found.push(kind),
@@ -127,7 +128,8 @@ fn find_obstacle(name: &ResourceName, resource: &Value, others: &[ExtraKind]) ->
             "can give a tenant rights beyond its namespaces, so only an administrator can apply it".to_owned(),
         );
     }
-    let (kind, verbs) = (view::text(resource, "/kind"), view::list(resource, "/verbs"));
+    let kind = view::text(resource, "/kind");
+    let verbs = view::list(resource, "/verbs");
     if let Some(missing) = VERBS.iter().find(|needed| !verbs.iter().any(|verb| verb == **needed)) {
         return Some(format!("cannot be applied, because the cluster does not support `{missing}` for it"));
     }

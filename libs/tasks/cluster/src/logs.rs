@@ -77,7 +77,8 @@ impl LogReader {
         if options.follow {
             return Ok(follow::follow_logs(self.cluster, self.checker, selection, options, &pods));
         }
-        let (all, has_prefix) = (sources.len(), sources.len() > 1);
+        let all = sources.len();
+        let has_prefix = sources.len() > 1;
         let logs = sources.iter().take(MAX_CONTAINERS).map(|source| self.read_log(source, options.tail, has_prefix));
         Ok(stream::select_all(logs).chain(stream::iter(describe_skipped(all))).boxed())
     }

@@ -60,7 +60,8 @@ fn sum_pods(resource: &str, pods: &[Value]) -> String {
         !view::text(pod, "/spec/nodeName").is_empty()
             && !matches!(view::text(pod, "/status/phase"), "Succeeded" | "Failed")
     };
-    let (mut count, mut sum) = (0, Reserved::default());
+    let mut count = 0;
+    let mut sum = Reserved::default();
     for pod in pods.iter().filter(has_node) {
         count += 1;
         sum.add_times(read_reserved(pod), 1.0);

@@ -201,7 +201,9 @@ pub(crate) fn observe(
     assess_outdated(pairs, &mut assessments, &mut due);
     allow_queueing(pairs, &mut assessments);
     allow_waiting(pairs, &mut assessments);
-    let (mut objects, mut overwritten, mut findings) = (vec![], vec![], Findings::default());
+    let mut objects = vec![];
+    let mut overwritten = vec![];
+    let mut findings = Findings::default();
     for (pair @ (DesiredObject { object, .. }, live), assessment) in pairs.iter().zip(&assessments) {
         objects.push(assessment.to_status(object, live.as_ref()));
         findings.add(pair, assessment);

@@ -94,7 +94,8 @@ impl Parents {
             "metadata": {"name": name, "namespace": namespace, "uid": parent["metadata"]["uid"]},
             "data": {DATA_KEY: records.to_json()},
         });
-        let (path, manager) = (object_path(kind(), namespace, &name), self.cluster.task.records_manager());
+        let path = object_path(kind(), namespace, &name);
+        let manager = self.cluster.task.records_manager();
         let call = Call::apply(&path, &manager, Conflicts::Force, WriteMode::Persist, &manifest);
         match self.cluster.api.send(&call.returning_metadata()).await {
             Err(Error::Refused(refusal)) if refusal.is_race() => Ok(()),

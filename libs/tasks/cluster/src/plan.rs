@@ -233,7 +233,8 @@ impl Planner {
         live: Option<Value>,
         conflicts: Conflicts,
     ) -> Result<(Vec<FieldChange>, Option<Problem>), Error> {
-        let (mut live, mut attempts_left) = (live, MAX_COMPARISONS);
+        let mut live = live;
+        let mut attempts_left = MAX_COMPARISONS;
         loop {
             let planned = self.dry_run(desired, live.as_ref(), conflicts).await?;
             let fields = diff(&desired.object, live.as_ref(), Some(&planned));

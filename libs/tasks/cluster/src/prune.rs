@@ -82,7 +82,8 @@ fn find_expected_prune_problem(current: &Rendered, earlier: &[Rendered], options
     // Kept objects count neither as deleted nor in the total.
     let kept: BTreeSet<_> = kept.into_iter().map(|desired| &desired.object).collect();
     let all: BTreeSet<_> = earlier.iter().flat_map(desired_objects).map(|desired| desired.object).collect();
-    let (deleted, total) = (deleted.len(), all.iter().filter(|object| !kept.contains(object)).count());
+    let deleted = deleted.len();
+    let total = all.iter().filter(|object| !kept.contains(object)).count();
     if options.confirm_prune || deleted * 2 <= total {
         return None;
     }

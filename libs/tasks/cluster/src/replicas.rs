@@ -111,7 +111,8 @@ impl Replicas {
     pub(crate) fn warning(&self, desired: &DesiredObject, live: Option<&Value>) -> Option<Problem> {
         let sent = read_replicas(&desired.manifest)?;
         let live = live?;
-        let (now, rule) = (read_replicas(live), view::annotation(live, SCALED_BY));
+        let now = read_replicas(live);
+        let rule = view::annotation(live, SCALED_BY);
         let problem = match (self, desired.autoscaler) {
             (Self::TakeOver(manager), _) if now != Some(sent) && !is_controller(manager) => {
                 let before = now.map_or_else(String::new, |now| format!("{now} "));

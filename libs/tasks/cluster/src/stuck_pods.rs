@@ -45,7 +45,8 @@ pub(crate) async fn delete_stuck_pods(
 }
 
 async fn delete_pod(cluster: &TaskApi, set: &DesiredObject, pod: &Value) -> Result<ObjectRef, StepError> {
-    let (object, uid) = (view::object_ref(pod), view::text(pod, "/metadata/uid"));
+    let object = view::object_ref(pod);
+    let uid = view::text(pod, "/metadata/uid");
     let kind = Kind::Pod.definition();
     let path = object_path(kind, &object.namespace, &object.name);
     match cluster.api.send(&Call::delete(&path, uid, "Background")).await {

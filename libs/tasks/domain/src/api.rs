@@ -67,7 +67,9 @@ pub struct Links {
 impl Accepted {
     /// Returns the response for a command and the given state.
     pub fn new(command: &Command, state: State) -> Self {
-        let (id, name, revision) = (command.task, command.name.clone(), command.revision);
+        let id = command.task;
+        let name = command.name.clone();
+        let revision = command.revision;
         let links = ["status", "yaml"].map(|route| (route.to_owned(), format!("/{route}/{id}"))).into();
         Self { id, name, revision, state, links }
     }

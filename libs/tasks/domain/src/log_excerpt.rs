@@ -44,7 +44,8 @@ impl LogExcerpt {
     /// Takes the end of a log. Returns `None` if it has no text.
     pub fn from_log(status: &ObjectStatus, pod: String, container: String, log: &str) -> Option<Self> {
         let newest_first = log.trim_end().lines().rev().flat_map(|line| split_log_line(line).into_iter().rev());
-        let (mut lines, mut room) = (vec![], MAX_LOG_EXCERPT_BYTES);
+        let mut lines = vec![];
+        let mut room = MAX_LOG_EXCERPT_BYTES;
         for line in newest_first.take(MAX_LINES) {
             if line.len() >= room {
                 // The line that names the error is often the last one, and long.
@@ -56,7 +57,8 @@ impl LogExcerpt {
             lines.push(line);
         }
         lines.reverse();
-        let (object, reason) = (status.object.clone(), status.reason.clone());
+        let object = status.object.clone();
+        let reason = status.reason.clone();
         (!lines.is_empty()).then_some(Self { object, reason, pod, container, lines })
     }
 }

@@ -219,7 +219,9 @@ impl Command {
             }
             Action::Delete => FactBody::RollbackRequested { actor: actor() },
         };
-        let (tenant, task, name) = (self.tenant.clone(), self.task, self.name.clone());
+        let tenant = self.tenant.clone();
+        let task = self.task;
+        let name = self.name.clone();
         Fact { tenant, task, name, revision: self.revision, time: self.created, stamps: Default::default(), body }
     }
 }

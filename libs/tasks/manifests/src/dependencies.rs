@@ -57,7 +57,8 @@ fn find_dependencies(
 ) -> BTreeSet<usize> {
     let Some(field) = object.annotation(DEPENDS_ON) else { return BTreeSet::new() };
     let namespace = object.namespace(tenant);
-    let (mut found, mut missing) = (BTreeSet::new(), vec![]);
+    let mut found = BTreeSet::new();
+    let mut missing = vec![];
     for (kind, name) in field.text().and_then(parse_dependencies).unwrap_or_default() {
         match indexes.get(&(namespace, kind, name)) {
             Some(index) => found.extend(*index),

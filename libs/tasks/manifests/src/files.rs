@@ -97,7 +97,8 @@ fn find_name_fault(name: &str) -> Option<String> {
     if name.is_empty() {
         return Some("the file has no name; give it one".to_owned());
     }
-    let (bytes, limit) = (name.len(), limits::MAX_FILE_NAME_BYTES);
+    let bytes = name.len();
+    let limit = limits::MAX_FILE_NAME_BYTES;
     if bytes > limit {
         return Some(format!("the file name has {bytes} bytes, the limit is {limit}; shorten it"));
     }

@@ -27,7 +27,8 @@ const TOLERANCE: f64 = 1e-9;
 pub fn list_growth(earlier: &Rendered, next: &Rendered) -> Vec<String> {
     let before: BTreeMap<_, _> = list_objects(earlier).map(|object| (identify(object), object)).collect();
     let describe = |object| {
-        let (id @ (kind, _, name), is_extra) = (identify(object), is_extra(next, object));
+        let id @ (kind, _, name) = identify(object);
+        let is_extra = is_extra(next, object);
         let reason = explain_growth(before.get(&id).copied(), object, is_extra)?;
         Some(format!("{kind}/{name} {reason}"))
     };
@@ -58,7 +59,8 @@ fn is_extra(rendered: &Rendered, object: &Value) -> bool {
 }
 
 fn explain_growth(old: Option<&Value>, new: &Value, is_extra: bool) -> Option<&'static str> {
-    let (kind, spec) = (identify(new).0, &new["spec"]);
+    let kind = identify(new).0;
+    let spec = &new["spec"];
     let runs_once = match kind {
         "Job" => true,
         "Pod" => !is_server(new),

@@ -178,7 +178,8 @@ fn read_documents(files: &[SourceFile], report: &mut Report) -> Vec<(usize, yaml
 
 /// Returns the objects of allowed kinds, and the hooks that no revision runs.
 fn read_objects(files: &[SourceFile], tenant: &Tenant, report: &mut Report) -> (Vec<Object>, Vec<ObjectRef>) {
-    let (mut found, mut left_out) = (Vec::new(), Vec::new());
+    let mut found = Vec::new();
+    let mut left_out = Vec::new();
     let documents = read_documents(files, report);
     let has_documents = !documents.is_empty();
     let has_objects = documents.iter().any(|(_, document)| object::contains_object(&document.root));

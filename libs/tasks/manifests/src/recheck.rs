@@ -59,7 +59,8 @@ fn check_added_autoscaler(object: &Object, original: &RenderedObject, tenant: &T
 
 fn describe_changed_account(then: Option<&str>, tenant: &Tenant) -> Problem {
     let describe = |user: Option<&str>| user.map_or_else(|| "no ServiceAccount".to_owned(), |user| format!("`{user}`"));
-    let (then, now) = (describe(then), describe(impersonated_user(tenant).as_deref()));
+    let then = describe(then);
+    let now = describe(impersonated_user(tenant).as_deref());
     let message =
         format!("the revision was rendered for {then}, but the tenant now uses {now}; submit the files again");
     Problem::error("other_service_account", message)

@@ -74,7 +74,8 @@ fn has_rules(object: &Object) -> bool {
 /// Returns the workloads of a rule file. `namespace` is the namespace of the ConfigMap.
 fn read_workloads(text: &str, namespace: &str) -> Result<Vec<ScaledWorkload>, Vec<Problem>> {
     let roots = document::parse_documents(text, limits::MAX_FILE_BYTES)?;
-    let (mut reader, mut found) = (Reader::default(), Vec::new());
+    let mut reader = Reader::default();
+    let mut found = Vec::new();
     for root in &roots {
         let Some(file) = reader.open_map(&YamlValue::root(root)) else { continue };
         let rules = file.get("rules").and_then(|rules| reader.list(rules)).unwrap_or_default();

@@ -111,7 +111,9 @@ impl Records {
         name: &TaskName,
     ) -> Result<Option<(u32, Timestamp)>, Error> {
         let prefix = keys::name_claims_prefix(tenant, name);
-        let (mut last, mut skipped, mut has_passed_end) = (None::<(u32, Timestamp)>, 0_u32, false);
+        let mut last = None::<(u32, Timestamp)>;
+        let mut skipped = 0_u32;
+        let mut has_passed_end = false;
         // Thousands of tasks may have had the name, one after the other. Their claims are numbered without gaps, so a
         // list may skip some: twice as many each time until there are none after them, then half as many.
         loop {

@@ -132,7 +132,8 @@ impl Sweep<'_> {
     /// Checks all tasks. Keys are sorted, so a task is complete when the next one begins.
     async fn sweep_tasks(&mut self) -> Result<(), Error> {
         let mut open: Option<(TaskId, BTreeMap<Revision, ExistingRecords>)> = None;
-        let (prefix, mut after) = (keys::tasks_prefix(&self.tenant), None);
+        let prefix = keys::tasks_prefix(&self.tenant);
+        let mut after = None;
         loop {
             let page = self.list_page(&prefix, after.as_deref()).await?;
             for entry in &page {
@@ -233,7 +234,8 @@ impl Sweep<'_> {
     }
 
     async fn sweep_idempotency_keys(&mut self) -> Result<(), Error> {
-        let (prefix, mut after) = (keys::idempotency_prefix(&self.tenant), None);
+        let prefix = keys::idempotency_prefix(&self.tenant);
+        let mut after = None;
         let now = self.now;
         loop {
             let page = self.list_page(&prefix, after.as_deref()).await?;
@@ -252,7 +254,8 @@ impl Sweep<'_> {
     }
 
     async fn sweep_names(&mut self) -> Result<(), Error> {
-        let (prefix, mut after) = (keys::names_prefix(&self.tenant), None);
+        let prefix = keys::names_prefix(&self.tenant);
+        let mut after = None;
         let now = self.now;
         loop {
             let page = self.list_page(&prefix, after.as_deref()).await?;

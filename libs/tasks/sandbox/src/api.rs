@@ -138,10 +138,12 @@ impl Call {
 
     /// Checks that the body names the same object as the path, or none.
     fn check_names(&self) -> Result<(), Failure> {
-        let (kind, version) = (text(&self.body, "kind"), text(&self.body, "apiVersion"));
+        let kind = text(&self.body, "kind");
+        let version = text(&self.body, "apiVersion");
         let expected = self.resource.api_version();
         if !kind.is_empty() && (kind != self.resource.kind || version != expected) {
-            let (kind_expected, plural) = (self.resource.kind, self.resource.plural);
+            let kind_expected = self.resource.kind;
+            let plural = self.resource.plural;
             return Err(Failure::bad_request(format!(
                 "the object of {version}, Kind={kind} does not match {plural}, which takes {expected}, Kind={kind_expected}"
             )));

@@ -246,7 +246,8 @@ impl ClusterState {
     }
 
     fn commit(&mut self, write: Write) {
-        let (key, object) = (write.key.clone(), write.object.clone());
+        let key = write.key.clone();
+        let object = write.object.clone();
         // Before the commit, because a failed read of the archive must not leave a change that is not journaled.
         let orphans = find_orphans(&self.store, &write);
         self.store.commit(write);

@@ -290,7 +290,8 @@ fn time_after(time: Timestamp, duration: SignedDuration) -> Timestamp {
 /// Returns a call that reports an event about an object. A repeated event is counted.
 fn report_event(view: View, about: (&Key, &Value), kind: &str, (reason, message): (&str, &str), source: &str) -> Call {
     let (key, object) = about;
-    let (uid, now) = (text(object, "metadata.uid"), format_time(view.now()));
+    let uid = text(object, "metadata.uid");
+    let now = format_time(view.now());
     let name = format!("{}.{}", key.name, crate::api::derive_suffix(&format!("{uid}{reason}{message}")));
     let event_key = Key::new(resource_of_kind("Event"), &key.namespace, &name);
     if let Some(earlier) = view.store.get(&event_key) {

@@ -18,7 +18,8 @@ mod tests;
 /// Adds saved objects to the store, and queues all of them.
 pub(crate) fn restore_objects(store: &mut Store, controllers: &mut Controllers, objects: &[Box<RawValue>]) {
     for object in objects.iter().filter_map(|json| parse_object(json.get())) {
-        let (kind, version) = (text(&object, "kind"), text(&object, "apiVersion"));
+        let kind = text(&object, "kind");
+        let version = text(&object, "apiVersion");
         // Skips objects of kinds that are not served any more.
         if let Some(resource) = RESOURCES.iter().find(|r| r.kind == kind && r.api_version() == version) {
             let key = Key::of_object(resource, &object);

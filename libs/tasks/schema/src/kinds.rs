@@ -185,7 +185,10 @@ pub fn intern_extra_kind(api_version: &str, kind: &str, plural: &str) -> &'stati
         return found;
     }
     let keep = |text: &str| -> &'static str { Box::leak(Box::<str>::from(text)) };
-    let (group, version, kind, plural) = (keep(group), keep(version), keep(kind), keep(plural));
+    let group = keep(group);
+    let version = keep(version);
+    let kind = keep(kind);
+    let plural = keep(plural);
     let new = AllowedKind { group, version, kind, plural, id: Kind::named(kind), ..EXTRA_KIND };
     let new: &'static AllowedKind = Box::leak(Box::new(new));
     known.push(new);

@@ -59,7 +59,8 @@ impl EmbeddedStateStore {
     pub async fn open_with(database: Database, cache: usize) -> Result<Self, Error> {
         database.create_tables(table::SCHEMA).await?;
         // Nearly all reads are for JSON, so the JSON cache gets seven eighths. A small task takes some 1,000 bytes.
-        let (json_cache, status_cache) = (StatusCache::new(cache / 8 * 7), StatusCache::new(cache / 8));
+        let json_cache = StatusCache::new(cache / 8 * 7);
+        let status_cache = StatusCache::new(cache / 8);
         let shared = CachedStatuses { database, json_cache, status_cache, waiters: Waiters::default() };
         Ok(Self { shared: Arc::new(shared), leases: Leases::default(), has_separate_records: false })
     }
@@ -261,7 +262,8 @@ impl TaskIndex for TenantIndex<'_> {
 
     /// On a thread that may block, because reading a page of uncached tasks takes milliseconds.
     async fn read_statuses(&self, ids: &[TaskId]) -> Result<Vec<Option<Arc<TaskStatus>>>, Error> {
-        let (shared, tenant) = (Arc::clone(self.shared), self.tenant.clone());
+        let shared = Arc::clone(self.shared);
+        let tenant = self.tenant.clone();
         let keys: Vec<_> = ids.iter().map(|id| TaskKey { tenant: tenant.clone(), id: *id }).collect();
         let read = tokio::task::spawn_blocking(move || keys.iter().map(|key| shared.read_status(key)).collect());
         read.await.map_err(|e| Error(e.to_string()))?

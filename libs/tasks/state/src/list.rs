@@ -24,7 +24,9 @@ pub(crate) async fn read_page(
     before: Option<TaskId>,
     limit: usize,
 ) -> Result<TaskStatusPage, Error> {
-    let (mut tasks, mut next, mut examined) = (Vec::new(), before, 0);
+    let mut tasks = Vec::new();
+    let mut next = before;
+    let mut examined = 0;
     let batch = if state.is_some() { FILTERED_BATCH_SIZE.max(limit) } else { limit };
     while examined < MAX_EXAMINED_TASKS.max(limit) {
         // The additional id reveals whether there is another page.

@@ -144,7 +144,8 @@ impl StateStore for RedisStateStore {
         version: u64,
         wait: Duration,
     ) -> Result<Option<Arc<TaskStatus>>, Error> {
-        let (deadline, mut backoff) = (Instant::now() + wait, POLL_BACKOFF);
+        let deadline = Instant::now() + wait;
+        let mut backoff = POLL_BACKOFF;
         loop {
             let change = self.changes.notifier(key.id);
             let mut changed = pin!(change.notified());

@@ -25,7 +25,9 @@ const MAX_ADDED_LINES: usize = 200;
 
 /// Creates a fact about a command.
 pub fn create_fact(command: &Command, time: Timestamp, body: FactBody) -> Fact {
-    let (tenant, task, name) = (command.tenant.clone(), command.task, command.name.clone());
+    let tenant = command.tenant.clone();
+    let task = command.task;
+    let name = command.name.clone();
     Fact { tenant, task, name, revision: command.revision, time, stamps: Default::default(), body }
 }
 
@@ -54,7 +56,8 @@ pub fn create_progress_body(
 /// Creates the bodies of the facts about an outcome, in the order in which they must be published.
 pub fn create_outcome_bodies(outcome: &Outcome) -> Vec<FactBody> {
     let Outcome { ending, observed_version, live, kept, .. } = outcome;
-    let (observed_version, kept) = (*observed_version, kept.clone());
+    let observed_version = *observed_version;
+    let kept = kept.clone();
     let problems = problem::limit_problems(outcome.problems.clone());
     let objects = limit_objects(outcome.objects.clone());
     match ending {

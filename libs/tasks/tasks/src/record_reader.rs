@@ -44,7 +44,8 @@ impl<'a, T> RecordReader<'a, T> {
     /// Returns the record of a command. `revision` must be lower than in the previous call.
     pub async fn read(&mut self, revision: Revision) -> Result<Option<T>, Error> {
         if !self.read_ahead.contains_key(&revision) {
-            let (history, read_record) = (self.history, self.read_record);
+            let history = self.history;
+            let read_record = self.read_record;
             let batch = (1..=revision).rev().take(self.batch_size);
             let reads = batch.map(|revision| async move { (revision, read_record(history, revision).await) });
             self.read_ahead = join_all(reads).await.into_iter().collect();
@@ -59,7 +60,8 @@ impl History<'_> {
     /// on the way, newest first, including both ends. If the returned command is a revert, the revision that it names
     /// does not exist.
     pub async fn follow_reverts(&self, mut command: Command) -> Result<(Command, Vec<Revision>), Error> {
-        let (mut reader, mut revisions) = (RecordReader::for_commands(self), vec![command.revision]);
+        let mut reader = RecordReader::for_commands(self);
+        let mut revisions = vec![command.revision];
         while let Action::Revert { to } = command.action {
             // A revert always names a lower revision. An invalid record must not cause an endless loop.
             let earlier = if to < command.revision { reader.read(to).await? } else { None };

@@ -27,7 +27,8 @@ pub enum Remains {
 impl History<'_> {
     /// Returns the target of the newest command up to `last` that names one.
     pub async fn read_target(&self, last: &Command) -> Result<String, Error> {
-        let (mut reader, mut newest) = (RecordReader::for_commands(self), last.clone());
+        let mut reader = RecordReader::for_commands(self);
+        let mut newest = last.clone();
         while !names_target(&newest) {
             match reader.read(newest.revision - 1).await? {
                 Some(below) => newest = below,

@@ -97,7 +97,8 @@ impl Node {
             );
             return None;
         }
-        let (folder, cgroups) = (Folder::new("node"), Cgroups::create());
+        let folder = Folder::new("node");
+        let cgroups = Cgroups::create();
         let kubeconfig = fs::read_to_string(cluster.kubeconfig()).expect("the cluster has written it");
         let kubeconfig = folder.write("kubeconfig", &kubeconfig.replace("127.0.0.1", NODE_ADDRESS));
         settings::write_settings(&folder, cgroups.name(), &kubeconfig, settings);
@@ -136,7 +137,8 @@ impl Node {
     /// Returns the processes of this node, including those in its containers, whose command contains a text.
     pub fn find_processes(&self, text: &str) -> Vec<ContainerProcess> {
         let mut others: Vec<ContainerProcess> = list_processes().collect();
-        let (mut parents, mut found) = (vec![self.find_first_process()], vec![]);
+        let mut parents = vec![self.find_first_process()];
+        let mut found = vec![];
         while let Some(parent) = parents.pop() {
             for child in others.extract_if(.., |other| other.parent == parent) {
                 parents.push(child.pid);

@@ -185,7 +185,8 @@ impl RabbitMq {
     /// # Panics
     /// If that takes too long. The message has the last lines of the log.
     pub async fn await_ready(&self, node: usize) {
-        let (running, management) = (self.running_nodes().len(), &self.nodes[node].management);
+        let running = self.running_nodes().len();
+        let management = &self.nodes[node].management;
         self.process(node).await_ready(START_TIMEOUT, || management::check_nodes(management, running)).await;
     }
 
@@ -216,7 +217,8 @@ impl RabbitMq {
     /// Waits until each running node serves or is stuck, and returns the stuck ones. A busy machine starts nodes
     /// slowly, so only their logs show whether they are stuck.
     async fn stuck_nodes(&self) -> Vec<usize> {
-        let (mut stuck, began) = (vec![], Instant::now());
+        let mut stuck = vec![];
+        let began = Instant::now();
         let count_waits = |node| (node, self.log(node).matches(STILL_WAITING).count());
         let earlier_waits: Vec<_> = self.running_nodes().into_iter().map(count_waits).collect();
         for (node, earlier_waits) in earlier_waits {

@@ -213,7 +213,9 @@ async fn shared_once() -> Option<RedisCluster> {
 fn start_node(server: &Path, port: u16, folder: &Path) -> Process {
     let folder = folder.join(port.to_string());
     std::fs::create_dir_all(&folder).expect("a folder of our own is writable");
-    let (port_text, bus, timeout) = (port.to_string(), free_port().to_string(), NODE_TIMEOUT.as_millis().to_string());
+    let port_text = port.to_string();
+    let bus = free_port().to_string();
+    let timeout = NODE_TIMEOUT.as_millis().to_string();
     let mut command = Command::new(server);
     command.current_dir(&folder).args(["--bind", "127.0.0.1", "--port", &port_text, "--cluster-port", &bus]);
     command.args(["--cluster-enabled", "yes", "--cluster-config-file", "nodes.conf"]);

@@ -177,7 +177,8 @@ async fn shared_once() -> Option<S3> {
 
 /// Starts the IAM service. The gateway reaches it through a socket in the folder.
 async fn start_iam(gateway: &Path, folder: &Path) -> Iam {
-    let (port, users) = (free_port(), folder.join("users"));
+    let port = free_port();
+    let users = folder.join("users");
     std::fs::create_dir_all(&users).expect("a folder of our own is writable");
     let mut command = gateway_command(gateway, port);
     // The root path redirects to the website of the program.

@@ -162,7 +162,8 @@ impl Artifact {
         let rest = rest.split('#').next().unwrap_or_default();
         let (path, qualifiers) = rest.split_once('?').unwrap_or((rest, ""));
         let (path, version) = path.rsplit_once('@').unwrap_or((path, ""));
-        let (path, version) = (decode(path), decode(version));
+        let path = decode(path);
+        let version = decode(version);
         let qualifier = |name: &str| {
             let mut pairs = qualifiers.split('&').filter_map(|pair| pair.split_once('='));
             pairs.find(|(key, _)| *key == name).map(|(_, value)| decode(value))

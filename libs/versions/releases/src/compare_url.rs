@@ -22,7 +22,8 @@ const COMMIT_LENGTHS: RangeInclusive<usize> = 7..=40;
 /// GitLab, the result ends in `/-`, by which `create_compare_url` recognizes it on any host.
 pub fn find_repository(link: &str) -> Option<String> {
     let url = Url::parse(link).ok()?;
-    let (host, path) = (url.host_str()?, url.path().trim_matches('/'));
+    let host = url.host_str()?;
+    let path = url.path().trim_matches('/');
     // GitLab's projects may be nested; `-` separates them from their pages.
     let (repository, end) = match path.split_once("/-/") {
         Some((project, _)) => (project, GITLAB_END),
@@ -38,7 +39,8 @@ pub fn find_repository(link: &str) -> Option<String> {
 /// Returns the address of a page with the commits that `to` has and `from` lacks. `None` if a commit or version is
 /// unknown.
 pub fn create_compare_url(repository: &str, from: &Release, to: &Release) -> Option<String> {
-    let (from, to) = (reference(from)?, reference(to)?);
+    let from = reference(from)?;
+    let to = reference(to)?;
     let repository = repository.trim_end_matches('/');
     let project = repository.strip_suffix(GITLAB_END);
     let repository = project.unwrap_or(repository).trim_end_matches(".git");

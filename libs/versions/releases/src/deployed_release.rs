@@ -67,7 +67,9 @@ impl DeployedRelease {
         let HistoryEntry { at, release, by, link, source } = entry;
         let version = release.as_ref().map(|release| release.label().to_owned());
         let release = release.unwrap_or_default();
-        let (environment, commit, image) = (environment.clone(), release.commit, release.image);
+        let environment = environment.clone();
+        let commit = release.commit;
+        let image = release.image;
         Self { environment, at, version, commit, image, by, link, source, rollback: false }
     }
 }

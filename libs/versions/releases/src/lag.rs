@@ -88,7 +88,8 @@ fn list_missing(
     let ran_in = |position: usize, name: &Name| releases[position].environments.contains(name);
     // Releases that never ran in the environment ahead are not missing.
     let candidates = (0..releases.len()).filter(|position| *position == newest || ran_in(*position, ahead));
-    let (lowest, highest) = (Rank::new(releases, own), Rank::new(releases, newest));
+    let lowest = Rank::new(releases, own);
+    let highest = Rank::new(releases, newest);
     match lowest.order_by_number(&highest) {
         Some(Ordering::Less) => {
             let is_between = |rank: &Rank<'_>| rank.is_newer_than(&lowest) && !rank.is_newer_than(&highest);

@@ -94,7 +94,8 @@ impl Release {
         if let (Some(own), Some(others)) = (&self.commit, &other.commit) {
             return Some(is_same_commit(own, others) && !self.is_rebuild_of(other));
         }
-        let (own, others) = (self.image_ref(), other.image_ref());
+        let own = self.image_ref();
+        let others = other.image_ref();
         if let (Some(own), Some(others)) = (own.digest, others.digest) {
             return Some(own == others);
         }
@@ -118,13 +119,15 @@ impl Release {
         if !self.is_same(earlier) {
             return false;
         }
-        let (own, others) = (self.image_ref(), earlier.image_ref());
+        let own = self.image_ref();
+        let others = earlier.image_ref();
         !own.has_other_tag(&others) && !own.has_other_digest(&others)
     }
 
     /// Returns true if `running` is known not to be this reported release.
     pub(crate) fn differs_from(&self, running: &Self) -> bool {
-        let (own, others) = (self.image_ref(), running.image_ref());
+        let own = self.image_ref();
+        let others = running.image_ref();
         if own.digest.is_some() && own.digest == others.digest {
             return false;
         }
@@ -158,7 +161,8 @@ impl Release {
     /// Adds the image of an equal release, or its tag or digest, if they are missing here. Otherwise, a release without
     /// a digest would stay equal to all later builds.
     pub(crate) fn add_missing_image(&mut self, equal: &Self) {
-        let (own, others) = (self.image_ref(), equal.image_ref());
+        let own = self.image_ref();
+        let others = equal.image_ref();
         if equal.image.is_some() && own.has_same_name(&others) {
             let repository = if own.repository.is_empty() { others.repository } else { own.repository };
             let image = ImageRef { repository, tag: own.tag.or(others.tag), digest: own.digest.or(others.digest) };
@@ -168,7 +172,8 @@ impl Release {
 
     /// Returns true if only the digests differ. With different tags, they are builds for different environments.
     fn is_rebuild_of(&self, other: &Self) -> bool {
-        let (own, others) = (self.image_ref(), other.image_ref());
+        let own = self.image_ref();
+        let others = other.image_ref();
         own.has_other_digest(&others) && !own.has_other_tag(&others)
     }
 

@@ -75,7 +75,8 @@ pub fn build_row(input: &RowInput<'_>, clock: &mut BoardClock) -> Option<Service
 pub fn list_unreported(input: &RowInput<'_>) -> Vec<(Name, HistoryEntry)> {
     let entries = input.environments.iter().filter_map(|view| {
         let (main, image) = input.find_main_workload(view, input.summary.wanted(view.name))?;
-        let (at, release) = (main.images_changed?, Release::of_image(image));
+        let at = main.images_changed?;
+        let release = Release::of_image(image);
         let is_complete = main.pods.desired > 0 && main.is_complete();
         let is_new = input.summary.last_deployment(view.name).is_none_or(|(last_at, last)| {
             at > last_at && last.is_none_or(|last| last.compare(&release) == Some(false))
@@ -229,7 +230,9 @@ fn build_reported_cell(
         }
         Some(_) => (CellState::RollingOut, format!("waiting for {label}")),
     };
-    let (version, commit, image) = (label.to_owned(), release.commit.clone(), release.image.clone());
+    let version = label.to_owned();
+    let commit = release.commit.clone();
+    let image = release.image.clone();
     let mut cell = VersionCell { state, text, version, commit, image, ..new_cell() };
     if deadline.is_some() {
         cell.wanted = Some(cell.version.clone());

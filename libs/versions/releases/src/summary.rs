@@ -81,7 +81,8 @@ pub struct ServiceSummary {
 impl ServiceSummary {
     /// Summarizes a history.
     pub fn new(history: &ServiceHistory) -> Self {
-        let (mut environments, mut known) = (BTreeMap::new(), HashMap::new());
+        let mut environments = BTreeMap::new();
+        let mut known = HashMap::new();
         for (environment, deployments) in history.deployments() {
             let mut summary = EnvironmentSummary::default();
             for entry in deployments {

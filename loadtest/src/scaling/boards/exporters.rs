@@ -36,7 +36,9 @@ impl Exporters {
         let folder = Folder::new("exporters");
         let program = testkit::cache_folder().join("bin/kube-state-metrics");
         ensure!(program.exists(), "no {} (run libs/testing/testkit/servers/install.sh --scaling)", program.display());
-        let (objects, own, nodes) = (free_port(), free_port(), free_port());
+        let objects = free_port();
+        let own = free_port();
+        let nodes = free_port();
         let mut command = Command::new(program);
         command.arg("--kubeconfig").arg(cluster.kubernetes.kubeconfig()).arg(format!("--resources={RESOURCES}"));
         command.args(["--host=127.0.0.1", "--telemetry-host=127.0.0.1"]);

@@ -120,7 +120,8 @@ impl Kubelet {
             if ready == is_ready(pod) {
                 continue;
             }
-            let (status, now) = (if ready { "True" } else { "False" }, Timestamp::now());
+            let status = if ready { "True" } else { "False" };
+            let now = Timestamp::now();
             let conditions = ["ContainersReady", "Ready"]
                 .map(|kind| json!({"type": kind, "status": status, "lastTransitionTime": now}));
             let patch = Patch::Strategic(json!({"status": {"conditions": conditions}}));
@@ -146,7 +147,8 @@ impl Kubelet {
             }})
         };
         let targets: Vec<Value> = self.running.lock().iter().map(target).collect();
-        let (path, text) = (self.folder.join(TARGETS), Value::from(targets).to_string());
+        let path = self.folder.join(TARGETS);
+        let text = Value::from(targets).to_string();
         if std::fs::read_to_string(&path).is_ok_and(|known| known == text) {
             return Ok(());
         }

@@ -14,7 +14,8 @@ impl Controller {
     /// Claims the workload of a rule if the rule sets its replicas, and reads it. Before that, makes sure that an
     /// earlier write without a response can no longer succeed.
     pub(super) async fn claim_and_read_workload(&self, rule: &NamedRule) -> Result<Workload, ClusterError> {
-        let (workloads, target) = (&self.dependencies.workloads, &rule.definition.workload);
+        let workloads = &self.dependencies.workloads;
+        let target = &rule.definition.workload;
         if self.rules.load().set.claims(rule) {
             self.invalidate_lost_write(target).await?;
         }

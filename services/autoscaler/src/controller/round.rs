@@ -72,7 +72,8 @@ impl Controller {
         if let Some(reason) = self.find_refusal(rule) {
             return self.report_problem(rule, state, &reason, true).await;
         }
-        let (began, measured_at) = (Instant::now(), Timestamp::now());
+        let began = Instant::now();
+        let measured_at = Timestamp::now();
         let measurements = measure(rules, &rule.definition, due).await;
         self.dependencies.recorder.add_measurements(due, &measurements);
         self.patterns.learn(&rule.definition, due, &measurements);
@@ -181,7 +182,9 @@ impl Controller {
             (WorkloadEvent::ScaledDown, "down")
         };
         metrics::counter!("autoscaler_steps_total", "rule" => rule.name.clone(), "direction" => direction).increment(1);
-        let (from, to, reason) = (decision.from, decision.to, &decision.reason.text);
+        let from = decision.from;
+        let to = decision.to;
+        let reason = &decision.reason.text;
         tracing::info!(rule = rule.name, %workload, from, to, reason, "scaled the workload");
         self.dependencies.workloads.write_event(workload, uid, event, &decision.to_string()).await;
     }

@@ -98,7 +98,8 @@ impl RuleGauges {
         if let Some(gauge) = values.get(metric) {
             return gauge.set(value);
         }
-        let (rule, name) = (self.rule.clone(), metric.to_owned());
+        let rule = self.rule.clone();
+        let name = metric.to_owned();
         let gauge = gauge!("autoscaler_metric_value", "rule" => rule, "metric" => name);
         gauge.set(value);
         values.insert(metric.to_owned(), gauge);

@@ -30,7 +30,8 @@ impl Controller {
         stop: CancellationToken,
     ) {
         let Some(rule) = rules.set.rules.get(&name) else { return };
-        let (state, mut due) = (self.state_of(&name), first);
+        let state = self.state_of(&name);
+        let mut due = first;
         while !stop.is_cancelled() {
             let began = Instant::now();
             // Boxed, because the future is large and most rules are idle most of the time.

@@ -38,7 +38,8 @@ pub async fn list_decisions(
     Query(period): Query<Period>,
 ) -> Result<Json<Vec<RecordedDecision>>, HttpError> {
     require_scope_or_admin(&caller, Scope::Read)?;
-    let (found, start) = (autoscaler.find_rule(&caller, &name)?, period.start()?);
+    let found = autoscaler.find_rule(&caller, &name)?;
+    let start = period.start()?;
     let is_own = |one: &RecordedDecision| one.rule == found.name;
     let mut decisions = autoscaler.0.dependencies.recorder.read_decisions(start, MAX_DECISIONS, is_own).await?;
     if decisions.is_empty() {

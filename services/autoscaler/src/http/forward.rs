@@ -50,7 +50,8 @@ async fn forward(autoscaler: &Autoscaler, leader: &str, request: Request) -> Res
         tracing::warn!(leader, %error, "could not forward a request to the leader");
         HttpError::unavailable("the replica that scales does not answer; try again")
     })?;
-    let (status, headers) = (answer.status(), copy_headers(answer.headers(), &RESPONSE_HEADERS));
+    let status = answer.status();
+    let headers = copy_headers(answer.headers(), &RESPONSE_HEADERS);
     Ok((status, headers, Body::from_stream(answer.bytes_stream())).into_response())
 }
 

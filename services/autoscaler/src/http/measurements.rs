@@ -44,7 +44,8 @@ pub async fn list_measurements(
     Query(period): Query<Period>,
 ) -> Result<Json<Vec<MeasurementSeries>>, HttpError> {
     require_scope_or_admin(&caller, Scope::Read)?;
-    let (found, start) = (autoscaler.find_rule(&caller, &name)?, period.start()?);
+    let found = autoscaler.find_rule(&caller, &name)?;
+    let start = period.start()?;
     let metrics = &found.rule().definition.metrics;
     let queries: Vec<_> = metrics.iter().filter_map(|metric| Some((metric, &metric.inputs.first()?.query))).collect();
     let is_wanted = |query: &scaling::Query| queries.iter().any(|&(_, wanted)| **wanted == *query);
@@ -52,7 +53,8 @@ pub async fn list_measurements(
     let width = Timestamp::now().duration_since(start) / MAX_POINTS;
     let series = queries.iter().map(|(metric, query)| {
         let values = recording.measurements(query).filter(|(at, _)| *at >= start);
-        let (name, unit) = (metric.name.clone(), metric.unit.clone());
+        let name = metric.name.clone();
+        let unit = metric.unit.clone();
         MeasurementSeries { name, unit, points: reduce_points(values, width) }
     });
     Ok(Json(series.collect()))

@@ -33,7 +33,8 @@ pub async fn list_recent_decisions(
     Query(period): Query<Period>,
 ) -> Result<Json<Vec<RecordedDecision>>, HttpError> {
     require_scope_or_admin(&caller, Scope::Read)?;
-    let (rules, start) = (autoscaler.controller()?.rules(), period.start()?);
+    let rules = autoscaler.controller()?.rules();
+    let start = period.start()?;
     let is_visible = |decision: &RecordedDecision| {
         let rule = rules.set.rules.get(&decision.rule);
         rule.is_some_and(|rule| may_see(&caller, rule))

@@ -70,7 +70,8 @@ pub async fn replay_rules(
 ) -> Result<Json<Vec<ReplayReport>>, HttpError> {
     require_scope_or_admin(&caller, Scope::Read)?;
     let since = parse_start(Some(options.since.as_deref().unwrap_or("7d")))?;
-    let (start_up, controller) = (options.start_up()?, autoscaler.controller()?);
+    let start_up = options.start_up()?;
+    let controller = autoscaler.controller()?;
     let body = read_body(request).await?;
     let tenant = (!caller.scopes.contains(&Scope::Admin)).then_some(&*caller.tenant);
     let set = controller.rules().set.parse_replay_rules(&body, tenant).map_err(|problems| {

@@ -7,7 +7,8 @@ use crate::{controller::Controller, rules::NamedRule};
 
 /// Describes the current state of a rule.
 pub fn describe_rule(controller: &Controller, rule: &NamedRule) -> RuleStatus {
-    let (now, latest) = (Timestamp::now(), controller.state_of(&rule.name).latest());
+    let now = Timestamp::now();
+    let latest = controller.state_of(&rule.name).latest();
     let memory = controller.memories().get(&rule.name);
     let metrics = latest.decision.as_ref().map_or(&[][..], |recorded| recorded.decision.metrics.as_slice());
     RuleStatus {

@@ -30,7 +30,8 @@ struct SeenLease {
 impl Candidate {
     /// Waits until the Lease is free, and acquires it.
     pub(super) async fn acquire_lease(&self, name: &LeaseName) -> Lease {
-        let (mut seen, mut last_error) = (None, None);
+        let mut seen = None;
+        let mut last_error = None;
         loop {
             match self.try_acquire(name, &mut seen).await {
                 Ok(Some(lease)) => return lease,

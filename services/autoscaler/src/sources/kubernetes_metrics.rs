@@ -109,7 +109,8 @@ impl KubernetesMetrics {
 
     /// Computes the measure of a query from the pods that a HorizontalPodAutoscaler would count.
     fn summarize(&self, query: &Query, pods: &[Pod], metrics: &[PodMetrics]) -> Result<Measurement, SourceError> {
-        let (resource, measure) = (Resource::parse(query.setting("resource")), query.setting("measure"));
+        let resource = Resource::parse(query.setting("resource"));
+        let measure = query.setting("measure");
         let running: HashMap<&str, &Pod> =
             pods.iter().filter(|pod| pod.is_running()).map(|pod| (pod.name(), pod)).collect();
         if running.is_empty() {
@@ -126,7 +127,8 @@ impl KubernetesMetrics {
             return Err(SourceError::NoData("all pods with metrics are still starting".to_owned()));
         }
         let used = counted.iter().map(|(_, metrics)| metrics.usage(resource)).sum::<Result<f64, _>>()?;
-        let (count, ready) = (counted.len(), running.values().filter(|pod| pod.is_ready()).count());
+        let count = counted.len();
+        let ready = running.values().filter(|pod| pod.is_ready()).count();
         let value = match measure {
             // A ready pod without recent metrics counts as an average one. A smaller total would look like less load.
             "total" => return Ok(Measurement::of(used / count as f64 * count.max(ready) as f64)),

@@ -75,7 +75,8 @@ fn create(settings: SourceSettings) -> Result<Arc<dyn Source>, SourceError> {
 #[async_trait]
 impl Source for RabbitMq {
     async fn measure(&self, query: &Query) -> Result<Measurement, SourceError> {
-        let (pattern, property) = (query.setting("queue"), QueueProperty::parse(query.setting("measure")));
+        let pattern = query.setting("queue");
+        let property = QueueProperty::parse(query.setting("measure"));
         let queues = self.list_queues(vhost(query), property.is_rate()).await?;
         let matching = select_queues(&queues, pattern, property.is_rate())?;
         if matching.is_empty() {

@@ -134,7 +134,8 @@ impl OpenSource {
         let factory = factories.iter().find(|factory| factory.source_type.name == definition.source_type);
         let type_name = definition.source_type;
         let settings = SourceSettings::new(definition, owner, connections);
-        let (credentials, timeout) = (settings.credentials().clone(), settings.timeout());
+        let credentials = settings.credentials().clone();
+        let timeout = settings.timeout();
         let created: Result<Arc<dyn Source>, _> = match factory {
             Some(factory) if credentials.contains(URL_KEY) => Ok(Arc::new(ReferencedSource::new(*factory, settings))),
             Some(factory) => (factory.create)(settings),

@@ -34,7 +34,8 @@ impl SourceSettings {
             SourceOwner::Administrator => AddressGuard::AllowAll,
             SourceOwner::Tenant { .. } => AddressGuard::PublicOnly(connections.tenant_hosts.clone()),
         };
-        let (namespace, cluster) = (connections.own_namespace.clone(), connections.cluster.clone());
+        let namespace = connections.own_namespace.clone();
+        let cluster = connections.cluster.clone();
         let username = definition.settings.get("username").map_or("", String::as_str);
         let credentials = Credentials::new(definition.credentials, owner, namespace, cluster).with_username(username);
         let credentials = Arc::new(credentials);

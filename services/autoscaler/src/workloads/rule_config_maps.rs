@@ -37,7 +37,8 @@ impl Workloads {
         let all = [ALL_NAMESPACES.to_owned()];
         let namespaces: &[String] = if self.namespaces.is_empty() { &all } else { &self.namespaces };
         let lists = join_all(namespaces.iter().map(|namespace| self.list_rules_in(namespace))).await;
-        let (mut config_maps, mut errors) = (Vec::new(), ListErrors::new());
+        let mut config_maps = Vec::new();
+        let mut errors = ListErrors::new();
         for (namespace, list) in namespaces.iter().zip(lists) {
             match list {
                 Ok(found) => config_maps.extend(found),

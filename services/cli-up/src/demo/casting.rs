@@ -29,7 +29,8 @@ const RETRY_TIME: Duration = Duration::from_secs(10);
 /// Casts ballots in both sample contests.
 pub async fn run(client: &Client) {
     let client = client.clone().retry_for(RETRY_TIME);
-    let (bands, olympics) = (samples::bands(), samples::olympics());
+    let bands = samples::bands();
+    let olympics = samples::olympics();
     tokio::join!(
         cast_ballots(&client, &bands, VOTES_PER_REQUEST),
         cast_ballots(&client, &olympics, SCORES_PER_REQUEST)
@@ -41,7 +42,8 @@ async fn cast_ballots(client: &Client, definition: &Definition, per_request: usi
     let mut ticks = interval(REQUEST_INTERVAL);
     // After the computer slept, missed ballots are not made up for.
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
-    let (end, mut is_logged) = (Instant::now() + MAX_DURATION, false);
+    let end = Instant::now() + MAX_DURATION;
+    let mut is_logged = false;
     while ticks.tick().await < end {
         let request: Value = ballots.by_ref().take(per_request).collect();
         if let Err(error) = client.cast(&definition.name, request.to_string().into_bytes()).await

@@ -85,7 +85,8 @@ impl Board {
             self.counted.pop_front();
         }
         let (Some((then, before)), Some((_, counted))) = (self.counted.front(), self.counted.back()) else { return 0 };
-        let (more, millis) = (counted.saturating_sub(*before), now.duration_since(*then).as_millis().max(1));
+        let more = counted.saturating_sub(*before);
+        let millis = now.duration_since(*then).as_millis().max(1);
         u64::try_from((u128::from(more) * 1_000 + millis / 2) / millis).unwrap_or(u64::MAX)
     }
 }
@@ -134,7 +135,8 @@ fn count_logged_lines() -> u64 {
 }
 
 async fn read_lines(boards: &mut [Board], client: &Client) -> Vec<String> {
-    let (columns, mut lines) = (terminal_width(), Vec::new());
+    let columns = terminal_width();
+    let mut lines = Vec::new();
     for board in boards {
         lines.extend(board.read_line(client, columns).await);
     }

@@ -61,7 +61,8 @@ spec:
 /// Deploys versions until the demo has lasted for [`MAX_DURATION`], somebody deletes the task, or a request fails.
 pub async fn run(client: &Client, settings: &versions::Config) {
     let client = client.clone().retry_for(RETRY_TIME);
-    let (environments, end) = (list_environments(settings), Instant::now() + MAX_DURATION);
+    let environments = list_environments(settings);
+    let end = Instant::now() + MAX_DURATION;
     while Instant::now() < end {
         match deploy_next(&client, &environments).await {
             Ok(true) => sleep(PAUSE).await,
@@ -117,7 +118,8 @@ fn is_deleted(task: &TaskStatus) -> bool {
 /// Returns the reports about a new version: the first environment gets it, and each further one an older version. A new
 /// demo also reports earlier deployments.
 fn list_reports(environments: &[Name], newest: Revision, is_new: bool, now: Timestamp) -> Vec<ReportBody> {
-    let (mut reports, oldest) = (vec![], if is_new { EARLIER_VERSIONS } else { 0 });
+    let mut reports = vec![];
+    let oldest = if is_new { EARLIER_VERSIONS } else { 0 };
     for age in 0..=oldest {
         let at = now - SignedDuration::from_hours(HOURS_PER_VERSION * i64::from(age));
         let versions = (0..).map(|place| newest.saturating_sub(age + place * LAG)).take_while(|version| *version > 0);

@@ -40,7 +40,8 @@ pub(super) async fn store_secrets(
     Path((tenant, id)): Path<(TenantName, TaskId)>,
     request: Request,
 ) -> Result<(), HttpError> {
-    let (key, body) = (TaskKey { tenant, id }, read_body(request).await?);
+    let key = TaskKey { tenant, id };
+    let body = read_body(request).await?;
     let invalid = |_| HttpError::bad_request("invalid-json", "expected a JSON object with texts");
     let SecretValues(values) = serde_json::from_slice(&body).map_err(invalid)?;
     let secrets = SealedSecrets { names: values.into_keys().collect(), sealed: api.servers.seal(&key, body.into()) };

@@ -60,7 +60,8 @@ pub(super) async fn read_upload_state(
     Query(query): Query<StateQuery>,
 ) -> Result<Json<UploadState>, HttpError> {
     let uploads = api.open_uploads(&tenant)?;
-    let (upload, limit) = (read_list(&uploads, &id).await?, api.read_storage_limit(&tenant).await?);
+    let upload = read_list(&uploads, &id).await?;
+    let limit = api.read_storage_limit(&tenant).await?;
     let state = uploads.measure(&id, &upload, limit).await.map_err(convert_error)?;
     let tasks = uploads.list_tasks().await.map_err(storage_unavailable)?;
     let others = tasks.iter().filter_map(|task| task.parse().ok()).filter(|task| Some(*task) != query.task);

@@ -191,7 +191,10 @@ impl StepHandler {
                 session.finding_edits().with_rules(WriteRules { keep_claim_sizes: true, ..WriteRules::default() });
             let mut observation = session.check(rendered).await?;
             if has_stale_write(&observation) {
-                let (context, servers, history, session) = (&self.context, &self.servers, &history, &session);
+                let context = &self.context;
+                let servers = &self.servers;
+                let history = &history;
+                let session = &session;
                 let applier = RevisionApplier { context, servers, history, session, key, revision: command.revision };
                 match applier.apply_again(rendered).await {
                     // For example because of an edit, which the observation names.

@@ -92,7 +92,8 @@ async fn read_files<T: Send + 'static>(
 }
 
 fn read_view(run: &RunFolder) -> pieces::Result<RunView> {
-    let (status, mut buffer) = (run.read_status()?, vec![0; PREVIEW_BYTES + 1]);
+    let status = run.read_status()?;
+    let mut buffer = vec![0; PREVIEW_BYTES + 1];
     let mut preview = io::Cursor::new(&mut buffer[..]);
     if status.phase.has_ended() && status.output_bytes > 0 && status.total <= MAX_PREVIEWED_PIECES {
         // Ends with an error when the buffer is full.
@@ -130,7 +131,8 @@ pub async fn show_changes(
 ) -> Result<(HeaderMap, Markup), PageError> {
     let run = runs.find(&reader.client, &key).await?;
     let view = read_files(move || read_view(&run)).await?;
-    let (name, phase) = (&view.status.name, view.status.phase);
+    let name = &view.status.name;
+    let phase = view.status.phase;
     let headers = [
         // A run that has ended may start again.
         (PAUSE_HEADER, HeaderValue::from_static(if phase.has_ended() { "3000" } else { "400" })),

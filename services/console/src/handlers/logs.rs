@@ -151,7 +151,8 @@ impl LogStream {
     /// Waits for new lines, and returns all that arrive within a moment. `None` ends the stream, and the browser
     /// reconnects.
     async fn next_lines(&mut self) -> Option<Vec<String>> {
-        let (mut batch, mut until) = (Vec::new(), self.end);
+        let mut batch = Vec::new();
+        let mut until = self.end;
         while let Some(lines) = &mut self.lines {
             let next = tokio::select! {
                 () = self.stopping.cancelled() => return None,

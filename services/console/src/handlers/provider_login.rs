@@ -115,8 +115,8 @@ fn find_callback(service: &ConsoleService, headers: &HeaderMap) -> String {
 }
 
 fn create_cookie(service: &ConsoleService, content: &str, seconds: u32) -> HeaderValue {
-    let (content, secure) =
-        (utf8_percent_encode(content, NON_ALPHANUMERIC), if service.secure_cookie { "; Secure" } else { "" });
+    let content = utf8_percent_encode(content, NON_ALPHANUMERIC);
+    let secure = if service.secure_cookie { "; Secure" } else { "" };
     let text = format!("{COOKIE}={content}; HttpOnly; SameSite=Lax; Path=/login; Max-Age={seconds}{secure}");
     HeaderValue::from_str(&text).expect("it is escaped")
 }

@@ -41,7 +41,8 @@ pub struct BoardQuery {
 
 impl BoardQuery {
     fn selection(&self) -> BoardSelection {
-        let (environments, search) = (self.environment.trim().to_owned(), self.search.trim().to_owned());
+        let environments = self.environment.trim().to_owned();
+        let search = self.search.trim().to_owned();
         BoardSelection { environments, search, problems: self.problems, drift: self.drift }
     }
 }
@@ -126,7 +127,8 @@ impl BoardStream {
                 continue;
             };
             self.asked.after = unquote(&tag);
-            let (tag, number) = (self.asked.after.clone(), self.asked.page);
+            let tag = self.asked.after.clone();
+            let number = self.asked.page;
             return Some(BoardPage { board, tag, selection, number, now: Timestamp::now() });
         }
     }
@@ -145,7 +147,8 @@ async fn read_service(client: &Client, name: &str) -> Result<ServiceDetails, Pag
         client.version_history(name, HISTORY_LENGTH),
         client.versions(&selection),
     );
-    let (history, environments) = (history?, board?.environments);
+    let history = history?;
+    let environments = board?.environments;
     let service = match (service, name.parse()) {
         // A service that was removed everywhere is not on the board, but has a history.
         (Err(error), Ok(name)) if error.status() == Some(404) => {

@@ -74,7 +74,8 @@ pub(super) async fn read_preview(client: &Client, task: &TaskStatus) -> Option<R
 
 async fn load_preview(client: &Client, id: &str) -> Result<ResultPreview, Error> {
     let result = client.get_result(id).await?;
-    let (name, bytes) = (result.name.clone(), result.bytes);
+    let name = result.name.clone();
+    let bytes = result.bytes;
     let content = if find_type(&PICTURE_TYPES, &result).is_some() {
         if bytes.is_some_and(|bytes| bytes > MAX_PICTURE_BYTES) {
             PreviewContent::Hidden
@@ -94,7 +95,8 @@ async fn read_text(result: ComputationResult) -> Result<Option<String>, Error> {
     if result.bytes.is_some_and(|bytes| bytes > MAX_TEXT_BYTES as u64) {
         return Ok(None);
     }
-    let (mut content, mut parts) = (Vec::new(), result.into_stream());
+    let mut content = Vec::new();
+    let mut parts = result.into_stream();
     while let Some(part) = parts.try_next().await? {
         content.extend(part);
         // The size is not always known in advance.

@@ -134,7 +134,8 @@ async fn read_parts(
 ) -> Result<Vec<(String, InputFile)>, Problem> {
     let mut inputs = Vec::new();
     while let Some(part) = multipart.next_field().await.map_err(|error| explain_unreadable(&error, max_bytes))? {
-        let (name, file_name) = (part.name().unwrap_or_default().to_owned(), part.file_name().map(str::to_owned));
+        let name = part.name().unwrap_or_default().to_owned();
+        let file_name = part.file_name().map(str::to_owned);
         // A browser sends an empty part if no file was selected.
         form.input_names.extend(file_name.clone().filter(|file_name| !file_name.is_empty()));
         let content = part.bytes().await.map_err(|error| explain_unreadable(&error, max_bytes))?;
@@ -193,7 +194,8 @@ fn read_computation(form: &RunForm, inputs: Vec<InputFile>) -> Result<Computatio
 
 /// Returns a part, with an image of its own if the form names one.
 fn read_part(form: &RunForm, name: &str) -> Part {
-    let (arguments, image) = (form.text(name).trim(), form.text(&format!("{name}_image")).trim());
+    let arguments = form.text(name).trim();
+    let image = form.text(&format!("{name}_image")).trim();
     match split_arguments(arguments) {
         Ok(args) if !image.is_empty() => {
             Part::Container(PartContainer { image: image.to_owned(), args, ..PartContainer::default() })

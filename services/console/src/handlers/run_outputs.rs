@@ -119,7 +119,8 @@ pub(super) fn decode_preview(bytes: &[u8]) -> Option<String> {
 pub(super) async fn read_run(client: &Client, task: &TaskStatus) -> Option<RunView> {
     let status = tokio::time::timeout(RESULT_TIMEOUT, client.find_progress(task)).await.ok()?.ok()??;
     let read_output = async {
-        let (mut bytes, id) = (vec![], task.id.to_string());
+        let mut bytes = vec![];
+        let id = task.id.to_string();
         let mut parts = client.get_run_output(&id, RunOutput::Text).await.ok()?.into_stream();
         while bytes.len() <= PREVIEW_BYTES
             && let Some(part) = parts.try_next().await.ok()?

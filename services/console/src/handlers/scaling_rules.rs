@@ -55,7 +55,8 @@ pub struct RuleQuery {
 }
 
 async fn read_rule(reader: &PageReader, name: &str, period: Period) -> Result<RuleDetails, PageError> {
-    let (client, since) = (&reader.client, period.as_str());
+    let client = &reader.client;
+    let since = period.as_str();
     let (rule, decisions, series) = tokio::try_join!(
         client.scaling_rule(name),
         client.scaling_decisions(name, since),

@@ -45,8 +45,11 @@ pub async fn stream_changes(
 ) -> Result<Response, PageError> {
     let status = reader.client.get_status(&id).await?;
     let last = headers.get("last-event-id").and_then(|v| v.to_str().ok()?.parse().ok());
-    let (known, chosen) = (last.or(asked.after), asked.object_choice());
-    let (client, stopping, details) = (reader.client, service.stopping, TaskDetails::default());
+    let known = last.or(asked.after);
+    let chosen = asked.object_choice();
+    let client = reader.client;
+    let stopping = service.stopping;
+    let details = TaskDetails::default();
     let stream = TaskStream { client, stopping, status, details, known, chosen };
     Ok(bootstrap::http::stream_events(stream, |mut stream| async move {
         stream.wait_for_change().await?;
@@ -66,7 +69,8 @@ impl TaskStream {
     async fn wait_for_change(&mut self) -> Option<()> {
         while self.known == Some(self.status.version) {
             let known = self.status.version;
-            let (client, id) = (&self.client, self.status.id.to_string());
+            let client = &self.client;
+            let id = self.status.id.to_string();
             let asked = async {
                 tokio::join!(client.wait_for_status(&id, known, LONG_POLL), tokio::time::sleep(MIN_EVENT_INTERVAL)).0
             };

@@ -36,7 +36,8 @@ impl ListQuery {
 }
 
 async fn read_tasks(reader: &PageReader, asked: ListQuery) -> Result<TaskList, PageError> {
-    let (state, name) = (asked.parsed_state(), asked.name.trim().to_owned());
+    let state = asked.parsed_state();
+    let name = asked.name.trim().to_owned();
     let wanted =
         TaskFilter { state: state.map(State::as_str), name: Some(name.as_str()).filter(|name| !name.is_empty()) };
     let page = reader.client.list_tasks(wanted, asked.cursor.as_deref(), PAGE_SIZE).await?;

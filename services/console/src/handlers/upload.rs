@@ -136,10 +136,11 @@ fn show_failure(form: UploadForm, error: Error, reader: &PageReader) -> Response
 /// Reads `name`, `text` and the options of the revision into the form, and returns the chosen `files`. Reads all parts
 /// even if a file is not text, so that the form keeps the rest.
 async fn read_form(mut multipart: Multipart, form: &mut UploadForm) -> Result<Vec<SourceFile>, Vec<Problem>> {
-    let (mut chosen, mut problems) = (Vec::new(), Vec::new());
+    let mut chosen = Vec::new();
+    let mut problems = Vec::new();
     while let Some(field) = multipart.next_field().await.map_err(form_problem)? {
-        let (field_name, file_name) =
-            (field.name().unwrap_or_default().to_owned(), field.file_name().unwrap_or_default().to_owned());
+        let field_name = field.name().unwrap_or_default().to_owned();
+        let file_name = field.file_name().unwrap_or_default().to_owned();
         let bytes = field.bytes().await.map_err(form_problem)?;
         // A browser sends an empty part if no file was selected.
         form.file_names.extend(Some(file_name.clone()).filter(|file_name| !file_name.is_empty()));

@@ -130,7 +130,8 @@ fn is_integer(field: &BallotField) -> bool {
 }
 
 fn render_filter(log: &BallotLog, field: &BallotField) -> Markup {
-    let (name, value) = (field.name.as_str(), log.filter_value(&field.name));
+    let name = field.name.as_str();
+    let value = log.filter_value(&field.name);
     let title = log.definition.caption_field(name);
     let values = field.field_type.values().iter().map(|v| (v.as_str(), v.as_str())).collect::<Vec<_>>();
     html! {

@@ -88,7 +88,8 @@ fn revision_links(task: &TaskStatus, shown: Revision) -> Markup {
 
 /// Splits texts into pages. A text that is longer than a page has parts on several ones.
 fn split_into_pages<'a>(texts: impl Iterator<Item = &'a str>) -> Vec<Vec<TextPart<'a>>> {
-    let (mut pages, mut room) = (Vec::<Vec<TextPart<'a>>>::new(), 0);
+    let mut pages = Vec::<Vec<TextPart<'a>>>::new();
+    let mut room = 0;
     for (index, text) in texts.enumerate() {
         for (number, text) in cut_text(text).into_iter().enumerate() {
             let part = TextPart { index, text, is_continued: number > 0 };
@@ -107,7 +108,8 @@ fn split_into_pages<'a>(texts: impl Iterator<Item = &'a str>) -> Vec<Vec<TextPar
 
 /// Cuts a text into parts that fit on a page, between lines where possible.
 fn cut_text(text: &str) -> Vec<&str> {
-    let (mut parts, mut rest) = (vec![], text);
+    let mut parts = vec![];
+    let mut rest = text;
     while rest.len() > PAGE_BYTES {
         let end = rest.floor_char_boundary(PAGE_BYTES);
         let end = rest[..end].rfind('\n').map_or(end, |line_end| line_end + 1);

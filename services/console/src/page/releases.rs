@@ -84,7 +84,8 @@ fn build_url(path: &str, selection: &BoardSelection, number: usize) -> String {
 
 /// Renders the board.
 pub fn releases(page: &BoardPage, is_simulated: bool, signed_in: Option<&str>) -> Markup {
-    let (changes, events) = (page.live_url("/changes/releases"), page.live_url("/changes/releases/events"));
+    let changes = page.live_url("/changes/releases");
+    let events = page.live_url("/changes/releases/events");
     let content = html! {
         h1 { "Versions" }
         (super::render_simulation_note(is_simulated))
@@ -134,7 +135,8 @@ fn count_problems(board: &VersionBoard) -> usize {
 
 /// Renders the live part of the board.
 pub fn releases_live(page: &BoardPage) -> Markup {
-    let (all, problems) = (page.board.services.len(), count_problems(&page.board));
+    let all = page.board.services.len();
+    let problems = count_problems(&page.board);
     html! {
         @if all == 0 { (render_empty(page)) } @else {
             p #summary {

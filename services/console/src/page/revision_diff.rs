@@ -104,13 +104,15 @@ fn render_line(line: &DiffLine) -> Markup {
 }
 
 fn compare_revisions(old: &Rendered, new: &Rendered) -> Vec<DifferingObject> {
-    let (old, new) = (format_objects(old), format_objects(new));
+    let old = format_objects(old);
+    let new = format_objects(new);
     let deadline = Instant::now() + TIMEOUT;
     let names: BTreeSet<_> = old.keys().chain(new.keys()).collect();
     let differing = names.into_iter().filter(|name| old.get(*name) != new.get(*name));
     let mut room = PageRoom { lines: MAX_LINES, bytes: MAX_BYTES };
     let compare = |name: &String| {
-        let (before, after) = (old.get(name), new.get(name));
+        let before = old.get(name);
+        let after = new.get(name);
         let change = match (before, after) {
             (None, _) => "added",
             (_, None) => "removed",
@@ -148,7 +150,9 @@ impl PageRoom {
 fn format_objects(rendered: &Rendered) -> BTreeMap<String, String> {
     let name = |object: &RenderedObject| {
         let value = |pointer| object.manifest.pointer(pointer).and_then(|value| value.as_str()).unwrap_or_default();
-        let (kind, namespace, name) = (value("/kind"), value("/metadata/namespace"), value("/metadata/name"));
+        let kind = value("/kind");
+        let namespace = value("/metadata/namespace");
+        let name = value("/metadata/name");
         if namespace.is_empty() { format!("{kind}/{name}") } else { format!("{kind}/{name} in {namespace}") }
     };
     rendered.objects.iter().map(|object| (name(object), manifests::to_yaml(&object.manifest))).collect()

@@ -196,7 +196,8 @@ fn render_text(form: &RunForm, input: &TextInput) -> Markup {
 }
 
 fn render_workers(form: &RunForm) -> Markup {
-    let (invalid, description) = (form.mark_invalid("workers"), form.description_ids("workers"));
+    let invalid = form.mark_invalid("workers");
+    let description = form.description_ids("workers");
     html! {
         fieldset {
             legend { "Number of workers" }

@@ -35,7 +35,8 @@ impl TablePage {
 
     /// Describes which rows the page has, for example `the first 20 of 25`. `None` if it has all.
     pub fn describe(self) -> Option<String> {
-        let (start, end) = (self.number * self.size, (self.number * self.size + self.size).min(self.total));
+        let start = self.number * self.size;
+        let end = (self.number * self.size + self.size).min(self.total);
         let number = |rows: usize| super::format_number(rows as u64);
         let rows = if start == 0 {
             format!("the first {}", number(end))

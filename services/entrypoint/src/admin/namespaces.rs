@@ -176,7 +176,9 @@ impl EntrypointService {
 
     /// Claims the namespaces again, and withdraws those that another tenant has claimed in the meantime.
     async fn verify_claims(&self, tenant: &Tenant) -> Result<(), HttpError> {
-        let (records, mut stored, mut lost) = (&self.context.records, tenant.clone(), None);
+        let records = &self.context.records;
+        let mut stored = tenant.clone();
+        let mut lost = None;
         while !stored.namespaces.is_empty() {
             match self.claim_namespaces(&stored).await {
                 Ok(()) => break,

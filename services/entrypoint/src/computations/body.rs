@@ -105,9 +105,12 @@ pub async fn read_computation(request: Request) -> Result<SentComputation, HttpE
         return parse_computation(content_type, read_body(request).await?, vec![], None).await;
     }
     let mut parts = open_multipart(request).await?;
-    let (mut json, mut files, mut secrets) = (None, vec![], None);
+    let mut json = None;
+    let mut files = vec![];
+    let mut secrets = None;
     while let Some(part) = parts.next_field().await.map_err(|e| malformed_multipart(&e))? {
-        let (field, file_name) = (part.name().unwrap_or_default().to_owned(), part.file_name().map(str::to_owned));
+        let field = part.name().unwrap_or_default().to_owned();
+        let file_name = part.file_name().map(str::to_owned);
         let content = part.bytes().await.map_err(|e| malformed_multipart(&e))?;
         let role = FILE_PARTS.into_iter().find(|(name, _)| *name == field).map(|(_, role)| role);
         match role.zip(file_name) {

@@ -23,7 +23,8 @@ use crate::EntrypointService;
 
 /// Returns the upload of attached files, and the content of each part.
 pub fn list_attached(files: &[AttachedFile]) -> (FileUpload, HashMap<String, Bytes>) {
-    let (mut upload, mut parts) = (FileUpload::default(), HashMap::new());
+    let mut upload = FileUpload::default();
+    let mut parts = HashMap::new();
     for AttachedFile { path, role, content } in files {
         let own: Vec<_> =
             content.chunks(PART_BYTES as usize).map(|part| (digest_bytes(part), content.slice_ref(part))).collect();
@@ -136,7 +137,8 @@ impl EntrypointService {
 
     /// Returns what the tenant's namespace allows a pod. Empty while the cluster does not answer: the task waits for it.
     async fn read_limits(&self, place: Place<'_>) -> PodLimits {
-        let (path, query) = (["limits", place.tenant.name.as_str()], [("target", place.target)]);
+        let path = ["limits", place.tenant.name.as_str()];
+        let query = [("target", place.target)];
         let read = async {
             bootstrap::read_answer(self.applier.call_storage(Method::GET, &path, &query, Bytes::new()).await?).await
         };
@@ -196,7 +198,8 @@ impl EntrypointService {
         mut parts: HashMap<String, Bytes>,
         task: Option<TaskId>,
     ) -> Result<UploadState, HttpError> {
-        let (list, name) = (serde_json::to_vec(upload).expect("an upload has no maps"), tenant.name.as_str());
+        let list = serde_json::to_vec(upload).expect("an upload has no maps");
+        let name = tenant.name.as_str();
         let answer = self.applier.call_storage(Method::POST, &["uploads", name], &[], list.into()).await?;
         let state: UploadState = bootstrap::read_answer(answer).await?;
         for (part, content) in state.missing.iter().filter_map(|part| parts.remove_entry(part)) {

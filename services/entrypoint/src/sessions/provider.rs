@@ -190,7 +190,8 @@ impl Connection<'_> {
     pub fn begin_in_browser(&self, redirect: String) -> Result<BrowserLogin, HttpError> {
         let (challenge, verifier) = PkceCodeChallenge::new_random_sha256();
         let verifier = verifier.into_secret();
-        let (state, nonce) = (derive_value("state", &verifier), derive_value("nonce", &verifier));
+        let state = derive_value("state", &verifier);
+        let nonce = derive_value("nonce", &verifier);
         let flow = oidc::CoreAuthenticationFlow::AuthorizationCode;
         let request = self.client.authorize_url(flow, || CsrfToken::new(state), || Nonce::new(nonce));
         let request = request.add_scopes(self.provider.list_scopes()).set_pkce_challenge(challenge);

@@ -30,7 +30,8 @@ const FINISH_TIME: Duration = Duration::from_secs(15);
 pub async fn renew_regularly(sessions: Option<Sessions>, shutdown: CancellationToken) {
     let Some(sessions) = sessions else { return };
     let pause = (sessions.check_time / 10).min(Duration::from_mins(1));
-    let (states, service) = (&sessions.context.states, sessions.context.service);
+    let states = &sessions.context.states;
+    let service = sessions.context.service;
     loop {
         let lease = states.acquire_lease(&ServiceLease::Logins.key(), service, pause + FINISH_TIME).await;
         // Without the state store, replicas may renew a login twice, which is better than not at all.
@@ -78,7 +79,8 @@ impl Sessions {
         let now = Timestamp::now();
         let mut logins = self.context.records.list_logins().await?;
         logins.sort_by_key(|login| std::cmp::Reverse(login.ends));
-        let (mut counts, mut due) = (HashMap::<String, usize>::new(), vec![]);
+        let mut counts = HashMap::<String, usize>::new();
+        let mut due = vec![];
         for login in logins {
             let count = counts.entry(login.subject.clone()).or_default();
             *count += 1;

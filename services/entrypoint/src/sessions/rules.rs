@@ -61,7 +61,8 @@ impl TryFrom<String> for GroupRule {
             let (people, rights) = text.rsplit_once('=')?;
             let (tenant, scopes) = rights.split_once(':')?;
             let scopes = scopes.split('+').map(|name| serde_json::from_value(name.trim().into()).ok());
-            let (tenant, scopes) = (tenant.trim().parse().ok()?, scopes.collect::<Option<_>>()?);
+            let tenant = tenant.trim().parse().ok()?;
+            let scopes = scopes.collect::<Option<_>>()?;
             Some(Self { people: People::parse(people.trim())?, tenant, scopes })
         };
         parse().ok_or_else(|| {

@@ -71,7 +71,8 @@ impl EntrypointService {
         if cost < budget as f64 {
             return Ok(None);
         }
-        let (cost, budget) = (format_cost(cost, &self.currency), format_cost(budget as f64, &self.currency));
+        let cost = format_cost(cost, &self.currency);
+        let budget = format_cost(budget as f64, &self.currency);
         Ok(Some(format!("tenant `{}` has used {cost} of its monthly budget of {budget}", tenant.name)))
     }
 }

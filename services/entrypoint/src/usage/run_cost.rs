@@ -15,7 +15,8 @@ impl EntrypointService {
     /// Returns what the pods of the run's latest revision have reserved; `None` if nothing is known.
     pub(crate) async fn read_run_cost(&self, run: &FoundRun, status: &RunStatus) -> Option<RunCost> {
         let duration = SignedDuration::try_from_secs_f64(status.seconds).ok()?.checked_add(WIND_DOWN_TIME)?;
-        let (from, to) = (find_day(status.started()), find_day(status.started().checked_add(duration).ok()?));
+        let from = find_day(status.started());
+        let to = find_day(status.started().checked_add(duration).ok()?);
         let mut row = UsageRow::default();
         let add = |share: &Share| {
             if share.task == run.key.id && share.revision == run.revision {

@@ -126,7 +126,8 @@ impl ActiveContest {
 
     /// Returns the current state by this process's clock.
     pub fn current_state(&self) -> ContestState {
-        let (known, now) = (self.gate.load(), Timestamp::now());
+        let known = self.gate.load();
+        let now = Timestamp::now();
         if known.valid_until.is_none_or(|until| now < until) {
             return known.state;
         }

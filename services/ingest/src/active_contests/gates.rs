@@ -67,7 +67,8 @@ impl ActiveContests {
     pub(super) async fn follow_gates(&self, shutdown: &CancellationToken) {
         let mut reads = tokio::time::interval(REFRESH_INTERVAL);
         reads.set_missed_tick_behavior(MissedTickBehavior::Delay);
-        let (mut last_began, mut resumed_at) = (self.gates.created, None);
+        let mut last_began = self.gates.created;
+        let mut resumed_at = None;
         while shutdown.run_until_cancelled(reads.tick()).await.is_some() {
             let began = Instant::now();
             if began.duration_since(last_began) >= MAX_ATTEMPT_AGE {
@@ -123,7 +124,8 @@ impl ActiveContests {
     async fn read_gates(&self) -> Option<String> {
         let mut contests: Vec<_> = self.contests.load().values().cloned().collect();
         contests.sort_by_key(|contest| contest.gate_read_at());
-        let (failure, has_store_failed) = (Mutex::new(None), AtomicBool::new(false));
+        let failure = Mutex::new(None);
+        let has_store_failed = AtomicBool::new(false);
         let reads = stream::iter(contests).for_each_concurrent(CONCURRENT_CALLS, async |contest| {
             if has_store_failed.load(Ordering::Relaxed) {
                 return;

@@ -218,7 +218,8 @@ impl ActiveContests {
     /// Records for each contest that this process has accepted its first ballot.
     pub(super) async fn note_first_ballots(&self) -> Result<(), blobs::Error> {
         let voted: BTreeSet<String> = {
-            let (numbers, noted) = (self.batch_numbers.lock(), self.with_noted_ballots.lock());
+            let numbers = self.batch_numbers.lock();
+            let noted = self.with_noted_ballots.lock();
             let new = numbers.iter().filter(|(name, numbers)| numbers.has_batches() && !noted.contains(*name));
             new.map(|(name, _)| name.clone()).collect()
         };

@@ -72,7 +72,8 @@ impl BatchBuffer {
         write(&mut open.segments);
         if open.segments.len() > MAX_SEGMENTS_BYTES && before > 0 {
             let segments = open.segments.split_off(before);
-            let (ticket, bytes): (Arc<BatchTicket>, _) = (Arc::default(), segments.len());
+            let ticket: Arc<BatchTicket> = Arc::default();
+            let bytes = segments.len();
             self.batches.push_back(BufferedBatch {
                 ticket: ticket.clone(),
                 segments,

@@ -68,7 +68,8 @@ impl CircuitBreaker {
 
     /// Records a missing confirm.
     pub(super) fn record_silence(&self, group: &'static str, index: usize) {
-        let (queue, now) = (QueueId { group, index }, Instant::now());
+        let queue = QueueId { group, index };
+        let now = Instant::now();
         let was_working = self.next_probes.lock().insert(queue, now + SKIP_TIME).is_none();
         if was_working && self.should_warn(queue, now) {
             tracing::warn!(

@@ -84,7 +84,8 @@ impl Lane {
         if !is_needed {
             return;
         }
-        let (numbers, turn) = (self.batch_numbers.number_next_batch(0), rand::random_range(0..usize::from(u16::MAX)));
+        let numbers = self.batch_numbers.number_next_batch(0);
+        let turn = rand::random_range(0..usize::from(u16::MAX));
         let batch = self.commit.prepare_batch(&self.address, numbers, 0, &[], last, turn);
         self.commit.publish_until_confirmed(&batch, turn).await;
         self.batch_numbers.record_confirm(batch.number, 0);
@@ -166,12 +167,15 @@ impl LaneDriver {
 
     fn publish_batch(&mut self, buffered: BufferedBatch) {
         let BufferedBatch { ticket, segments, ballots, since, .. } = buffered;
-        let (lane, commit) = (&self.lane, self.lane.commit.clone());
-        let (turn, numbers) = (self.turn, lane.batch_numbers.number_next_batch(ballots));
+        let lane = &self.lane;
+        let commit = self.lane.commit.clone();
+        let turn = self.turn;
+        let numbers = lane.batch_numbers.number_next_batch(ballots);
         self.turn = self.turn.wrapping_add(1);
         let batch = commit.prepare_batch(&lane.address, numbers, ballots, &segments, false, turn);
         commit.meters.record_batch(ballots, segments.len());
-        let (number, bytes) = (batch.number, segments.len());
+        let number = batch.number;
+        let bytes = segments.len();
         self.unconfirmed.push(UnconfirmedBatch { number, ticket, ballots, bytes, since, overdue: false });
         self.publishing.push(Box::pin(async move {
             commit.publish_until_confirmed(&batch, turn).await;

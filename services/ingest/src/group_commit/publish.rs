@@ -78,7 +78,8 @@ impl GroupCommit {
     /// Publishes a batch until it is confirmed, first to the queue whose turn it is. If that queue is silent, the next
     /// one gets the batch too, and the first confirm counts. Tally counts a batch once, however often it arrives.
     pub(super) async fn publish_until_confirmed(&self, batch: &OutgoingBatch, turn: usize) {
-        let (group, queues) = (batch.group, self.queue_count(batch.group));
+        let group = batch.group;
+        let queues = self.queue_count(batch.group);
         let mut attempts = FuturesUnordered::new();
         let mut backoff = RETRY_BACKOFF;
         for turn in turn.. {
@@ -118,8 +119,11 @@ impl GroupCommit {
 
     /// Sends a copy to a silent queue to see whether the queue works again. No request waits for the copy's confirm.
     fn probe_queue(&self, batch: &OutgoingBatch, index: usize) {
-        let (bus, circuit_breaker, group) = (self.bus.clone(), self.circuit_breaker.clone(), batch.group);
-        let (route, message) = (batch.route_to(index), batch.message.clone());
+        let bus = self.bus.clone();
+        let circuit_breaker = self.circuit_breaker.clone();
+        let group = batch.group;
+        let route = batch.route_to(index);
+        let message = batch.message.clone();
         self.spawn_tracked(async move {
             if bus.publish(&route, message).await.is_ok() {
                 circuit_breaker.record_confirm(group.name, index);

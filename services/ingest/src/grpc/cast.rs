@@ -41,7 +41,8 @@ struct AdmittedMessage {
 impl Interface for Ingest {
     /// Casts the ballots of one message.
     async fn cast(&self, request: Request<CastRequest>) -> Result<Response<CastReply>, Status> {
-        let (headers, peer) = (request.metadata().clone().into_headers(), find_peer(&request));
+        let headers = request.metadata().clone().into_headers();
+        let peer = find_peer(&request);
         let message = request.into_inner();
         let admitted = self.admit_message(&headers, peer, &message, &MessageNames::from_message(&message)).await?;
         let result = match message.ballots.as_slice() {
@@ -64,9 +65,12 @@ impl Interface for Ingest {
     /// Casts the ballots of a stream's messages, and replies to each message when its ballots are confirmed.
     async fn cast_stream(&self, request: Request<Streaming<CastRequest>>) -> Result<Response<Replies>, Status> {
         let headers = Arc::new(keep_credentials(&request.metadata().clone().into_headers()));
-        let (ingest, names, peer) = (self.clone(), MessageNames::default(), find_peer(&request));
+        let ingest = self.clone();
+        let names = MessageNames::default();
+        let peer = find_peer(&request);
         let collected = stream::unfold(Some((request.into_inner(), names)), move |open| {
-            let (ingest, headers) = (ingest.clone(), headers.clone());
+            let ingest = ingest.clone();
+            let headers = headers.clone();
             async move {
                 let (mut messages, mut names) = open?;
                 match messages.message().await {

@@ -44,7 +44,8 @@ pub(super) struct LimitedBody<B> {
 impl<B> LimitedBody<B> {
     pub(super) fn new(body: B, backpressure: &Arc<Backpressure>) -> Self {
         let deadline = ArrivalDeadline::start();
-        let (framing, upload) = (Framing::default(), IncompleteUpload::new(backpressure));
+        let framing = Framing::default();
+        let upload = IncompleteUpload::new(backpressure);
         Self { body, framing, upload, too_slow_at: deadline.instant(), deadline, timer: None }
     }
 

@@ -40,7 +40,8 @@ pub(super) fn to_reply(result: CastResult) -> Result<CastReply, Status> {
         code,
         message,
     });
-    let (accepted, rejections) = (count(accepted), count(rejections));
+    let accepted = count(accepted);
+    let rejections = count(rejections);
     Ok(CastReply { accepted, first_id, last_id, rejected: rejected.collect(), rejections })
 }
 

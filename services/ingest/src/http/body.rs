@@ -121,7 +121,8 @@ async fn read_pieces<B>(first: Bytes, mut body: B, mut upload: IncompleteUpload)
 where
     B: HttpBody<Data = Bytes> + Unpin + Send + 'static,
 {
-    let (mut deadline, end) = (ArrivalDeadline::start(), Instant::now() + BODY_TIMEOUT);
+    let mut deadline = ArrivalDeadline::start();
+    let end = Instant::now() + BODY_TIMEOUT;
     let mut all = Vec::new();
     let mut next = Some(first);
     while let Some(data) = next {

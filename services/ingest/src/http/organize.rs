@@ -201,7 +201,8 @@ pub(super) async fn list_codes(
     Path(name): Path<String>,
     Query(CodeRange { from, count }): Query<CodeRange>,
 ) -> Result<([(&'static str, &'static str); 1], Json<Codes>), HttpError> {
-    let (contest, from) = (ingest.find_managed_contest(&name, &caller).await?, from.unwrap_or(1));
+    let contest = ingest.find_managed_contest(&name, &caller).await?;
+    let from = from.unwrap_or(1);
     if contest.definition.audience.is_none_or(|audience| audience.voters != VoterProof::Code) {
         return Err(HttpError::not_found(format!(
             "`{name}` has no codes, because its `audience.voters` is not `code`"

@@ -99,7 +99,8 @@ impl<'a> BallotStream<'a> {
         let collector = BallotCollector::new(ingest, request.contest.clone(), request.sender.clone());
         let line = IncompleteLine::new(IncompleteUpload::new(&ingest.0.commit.backpressure));
         let credentials = token.map(|token| (header::AUTHORIZATION, token)).into_iter().collect();
-        let (encoding, admitted_at) = (StreamEncoding::default(), Instant::now());
+        let encoding = StreamEncoding::default();
+        let admitted_at = Instant::now();
         Self { ingest, collector, request, credentials, admitted_at, encoding, line, position: 0 }
     }
 

@@ -40,7 +40,8 @@ impl BatchCounter {
             let reason = "this contest has no such revision".to_owned();
             return Ok(Some(CheckedBatch { source, batch, definition: None, dead, reason }));
         };
-        let (mut dead, mut reason) = (Vec::new(), String::new());
+        let mut dead = Vec::new();
+        let mut reason = String::new();
         for (position, ballot) in batch.ballots.iter().enumerate() {
             let Err(faults) = definition.check_ballot(&batch, ballot) else { continue };
             if let Some(fault) = faults.first().filter(|_| dead.is_empty()) {

@@ -164,7 +164,8 @@ impl InFlightTracker {
 
     /// Checks the batches of this process and reports them.
     pub(super) fn create_report(&self, process: Uuid) -> InFlightReport {
-        let (mut state, now) = (self.state.lock(), Instant::now());
+        let mut state = self.state.lock();
+        let now = Instant::now();
         state.signals.remove_old(now);
         let check = state.update_contests(now);
         let busy_contests = state.contests.iter().map(|(name, activity)| (name.clone(), activity.busy_at_check));

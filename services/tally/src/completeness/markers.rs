@@ -127,7 +127,9 @@ impl MarkerSender {
 
     /// Sends one marker per process through a queue, because it serves its consumers in turn.
     async fn send_markers(&self, queue: BallotQueue, processes: usize) -> Result<SentMarkers, Unproven> {
-        let (markers, sender, name) = (&self.markers, self.processes.own_id, queue.signal_name());
+        let markers = &self.markers;
+        let sender = self.processes.own_id;
+        let name = queue.signal_name();
         let count = processes as u64;
         let first = markers.number.fetch_add(count, Ordering::Relaxed) + 1;
         let ids: Vec<Uuid> = (0..count).map(|_| Uuid::now_v7()).collect();

@@ -42,7 +42,9 @@ impl ReportPublisher {
 
     /// Sends reports until `finished`, then removes them.
     pub(crate) async fn publish_reports(&self, finished: CancellationToken) {
-        let (mut times_caught_up, mut caught_up, mut cleaned) = (0, Instant::now(), Instant::now());
+        let mut times_caught_up = 0;
+        let mut caught_up = Instant::now();
+        let mut cleaned = Instant::now();
         let mut ticks = interval(REPORT_PAUSE);
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {

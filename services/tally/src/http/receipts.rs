@@ -114,7 +114,8 @@ fn render_sheet(
     notice: Option<Notice>,
     headers: &HeaderMap,
 ) -> Page {
-    let (texts, definition) = (Texts::for_request(headers), &*contest.definition);
+    let texts = Texts::for_request(headers);
+    let definition = &*contest.definition;
     let Some(key) = list_cookies(headers, SHEET_COOKIE).find_map(SheetKey::parse) else {
         return show_sheet_link(texts, definition, None);
     };

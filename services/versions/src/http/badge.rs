@@ -110,11 +110,16 @@ fn draw_badge(title: &str, cell: Option<&VersionCell>) -> String {
         Some(CellState::Failed) => ("#cf222e", " failed"),
     };
     let version = cell.map_or("–", |cell| cell.version.as_str());
-    let (title, value) = (shorten(title), format!("{}{word}", shorten(version)));
+    let title = shorten(title);
+    let value = format!("{}{word}", shorten(version));
     let width = |text: &str| text.width() * CHARACTER_WIDTH + PADDING;
-    let (left, right) = (width(&title), width(&value));
-    let (total, left_middle, right_middle) = (left + right, left / 2, left + right / 2);
-    let (title, value) = (escape_xml(&title), escape_xml(&value));
+    let left = width(&title);
+    let right = width(&value);
+    let total = left + right;
+    let left_middle = left / 2;
+    let right_middle = left + right / 2;
+    let title = escape_xml(&title);
+    let value = escape_xml(&value);
     format!(
         r##"<svg xmlns="http://www.w3.org/2000/svg" width="{total}" height="20" role="img" aria-label="{title}: {value}"><title>{title}: {value}</title><rect width="{total}" height="20" rx="3" fill="{color}"/><path d="M3 0h{left_path}v20H3a3 3 0 0 1-3-3V3a3 3 0 0 1 3-3z" fill="#333"/><g fill="#fff" text-anchor="middle" font-family="Verdana,Geneva,DejaVu Sans,sans-serif" font-size="11"><text x="{left_middle}" y="14">{title}</text><text x="{right_middle}" y="14">{value}</text></g></svg>"##,
         left_path = left - 3,

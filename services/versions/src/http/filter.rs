@@ -69,7 +69,8 @@ impl BoardQuery {
                 format!("expected up to {MAX_SEARCH_LENGTH} characters"),
             ));
         }
-        let (environments, search) = (names.collect::<Result<_, _>>()?, search.to_lowercase());
+        let environments = names.collect::<Result<_, _>>()?;
+        let search = search.to_lowercase();
         Ok(BoardFilter { environments, search, problems: self.problems, drift: self.drift })
     }
 

@@ -53,7 +53,9 @@ pub async fn list_versions(
     headers: HeaderMap,
 ) -> Result<Response, HttpError> {
     caller.require_scope(Scope::Read)?;
-    let (tenant, filter, wait) = (caller.tenant.name.clone(), query.filter()?, query.wait()?);
+    let tenant = caller.tenant.name.clone();
+    let filter = query.filter()?;
+    let wait = query.wait()?;
     let wants_csv = query.wants_csv()?;
     versions.await_first_state().await?;
     if wants_csv.unwrap_or_else(|| accepts(&headers, "text/csv")) {

@@ -11,7 +11,8 @@ use crate::task::Task;
 pub async fn run(task: &Task) -> Result<()> {
     let mut terminate = signal(SignalKind::terminate())?;
     task.channel.basic_qos(1, BasicQosOptions::default()).await?;
-    let (options, arguments) = (BasicConsumeOptions::default(), FieldTable::default());
+    let options = BasicConsumeOptions::default();
+    let arguments = FieldTable::default();
     let mut pieces = task.channel.basic_consume("work".into(), "".into(), options, arguments).await?;
     while let Some(message) = tokio::select! { biased; _ = terminate.recv() => None, next = pieces.next() => next } {
         let message = message.context("the connection is lost")?;

@@ -67,7 +67,8 @@ impl SplitSettings {
         let mut random = StdRng::seed_from_u64(chunk.into());
         let samples = self.count_samples(chunk);
         let mut inside = || {
-            let (x, y): (f64, f64) = (random.random(), random.random());
+            let x: f64 = random.random();
+            let y: f64 = random.random();
             u64::from(x * x + y * y <= 1.0)
         };
         Count { samples, inside: (0..samples).map(|_| inside()).sum() }

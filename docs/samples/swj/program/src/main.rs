@@ -90,7 +90,8 @@ async fn main() -> ExitCode {
     // Fails only if a provider is already installed.
     let _ = rustls::crypto::ring::default_provider().install_default();
     let Cli { role, settings } = Cli::parse();
-    let (began, mut attempts) = (Instant::now(), 0);
+    let began = Instant::now();
+    let mut attempts = 0;
     loop {
         let done = match role {
             Role::Split => roles::split(&settings).await,

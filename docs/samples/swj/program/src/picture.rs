@@ -38,12 +38,14 @@ pub struct Tile {
 impl Tile {
     /// Returns the tile of a chunk. The tiles are arranged in lines, and nearly square.
     pub fn of(chunk: u32, chunks: u32) -> Self {
-        let (chunk, chunks) = (chunk as usize, chunks as usize);
+        let chunk = chunk as usize;
+        let chunks = chunks as usize;
         let wanted = (chunks as f64 * HEIGHT as f64 / WIDTH as f64).sqrt().round() as usize;
         let lines = wanted.clamp(1, chunks);
         let line = ((chunk + 1) * lines - 1) / chunks;
         let first = |line: usize| line * chunks / lines;
-        let (place, places) = (chunk - first(line), first(line + 1) - first(line));
+        let place = chunk - first(line);
+        let places = first(line + 1) - first(line);
         let part = |size: usize, number: usize, count: usize| size * number / count..size * (number + 1) / count;
         Self { columns: part(WIDTH, place, places), rows: part(HEIGHT, line, lines) }
     }

@@ -49,7 +49,8 @@ impl Queues {
     pub async fn publish(&self, queue: &str, chunk: u32) -> Result<()> {
         let properties = BasicProperties::default().with_delivery_mode(PERSISTENT);
         let options = BasicPublishOptions { mandatory: true, ..BasicPublishOptions::default() };
-        let (name, body) = (self.name(queue).into(), chunk.to_string());
+        let name = self.name(queue).into();
+        let body = chunk.to_string();
         let sent = self.channel.basic_publish("".into(), name, options, body.as_bytes(), properties).await?;
         ensure!(matches!(sent.await?, Confirmation::Ack(None)), "the broker did not take chunk {chunk}");
         Ok(())

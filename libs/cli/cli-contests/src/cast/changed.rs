@@ -100,7 +100,8 @@ fn compare_rows(
     contest: Option<&Contest>,
     journal: &Journal,
 ) -> Result<Comparison, Failure> {
-    let (mut found, mut earlier) = (Comparison::default(), journal.load_earlier_rows()?);
+    let mut found = Comparison::default();
+    let mut earlier = journal.load_earlier_rows()?;
     while let Some(record) = records.next().map_err(|e| unreadable(path, &e))? {
         let Some(ballot) = record.ballot else { continue };
         found.ballots += 1;

@@ -94,7 +94,8 @@ impl Journal {
         let path = PathBuf::from(path);
         import::convert(&path)?;
         let database = open_database(&path).map_err(|e| journal_failure(&path, &e))?;
-        let (contest, installation) = (contest.to_owned(), installation.to_owned());
+        let contest = contest.to_owned();
+        let installation = installation.to_owned();
         let cast = Cast::default();
         let mut journal = Self { database, path, contest, installation, cast, resends_rows: false };
         journal.cast = journal.last_cast().map_err(|e| journal_failure(&journal.path, &e))?.unwrap_or_default();

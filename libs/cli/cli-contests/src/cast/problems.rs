@@ -38,7 +38,8 @@ impl ProblemPrinter {
 
     /// Prints a warning about different ballots with the same id.
     pub fn print_shared_id(&self, SharedId { first, last, ballots }: SharedId) {
-        let (first, unit) = (self.describe_position(first), if self.is_array { "ballot" } else { "line" });
+        let first = self.describe_position(first);
+        let unit = if self.is_array { "ballot" } else { "line" };
         report!("{first}: {ballots} different ballots, up to {unit} {last}, have the same id: only one of them counts");
     }
 

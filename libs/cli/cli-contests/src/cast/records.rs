@@ -201,7 +201,8 @@ fn name_cause(json: &[u8], error: &serde_json::Error) -> String {
 /// Refuses a table with a quote that is never closed: all rows after it would be read as one cell.
 fn refuse_open_quote(file: &TextFile, heading: &Heading) -> Result<(), Failure> {
     let failed = |e: io::Error| unreadable(file.path(), &e);
-    let (mut reader, mut lines) = (file.open().map_err(failed)?, 0);
+    let mut reader = file.open().map_err(failed)?;
+    let mut lines = 0;
     while let Some(row) = read_row(&mut reader, heading.dialect, &mut lines).map_err(failed)? {
         if row.open {
             let place = format!("{}:{}", file.path().display(), row.line);
@@ -274,7 +275,8 @@ impl<'de> Visitor<'de> for ObjectVisitor {
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<ParsedObject, A::Error> {
-        let (mut fields, mut twice) = (Fields::new(), None);
+        let mut fields = Fields::new();
+        let mut twice = None;
         while let Some((name, value)) = entries.next_entry::<String, Value>()? {
             if fields.contains_key(&name) {
                 twice.get_or_insert(name);

@@ -118,7 +118,8 @@ pub async fn cast_first(client: &Client, contest: &str, ballots: Vec<u8>) -> (Re
 }
 
 fn request_failure(error: Error, contest: &str) -> Failure {
-    let (status, is_temporary) = (error.status(), error.is_temporary());
+    let status = error.status();
+    let is_temporary = error.is_temporary();
     let failure = cast_failure(error);
     match status {
         Some(409) => failure.hint(format_args!(

@@ -59,7 +59,8 @@ impl RowNumbers {
             Some(true) => format!("already belong to other ballots of {contest}"),
             None => format!("only number its rows, and may already belong to other ballots of {contest}"),
         };
-        let (column, file) = (&self.column, file.path().display());
+        let column = &self.column;
+        let file = file.path().display();
         let message = format!("the ids in the column `{column}` of {file} {finding}; nothing was sent");
         Err(Failure::usage(escape_controls(&message)).hint(format_args!(
             "if these are the answers of another form, count all of them: --ignore-column {column}. If rows with the same id \

@@ -111,7 +111,8 @@ impl BallotSender {
     }
 
     async fn cast_records(&mut self, mut records: Records) -> CommandResult {
-        let (mut request, mut skipped) = (Request::default(), Vec::new());
+        let mut request = Request::default();
+        let mut skipped = Vec::new();
         let mut to_skip = self.journal.cast.next;
         let file = self.file.clone();
         while let Some(record) = records.next().map_err(|e| unreadable(&file, &e))? {
@@ -135,7 +136,8 @@ impl BallotSender {
         if self.journal.cast.unlisted > 0 {
             // An older version began the cast, and stored only the number of rows.
             if let Some(Ok(ballot)) = ballot.map(|ballot| self.convert(ballot)) {
-                let (origin, content) = (self.journal.origin_at(line), digest_content(&ballot));
+                let origin = self.journal.origin_at(line);
+                let content = digest_content(&ballot);
                 skipped.push(SentBallot { origin, content, own_id: own_id(&ballot) });
             }
             if is_last || skipped.len() == BALLOTS_PER_REQUEST {
@@ -167,7 +169,8 @@ impl BallotSender {
             }
         };
         let content = digest_content(&ballot);
-        let (mut origin, mut id) = (self.journal.origin_at(line), None);
+        let mut origin = self.journal.origin_at(line);
+        let mut id = None;
         if let Some(earlier) = &mut self.earlier {
             match self.journal.match_row(earlier, content)? {
                 RowMatch::Accepted(_) if !self.journal.resends_rows => {
@@ -215,10 +218,13 @@ impl BallotSender {
         }
         let sent: Vec<SentBallot> = request.ballots.iter().map(|ballot| ballot.sent).collect();
         let added = self.journal.record_sent(&sent)?;
-        let (mut accepted, mut refused, mut from) = (Vec::new(), Vec::new(), 0);
+        let mut accepted = Vec::new();
+        let mut refused = Vec::new();
+        let mut from = 0;
         while from < request.ballots.len() {
             let to = request.ballots.len().min(from + self.size);
-            let (ballots, contest) = (request.json(from, to), &self.contest_name);
+            let ballots = request.json(from, to);
+            let contest = &self.contest_name;
             let (answer, is_refused) = match none_accepted && from == 0 {
                 true => cast_first(&self.client, contest, ballots).await,
                 false => (self.client.cast(contest, ballots).await, false),

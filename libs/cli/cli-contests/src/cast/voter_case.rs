@@ -24,12 +24,14 @@ pub fn warn_about_letter_case(file: &TextFile, format: FileFormat, expected: &Ex
     let mut records = Records::open(file, format, expected)?;
     // First spelling and its line, by the name in lower case.
     let mut voters: HashMap<i64, (i64, u64)> = HashMap::new();
-    let (mut first_pair, mut ballots) = (None, 0);
+    let mut first_pair = None;
+    let mut ballots = 0;
     while let Some(record) = records.next().map_err(|e| unreadable(file.path(), &e))? {
         let Some(Ok(ballot)) = &record.ballot else { continue };
         let Some(voter) = ballot.get("voter").and_then(Value::as_str) else { continue };
         let voter = normalized(voter.trim());
-        let (key, spelling) = (digest_id(&voter.to_lowercase()), digest_id(&voter));
+        let key = digest_id(&voter.to_lowercase());
+        let spelling = digest_id(&voter);
         match voters.get(&key).copied() {
             Some((first, line)) if first != spelling => {
                 first_pair.get_or_insert((line, record.line));

@@ -95,9 +95,12 @@ fn choose_sheet(workbook: &Workbook, path: &Path, options: &ReadingOptions) -> R
 /// Reads cell by cell, because a range would take memory for every empty cell before the last used one.
 fn convert_sheet(workbook: &mut Workbook, sheet: &str, path: &Path) -> Result<String, Failure> {
     let mut cells = workbook.worksheet_cells_reader(sheet).map_err(|e| damaged_workbook(path, &e))?;
-    let (mut table, mut last_row, mut last_column) = (String::new(), 0, None::<u32>);
+    let mut table = String::new();
+    let mut last_row = 0;
+    let mut last_column = None::<u32>;
     while let Some(cell) = cells.next_cell().map_err(|e| damaged_workbook(path, &e))? {
-        let ((row, column), text) = (cell.get_position(), format_cell(cell.get_value()));
+        let (row, column) = cell.get_position();
+        let text = format_cell(cell.get_value());
         if text.is_empty() {
             continue;
         }

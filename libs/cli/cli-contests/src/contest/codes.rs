@@ -31,11 +31,13 @@ pub async fn run(client: &Client, options: &CodesOptions, ui: &mut Ui) -> Comman
 
 /// Returns the codes, and the address at which phones reach Marea.
 async fn read_codes(client: &Client, options: &CodesOptions, ui: &Ui) -> Result<(Vec<String>, String), Failure> {
-    let (contest, end) = (options.contest.as_str(), options.from.saturating_add(options.count));
+    let contest = options.contest.as_str();
+    let end = options.from.saturating_add(options.count);
     if end > MAX_CODES + 1 {
         return Err(Failure::usage(format!("codes have the numbers 1 to {MAX_CODES}")).hint("lower --count or --from"));
     }
-    let (mut codes, mut base_url) = (Vec::new(), None::<String>);
+    let mut codes = Vec::new();
+    let mut base_url = None::<String>;
     for from in (options.from..end).step_by(CODES_PER_REQUEST as usize) {
         let answer = client.get_codes(contest, from, CODES_PER_REQUEST.min(end - from)).await;
         let page = match answer {

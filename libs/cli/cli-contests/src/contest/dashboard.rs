@@ -176,7 +176,8 @@ fn name_column(index: usize) -> String {
 
 /// Returns the query of a panel, and the headings of its columns.
 fn build_panel(url: &str, root_selector: &str, columns: &[PanelColumn]) -> Value {
-    let (mut selectors, mut overrides) = (Vec::new(), Vec::new());
+    let mut selectors = Vec::new();
+    let mut overrides = Vec::new();
     for (index, column) in columns.iter().enumerate() {
         let name = name_column(index);
         selectors.push(json!({ "selector": column.selector, "text": name, "type": column.value_type }));

@@ -154,7 +154,8 @@ async fn print_csv(
     escapes_formulas: bool,
     ui: &mut Ui,
 ) -> CommandResult {
-    let (mut writer, mut is_first) = (CsvWriter::new(escapes_formulas), true);
+    let mut writer = CsvWriter::new(escapes_formulas);
+    let mut is_first = true;
     while let Some(mut ballots) = pages.read_next().await? {
         ballots.iter_mut().for_each(|ballot| format_texts(ballot, &mut writer));
         let rows: Vec<_> = ballots.iter().map(flatten_ballot).collect();

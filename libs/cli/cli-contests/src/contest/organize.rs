@@ -31,7 +31,8 @@ struct StoreReport<'a> {
 }
 
 pub async fn create(client: &Client, options: &CreateContestOptions, ui: &mut Ui) -> CommandResult {
-    let (name, answers) = (options.name.as_str(), options.to_answers());
+    let name = options.name.as_str();
+    let answers = options.to_answers();
     let definition = answers.to_definition(name).map_err(|problems| Failure::usage(describe_problems(&problems)))?;
     let put_options = PutContestOptions { is_dry_run: options.dry_run, must_be_new: true };
     let stored = match client.put_contest(name, ContestSource::Template(&answers), put_options).await {

@@ -179,7 +179,8 @@ fn format_heading(standings: &Standings, tally: &str, asks_for_round: bool, ui: 
     .filter(|(count, _)| *count > 0)
     .map(|(count, what)| format!(", {count} {what}"))
     .collect();
-    let (name, title) = (escape_controls(&standings.contest), escape_controls(&standings.title));
+    let name = escape_controls(&standings.contest);
+    let title = escape_controls(&standings.title);
     let names_round = asks_for_round || !standings.round.is_first();
     let name = if names_round { format!("{name}, round {}", standings.round) } else { name };
     let kind = standings.kind.as_str();

@@ -19,7 +19,8 @@ pub(super) async fn check_services(
     report: &Value,
     contests: &Result<Vec<Contest>, Error>,
 ) -> Vec<Finding> {
-    let (contest, selection) = (contests.as_ref().ok().and_then(|all| all.first()), BoardSelection::default());
+    let contest = contests.as_ref().ok().and_then(|all| all.first());
+    let selection = BoardSelection::default();
     let log = async {
         let ballots = client.ballots(&contest?.name, &[("limit", "1")]);
         Some(limit_time(client, ballots).await.map(drop))
@@ -57,7 +58,8 @@ pub(super) async fn check_services(
 
 /// Returns the outages that a service reports, if any.
 fn describe_report(report: &Value) -> Option<Finding> {
-    let (service, outages) = (report["service"].as_str()?, describe_outages(report));
+    let service = report["service"].as_str()?;
+    let outages = describe_outages(report);
     let text = escape_controls(&format!("{service}: {outages}"));
     (!outages.is_empty()).then(|| Finding::failed("parts", text, SEE_LOGS))
 }

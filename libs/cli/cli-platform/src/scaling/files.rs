@@ -65,7 +65,8 @@ fn describe_rules(rules: usize) -> String {
 /// Returns the errors and warnings of all files, and the number of valid rules. The rules in a ConfigMap are those of
 /// the tenant that owns its namespace.
 fn check_files(sources: &Sources, scope: Option<&TenantScope>) -> (Vec<Problem>, usize) {
-    let (mut problems, mut rules) = (sources.problems.clone(), 0);
+    let mut problems = sources.problems.clone();
+    let mut rules = 0;
     for file in &sources.files {
         let unread = find_unread_rules(&file.content);
         problems.extend(unread.into_iter().map(|problem| Problem { file: file.name.clone(), ..problem }));
@@ -137,7 +138,8 @@ fn report_problems(sources: &Sources, problems: Vec<Problem>, ui: &Ui) -> Failur
 
 pub async fn replay(client: &Client, options: &ReplayOptions, ui: &mut Ui) -> CommandResult {
     let (sources, file) = read_file(&options.file, ui)?;
-    let (since, start_up) = (duration::format(options.since), duration::format(options.start_up));
+    let since = duration::format(options.since);
+    let start_up = duration::format(options.start_up);
     let reports = match client.replay_scaling(&file.content, &since, &start_up).await {
         Err(Error::Refused(refusal)) if refusal.body.status == 422 && !refusal.body.errors.is_empty() => {
             let named = |problem: Problem| Problem { file: file.name.clone(), ..problem };

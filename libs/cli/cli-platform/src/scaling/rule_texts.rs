@@ -55,7 +55,8 @@ pub fn find_unread_rules(file: &str) -> Vec<Problem> {
 
 fn check_object(object: &Root) -> Option<Problem> {
     let Some(label) = find_value(object, &["metadata", "labels", SCALING_RULES]) else { return check_label(object) };
-    let (kind, data) = (find_value(object, &["kind"]), find_value(object, &["data"]));
+    let kind = find_value(object, &["kind"]);
+    let data = find_value(object, &["data"]);
     if !has_rules(object) {
         let message = format!("the label {SCALING_RULES} has an effect only with `kind: ConfigMap`");
         // Kustomize may add the label to all objects, so one of another kind may be right.
@@ -125,7 +126,8 @@ fn read_text(value: &Root) -> Option<&str> {
 }
 
 fn find_place(value: &Root, text: &str, file: &str) -> Place {
-    let (line, column) = (narrow(value.referenced.line()), narrow(value.referenced.column()));
+    let line = narrow(value.referenced.line());
+    let column = narrow(value.referenced.column());
     // The location of a block is its first line that is not empty.
     let empty_lines = text.lines().take_while(|line| line.trim().is_empty()).count();
     let lines_before = line.saturating_sub(1).saturating_sub(narrow(empty_lines as u64));

@@ -41,7 +41,8 @@ pub fn find_problems(board: &VersionBoard, max_behind: Option<Duration>, now: Ti
 }
 
 fn describe_lag(cell: &VersionCell, max_behind: Option<Duration>, now: Timestamp) -> Option<String> {
-    let (lag, max) = (cell.behind.as_ref()?, SignedDuration::try_from(max_behind?).ok()?);
+    let lag = cell.behind.as_ref()?;
+    let max = SignedDuration::try_from(max_behind?).ok()?;
     let is_late = now.duration_since(lag.since) > max;
     is_late.then(|| lag.to_string())
 }

@@ -227,7 +227,8 @@ fn create_run(image: &str, description: &RunDescription, options: &ComputationOp
         let read = |name: &str| {
             read_variable(name, &options.run.set).filter(|_| !options.run.secret.iter().any(|secret| secret == name))
         };
-        let (endpoint, region) = (read_first(&ENDPOINT_VARIABLES, read), read_first(&REGION_VARIABLES, read));
+        let endpoint = read_first(&ENDPOINT_VARIABLES, read);
+        let region = read_first(&REGION_VARIABLES, read);
         let checked = endpoint.as_deref().map(check_endpoint).transpose();
         checked.map_err(|message| Failure::usage(format!("AWS_ENDPOINT_URL: {message}")))?;
         (run.options.s3_endpoint, run.options.s3_region) = (endpoint, region);

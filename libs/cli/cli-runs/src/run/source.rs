@@ -74,7 +74,8 @@ impl<'o> OpenSource<'o> {
             Self::Range(range) => return Ok(Some(range.list(limit)?)),
             Self::Rows(path, copy) => (list_rows(reopen(copy)?, &name_input(path), limit)?, name_input(path)),
             Self::Lines(path, separator) => {
-                let (mut reader, name) = (BufReader::new(open_input(path)?), name_input(path));
+                let mut reader = BufReader::new(open_input(path)?);
+                let name = name_input(path);
                 refuse_parquet(reader.fill_buf().on_path("read", path)?, path)?;
                 let marked = Encoding::for_bom(reader.fill_buf().on_path("read", path)?).map(|(encoding, _)| encoding);
                 // Otherwise the bytes stay as they are, because they may be names of files.
@@ -168,7 +169,8 @@ pub fn find_files(
     options: &ComputationOptions,
     limit: u32,
 ) -> Result<FoundFiles, Failure> {
-    let (runs, here) = (open_local_runs().ok(), fs::canonicalize(".").during("read the working folder")?);
+    let runs = open_local_runs().ok();
+    let here = fs::canonicalize(".").during("read the working folder")?;
     let save = options.pieces.saving.save.as_ref().and_then(|folder| fs::canonicalize(folder).ok());
     let named: Vec<PathBuf> =
         paths.iter().filter(|path| path.is_dir()).filter_map(|path| fs::canonicalize(path).ok()).collect();

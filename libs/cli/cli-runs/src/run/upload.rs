@@ -179,7 +179,8 @@ impl LocalFiles {
         {
             let first: &PathBuf = origins.entry(&file.sent.path).or_insert(&file.path);
             if *first != file.path && fs::canonicalize(first).ok() != fs::canonicalize(&file.path).ok() {
-                let (first, second) = (RawText::from(&**first), RawText::from(&*file.path));
+                let first = RawText::from(&**first);
+                let second = RawText::from(&*file.path);
                 let message = format!("{first} and {second} would both be {} on the cluster", file.sent.path);
                 return Err(Failure::usage(message).hint("move or rename one of them"));
             }
@@ -212,13 +213,15 @@ impl LocalFiles {
             .filter(|path| path.is_dir())
             .filter_map(|path| Some((self.relocate(path), fs::canonicalize(path).ok()?)))
             .collect();
-        let (mut bytes, mut moved) = (0, None);
+        let mut bytes = 0;
+        let mut moved = None;
         for path in found.paths() {
             let sent_as = self.relocate(path);
             let folder = folders.iter().find(|(folder, _)| sent_as.starts_with(folder)).map(|(_, real)| real);
             let target = fs::canonicalize(path).on_path("read", path)?;
             if folder.is_some_and(|folder| !target.starts_with(folder) && !target.starts_with(&self.here)) {
-                let (link, target) = (RawText::from(path), RawText::from(&*target));
+                let link = RawText::from(path);
+                let target = RawText::from(&*target);
                 return Err(Failure::usage(format!(
                     "{option}: {link} is a link to {target}, outside the working folder"
                 ))

@@ -57,7 +57,8 @@ async fn await_end(
     FollowedTask { id, revision, ends_with_run, .. }: FollowedTask<'_>,
     mut stream: Option<&mut Ui>,
 ) -> Result<RunStatus, Failure> {
-    let (id, began) = (&id.to_string(), Instant::now());
+    let id = &id.to_string();
+    let began = Instant::now();
     let progress = RunProgress::new("on the cluster".to_owned());
     let mut progress = if stream.is_some() { progress.beside_output(false) } else { progress };
     let mut is_silent = false;

@@ -59,7 +59,8 @@ pub fn find_local_run(name: &str) -> Result<RunFolder, Failure> {
 
 /// Lists the runs of all folders, newest first. Only names are those of this folder, because other commands take them.
 pub fn list_local_runs(options: &ListOptions, ui: &mut Ui) -> CommandResult {
-    let (here, mut runs) = (read_working_folder()?, vec![]);
+    let here = read_working_folder()?;
+    let mut runs = vec![];
     for run in open_local_runs()?.list()? {
         match run.read_status().and_then(|status| Ok((status, run.read_working_folder()?))) {
             Ok(run) => runs.push(run),
@@ -103,7 +104,8 @@ pub fn list_local_runs(options: &ListOptions, ui: &mut Ui) -> CommandResult {
 
 /// Shows a run; with `watches`, after following it to its end.
 pub async fn show_local_run(run: &RunFolder, watches: bool, ui: &mut Ui) -> CommandResult {
-    let (mut status, mut progress) = (run.read_status()?, RunProgress::new("on this computer".to_owned()));
+    let mut status = run.read_status()?;
+    let mut progress = RunProgress::new("on this computer".to_owned());
     while watches && !status.phase.has_ended() {
         progress.show(&status);
         tokio::time::sleep(WATCH_INTERVAL).await;
@@ -142,7 +144,8 @@ pub fn print_run(status: &RunStatus, ui: &mut Ui) -> CommandResult {
         .running
         .iter()
         .try_for_each(|piece| ui.print_line(format_args!("running   {}", escape_controls(&describe_running(piece)))))?;
-    let (output, files) = (format_bytes(status.output_bytes), format_count(status.file_count, "file"));
+    let output = format_bytes(status.output_bytes);
+    let files = format_count(status.file_count, "file");
     ui.print_line(format_args!("result    {output} of output, {files}"))?;
     let mut lines = describe_run(status);
     lines.extend(status.describe_stray_files().as_deref().map(escape_controls));

@@ -73,7 +73,8 @@ fn encode_least_requests(installation: &Installation) -> Value {
 /// The Job has no `podFailurePolicy`, because Kubernetes would then never replace a pod on a lost node. So a coordinator
 /// also succeeds if its run fails, and `cluster-applier` reads the outcome.
 fn encode_coordinator(spec: &RunSpec, installation: &Installation) -> Value {
-    let (run, limits) = (&spec.run, &installation.limits);
+    let run = &spec.run;
+    let limits = &installation.limits;
     let lower = limits.max.get("memory").filter(|max| read_amount(max) < read_amount(COORDINATOR_MEMORY));
     let higher = limits.min.get("memory").filter(|min| read_amount(min) > read_amount(COORDINATOR_MEMORY));
     let memory = lower.or(higher).map_or(COORDINATOR_MEMORY, String::as_str);
@@ -212,7 +213,8 @@ fn encode_worker_pod(spec: &RunSpec, installation: &Installation, size: u8) -> V
 }
 
 fn encode_worker_resources(spec: &RunSpec, installation: &Installation, size: u8) -> Value {
-    let (run, memory) = (&spec.run, spec.find_memory(size));
+    let run = &spec.run;
+    let memory = spec.find_memory(size);
     let mut resources = Value::from(encode_resources(
         run.options.cpu.as_deref(),
         run.options.memory.as_ref().and(memory),

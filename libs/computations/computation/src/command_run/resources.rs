@@ -20,7 +20,8 @@ pub(super) fn read_amount(text: &str) -> f64 {
 /// Returns the memory of each size of workers for an amount, or for a range such as `1Gi..8Gi`.
 pub fn list_memories(text: &str) -> Result<Vec<String>, String> {
     let (first, last) = text.split_once("..").unwrap_or((text, text));
-    let (mut bytes, max_bytes) = (read_amount(first), read_amount(last));
+    let mut bytes = read_amount(first);
+    let max_bytes = read_amount(last);
     if bytes.min(max_bytes) < (1 << 20) as f64 {
         return Err(format!("`{text}` is not an amount of memory; expected for example 512Mi, 4Gi or 1Gi..8Gi"));
     } else if bytes > max_bytes {

@@ -25,7 +25,8 @@ impl RunSpec {
         }
         let cpu_seconds = hours.cpu * 3_600.0;
         if cpu_seconds >= MIN_RESERVED_SECONDS && status.cpu_seconds < cpu_seconds * LOW_USE {
-            let (reserved, used) = (format_seconds(cpu_seconds), format_seconds(status.cpu_seconds));
+            let reserved = format_seconds(cpu_seconds);
+            let used = format_seconds(status.cpu_seconds);
             advice.push(format!(
                 "the run reserved {reserved} of CPU time and used {used}; a lower --cpu would cost less"
             ));

@@ -190,8 +190,8 @@ impl ObservedFiles {
         let ObservedPath(path, state) = observed;
         let about = fs::metadata(path.as_path()).ok();
         let stat = about.as_ref().map(observer::FileStat::from).filter(|stat| stat.kind != FileKind::Other);
-        let (is_file, is_folder) =
-            (about.as_ref().is_some_and(fs::Metadata::is_file), about.as_ref().is_some_and(fs::Metadata::is_dir));
+        let is_file = about.as_ref().is_some_and(fs::Metadata::is_file);
+        let is_folder = about.as_ref().is_some_and(fs::Metadata::is_dir);
         let read = |known: Option<Fingerprint>, limit| {
             stat.filter(|_| is_file).map(|stat| self.states.read(path.as_path(), stat, known, limit))
         };

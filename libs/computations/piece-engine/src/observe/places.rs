@@ -135,7 +135,8 @@ fn is_cache_name(name: &[u8]) -> bool {
 fn is_system(path: &[u8]) -> bool {
     let is_library = |rest: &[u8]| {
         let mut names = rest.split(|byte| *byte == b'/');
-        let (first, second) = (names.next().unwrap_or_default(), names.next());
+        let first = names.next().unwrap_or_default();
+        let second = names.next();
         // Debian has them in a folder such as `x86_64-linux-gnu`, next to the packages of some languages.
         let is_architecture = memchr::memmem::find(first, b"-linux-").is_some();
         let is_package = second.is_some_and(|name| name.starts_with(b"perl") || name == b"ruby");

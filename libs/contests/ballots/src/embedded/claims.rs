@@ -72,7 +72,8 @@ struct VoterPeriod {
 /// Deletes the places of a contest's expired periods. No index lists places by period, so finding them takes long in a
 /// large contest. Other writers wait only for the deletions.
 pub(super) async fn delete_expired_places(store: &EmbeddedBallots, contest: &str) -> Result<(), Error> {
-    let (name, now) = (contest.to_owned(), Timestamp::now().as_millisecond());
+    let name = contest.to_owned();
+    let now = Timestamp::now().as_millisecond();
     let find = move |db: &Connection| find_contest_with_expired_periods(db, &name, now);
     let Some(contest) = store.scan(DELETE_OPERATION, find).await? else { return Ok(()) };
     let mut last = VoterPeriod::default();

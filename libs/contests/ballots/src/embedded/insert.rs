@@ -101,7 +101,8 @@ pub(super) fn log_batch(tx: &Transaction<'_>, batch: PreparedBatch) -> rusqlite:
     }
     let verdicts = decide_verdicts(tx, contest, number, &batch)?;
     let count = |wanted| to_limit(verdicts.iter().filter(|v| **v == wanted).count());
-    let (counted, over_limit) = (count(BallotVerdict::Counted), count(BallotVerdict::OverLimit));
+    let counted = count(BallotVerdict::Counted);
+    let over_limit = count(BallotVerdict::OverLimit);
     let codes: Vec<u8> = verdicts.iter().map(|v| verdict_code(*v)).collect();
     tx.prepare_cached(
         "INSERT INTO log (number, contest, batch, time, body, verdicts, counted, over_limit)

@@ -93,7 +93,8 @@ fn read_page<T>(
     mut rows: rusqlite::Rows<'_>,
     read: impl Fn(&rusqlite::Row<'_>) -> rusqlite::Result<T>,
 ) -> rusqlite::Result<Vec<T>> {
-    let (mut page, mut bytes) = (Vec::new(), 0);
+    let mut page = Vec::new();
+    let mut bytes = 0;
     while bytes < PAGE_BYTES {
         let Some(row) = rows.next()? else { break };
         bytes += row.get_ref(0)?.as_blob()?.len();

@@ -69,9 +69,11 @@ pub(super) fn query_log(
 
 /// Reads batches, newest first, until the page is full or enough ballots were scanned.
 fn read_page(mut batches: rusqlite::Rows<'_>, query: &LogQuery, start: &LogPosition) -> rusqlite::Result<LogPage> {
-    let (mut page, mut scans_left) = (LogPage::default(), MAX_SCANNED_BALLOTS);
+    let mut page = LogPage::default();
+    let mut scans_left = MAX_SCANNED_BALLOTS;
     while let Some(row) = batches.next()? {
-        let (time, number): (i64, i64) = (row.get(0)?, row.get(1)?);
+        let time: i64 = row.get(0)?;
+        let number: i64 = row.get(1)?;
         let below = if number == start.number { start.position } else { usize::MAX };
         let batch = decode_batch(row.get_ref(2)?.as_blob()?)?;
         let next = add_ballots(&mut page, query, &batch, row.get_ref(3)?.as_blob()?, below);
@@ -111,7 +113,8 @@ fn add_ballots(
 fn find_batches_with_id(db: &Connection, contest: i64, id: &str) -> rusqlite::Result<Vec<i64>> {
     let mut next = db.prepare_cached("SELECT min(key) FROM ballot WHERE contest = ?1 AND key >= ?2")?;
     let mut log = db.prepare_cached("SELECT log FROM ballot WHERE contest = ?1 AND key = ?2")?;
-    let (mut from, mut numbers) = (Vec::new(), Vec::new());
+    let mut from = Vec::new();
+    let mut numbers = Vec::new();
     while let Some(key) = next.query_row(params![contest, from], |row| row.get::<_, Option<Vec<u8>>>(0))? {
         let tenant: Vec<u8> = key.into_iter().take_while(|byte| *byte != key::TENANT_END).collect();
         let name = String::from_utf8_lossy(&tenant);

@@ -104,7 +104,8 @@ pub(super) fn claim_places(
             let rows: Vec<Document> =
                 attempts.iter().map(|attempt| attempt.claim.place_document(attempt.place)).collect();
             let refused = insert_new(&store.collections().claims, rows.iter().collect()).await?;
-            let (mut retries, mut notes): (Vec<_>, Vec<Document>) = (deferred, Vec::new());
+            let mut retries: Vec<_> = deferred;
+            let mut notes: Vec<Document> = Vec::new();
             for (index, ClaimAttempt { claim, place }) in attempts.into_iter().enumerate() {
                 if refused.binary_search(&index).is_ok() {
                     // Another process was faster, perhaps with this very ballot.
@@ -147,7 +148,8 @@ async fn find_taken_places(store: &Store, pending: &[Claim]) -> Result<HashMap<S
             let text = |field| row.get_str(field).map_err(|_| invalid_field(field));
             let place = text("_id")?.rsplit('/').next().and_then(|place| place.parse().ok());
             let place: usize = place.ok_or_else(|| invalid_field("_id"))?;
-            let (spelling, ballot) = (text("voter")?, text("ballot")?);
+            let spelling = text("voter")?;
+            let ballot = text("ballot")?;
             let ballot = ballot.strip_suffix(NORMALIZED_SUFFIX).unwrap_or(ballot).to_owned();
             match voters.get(spelling) {
                 Some(voter) if voter != spelling => under_other_spellings.push((voter, place, ballot)),
@@ -191,7 +193,8 @@ struct ClaimAttempt {
 
 /// Chooses a free place for each claim. Skips ballots that have a place already.
 fn choose_places(taken: &HashMap<String, Places>, pending: Vec<Claim>) -> ClaimRound {
-    let (mut last_chosen, none): (HashMap<String, usize>, _) = (HashMap::new(), Places::new());
+    let mut last_chosen: HashMap<String, usize> = HashMap::new();
+    let none = Places::new();
     let mut round = ClaimRound::default();
     for claim in pending {
         let taken = taken.get(&claim.voter_key).unwrap_or(&none);

@@ -59,7 +59,9 @@ pub(super) fn query_log<'a>(
 /// `_id`, because ids have no index of their own.
 async fn list_row_ids(store: &Store, contest: &str, id: &str) -> Result<Vec<String>, Error> {
     // `0` sorts directly after the slash, which no name of a contest or tenant contains.
-    let (mut from, end, mut keys) = (format!("{contest}/"), format!("{contest}0"), Vec::new());
+    let mut from = format!("{contest}/");
+    let end = format!("{contest}0");
+    let mut keys = Vec::new();
     loop {
         let next = store
             .collections()

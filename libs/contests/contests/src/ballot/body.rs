@@ -118,8 +118,11 @@ impl Definition {
 /// Splits an array into its elements by brackets and commas alone. Stops after `max` + 1 elements; returns `None` if
 /// the text is not a complete array.
 fn split_array(json: &[u8], max: usize) -> Option<Vec<&[u8]>> {
-    let (mut depth, mut start, mut elements) = (0_usize, 0, Vec::new());
-    let (mut quoted, mut escaped) = (false, false);
+    let mut depth = 0_usize;
+    let mut start = 0;
+    let mut elements = Vec::new();
+    let mut quoted = false;
+    let mut escaped = false;
     for (at, byte) in json.iter().enumerate() {
         match byte {
             _ if escaped => escaped = false,

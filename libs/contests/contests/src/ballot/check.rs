@@ -70,7 +70,8 @@ pub(super) fn wrong_type(field: &BallotField, found: &str) -> BallotFault {
 
 /// Returns the choices in a text in the order of the field, each once. Forms separate them by semicolons or commas.
 pub(super) fn join_choices(field: &BallotField, text: &str) -> Result<String, BallotFault> {
-    let (values, limit) = (field.field_type.values(), field.max_choices.unwrap_or(1));
+    let values = field.field_type.values();
+    let limit = field.max_choices.unwrap_or(1);
     check_characters(&field.name, text, 2 * MAX_TEXT_LENGTH)?;
     let mut chosen = Vec::new();
     for part in text.split(CHOICE_SEPARATOR).map(str::trim).filter(|part| !part.is_empty()) {
@@ -116,8 +117,8 @@ pub(super) fn check_integer(field: &BallotField, number: i64) -> Result<(), Ball
     match field.field_type {
         FieldType::Integer { min, max } if (min..=max).contains(&number) => Ok(()),
         FieldType::Integer { min, max } if field.decimals > 0 => {
-            let (decimals, [min, max]) =
-                (field.decimals, [min, max].map(|limit| decimal::format(limit, field.decimals)));
+            let decimals = field.decimals;
+            let [min, max] = [min, max].map(|limit| decimal::format(limit, field.decimals));
             let message = format!(
                 "expected a number from {min} to {max}, without separators of thousands; `decimals` is {decimals}"
             );

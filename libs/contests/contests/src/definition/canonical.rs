@@ -244,7 +244,8 @@ pub(super) fn describe_counting(definition: &Definition, tally: &Tally) -> Strin
 }
 
 fn routes_json(definition: &Definition) -> Option<RoutesJson<'_>> {
-    let (by, queues) = (&definition.route_by, &definition.queues);
+    let by = &definition.route_by;
+    let queues = &definition.queues;
     (!by.is_empty() || !queues.is_empty()).then(|| RoutesJson {
         by: field_names(definition, by),
         queues: queues

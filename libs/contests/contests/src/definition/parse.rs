@@ -101,7 +101,8 @@ fn read_definition(reader: &mut Reader, root: &YamlValue<'_>, reserved: &[&str])
     let name = read_name(reader, &map, reserved);
     let title = read_title(reader, &map);
     let kind = read_kind(reader, &map);
-    let (open, retention) = (read_open_period(reader, &map), map.get("retention").and_then(|at| reader.duration(at)));
+    let open = read_open_period(reader, &map);
+    let retention = map.get("retention").and_then(|at| reader.duration(at));
     let audience = read_audience(reader, &map);
     let (tokens, per_address) = read_access(reader, &map);
     // Ends here if a field is invalid. Checking tallies against it would only repeat its problems.

@@ -12,7 +12,8 @@ const PROBE_BODY: &[u8] = b"Marea writes this object to test whether the store h
 impl ObjectBlobs {
     /// Creates a key twice. Fails if the store accepts the second write.
     pub(super) async fn probe_conditional_writes(&self) -> Result<(), Error> {
-        let (path, body) = (self.object_path(PROBE_KEY)?, Bytes::from_static(PROBE_BODY));
+        let path = self.object_path(PROBE_KEY)?;
+        let body = Bytes::from_static(PROBE_BODY);
         // Afterwards the key exists, even if another process wrote it.
         self.create_object(&path, &body).await?;
         if self.try_create(&path, &body).await? {

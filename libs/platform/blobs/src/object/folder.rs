@@ -35,7 +35,8 @@ impl Folder {
 
     /// Writes a new file. Returns `false` if the file exists.
     pub(super) async fn create(&self, key: &str, body: Bytes) -> Result<bool, Error> {
-        let (creator, key) = (self.creator.clone(), key.to_owned());
+        let creator = self.creator.clone();
+        let key = key.to_owned();
         self.run_blocking(move |root| creator.create(&root.join(key), &body)).await
     }
 

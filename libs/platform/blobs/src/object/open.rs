@@ -109,7 +109,8 @@ fn open_bucket(location: &str, options: &Options, open_store: OpenStore) -> Resu
     let prefix = prefix.trim_matches('/');
     Path::parse(prefix).map_err(|e| e.to_string())?;
     let base = if prefix.is_empty() { String::new() } else { format!("{prefix}/") };
-    let (store, deadline) = (open_store(bucket, options)?, options.deadline);
+    let store = open_store(bucket, options)?;
+    let deadline = options.deadline;
     Ok(ObjectBlobs { store, folder: None, base, deadline, conditional_writes_checked: OnceCell::new() })
 }
 
@@ -130,7 +131,8 @@ fn read_settings<K: FromStr>(variables: &str, options: &Options) -> Result<Vec<(
 }
 
 fn open_s3(bucket: &str, options: &Options) -> Result<Arc<dyn ObjectStore>, String> {
-    let (mut builder, mut client) = (AmazonS3Builder::new(), options.client_options());
+    let mut builder = AmazonS3Builder::new();
+    let mut client = options.client_options();
     // Google may refuse the request for many keys, and only one is deleted at a time.
     builder = builder.with_disable_bulk_delete(true);
     for (key, value) in read_settings("AWS_", options)? {
@@ -144,7 +146,8 @@ fn open_s3(bucket: &str, options: &Options) -> Result<Arc<dyn ObjectStore>, Stri
 }
 
 fn open_gcs(bucket: &str, options: &Options) -> Result<Arc<dyn ObjectStore>, String> {
-    let (mut builder, mut client) = (GoogleCloudStorageBuilder::new(), options.client_options());
+    let mut builder = GoogleCloudStorageBuilder::new();
+    let mut client = options.client_options();
     for (key, value) in read_settings("GOOGLE_", options)? {
         match key {
             GoogleConfigKey::Client(key) => client = client.with_config(key, value),

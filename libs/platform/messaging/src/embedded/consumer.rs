@@ -44,7 +44,8 @@ async fn consume_until_end(
 ) -> SubscriptionEnd {
     let waiting = shared.memory_queue(queue);
     let _consumer = waiting.count_consumer();
-    let (mut jobs, mut suspect) = (JoinSet::new(), JoinSet::new());
+    let mut jobs = JoinSet::new();
+    let mut suspect = JoinSet::new();
     let end = loop {
         let full = jobs.len() >= usize::from(queue.prefetch);
         tokio::select! {
@@ -88,7 +89,8 @@ async fn handle_suspect(
     guard: Option<Box<dyn DeliveryGuard>>,
 ) {
     let _delivery: CountGuard<'_> = shared.memory_queue(row.queue).guard_delivery();
-    let (turn, seq) = (processor.take_exclusive_turn().await, row.seq);
+    let turn = processor.take_exclusive_turn().await;
+    let seq = row.seq;
     let verdict = match shared.database.write(move |tx| store::begin_alone(tx, seq)).await {
         Ok(()) => processor.process_alone(&turn, row.message.clone(), row.counters).await,
         Err(error) => {

@@ -79,7 +79,8 @@ pub(super) fn insert(tx: &Transaction<'_>, rows: &[StoredMessage]) -> rusqlite::
     let Some(sql) = rows.len().checked_sub(1).and_then(|n| INSERT_STATEMENTS.get(n)) else { return Ok(()) };
     let mut statement = tx.prepare_cached(sql)?;
     for (n, StoredMessage { seq, queue, due, message, counters }) in rows.iter().enumerate() {
-        let (due, headers) = (due.map(Timestamp::as_millisecond), encode_headers(message));
+        let due = due.map(Timestamp::as_millisecond);
+        let headers = encode_headers(message);
         let Message { id, kind, body, .. } = message;
         let DeliveryCounters { postponements, panics, redeliveries, .. } = counters;
         let body = body.as_ref();
@@ -163,7 +164,10 @@ fn count_deliveries(tx: &Transaction<'_>, now: Timestamp) -> rusqlite::Result<()
 fn read_row(sql: &SqlRow<'_>) -> rusqlite::Result<Option<StoredMessage>> {
     let Some(queue) = topology::find_queue(&sql.get::<_, String>(0)?) else { return Ok(None) };
     let due = sql.get::<_, Option<i64>>(6)?.and_then(|due| Timestamp::from_millisecond(due).ok());
-    let (postponements, panics, redeliveries, crashes) = (sql.get(7)?, sql.get(8)?, sql.get(9)?, sql.get(10)?);
+    let postponements = sql.get(7)?;
+    let panics = sql.get(8)?;
+    let redeliveries = sql.get(9)?;
+    let crashes = sql.get(10)?;
     let counters = DeliveryCounters { postponements, panics, redeliveries, crashes };
     Ok(Some(StoredMessage { seq: sql.get(5)?, queue, due, message: read_message(sql)?, counters }))
 }
@@ -196,8 +200,10 @@ pub(super) fn insert_dead_letter(
 ) -> rusqlite::Result<()> {
     let Message { id, kind, body, .. } = message;
     let reason = DeadLetter::shorten_reason(reason);
-    let (queue, time, body, headers) =
-        (queue.name, Timestamp::now().to_string(), body.as_ref(), encode_headers(message));
+    let queue = queue.name;
+    let time = Timestamp::now().to_string();
+    let body = body.as_ref();
+    let headers = encode_headers(message);
     let sql =
         "INSERT INTO bus_dead_letters (queue, reason, time, id, kind, body, headers) VALUES (?, ?, ?, ?, ?, ?, ?)";
     tx.prepare_cached(sql)?.execute(params![queue, reason.as_ref(), time, id, kind, body, headers]).map(drop)

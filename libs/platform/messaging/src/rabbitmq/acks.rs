@@ -37,7 +37,8 @@ impl PendingAcks {
     /// gap.
     pub(crate) fn take(&mut self) -> Vec<Ack> {
         let mut acks = Vec::new();
-        let (mut run, mut last) = (0, None);
+        let mut run = 0;
+        let mut last = None;
         while let Some(acknowledged) = self.handled.remove(&(self.acknowledged_up_to + 1)) {
             self.acknowledged_up_to += 1;
             if !acknowledged {

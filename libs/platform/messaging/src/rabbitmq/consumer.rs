@@ -144,7 +144,8 @@ impl ConsumerSession<'_> {
 
     async fn subscribe(&self, channel: &Channel, name: &str) -> lapin::Result<lapin::Consumer> {
         channel.basic_qos(self.queue.prefetch, BasicQosOptions::default()).await?;
-        let (name, tag) = (self.bus.broker.names.add_prefix(name), String::new());
+        let name = self.bus.broker.names.add_prefix(name);
+        let tag = String::new();
         channel.basic_consume(name.into(), tag.into(), BasicConsumeOptions::default(), FieldTable::default()).await
     }
 
@@ -155,7 +156,8 @@ impl ConsumerSession<'_> {
         progress: Option<&SubscriptionProgress>,
         jobs: &mut JoinSet<HandledDelivery>,
     ) -> SessionEnd {
-        let (mut probe, mut answered_probe) = (pin!(read_progress::probe_channel(channel, self.queue.prefetch)), None);
+        let mut probe = pin!(read_progress::probe_channel(channel, self.queue.prefetch));
+        let mut answered_probe = None;
         let mut acks = PendingAcks::default();
         let mut flush = pin!(sleep(MAX_ACK_DELAY));
         loop {
@@ -204,7 +206,9 @@ impl ConsumerSession<'_> {
     }
 
     fn start_handler(&self, delivery: Delivery, jobs: &mut JoinSet<HandledDelivery>) {
-        let (publisher, processor, queue) = (self.bus.publisher.clone(), self.processor.clone(), self.queue);
+        let publisher = self.bus.publisher.clone();
+        let processor = self.processor.clone();
+        let queue = self.queue;
         let tag = delivery.delivery_tag;
         let ReceivedMessage { message, counters, has_id_and_type } =
             properties::read_message(&delivery.properties, delivery.data);
@@ -214,8 +218,8 @@ impl ConsumerSession<'_> {
                 let why = "it has no message id or no type, so Marea did not publish it".to_owned();
                 apply_verdict(&publisher, queue, &message, DeliveryVerdict::GiveUp(why)).await
             } else if counters.is_suspect() {
-                let (suspects, headers) =
-                    (suspects_queue_name(queue.name), properties::build_headers(&message, counters));
+                let suspects = suspects_queue_name(queue.name);
+                let headers = properties::build_headers(&message, counters);
                 publisher.publish_to_queue(&suspects, &message, headers).await
             } else {
                 let verdict = processor.process(message.clone(), counters).await;

@@ -203,6 +203,7 @@ pub(crate) async fn read_depth(connection: &Connection, queue: &str) -> lapin::R
 pub(crate) async fn read_depth_on(channel: &Channel, queue: &str) -> lapin::Result<QueueDepth> {
     let passive = QueueDeclareOptions { passive: true, ..Default::default() };
     let found = channel.queue_declare(queue.into(), passive, FieldTable::default()).await?;
-    let (ready, consumers) = (found.message_count().into(), found.consumer_count().into());
+    let ready = found.message_count().into();
+    let consumers = found.consumer_count().into();
     Ok(QueueDepth { ready, unacknowledged: 0, consumers })
 }

@@ -281,7 +281,8 @@ pub(super) async fn list_depths(
     connection: &Connection,
     group: &QueueSet,
 ) -> Result<Vec<QueueDepth>, BrokerError> {
-    let (count, mut found) = (count_or_register_queues(bus, connection, group).await?, Vec::new());
+    let count = count_or_register_queues(bus, connection, group).await?;
+    let mut found = Vec::new();
     for index in 0..count {
         let Some(depth) = find_member_depth(bus, connection, group, index).await? else {
             await_answer(

@@ -55,7 +55,8 @@ pub(crate) fn build_headers(message: &Message, counters: DeliveryCounters) -> Fi
 
 /// Adds the headers of a dead letter: queue, reason and time.
 pub(crate) fn add_reason_headers(headers: &mut FieldTable, queue: &str, reason: &str) {
-    let (time, reason) = (Timestamp::now().to_string(), DeadLetter::shorten_reason(reason));
+    let time = Timestamp::now().to_string();
+    let reason = DeadLetter::shorten_reason(reason);
     for (name, value) in [(REASON_HEADER, reason.as_ref()), (QUEUE_HEADER, queue), (TIME_HEADER, time.as_str())] {
         headers.insert(name.into(), AMQPValue::LongString(value.into()));
     }
@@ -95,7 +96,8 @@ pub(crate) struct ReceivedMessage {
 
 pub(crate) fn read_message(properties: &BasicProperties, body: Vec<u8>) -> ReceivedMessage {
     let text = |value: &Option<ShortString>| value.as_ref().map(ToString::to_string).unwrap_or_default();
-    let (id, kind) = (text(properties.message_id()), text(properties.kind()));
+    let id = text(properties.message_id());
+    let kind = text(properties.kind());
     let empty = FieldTable::default();
     let table = properties.headers().as_ref().unwrap_or(&empty);
     let count = |name: &str| table.inner().get(name).and_then(read_count).unwrap_or(0);

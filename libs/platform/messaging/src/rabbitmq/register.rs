@@ -36,8 +36,10 @@ pub(super) async fn register_queues(
     index: usize,
 ) -> lapin::Result<()> {
     for index in (0..=index).rev() {
-        let (to, from) = (names.add_prefix(REGISTERED_EXCHANGE), names.add_prefix(REGISTER_EXCHANGE));
-        let (key, options) = (register_key(group, index), ExchangeBindOptions::default());
+        let to = names.add_prefix(REGISTERED_EXCHANGE);
+        let from = names.add_prefix(REGISTER_EXCHANGE);
+        let key = register_key(group, index);
+        let options = ExchangeBindOptions::default();
         channel.exchange_bind(to.into(), from.into(), key.into(), options, FieldTable::default()).await?;
     }
     Ok(())
@@ -52,8 +54,10 @@ pub(super) async fn unregister_queues(
 ) -> lapin::Result<()> {
     let channel = open_channel(connection).await?;
     for index in removed {
-        let (to, from) = (names.add_prefix(REGISTERED_EXCHANGE), names.add_prefix(REGISTER_EXCHANGE));
-        let (key, options) = (register_key(group, index), ExchangeUnbindOptions::default());
+        let to = names.add_prefix(REGISTERED_EXCHANGE);
+        let from = names.add_prefix(REGISTER_EXCHANGE);
+        let key = register_key(group, index);
+        let options = ExchangeUnbindOptions::default();
         channel.exchange_unbind(to.into(), from.into(), key.into(), options, FieldTable::default()).await?;
     }
     channel.close(200, "removed".into()).await
@@ -105,7 +109,8 @@ impl RegisterReader {
         let queue = ShortString::from(format!("{register}.{}", Uuid::now_v7()));
         let options = QueueDeclareOptions { exclusive: true, auto_delete: true, ..QueueDeclareOptions::default() };
         channel.queue_declare(queue.clone(), options, declare::classic_queue_arguments()).await?;
-        let (from, bind) = (names.add_prefix(REGISTERED_EXCHANGE), QueueBindOptions::default());
+        let from = names.add_prefix(REGISTERED_EXCHANGE);
+        let bind = QueueBindOptions::default();
         channel.queue_bind(queue.clone(), from.into(), "".into(), bind, FieldTable::default()).await?;
         let consume = BasicConsumeOptions { no_ack: true, ..BasicConsumeOptions::default() };
         let responses = channel.basic_consume(queue.clone(), "".into(), consume, FieldTable::default()).await?;

@@ -96,7 +96,8 @@ impl<'a> SuspectConsumer<'a> {
     }
 
     async fn handle(&self, channel: &Channel, turn: &ExclusiveTurn<'_>, delivery: Delivery) -> Result<(), BrokerError> {
-        let (tag, again) = (delivery.delivery_tag, properties::count_earlier_deliveries(&delivery.properties) > 0);
+        let tag = delivery.delivery_tag;
+        let again = properties::count_earlier_deliveries(&delivery.properties) > 0;
         let ReceivedMessage { message, counters, .. } = properties::read_message(&delivery.properties, delivery.data);
         let guard = self.processor.announce_delivery(&message);
         let verdict = if again {

@@ -41,7 +41,8 @@ impl Series {
         let mut series = Self { bytes, last: Position::default() };
         let mut samples = series.iter();
         samples.by_ref().for_each(drop);
-        let (is_complete, last) = (samples.bytes.is_empty(), samples.last);
+        let is_complete = samples.bytes.is_empty();
+        let last = samples.last;
         series.last = last;
         is_complete.then_some(series)
     }

@@ -10,7 +10,8 @@ use crate::{Mode, Rule};
 impl FileReader<'_> {
     /// Reports equal names, and workloads that two rules would scale.
     pub(super) fn check_conflicts(&mut self, rules: &[Rule], values: &[YamlValue<'_>]) {
-        let (mut names, mut workloads) = (HashSet::new(), HashMap::new());
+        let mut names = HashSet::new();
+        let mut workloads = HashMap::new();
         for (rule, value) in rules.iter().zip(values) {
             self.reader.object = format!("rule/{}", rule.name);
             if !names.insert(&rule.name) {

@@ -45,7 +45,8 @@ impl FileReader<'_> {
             Some(value) => self.read_replicas(value, 1),
             None => self.reader.report_missing(&limits, "max", "the greatest number of replicas"),
         };
-        let (min, max) = (min?, max?);
+        let min = min?;
+        let max = max?;
         if let Some(value) = limits.get("min").or(limits.get("max")).filter(|_| min > max) {
             self.reader.report_problem(value, "contradiction", format!("the minimum {min} is above the maximum {max}"));
             return None;

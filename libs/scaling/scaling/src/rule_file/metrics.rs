@@ -51,7 +51,8 @@ impl FileReader<'_> {
             None => self.reader.report_missing(&map, "source", "the name of a source"),
         };
         // Without both, the allowed keys are unknown.
-        let (strategy_type, source) = (strategy_type?, source?);
+        let strategy_type = strategy_type?;
+        let source = source?;
         let strategy_keys = strategy_type.keys.iter().chain(strategy_type.queries).copied();
         let known: Vec<_> = COMMON_KEYS.into_iter().chain(strategy_keys).chain(source.query_keys()).collect();
         self.reader.check_keys(&map, &known);

@@ -76,7 +76,9 @@ impl FileReader<'_> {
         if min == Some(None) || max == Some(None) {
             return None;
         }
-        let (min, max, mut days) = (min.flatten(), max.flatten(), days?);
+        let min = min.flatten();
+        let max = max.flatten();
+        let mut days = days?;
         if map.get("from").is_some_and(|value| matches!(value.node, Node::Text(text) if text == END_OF_DAY)) {
             // The window starts when the next day begins.
             days.rotate_right(1);

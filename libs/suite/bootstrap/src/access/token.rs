@@ -22,8 +22,8 @@ pub fn issue_token(
     expires: Option<Timestamp>,
     note: String,
 ) -> (Token, Secret) {
-    let (id, secret) =
-        (hex::encode(rand::random::<[u8; ID_BYTES]>()), hex::encode(rand::random::<[u8; SECRET_BYTES]>()));
+    let id = hex::encode(rand::random::<[u8; ID_BYTES]>());
+    let secret = hex::encode(rand::random::<[u8; SECRET_BYTES]>());
     let value = Secret::from(format!("mrt_{id}_{secret}"));
     let scopes = scopes.into_iter().collect();
     (
@@ -72,7 +72,8 @@ pub fn is_token(token: &Secret) -> bool {
 pub(super) fn configured_token(admin: &Secret) -> Option<Token> {
     let (id, secret) = parse_token(admin.expose())?;
     let tenant = platform_tenant().name;
-    let (id, hash) = (id.to_owned(), hash_secret(secret));
+    let id = id.to_owned();
+    let hash = hash_secret(secret);
     let note = "from the configuration".to_owned();
     Some(Token {
         id,

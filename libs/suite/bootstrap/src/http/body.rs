@@ -34,7 +34,8 @@ pub struct BodyLimits {
 impl Default for BodyLimits {
     fn default() -> Self {
         // 8 MiB in 2 minutes is 70 kB/s: slow, but faster than attackers that hold memory by sending single bytes.
-        let (idle, total) = (Duration::from_secs(10), Duration::from_secs(120));
+        let idle = Duration::from_secs(10);
+        let total = Duration::from_secs(120);
         Self { bytes: domain::limits::MAX_BODY_BYTES, idle, total }
     }
 }

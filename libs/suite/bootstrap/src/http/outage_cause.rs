@@ -30,7 +30,8 @@ where
     F: Fn() -> Option<String> + Clone + Send + 'static,
 {
     service_fn(move |request: Request<Incoming>| {
-        let (answer, find_cause) = (service.call(request), find_cause.clone());
+        let answer = service.call(request);
+        let find_cause = find_cause.clone();
         async move {
             let response = answer.await?;
             let is_outage = response.status() == StatusCode::SERVICE_UNAVAILABLE

@@ -132,7 +132,8 @@ async fn read_to_limit<B>(mut body: B)
 where
     B: HttpBody<Data = Bytes> + Unpin,
 {
-    let (end, mut bytes) = (Instant::now() + DISCARD_TIMEOUT, 0);
+    let end = Instant::now() + DISCARD_TIMEOUT;
+    let mut bytes = 0;
     while bytes <= MAX_DISCARDED_BYTES && !body.is_end_stream() {
         let deadline = end.min(Instant::now() + DISCARD_IDLE_TIMEOUT);
         let Ok(Some(Ok(frame))) = timeout_at(deadline, body.frame()).await else { return };

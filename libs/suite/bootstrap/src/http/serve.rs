@@ -138,7 +138,8 @@ impl Server {
             let _ = stream.set_nodelay(true);
             // Only silent responses need keep-alive, and even these work without.
             let _ = SockRef::from(&stream).set_tcp_keepalive(&keep_alive_options());
-            let (idle_suspensions, peer) = (IdleSuspensions::default(), stream.peer_addr().ok().map(Peer));
+            let idle_suspensions = IdleSuspensions::default();
+            let peer = stream.peer_addr().ok().map(Peer);
             let io = TokioIo::new(IdleTimeout::new(stream, self.limits.idle, idle_suspensions.clone()));
             let service = service.clone();
             connections.spawn(|usage| {

@@ -44,7 +44,8 @@ impl Location {
     /// Returns an IAM policy that allows everything in the task's folder, and reading the files in the folders
     /// `readable` by their names.
     pub fn encode_policy<'f>(&self, name: &str, readable: impl Iterator<Item = &'f str>) -> String {
-        let (bucket, folder) = (format!("arn:aws:s3:::{}", self.bucket), self.folder(name));
+        let bucket = format!("arn:aws:s3:::{}", self.bucket);
+        let folder = self.folder(name);
         let actions = [
             "s3:GetObject",
             "s3:PutObject",

@@ -30,7 +30,8 @@ pub(crate) async fn send_object(
     out: Outgoing,
     mode: WriteMode,
 ) -> Result<ApiResponse, Error> {
-    let (manager, path) = (cluster.task.manager(), desired.path());
+    let manager = cluster.task.manager();
+    let path = desired.path();
     let Outgoing { manifest, creates, takeovers, mut conflicts } = out;
     let at_most_once = creates && mode == WriteMode::Persist && is_created_at_most_once(desired);
     let mut claimed_defaults = false;

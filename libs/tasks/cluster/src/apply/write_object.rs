@@ -78,7 +78,8 @@ impl ObjectWriter {
         live: Option<Value>,
         task_namespace: &TaskNamespace,
     ) -> Result<WriteResult, WriteError> {
-        let (mut live, mut updated) = (live, None);
+        let mut live = live;
+        let mut updated = None;
         for attempt in 0.. {
             let desired = updated.as_ref().unwrap_or(desired);
             let job_before = live.as_ref().filter(|_| desired.is_job()).map(JobRecord::from_live);

@@ -77,7 +77,8 @@ impl TierWriter {
             self.write_tiers(due, task_namespaces, writes).await?;
             for (desired, written) in &writes.completed[earlier..] {
                 let job = find_job_record(desired, task_namespaces);
-                let (live, name) = (written.live.as_ref(), desired.object.to_string());
+                let live = written.live.as_ref();
+                let name = desired.object.to_string();
                 let is_awaited = || held.iter().any(|(other, _)| ready.find_unready(other).contains(&name));
                 // The end of a deleted Job is looked up after the writes.
                 let is_known = live.is_some() || job.is_none_or(|job| !job.lacks_end());

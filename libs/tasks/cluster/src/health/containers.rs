@@ -112,7 +112,8 @@ impl<'a> Container<'a> {
     /// Describes the last run that has failed. Leaves out the termination message, which the program has written.
     pub(super) fn describe_failure(self) -> Option<PodProblem> {
         let end = self.last_failure()?;
-        let (restarts, reason) = (int(self.status, "/restartCount"), text(end, "/reason"));
+        let restarts = int(self.status, "/restartCount");
+        let reason = text(end, "/reason");
         let times = format_restarts(restarts);
         let (reason, message) = match PodFailure::classify(reason, "") {
             Some(PodFailure::Start) => {

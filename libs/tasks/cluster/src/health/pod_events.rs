@@ -155,7 +155,8 @@ fn find_failure<'e>(container: Container<'_>, probe: Probe, data: &PodData<'e>) 
 
 /// Describes a probe and how it fails. Does not quote the event, which can contain the output of a command.
 fn describe_probe(container: Container<'_>, probe: Probe, event: &Value) -> String {
-    let (spec, message) = (&container.spec[probe.field], text(event, "/message"));
+    let spec = &container.spec[probe.field];
+    let message = text(event, "/message");
     let port = ["httpGet", "tcpSocket", "grpc"].iter().map(|way| &spec[way]["port"]).find(|port| !port.is_null());
     let target = match (port.map(|port| port.to_string().replace('"', "`")), text(spec, "/httpGet/path")) {
         (None, _) => format!("`{}`", shorten(text(spec, "/exec/command/0"))),

@@ -149,7 +149,8 @@ fn deployment(live: &Value) -> Assessment {
 
 fn rollout(live: &Value) -> Assessment {
     let status = |field: &str| int(live, &format!("/status/{field}"));
-    let (wanted, updated) = (desired_replicas(live), status("updatedReplicas"));
+    let wanted = desired_replicas(live);
+    let updated = status("updatedReplicas");
     if !is_observed(live) {
         return Assessment::progress("", format_ready(live));
     }
@@ -184,7 +185,8 @@ fn is_stale(condition: &Value, live: &Value) -> bool {
 
 fn stateful_set(live: &Value) -> Assessment {
     let status = |field: &str| int(live, &format!("/status/{field}"));
-    let (wanted, old) = (desired_replicas(live), count_old_pods(live));
+    let wanted = desired_replicas(live);
+    let old = count_old_pods(live);
     if !is_observed(live) || status("readyReplicas") < wanted || status("replicas") != wanted {
         let message = match updates_on_delete(live) && old > 0 {
             true => format!("{}, {old} old, which stay until you delete them (`OnDelete`)", format_ready(live)),
@@ -225,7 +227,8 @@ fn job(live: &Value) -> Assessment {
         }
         None => {}
     }
-    let (active, done) = (int(live, "/status/active"), int(live, "/status/succeeded"));
+    let active = int(live, "/status/active");
+    let done = int(live, "/status/succeeded");
     if live["spec"]["suspend"] == true {
         return Assessment::new(Phase::Unbounded, "Suspended", "suspended");
     }

@@ -28,7 +28,8 @@ pub(super) fn find_workload_problem(pods: &[&Value], workload: &Value, data: &Po
     };
     let problems = pods.iter().filter(|pod| !is_history(pod)).filter_map(|pod| {
         let problem = pod_events::find_problem(pod, data)?;
-        let (is_current, created) = (runs_template(pod, workload), time(pod, "/metadata/creationTimestamp"));
+        let is_current = runs_template(pod, workload);
+        let created = time(pod, "/metadata/creationTimestamp");
         // A missing program may also be corrected through a variable or a volume.
         let may_be_corrected =
             is_replaced && problem.classify() == Some(PodFailure::Start) && created < last_spec_change(workload);

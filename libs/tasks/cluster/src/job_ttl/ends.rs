@@ -147,8 +147,9 @@ impl JobEndFinder {
             return Ok(None);
         }
         let job = Kind::Job.definition();
-        let (selector, version, seconds) =
-            (self.cluster.task.selector(), version.to_string(), REPLAY_TIMEOUT.as_secs().to_string());
+        let selector = self.cluster.task.selector();
+        let version = version.to_string();
+        let seconds = REPLAY_TIMEOUT.as_secs().to_string();
         let query = [
             ("labelSelector", selector.as_str()),
             ("watch", "true"),

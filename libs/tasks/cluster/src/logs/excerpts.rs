@@ -30,7 +30,8 @@ async fn read_log_end(cluster: &TaskApi, crash: &Crash) -> Option<(LogSource, St
     let source = LogSource { namespace: crash.object.namespace.clone(), pod: ended.pod, container: ended.name };
     let previous = if ended.is_previous { "true" } else { "false" };
     let call = source.build_call(&[("tailLines", LINES), ("limitBytes", BYTES), ("previous", previous)]);
-    let (mut parts, mut log) = (open_log(cluster.api.clone(), call), vec![]);
+    let mut parts = open_log(cluster.api.clone(), call);
+    let mut log = vec![];
     while let Some(part) = parts.next().await {
         log.extend_from_slice(&part.ok()?);
     }

@@ -216,7 +216,8 @@ impl LogFollower {
     /// first list, and later only if its pod has a problem.
     fn open_logs(&mut self, pods: &[Value], first_tail: Option<u32>) -> Option<Bytes> {
         let mut open = self.containers.values().filter(|container| container.is_open).count();
-        let (mut existing, mut skipped) = (BTreeSet::new(), 0);
+        let mut existing = BTreeSet::new();
+        let mut skipped = 0;
         for pod in pods {
             let has_problem = find_pod_problem(pod).is_some();
             for source in LogSource::list(pod, &self.options.container) {

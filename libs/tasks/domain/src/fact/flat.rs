@@ -134,7 +134,8 @@ impl FlatFact {
     }
 
     fn read_submitted(&mut self) -> Result<FactBody, MissingField> {
-        let (command, files) = (require_field("command", self.command)?, require_field("files", self.files)?);
+        let command = require_field("command", self.command)?;
+        let files = require_field("files", self.files)?;
         // Only reverts for new credentials have this field.
         let rotate_credentials = self.rotate_credentials.unwrap_or_default();
         let restart = self.restart.unwrap_or_default();
@@ -156,7 +157,8 @@ impl FlatFact {
     }
 
     fn read_progress(&mut self) -> Result<FactBody, MissingField> {
-        let (observed, health) = (require_field("observed", self.observed)?, require_field("health", self.health)?);
+        let observed = require_field("observed", self.observed)?;
+        let health = require_field("health", self.health)?;
         let objects = self.take_objects()?;
         // Facts of 0.5.0 have the step only as the reason of the copy.
         let copies = objects.iter().filter(|status| status.object.kind == "Deployment");
@@ -191,7 +193,8 @@ impl FlatFact {
             FactType::Reverted => self.read_reverted(),
             FactType::RollbackRequested => Ok(FactBody::RollbackRequested { actor: self.actor.take() }),
             FactType::RollbackBlocked => {
-                let (problems, objects) = (self.take_problems()?, self.take_objects()?);
+                let problems = self.take_problems()?;
+                let objects = self.take_objects()?;
                 Ok(FactBody::RollbackBlocked { problems, objects, since: self.since })
             }
             FactType::RolledBack => Ok(FactBody::RolledBack {

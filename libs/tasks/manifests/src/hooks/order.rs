@@ -53,7 +53,8 @@ pub fn find_steps<'o>(objects: &'o [Object], values: &[Value], occasion: Occasio
     let keys = objects.iter().map(|object| (object.namespace(tenant), object.kind.kind, object.name()));
     let indexes = keys.zip(0_usize..).collect::<HashMap<_, _>>();
     for start in sort_indexes(&steps) {
-        let (step, mut unvisited) = (steps[start], vec![start]);
+        let step = steps[start];
+        let mut unvisited = vec![start];
         while let Some(i) = unvisited.pop() {
             let mut needed = list_own_dependencies(&objects[i]);
             if objects[i].kind.may_have_pods() {

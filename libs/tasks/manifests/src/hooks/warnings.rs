@@ -23,7 +23,8 @@ const UNUSED: &str = "annotation_unused";
 pub fn warn_unused_annotations(object: &Object, occasion: Occasion, report: &mut Report) {
     let hook = Hook::of(&object.root());
     for (i, metadata) in object.all_metadata().iter().enumerate() {
-        let (mut misplaced, annotations) = (metadata.map("labels"), metadata.map("annotations"));
+        let mut misplaced = metadata.map("labels");
+        let annotations = metadata.map("annotations");
         // The object's own metadata comes first.
         if i == 0 {
             for (key, field) in annotations {
@@ -46,7 +47,8 @@ pub fn warn_unused_annotations(object: &Object, occasion: Occasion, report: &mut
 
 /// Warns about those events of a hook at which nothing happens.
 pub fn warn_unused_events(hook: &Hook<'_>, occasion: Occasion, report: &mut Report) {
-    let (unused, phases) = (hook.list_unused_events(), hook.list_phases(occasion));
+    let unused = hook.list_unused_events();
+    let phases = hook.list_phases(occasion);
     let mut messages = Vec::new();
     if !unused.is_empty() {
         messages.push(format!("Marea never runs hooks for {}", unused.join(", ")));

@@ -273,7 +273,8 @@ fn is_cidr(text: &str) -> bool {
 /// Returns the address and the prefix length of an IP range.
 fn parse_cidr(text: &str) -> Option<(IpAddr, u32)> {
     let (address, bits) = text.split_once('/')?;
-    let (address, bits) = (address.parse::<IpAddr>().ok()?, bits.parse::<u32>().ok()?);
+    let address = address.parse::<IpAddr>().ok()?;
+    let bits = bits.parse::<u32>().ok()?;
     let most = if address.is_ipv4() { 32 } else { 128 };
     (bits <= most).then_some((address, bits))
 }

@@ -23,7 +23,8 @@ pub fn check(spec: &Field<'_>, claims: &[&str], report: &mut Report) {
     volume::check_volumes(spec, report);
     let volumes = spec.list("volumes");
     let names = volumes.iter().filter_map(|v| v.text_of("name")).chain(claims.iter().copied()).collect::<HashSet<_>>();
-    let (main, init) = (spec.list("containers"), spec.list("initContainers"));
+    let main = spec.list("containers");
+    let init = spec.list("initContainers");
     if main.is_empty() && spec.get("containers").is_some() {
         report.error(&spec.get_or_absent("containers"), "missing_field", "a pod needs at least one container");
     }

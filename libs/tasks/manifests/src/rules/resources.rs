@@ -46,7 +46,8 @@ fn find_peak_request(spec: &Field<'_>, name: &str) -> Quantity {
         let amount = container.get_path(&["resources", "requests", name]).and_then(|field| parse_amount(&field));
         amount.unwrap_or_default()
     };
-    let (mut sidecars, mut largest) = (Quantity::default(), Quantity::default());
+    let mut sidecars = Quantity::default();
+    let mut largest = Quantity::default();
     for container in spec.list("initContainers") {
         let running = sidecars + request_of(&container);
         largest = largest.max(running);

@@ -7,7 +7,8 @@ pub fn check_autoscaler(root: &Field<'_>, report: &mut Report) {
     let Some(spec) = root.get("spec") else {
         return report.error(&root.absent("spec"), "missing_field", "a HorizontalPodAutoscaler needs `spec`");
     };
-    let (least, most) = (spec.get("minReplicas"), spec.get("maxReplicas"));
+    let least = spec.get("minReplicas");
+    let most = spec.get("maxReplicas");
     if let (Some(least), Some(most)) = (least.and_then(|f| f.int()), most)
         && most.int().is_some_and(|m| m < least)
     {

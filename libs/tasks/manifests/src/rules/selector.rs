@@ -44,7 +44,8 @@ fn find_mismatch(selector: &Field<'_>, template: &Field<'_>) -> Option<String> {
     let labels = template.get_path(&["metadata", "labels"]);
     let value = |key: &str| labels.as_ref().and_then(|l| l.node.entry(key)).map(|e| e.value.text().unwrap_or_default());
     for (key, field) in selector.map("matchLabels") {
-        let (wanted, found) = (field.text().unwrap_or_default(), value(key));
+        let wanted = field.text().unwrap_or_default();
+        let found = value(key);
         if found != Some(wanted) {
             let found = found.map_or_else(|| "does not have it".to_owned(), |found| format!("has `{key}: {found}`"));
             return Some(format!(

@@ -15,7 +15,8 @@ impl<'n> Port<'n> {
     fn of(field: Field<'n>) -> Option<Self> {
         let text = |key: &str| field.text_of(key).unwrap_or_default();
         let protocol = Some(text("protocol")).filter(|p| !p.is_empty()).unwrap_or("TCP");
-        let (number, host_ip) = (field.get("containerPort")?.int()?, text("hostIP"));
+        let number = field.get("containerPort")?.int()?;
+        let host_ip = text("hostIP");
         let host_port = field.get("hostPort").and_then(|f| f.int()).unwrap_or(0);
         Some(Self { number, protocol, host_ip, host_port, field })
     }

@@ -27,7 +27,9 @@ pub(super) fn check_plain_scalar(text: &str, at: Position, report: &mut Report) 
 
 /// Returns the number of lines before the last `---` above a line, and the text from there to the next `---` below it.
 fn cut_document(text: &str, line: u32) -> (u32, &str) {
-    let (mut skipped_lines, mut start, mut end) = (0, 0, 0);
+    let mut skipped_lines = 0;
+    let mut start = 0;
+    let mut end = 0;
     for (number, content) in (1..).zip(text.split_inclusive('\n')) {
         let is_marker = content.starts_with("---") && content.split_ascii_whitespace().next() == Some("---");
         if is_marker && number > line {

@@ -67,7 +67,8 @@ fn check_request(call: &Call) -> Result<(), Failure> {
     if text(&call.body, "apiVersion").is_empty() || text(&call.body, "kind").is_empty() {
         return Err(Failure::bad_request("Object 'Kind' or 'apiVersion' is missing in the applied configuration"));
     }
-    let (given, expected) = (text(&call.body, "apiVersion"), call.resource.api_version());
+    let given = text(&call.body, "apiVersion");
+    let expected = call.resource.api_version();
     if given != expected {
         let message = format!(
             "Incorrect version specified in apply patch. Specified patch version: {given}, expected: {expected}"
@@ -91,7 +92,8 @@ fn check_schema(call: &Call, rule: MergeRule) -> Result<(), Failure> {
         .and_then(|()| validate::check_types(call.resource, &call.body))
         .and_then(|()| walk::check_items(rule, &call.body, ""));
     known.map_err(|why| {
-        let (group, version) = (call.resource.group, call.resource.version);
+        let group = call.resource.group;
+        let version = call.resource.version;
         let version = if group.is_empty() { format!("/{version}") } else { format!("{group}/{version}") };
         Failure::internal(format!(
             "failed to create typed patch object ({}/{}; {version}, Kind={}): {why}",

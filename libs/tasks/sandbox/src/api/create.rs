@@ -57,7 +57,8 @@ fn record_creator(call: &Call, object: &Value, entry: ManagerEntry, context: Cal
 }
 
 fn set_identity(call: &Call, object: &mut Value) {
-    let (kind, version) = (call.resource.kind, call.resource.api_version());
+    let kind = call.resource.kind;
+    let version = call.resource.api_version();
     as_map(object).insert("kind".to_owned(), kind.into());
     put(object, "apiVersion", version);
     put(object, "metadata.name", call.name.clone());

@@ -12,7 +12,8 @@ use crate::{
 pub(super) fn admit_pod(store: &Store, resource: &Resource, pod: &mut Value) -> Result<(), Failure> {
     put_default(pod, "spec.serviceAccountName", "default");
     let account = text(pod, "spec.serviceAccountName").to_owned();
-    let (namespace, name) = (text(pod, "metadata.namespace"), text(pod, "metadata.name"));
+    let namespace = text(pod, "metadata.namespace");
+    let name = text(pod, "metadata.name");
     // Admission runs before a generated name gets its suffix.
     let generated = text(pod, "metadata.generateName");
     let name = if generated.is_empty() { name } else { generated };

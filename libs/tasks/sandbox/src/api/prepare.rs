@@ -48,7 +48,8 @@ fn prepare_job(object: &mut Value) {
     if flag(object, "spec.manualSelector") {
         return;
     }
-    let (uid, name) = (text(object, "metadata.uid").to_owned(), text(object, "metadata.name").to_owned());
+    let uid = text(object, "metadata.uid").to_owned();
+    let name = text(object, "metadata.name").to_owned();
     let labels = as_map(get_or_insert(object, "spec.template.metadata.labels"));
     for prefix in ["", "batch.kubernetes.io/"] {
         labels.insert(format!("{prefix}controller-uid"), uid.clone().into());

@@ -160,7 +160,8 @@ pub(super) fn finish_update(
 }
 
 fn check_identity(call: &Call, live: &Value, new: &Value) -> Result<(), Failure> {
-    let (uid, held) = (text(new, "metadata.uid"), text(live, "metadata.uid"));
+    let uid = text(new, "metadata.uid");
+    let held = text(live, "metadata.uid");
     if !uid.is_empty() && uid != held {
         // The API server reports this error twice.
         let cause = Cause::immutable("metadata.uid", &uid.into());

@@ -29,7 +29,8 @@ pub(super) fn reconcile(view: View, key: &Key, object: &Value, memory: &mut Memo
     }
     memory.evaluated.insert(uid.to_owned(), view.now());
     plan.reconcile_at(view.now() + SYNC_PERIOD);
-    let (kind, name) = (text(object, "spec.scaleTargetRef.kind"), text(object, "spec.scaleTargetRef.name"));
+    let kind = text(object, "spec.scaleTargetRef.kind");
+    let name = text(object, "spec.scaleTargetRef.name");
     let resource = RESOURCES.iter().find(|r| r.kind == kind && r.scale);
     let found =
         resource.map(|r| Key::new(r, &key.namespace, name)).and_then(|k| Some((view.store.get(&k)?.clone(), k)));
@@ -98,7 +99,8 @@ fn stabilize_replicas(memory: &mut Memory, uid: &str, object: &Value, wanted: i6
 
 /// Limits one step up to four pods or twice the current number, and the result to the autoscaler's bounds.
 fn limit_replicas(object: &Value, current: i64, wanted: i64) -> i64 {
-    let (min, max) = (int(object, "spec.minReplicas", 1), int(object, "spec.maxReplicas", 1));
+    let min = int(object, "spec.minReplicas", 1);
+    let max = int(object, "spec.maxReplicas", 1);
     wanted.min((current * 2).max(current + 4)).clamp(min, max.max(min))
 }
 

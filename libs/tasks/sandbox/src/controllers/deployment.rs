@@ -124,7 +124,8 @@ fn create_replica_set(key: &Key, deployment: &Value, old: &[ReplicaSet]) -> Call
 
 /// Returns the number of pods with which a new ReplicaSet starts.
 fn first_size(deployment: &Value, old: &[ReplicaSet]) -> i64 {
-    let (existing, wanted) = (total_replicas(old), int(deployment, "spec.replicas", 1));
+    let existing = total_replicas(old);
+    let wanted = int(deployment, "spec.replicas", 1);
     if is_recreate(deployment) && existing > 0 {
         return 0;
     }
@@ -159,7 +160,8 @@ fn total_replicas(sets: &[ReplicaSet]) -> i64 {
 /// Scales the newest ReplicaSet up and the old ones down, as far as the strategy allows.
 fn scale_replica_sets(plan: &mut Reconciliation, deployment: &Value, (key, newest): ReplicaSet, old: &[ReplicaSet]) {
     let wanted = int(deployment, "spec.replicas", 1);
-    let (current, old_replicas) = (int(newest, "spec.replicas", 0), total_replicas(old));
+    let current = int(newest, "spec.replicas", 0);
+    let old_replicas = total_replicas(old);
     let old_pods: i64 = old.iter().map(|(_, set)| int(set, "status.replicas", 0)).sum();
     let target = if is_recreate(deployment) && old_replicas + old_pods > 0 {
         current

@@ -36,7 +36,8 @@ fn pod_state(pod: &Value) -> PodState {
 
 pub(super) fn reconcile(view: View, key: &Key, pod: &Value, memory: &mut Memory) -> Reconciliation {
     let mut plan = Reconciliation::default();
-    let (state, outcome) = (pod_state(pod), stages::requested_outcome(pod));
+    let state = pod_state(pod);
+    let outcome = stages::requested_outcome(pod);
     let Some(stage) = stages::next_stage(state, outcome, stages::ends_by_itself(pod)) else { return plan };
     let uid = text(pod, "metadata.uid");
     let since = memory.start_waiting(uid, stage.name, view.now());

@@ -35,7 +35,8 @@ pub(super) fn is_ready(pod: &Value) -> bool {
 /// Returns the pods of a namespace that a `metav1.LabelSelector` selects, sorted by name. Searches the rarest of its
 /// labels, so that the pods of other workloads cost nothing.
 pub(super) fn select_pods<'a>(view: View<'a>, namespace: &str, selector: &Value) -> Vec<&'a Arc<Value>> {
-    let (store, pod) = (view.store, resource_of_kind("Pod"));
+    let store = view.store;
+    let pod = resource_of_kind("Pod");
     let labels = entries(selector, "matchLabels").map(|(k, v)| format!("{k}={}", v.as_str().unwrap_or_default()));
     let found = labels.map(|label| store.list_by_label(pod, namespace, &label)).min_by_key(Vec::len);
     let found = found.unwrap_or_else(|| store.list(pod, namespace).collect());

@@ -124,7 +124,8 @@ fn create_claim(object: &Value, template: &Value, key: &Key) -> Call {
 fn update_status(plan: &mut Reconciliation, key: &Key, object: &Value, members: &[Member], revision: &str) {
     let count = |fits: &dyn Fn(&Member) -> bool| members.iter().filter(|m| fits(m)).count();
     let current = |m: &Member| at(m.pod, "metadata.labels")[REVISION_LABEL] == revision;
-    let (ready, updated) = (count(&|m| pods::is_ready(m.pod)), count(&current));
+    let ready = count(&|m| pods::is_ready(m.pod));
+    let updated = count(&current);
     let wanted = int(object, "spec.replicas", 1);
     let done = i64::try_from(updated).is_ok_and(|u| u == wanted) && updated == members.len();
     let recorded = text(object, "status.currentRevision");

@@ -84,7 +84,8 @@ fn describe_with_subresources(resource: &Resource) -> Value {
 
 /// Returns the resource, followed by its subresources.
 fn describe_resource(resource: &Resource) -> Vec<Value> {
-    let (kind, namespaced) = (resource.kind, resource.namespaced);
+    let kind = resource.kind;
+    let namespaced = resource.namespaced;
     let mut verbs = vec!["create", "delete", "get", "list", "patch", "update", "watch"];
     if namespaced {
         verbs.insert(2, "deletecollection");

@@ -93,6 +93,8 @@ fn parse_target(resource: &'static Resource, namespace: &str, rest: &[&str]) -> 
     if missing {
         return Err(Failure::no_such_path());
     }
-    let (namespace, name, subresource) = (namespace.to_owned(), name.to_owned(), subresource.to_owned());
+    let namespace = namespace.to_owned();
+    let name = name.to_owned();
+    let subresource = subresource.to_owned();
     Ok(Route::Object(Target { resource, namespace, name, subresource }))
 }

@@ -163,7 +163,8 @@ impl Watch {
     }
 
     fn send_bookmark(&mut self, annotations: &Value) {
-        let (kind, version) = (self.filter.resource.kind, self.filter.resource.api_version());
+        let kind = self.filter.resource.kind;
+        let version = self.filter.resource.api_version();
         let mut object =
             json!({"kind": kind, "apiVersion": version, "metadata": {"resourceVersion": self.sent.to_string()}});
         if annotations.as_object().is_some_and(|a| !a.is_empty()) {

@@ -84,7 +84,8 @@ impl Comparer {
         let new = new.and_then(Value::as_object).unwrap_or(&NONE);
         let only_new = new.keys().filter(|k| !old.contains_key(*k));
         for key in old.keys().chain(only_new) {
-            let (before, after) = (old.get(key), new.get(key));
+            let before = old.get(key);
+            let after = new.get(key);
             // Most fields are equal, and comparing them is much cheaper than descending.
             if before != after {
                 self.compare_child(format!("f:{key}"), rule.field(key), before, after);
@@ -93,7 +94,8 @@ impl Comparer {
     }
 
     fn compare_lists(&mut self, rule: MergeRule, old: Option<&Value>, new: Option<&Value>) {
-        let (old, new) = (index_items(rule, old), index_items(rule, new));
+        let old = index_items(rule, old);
+        let new = index_items(rule, new);
         let elements: BTreeSet<&String> = old.iter().chain(&new).map(|(element, _)| element).collect();
         for element in elements {
             let of = |list: &[(String, Value)]| -> Vec<Value> {

@@ -42,7 +42,8 @@ const UNOWNED_FIELDS: [&[&str]; 12] = [
 impl ManagerEntry {
     /// Creates an entry without fields.
     pub(crate) fn new(manager: &str, apply: bool, api_version: &str, subresource: &str) -> Self {
-        let (manager, api_version) = (manager.to_owned(), api_version.to_owned());
+        let manager = manager.to_owned();
+        let api_version = api_version.to_owned();
         Self {
             manager,
             apply,

@@ -100,14 +100,16 @@ fn merge_associative_lists(rule: MergeRule, live: Option<&Value>, applied: Optio
         let items = value.map(as_list).unwrap_or_default().iter();
         items.filter_map(|item| Some((rule.path_element(item).ok()?, item.clone()))).collect()
     };
-    let (live, applied) = (identify_items(live), identify_items(applied));
+    let live = identify_items(live);
+    let applied = identify_items(applied);
     let live_items: BTreeMap<&String, &Value> = live.iter().rev().map(|(e, v)| (e, v)).collect();
     let applied_elements: BTreeSet<&String> = applied.iter().map(|(e, _)| e).collect();
     let mut shared = applied.iter().map(|(e, _)| e).filter(|e| live_items.contains_key(e));
     let mut next_shared = shared.next();
     let mut out = Vec::with_capacity(live.len().max(applied.len()));
     let mut merged = BTreeSet::new();
-    let (mut live_index, mut applied_index) = (0, 0);
+    let mut live_index = 0;
+    let mut applied_index = 0;
     while live_index < live.len() || applied_index < applied.len() {
         if let Some((element, item)) = live.get(live_index) {
             let is_shared = applied_elements.contains(element);

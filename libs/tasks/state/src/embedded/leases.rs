@@ -33,7 +33,8 @@ struct HeldLease {
 
 impl Leases {
     pub(super) fn acquire(&self, key: &TaskKey, holder: &str, ttl: Duration) -> Option<Lease> {
-        let (mut table, now) = (self.0.lock(), Instant::now());
+        let mut table = self.0.lock();
+        let now = Instant::now();
         let before = table.by_task.get(key);
         if before.is_some_and(|h| h.until > now) {
             return None;
@@ -49,7 +50,8 @@ impl Leases {
     }
 
     pub(super) fn renew(&self, lease: &Lease, ttl: Duration) -> bool {
-        let (mut table, now) = (self.0.lock(), Instant::now());
+        let mut table = self.0.lock();
+        let now = Instant::now();
         match table.by_task.get_mut(&lease.key) {
             Some(held) if held.epoch == lease.epoch && held.until > now => {
                 held.until = now + ttl;
@@ -60,7 +62,8 @@ impl Leases {
     }
 
     pub(super) fn release(&self, lease: &Lease) -> bool {
-        let (mut table, now) = (self.0.lock(), Instant::now());
+        let mut table = self.0.lock();
+        let now = Instant::now();
         match table.by_task.get(&lease.key) {
             Some(held) if held.epoch == lease.epoch => {
                 let was_valid = held.until > now;

@@ -99,7 +99,8 @@ pub(super) fn read_status(
 ) -> rusqlite::Result<Option<TaskStatus>> {
     let mut statement = db.prepare_cached(SELECT_FACTS)?;
     let mut rows = statement.query(params![key.tenant.as_str(), key.id.uuid().as_bytes()])?;
-    let (mut facts, mut version) = (Vec::<Fact>::new(), 0);
+    let mut facts = Vec::<Fact>::new();
+    let mut version = 0;
     while let Some(row) = rows.next()? {
         version = row.get::<_, i64>(0)?.unsigned_abs();
         let body = row.get_ref(1)?.as_str()?;

@@ -92,14 +92,16 @@ pub(super) async fn find_by_name(
     tenant: &TenantName,
     name: &TaskName,
 ) -> Result<Option<TaskId>, Error> {
-    let (min, max) = (format!("[{name}/"), format!("({name}/{AFTER_DIGITS}"));
+    let min = format!("[{name}/");
+    let max = format!("({name}/{AFTER_DIGITS}");
     let found = read_range(client, "ZREVRANGEBYLEX", &names_key(tenant), (&max, &min), 1).await?;
     Ok(found.first().and_then(|member| member.rsplit('/').next()?.parse().ok()))
 }
 
 pub(super) async fn find_by_suffix(client: &Client, tenant: &TenantName, suffix: &str) -> Result<Vec<TaskId>, Error> {
     let reversed = id_suffix::reverse(suffix);
-    let (min, max) = (format!("[{reversed}"), format!("({reversed}{AFTER_DIGITS}"));
+    let min = format!("[{reversed}");
+    let max = format!("({reversed}{AFTER_DIGITS}");
     let found = read_range(client, "ZRANGEBYLEX", &suffixes_key(tenant), (&min, &max), 2).await?;
     Ok(found.iter().filter_map(|digits| id_suffix::restore_id(digits)).collect())
 }

@@ -145,7 +145,8 @@ impl ControlPlane {
 }
 
 async fn start_etcd(program: &Path, folder: &Path) -> (String, Process) {
-    let (url, peers) = (format!("http://127.0.0.1:{}", free_port()), format!("http://127.0.0.1:{}", free_port()));
+    let url = format!("http://127.0.0.1:{}", free_port());
+    let peers = format!("http://127.0.0.1:{}", free_port());
     let mut command = Command::new(program);
     command.args(["--name=test", "--log-level=warn", "--unsafe-no-fsync"]).arg("--data-dir").arg(folder.join("etcd"));
     command.args(["--listen-client-urls", &url, "--advertise-client-urls", &url]);

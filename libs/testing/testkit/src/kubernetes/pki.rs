@@ -68,7 +68,8 @@ impl Pki {
 
     fn kubeconfig_text(&self, server: &str, name: &str) -> String {
         let authority = self.file("ca.crt");
-        let (certificate, key) = (self.file(&format!("{name}.crt")), self.file(&format!("{name}.key")));
+        let certificate = self.file(&format!("{name}.crt"));
+        let key = self.file(&format!("{name}.key"));
         // JSON is YAML.
         let config = json!({
             "apiVersion": "v1",
@@ -83,8 +84,10 @@ impl Pki {
 
     /// Creates a certificate and its key.
     pub fn sign_certificate(&self, name: &str, subject: &str, extension: &str) {
-        let (authority, key) = (self.file("ca.crt"), self.file("ca.key"));
-        let (authority, key) = (authority.to_string_lossy(), key.to_string_lossy());
+        let authority = self.file("ca.crt");
+        let key = self.file("ca.key");
+        let authority = authority.to_string_lossy();
+        let key = key.to_string_lossy();
         self.run_openssl(
             name,
             subject,

@@ -45,7 +45,8 @@ impl FullCluster {
         let options = KubernetesOptions { autoscaler_period: AUTOSCALER_PERIOD, ..KubernetesOptions::for_real_node() };
         let kubernetes = Kubernetes::start(options).await?;
         let settings = super::NodeSettings { dns: DNS_ADDRESS, ..Default::default() };
-        let (node, folder) = (Node::start_with(&kubernetes, &settings, None).await?, Folder::new("cluster"));
+        let node = Node::start_with(&kubernetes, &settings, None).await?;
+        let folder = Folder::new("cluster");
         let mut command = node.enter();
         command.arg(enforcer).arg(kubernetes.kubeconfig()).arg("node");
         let policies = Process::start("network policies", command, &folder.path().join("policies.log"));
@@ -77,7 +78,8 @@ impl FullCluster {
     /// If a program is missing.
     pub fn load_marea(&self, programs: &Path, tag: &str) -> Vec<String> {
         let work = Folder::new("images");
-        let (base, own) = (work.path().join("base"), work.path().join("own"));
+        let base = work.path().join("base");
+        let own = work.path().join("own");
         run_command(Command::new(workspace().join("docker/collect")).arg(programs).arg(work.path()));
         run_command(Command::new("install").args(["-d", "-o", "65532", "-g", "65532"]).arg(base.join("data")));
         fs::create_dir_all(own.join("bin")).expect("a folder of our own is writable");

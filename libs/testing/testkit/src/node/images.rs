@@ -28,7 +28,8 @@ impl Node {
     /// If a folder cannot be read, or containerd refuses the image.
     pub fn load_image(&self, name: &str, config: &Value, layers: &[&Path]) {
         let work = Folder::new("image");
-        let (mut files, mut digests) = (vec![], vec![]);
+        let mut files = vec![];
+        let mut digests = vec![];
         for (number, layer) in layers.iter().enumerate() {
             let file = format!("{number}.tar");
             run_command(Command::new("tar").arg("-C").arg(layer).arg("-cf").arg(work.path().join(&file)).arg("."));

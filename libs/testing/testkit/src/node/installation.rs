@@ -66,7 +66,10 @@ impl NodeInstallation {
             ))
         };
         let (started, rabbit, s3) = tokio::join!(start_node, RabbitMq::start(1), S3::start_sized(options.storage_size));
-        let ((node, cluster), rabbit, s3, folder) = (started?, rabbit?, s3?, Folder::new("marea"));
+        let (node, cluster) = started?;
+        let rabbit = rabbit?;
+        let s3 = s3?;
+        let folder = Folder::new("marea");
         node.load_program(RUNNER_IMAGE, &binary("runner"));
         let listen = format!("127.0.0.1:{}", free_port());
         let mut command = Command::new(binary("marea"));
@@ -111,7 +114,9 @@ impl NodeInstallation {
 }
 
 fn list_settings(rabbit: &RabbitMq, s3: &S3) -> [(&'static str, String); 7] {
-    let (endpoint, key, secret) = (s3.url().replace("127.0.0.1", LOOPBACK_ADDRESS), s3.key(), s3.secret());
+    let endpoint = s3.url().replace("127.0.0.1", LOOPBACK_ADDRESS);
+    let key = s3.key();
+    let secret = s3.secret();
     [
         ("MAREA_RUNNER_IMAGE", RUNNER_IMAGE.to_owned()),
         ("MAREA_TASK_SECRET", "0123456789abcdef".repeat(2)),

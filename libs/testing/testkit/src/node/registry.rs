@@ -26,7 +26,8 @@ impl Registry {
     /// Starts it in the test's network. It is installed with the node.
     pub async fn start() -> Self {
         let program = programs_folder().join("debian/usr/bin/docker-registry");
-        let (folder, port) = (Folder::new("registry"), free_port());
+        let folder = Folder::new("registry");
+        let port = free_port();
         let settings = json!({
             "version": "0.1",
             "storage": {"filesystem": {"rootdirectory": folder.path()}},

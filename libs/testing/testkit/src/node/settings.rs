@@ -40,7 +40,8 @@ impl Default for NodeSettings {
 /// Writes the files that `servers/node.sh` expects.
 pub(super) fn write_settings(folder: &Folder, cgroup: &str, kubeconfig: &Path, settings: &NodeSettings) {
     let NodeSettings { address, pod_network, dns, .. } = settings;
-    let (own, plugins) = (folder.path().display(), programs_folder().join("conda/lib/cni"));
+    let own = folder.path().display();
+    let plugins = programs_folder().join("conda/lib/cni");
     // A process without CAP_SYS_RESOURCE, as in many build machines, may not lower scores for the OOM killer.
     let containerd = format!(
         r#"version = 2

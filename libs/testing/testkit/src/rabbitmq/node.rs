@@ -47,7 +47,9 @@ impl Cluster {
     pub fn start(&self, number: usize) -> Node {
         let folder = self.folder.join(format!("r{number}"));
         std::fs::create_dir_all(&folder).expect("a folder of our own is writable");
-        let (amqp, management, metrics) = (free_port(), free_port(), free_port());
+        let amqp = free_port();
+        let management = free_port();
+        let metrics = free_port();
         write_file(&folder, "rabbitmq.conf", &self.node_config(amqp, management, metrics));
         write_file(&folder, "advanced.config", ADVANCED_CONFIG);
         write_file(&folder, "enabled_plugins", "[rabbitmq_management,rabbitmq_prometheus].\n");

@@ -25,7 +25,9 @@ impl RabbitMq {
     /// If the broker does not start.
     pub async fn start_with_tls() -> Option<(Self, TlsListener)> {
         programs::find_programs(["openssl"])?;
-        let (folder, port, management) = (Folder::new("rabbitmq"), free_port(), free_port());
+        let folder = Folder::new("rabbitmq");
+        let port = free_port();
+        let management = free_port();
         let files = TlsFiles::create(folder.path());
         let settings = format!(
             "listeners.ssl.1 = 127.0.0.1:{port}\n\

@@ -30,7 +30,8 @@ impl RedisServer {
     /// If the server does not start.
     pub async fn start_with_tls() -> Option<(Self, String, TlsFiles)> {
         programs::find_programs(["openssl"])?;
-        let (folder, port) = (Folder::new("single-redis"), free_port());
+        let folder = Folder::new("single-redis");
+        let port = free_port();
         let files = TlsFiles::create(folder.path());
         let add_tls = |command: &mut Command| {
             command.args(["--tls-port", &port.to_string(), "--tls-ca-cert-file"]).arg(&files.authority);
@@ -43,7 +44,8 @@ impl RedisServer {
     async fn run(folder: Folder, add_options: impl FnOnce(&mut Command)) -> Option<Self> {
         let name = if programs::uses_trixie() { "valkey-server" } else { "redis-server" };
         let [program] = programs::find_programs([name])?;
-        let (port, mut command) = (free_port(), Command::new(program));
+        let port = free_port();
+        let mut command = Command::new(program);
         command.current_dir(folder.path()).args(["--bind", "127.0.0.1", "--port", &port.to_string(), "--save", ""]);
         add_options(&mut command);
         let process = Process::start(format!("redis {port}"), command, &folder.path().join("log"));

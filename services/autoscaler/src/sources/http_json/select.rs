@@ -105,7 +105,8 @@ impl AnswerSize {
 
 /// Returns a path without the content of its quoted names and texts.
 fn remove_texts(path: &str) -> String {
-    let (mut code, mut characters) = (String::with_capacity(path.len()), path.chars());
+    let mut code = String::with_capacity(path.len());
+    let mut characters = path.chars();
     while let Some(character) = characters.next() {
         code.push(character);
         if ['"', '\''].contains(&character) {

@@ -92,7 +92,8 @@ fn has_extensions(code: &str) -> bool {
 /// Returns the query without comments, and with an `x` for each character of its texts. So the parser compiles no
 /// regular expressions, which can take long, and the words of a text are not taken for keywords.
 fn mask_texts(query: &str) -> String {
-    let (mut masked, mut characters) = (String::with_capacity(query.len()), query.chars());
+    let mut masked = String::with_capacity(query.len());
+    let mut characters = query.chars();
     while let Some(character) = characters.next() {
         match character {
             '#' => {

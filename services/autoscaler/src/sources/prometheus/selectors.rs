@@ -83,7 +83,8 @@ fn read_through<'q>(tokens: &mut impl Iterator<Item = &'q str>, last: &str) -> S
 
 /// Splits a query into words, quoted texts and single signs, without spaces and comments.
 fn split_tokens(query: &str) -> Vec<&str> {
-    let (mut tokens, mut rest) = (Vec::new(), query.trim_start());
+    let mut tokens = Vec::new();
+    let mut rest = query.trim_start();
     while let Some(first) = rest.chars().next() {
         let length = match first {
             '#' => rest.find(['\n', '\r']).unwrap_or(rest.len()),

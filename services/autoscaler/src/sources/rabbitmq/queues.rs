@@ -94,7 +94,8 @@ impl QueueProperty {
             let reason = format!("the queue `{}` has no number of messages; its node may be down", queue.name);
             SourceError::UnexpectedAnswer(reason)
         };
-        let (ready, unacknowledged) = (&queue.messages_ready, &queue.messages_unacknowledged);
+        let ready = &queue.messages_ready;
+        let unacknowledged = &queue.messages_unacknowledged;
         match self {
             Self::Messages => ready.as_f64().zip(unacknowledged.as_f64()).map(|(a, b)| a + b).ok_or_else(unknown),
             Self::Ready => ready.as_f64().ok_or_else(unknown),

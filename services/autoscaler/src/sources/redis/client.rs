@@ -75,7 +75,9 @@ impl RedisClient {
 
     /// Returns the answer with the server that gave it.
     async fn follow_redirects(&self, start: Address, command: &Cmd) -> Result<(Address, Value), CommandError> {
-        let (mut address, mut asking, mut redirects) = (start, false, 0);
+        let mut address = start;
+        let mut asking = false;
+        let mut redirects = 0;
         loop {
             let error = match self.find_node(&address).send(command, asking).await {
                 Ok(value) => return Ok((address, value)),

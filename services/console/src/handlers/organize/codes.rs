@@ -26,7 +26,8 @@ pub struct CodesQuery {
 impl CodesQuery {
     /// Returns the first number and the count.
     fn parse(&self, max_count: u32) -> Result<(u32, u32), Vec<Problem>> {
-        let (from, count) = (parse_number(&self.from, audience::MAX_CODES), parse_number(&self.count, max_count));
+        let from = parse_number(&self.from, audience::MAX_CODES);
+        let count = parse_number(&self.count, max_count);
         if let (Ok(from), Ok(count)) = (&from, &count) {
             return Ok((*from, *count));
         }

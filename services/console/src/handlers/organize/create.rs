@@ -44,8 +44,10 @@ pub async fn show_form(reader: PageReader) -> Result<Markup, PageError> {
 pub async fn show_preview(reader: PageReader, headers: HeaderMap, Form(form): Form<NewContestForm>) -> Response {
     match check_form(&form) {
         Ok((_, definition)) => {
-            let (definition, answers) = (&definition, &Answers::default());
-            let (texts, notice) = (Texts::for_request(&headers), Some(Notice::Preview));
+            let definition = &definition;
+            let answers = &Answers::default();
+            let texts = Texts::for_request(&headers);
+            let notice = Some(Notice::Preview);
             let preview = match has_sheet(definition) {
                 true => Sheet { definition, round: Round::FIRST, voter: "", answers, closes: None }.render(
                     texts,
@@ -81,7 +83,9 @@ pub async fn create_contest(reader: PageReader, Form(form): Form<NewContestForm>
 
 /// Returns the answers of a form and their contest, or all problems.
 fn check_form(form: &NewContestForm) -> Result<(TemplateAnswers, Definition), Vec<Problem>> {
-    let (title, choices, mut problems) = (form.title.trim().to_owned(), split_lines(&form.choices), Vec::new());
+    let title = form.title.trim().to_owned();
+    let choices = split_lines(&form.choices);
+    let mut problems = Vec::new();
     if title.is_empty() {
         problems.push(Problem::error("missing", "enter a question").at("title"));
     }

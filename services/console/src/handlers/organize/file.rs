@@ -48,7 +48,8 @@ pub async fn store_file(reader: PageReader, multipart: Multipart) -> Response {
 /// Reads the form. A chosen file replaces the pasted text, so that its errors can be corrected on the page.
 async fn read_form(mut multipart: Multipart, form: &mut ContestFileForm) -> Result<(), Vec<Problem>> {
     let unreadable = |error: MultipartError| vec![Problem::error("unreadable", error.body_text())];
-    let (mut chosen, mut problems) = (None, Vec::new());
+    let mut chosen = None;
+    let mut problems = Vec::new();
     while let Some(part) = multipart.next_field().await.map_err(unreadable)? {
         let name = part.name().unwrap_or_default().to_owned();
         let file_name = part.file_name().unwrap_or_default().to_owned();

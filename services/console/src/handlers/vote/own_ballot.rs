@@ -57,7 +57,8 @@ impl OwnBallot {
     pub fn cookie(&self, contest: &str, secure: bool) -> HeaderValue {
         let id = utf8_percent_encode(&self.id, NON_ALPHANUMERIC);
         let sent = self.sent.map(|sent| format!(".{}.{}", if sent.is_repeat { 2 } else { 1 }, sent.at.as_second()));
-        let (sent, secure) = (sent.unwrap_or_default(), if secure { "; Secure" } else { "" });
+        let sent = sent.unwrap_or_default();
+        let secure = if secure { "; Secure" } else { "" };
         let path = format!("/standings/{contest}/vote");
         let cookie = format!("{COOKIE}={id}{sent}; HttpOnly; SameSite=Lax; Path={path}{secure}");
         HeaderValue::from_str(&cookie).expect("escaped ids and contests' names are ASCII")

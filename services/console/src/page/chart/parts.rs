@@ -62,7 +62,8 @@ pub fn render_columns(summary: &str, parts: &[Part]) -> Markup {
         svg role="img" aria-label=(tips.join(", ")) {
             (axis.render_rows())
             @for (number, (part, tip)) in parts.iter().zip(&tips).enumerate() {
-                @let (middle, top) = ((number as f64 + 0.5) * width, 1.0 - axis.locate(part.amount));
+                @let middle = (number as f64 + 0.5) * width;
+                @let top = 1.0 - axis.locate(part.amount);
                 g data-tip=(tip) {
                     rect.place x=(format_percent(middle - width / 2.0)) width=(format_percent(width)) height="100%" {}
                     rect class=(name_class(part.color)) x=(format_percent(middle - width * COLUMN_WIDTH / 2.0)) y=(format_percent(top))

@@ -28,7 +28,8 @@ pub fn render_code_sheet(sheet: &CodeSheet, texts: &Texts, signed_in: Option<&st
     let url = format!("{base_url}{}", audience::vote_path(&contest.name));
     let shared = contest.shared_address();
     let short_address = audience::shorten_address(base_url, &contest.name, shared.is_some());
-    let (title, next) = (format!("Codes for {}", contest.title), codes.from as usize + codes.codes.len());
+    let title = format!("Codes for {}", contest.title);
+    let next = codes.from as usize + codes.codes.len();
     let content = html! {
         div.unprinted {
             h1 { (title) }

@@ -47,7 +47,8 @@ impl ManagedContest {
 
 /// Renders the live part of the page.
 pub fn manage_live(managed: &ManagedContest) -> Markup {
-    let (state, standings) = (managed.contest.state, managed.standings.as_ref());
+    let state = managed.contest.state;
+    let standings = managed.standings.as_ref();
     let is_running = matches!(state, ContestState::Open | ContestState::Upcoming);
     let can_change = managed.contest.is_manageable() && !managed.is_withdrawn();
     let moved = managed.contest.shared_address().and_then(|shared| shared.describe_move(managed.now));

@@ -30,7 +30,8 @@ pub fn render_manage_page(
     signed_in: Option<&str>,
 ) -> Markup {
     let ManagedContest { contest, definition, .. } = managed;
-    let (path, can_change) = (manage_path(&contest.name), contest.is_manageable() && !managed.is_withdrawn());
+    let path = manage_path(&contest.name);
+    let can_change = contest.is_manageable() && !managed.is_withdrawn();
     let has_codes = definition.audience.is_some_and(|audience| audience.voters == VoterProof::Code);
     let screen = match definition.audience {
         Some(_) => audience::screen_path(&contest.name),

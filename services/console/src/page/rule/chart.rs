@@ -40,7 +40,8 @@ pub fn render_replicas(details: &RuleDetails) -> Markup {
         line("minimum", LineStyle::Limit, |step| step.decision.limits.min, |step| step.decision.limits.min),
     ];
     let range = steps.iter().map(|step| step.replicas());
-    let (least, most) = (range.clone().min().unwrap_or_default(), range.max().unwrap_or_default());
+    let least = range.clone().min().unwrap_or_default();
+    let most = range.max().unwrap_or_default();
     let summary = if least == most { format_count(most, "replica") } else { format!("{least} to {most} replicas") };
     let note = "dashed: minimum and maximum";
     Figure { key: "Replicas", title: "Replicas", note, summary: &summary, min_step: 1.0 }

@@ -174,7 +174,8 @@ pub(super) fn description_ids(form: &VoteForm, name: &str, hinted: bool) -> Opti
 
 fn render_input(form: &VoteForm, field: &BallotField, hinted: bool) -> Markup {
     let name = field.name.as_str();
-    let (id, typed) = (format!("f-{name}"), form.typed.get(name).map_or("", String::as_str));
+    let id = format!("f-{name}");
+    let typed = form.typed.get(name).map_or("", String::as_str);
     let required = !field.optional || field.draw;
     let invalid = form.faults_of(name).next().map(|_| "true");
     let described = description_ids(form, name, hinted);

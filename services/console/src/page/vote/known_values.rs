@@ -30,7 +30,8 @@ fn list_known_values<'a>(form: &'a VoteForm, field: &BallotField) -> Option<&'a 
 /// Renders the values, and an input for another one. `None` if there are no values to pick from.
 pub(super) fn render_known_values(form: &VoteForm, field: &BallotField) -> Option<Markup> {
     let values = list_known_values(form, field)?;
-    let (name, typed) = (field.name.as_str(), typed_text(form, &field.name));
+    let name = field.name.as_str();
+    let typed = typed_text(form, &field.name);
     let other = if values.iter().any(|value| value == typed) { "" } else { typed };
     let mut options: Vec<_> = values.iter().map(|value| InputOption::of_text(value, typed)).collect();
     let label = html! { "another" };

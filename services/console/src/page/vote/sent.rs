@@ -54,7 +54,8 @@ pub struct SentBallot {
 
 /// Renders the page after a ballot was accepted.
 pub fn sent(ballot: &SentBallot, signed_in: Option<&str>) -> Markup {
-    let (name, title) = (&ballot.definition.name, page_title(&ballot.definition));
+    let name = &ballot.definition.name;
+    let title = page_title(&ballot.definition);
     let waits = ballot.state == BallotState::Waiting;
     let changes = waits.then(|| format!("/standings/{name}/vote?changes="));
     let another =

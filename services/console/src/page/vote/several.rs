@@ -13,7 +13,8 @@ const TICKED: &str = ".ticked";
 
 /// Renders one checkbox per choice. `None` if a ballot has one value in this field.
 pub(super) fn render_several(form: &VoteForm, field: &BallotField) -> Option<Markup> {
-    let (name, values) = (field.name.as_str(), field.field_type.values());
+    let name = field.name.as_str();
+    let values = field.field_type.values();
     let most = field.max_choices?.min(values.len());
     let ticked: Vec<&str> = field.split_choices(typed_text(form, name)).collect();
     Some(html! {

@@ -44,7 +44,8 @@ impl<'a> Visit<'a> {
         headers: &'a HeaderMap,
         sent: Option<&Answers>,
     ) -> Result<Self, Page> {
-        let (texts, contests) = (Texts::for_request(headers), &ingest.0.contests);
+        let texts = Texts::for_request(headers);
+        let contests = &ingest.0.contests;
         let refuse = |status| show_message(texts, status);
         let contest = contests.look_up(&name.to_ascii_lowercase()).map_err(|absence| match absence {
             ContestAbsence::Loading | ContestAbsence::Resting => refuse(StatusCode::SERVICE_UNAVAILABLE),

@@ -70,7 +70,8 @@ impl IncompleteLine {
             return EndedLine::NotStarted;
         }
         self.upload.release_bytes();
-        let (bytes, skipped) = (std::mem::take(&mut self.bytes), std::mem::take(&mut self.skipped));
+        let bytes = std::mem::take(&mut self.bytes);
+        let skipped = std::mem::take(&mut self.skipped);
         if skipped > 0 { EndedLine::TooLong } else { EndedLine::Complete(bytes) }
     }
 }

@@ -104,7 +104,8 @@ impl StandingsStream {
                 self.sent = Some(body.tag.clone());
                 return Some(body);
             }
-            let (next_token_check, has_token) = (self.token_checked + TOKEN_CHECK_INTERVAL, self.token.is_some());
+            let next_token_check = self.token_checked + TOKEN_CHECK_INTERVAL;
+            let has_token = self.token.is_some();
             let stopping = self.streams.stopping.clone();
             tokio::select! {
                 () = stopping.cancelled() => return None,
@@ -206,7 +207,8 @@ impl SharedStreams {
             match self.cache.encode_standings(&request).await {
                 Ok(body) => {
                     sender.send_if_modified(|known| {
-                        let (is_new, changed) = (!Arc::ptr_eq(known, &body), known.tag != body.tag);
+                        let is_new = !Arc::ptr_eq(known, &body);
+                        let changed = known.tag != body.tag;
                         pause = if is_new { pause_after(body.took, parts) } else { CHECK_PAUSE };
                         *known = body;
                         changed

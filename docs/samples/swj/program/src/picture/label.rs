@@ -38,7 +38,8 @@ impl Picture {
     /// Fills a pixel of the font. Cuts off what lies outside of the picture.
     fn fill_square(&mut self, left: usize, row: usize) {
         let top = HEIGHT - MARGIN - (FONT.len() - row) * SCALE;
-        let (from, to) = (left.min(WIDTH), (left + SCALE).min(WIDTH));
+        let from = left.min(WIDTH);
+        let to = (left + SCALE).min(WIDTH);
         for line in top..top + SCALE {
             self.pixels[(line * WIDTH + from) * PIXEL_BYTES..(line * WIDTH + to) * PIXEL_BYTES].fill(u8::MAX);
         }

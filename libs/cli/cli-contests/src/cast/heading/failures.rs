@@ -46,7 +46,8 @@ pub fn unknown_columns(file: &str, unknown: &[&str], missing: &[String], expecte
     let fields = expected.contest.map(Contest::fields).unwrap_or_default().join(", ");
     let names = unknown.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ");
     let options: Vec<String> = unknown.iter().map(|name| format!("--ignore-column {}", quote_text(name))).collect();
-    let (options, needed) = (options.join(" "), missing.join(" and "));
+    let options = options.join(" ");
+    let needed = missing.join(" and ");
     let columns = choose_form(unknown.len(), "column", "columns");
     let verdict = choose_form(unknown.len(), "is no field", "are no fields");
     let message = format!("the heading of {file} has the {columns} {names}, which {verdict} of {contest}");

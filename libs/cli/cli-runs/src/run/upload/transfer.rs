@@ -76,7 +76,8 @@ pub async fn send_files(client: &Client, files: &LocalFiles) -> Result<String, F
     }
     let state = client.announce_upload(&upload).await?;
     let missing: Vec<_> = state.missing.iter().filter_map(|name| places.get_key_value(name)).collect();
-    let (needed, mut done) = (missing.iter().map(|(_, (.., bytes))| bytes).sum(), 0);
+    let needed = missing.iter().map(|(_, (.., bytes))| bytes).sum();
+    let mut done = 0;
     let window = Semaphore::new(PART_BYTES as usize);
     let send = async |(name, (file, number, bytes)): (&String, &(&LocalFile, usize, u64))| {
         let _room = window.acquire_many(*bytes as u32).await;

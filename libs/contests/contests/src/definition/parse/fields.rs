@@ -202,7 +202,8 @@ fn read_number_type(reader: &mut Reader, map: &YamlMap<'_>, decimals: u8) -> Opt
         |reader: &mut Reader, key, default| map.get(key).map_or(Some(default), |at| read_units(reader, at, decimals));
     let min = limit(reader, "min", -MAX_INTEGER);
     let max = limit(reader, "max", MAX_INTEGER);
-    let (min, max) = (min?, max?);
+    let min = min?;
+    let max = max?;
     if max < min
         && let Some(at) = map.get("max")
     {

@@ -29,7 +29,8 @@ pub(super) fn read_routes(
     kind: ContestKind,
 ) -> Routes {
     let at = map.get("routes");
-    let (mut by, mut queues) = (Vec::new(), Vec::new());
+    let mut by = Vec::new();
+    let mut queues = Vec::new();
     if let Some(map) = at.and_then(|at| reader.map(at, &["by", "queues"])) {
         if let Some(at) = map.get("by") {
             by = read_route_fields(reader, at, fields);

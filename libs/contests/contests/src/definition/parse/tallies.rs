@@ -145,8 +145,8 @@ fn read_measure(reader: &mut Reader, map: &YamlMap<'_>, fields: &[BallotField]) 
             reader.report_problem(at, "not_summable", "expected a numeric field")
         }
         _ => {
-            let (kind, limit) =
-                (if *decimals == 0 { "an integer" } else { "a" }, MAX_SUMMED / decimal::scale(*decimals));
+            let kind = if *decimals == 0 { "an integer" } else { "a" };
+            let limit = MAX_SUMMED / decimal::scale(*decimals);
             let message = format!("expected {kind} field with `min` and `max` within {limit} of 0, so that sums fit");
             reader.report_problem(at, "not_summable", message);
         }

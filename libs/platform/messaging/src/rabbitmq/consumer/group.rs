@@ -22,7 +22,8 @@ const SEARCH_BACKOFF: Backoff = Backoff::new(Duration::from_secs(30), Duration::
 impl ConsumerSession<'_> {
     /// Subscribes to all queues of a group, including queues added later.
     pub(super) async fn consume_group(&self, connection: &Connection) -> SessionEnd {
-        let (mut subscriptions, mut subscribed) = (FuturesUnordered::new(), HashSet::new());
+        let mut subscriptions = FuturesUnordered::new();
+        let mut subscribed = HashSet::new();
         let was_lost = AtomicBool::new(false);
         let searches = stream::unfold(None, async |search| {
             let mut search = if let Some(search) = search {

@@ -76,7 +76,8 @@ impl<'a> DeadLetterScan<'a> {
         for request in requests {
             wanted.entry(request.id.clone()).or_default().push(request);
         }
-        let (queue, name) = (bus.broker.names.add_prefix(DEAD_LETTER_QUEUE), Uuid::now_v7().to_string());
+        let queue = bus.broker.names.add_prefix(DEAD_LETTER_QUEUE);
+        let name = Uuid::now_v7().to_string();
         let (moved, acks, awaiting_ack) = Default::default();
         Self { bus, channel, queue, name, oldest, wanted, moved, acks, awaiting_ack, is_over: false }
     }
@@ -93,7 +94,8 @@ impl<'a> DeadLetterScan<'a> {
     async fn scan(&mut self) -> Result<(), BrokerError> {
         // The queue is usually empty.
         let Some(first) = self.get_letter().await? else { return Ok(()) };
-        let (mut letters, mut moving) = (self.subscribe().await?, FuturesUnordered::new());
+        let mut letters = self.subscribe().await?;
+        let mut moving = FuturesUnordered::new();
         moving.push(self.start_decision(first));
         while !self.is_over {
             tokio::select! {
@@ -127,7 +129,8 @@ impl<'a> DeadLetterScan<'a> {
 
     async fn subscribe(&self) -> Result<lapin::Consumer, BrokerError> {
         await_answer(ANSWER_TIMEOUT, self.channel.basic_qos(MAX_MOVING_LETTERS, BasicQosOptions::default())).await?;
-        let (queue, options) = (self.queue.as_str().into(), BasicConsumeOptions::default());
+        let queue = self.queue.as_str().into();
+        let options = BasicConsumeOptions::default();
         await_answer(ANSWER_TIMEOUT, self.channel.basic_consume(queue, "".into(), options, FieldTable::default())).await
     }
 

@@ -77,7 +77,8 @@ async fn serve_requests(
     requests: &mut mpsc::Receiver<PublishRequest>,
 ) -> ChannelEnd {
     let mut in_transit = FuturesUnordered::new();
-    let (mut returns, mut nacks) = (ReturnedMessages::default(), NackedTargets::default());
+    let mut returns = ReturnedMessages::default();
+    let mut nacks = NackedTargets::default();
     let mut last_confirm = Instant::now();
     let mut check = tokio::time::interval(Duration::from_millis(250));
     loop {
@@ -117,7 +118,8 @@ async fn serve_requests(
 
 async fn send(channel: &Channel, request: PublishRequest) -> ConfirmedRequest {
     let options = BasicPublishOptions { mandatory: true, immediate: false };
-    let (exchange, key) = (request.target.exchange.as_str().into(), request.target.key.as_str().into());
+    let exchange = request.target.exchange.as_str().into();
+    let key = request.target.key.as_str().into();
     let properties = request.properties.clone();
     let sent = channel.basic_publish(exchange, key, options, &request.body, properties).await;
     let confirm = match sent {

@@ -155,7 +155,8 @@ fn check_claim(live: &Value, new: &Value, causes: &mut Vec<Cause>) {
 
 fn check_service(live: &Value, new: &Value, causes: &mut Vec<Cause>) {
     let external = |s: &Value| text(s, "spec.type") == "ExternalName";
-    let (old, ip) = (at(live, "spec.clusterIP"), at(new, "spec.clusterIP"));
+    let old = at(live, "spec.clusterIP");
+    let ip = at(new, "spec.clusterIP");
     if !external(live) && !external(new) && !old.is_null() && old != ip {
         causes.push(Cause::invalid("spec.clusterIPs[0]", &serde_json::json!([ip]), "may not change once set"));
     }

@@ -55,7 +55,8 @@ fn check_service(object: &Value, causes: &mut Vec<Cause>) {
         _ if ports.is_empty() && !headless => causes.push(Cause::required("spec.ports", "")),
         _ => {}
     }
-    let (mut names, mut pairs) = (BTreeSet::new(), BTreeSet::new());
+    let mut names = BTreeSet::new();
+    let mut pairs = BTreeSet::new();
     for (index, item) in ports.iter().enumerate() {
         let field = format!("spec.ports[{index}]");
         let name = text(item, "name");
@@ -105,7 +106,8 @@ fn check_deployment(object: &Value, causes: &mut Vec<Cause>) {
         causes.push(Cause::forbidden("spec.strategy.rollingUpdate", why));
     }
     let zero = |field: &str| matches!(at(object, field), v if v == 0 || v == "0%" || v == "0");
-    let (surge, unavailable) = ("spec.strategy.rollingUpdate.maxSurge", "spec.strategy.rollingUpdate.maxUnavailable");
+    let surge = "spec.strategy.rollingUpdate.maxSurge";
+    let unavailable = "spec.strategy.rollingUpdate.maxUnavailable";
     if zero(surge) && zero(unavailable) {
         causes.push(Cause::invalid(unavailable, at(object, unavailable), "may not be 0 when `maxSurge` is 0"));
     }
@@ -128,7 +130,8 @@ fn check_generated_labels(object: &Value, causes: &mut Vec<Cause>) {
     let labels = at(object, field);
     for (key, expected) in [("controller-uid", "metadata.uid"), ("job-name", "metadata.name")] {
         for key in [key.to_owned(), format!("batch.kubernetes.io/{key}")] {
-            let (label_field, expected) = (format!("{field}[{key}]"), text(object, expected));
+            let label_field = format!("{field}[{key}]");
+            let expected = text(object, expected);
             match labels.get(&key) {
                 None => causes.push(Cause::required(label_field, &format!("must be '{expected}'"))),
                 Some(held) if held != expected => {
@@ -155,7 +158,8 @@ fn check_cron_job(object: &Value, causes: &mut Vec<Cause>) {
 }
 
 fn check_autoscaler(object: &Value, causes: &mut Vec<Cause>) {
-    let (min, max) = (int(object, "spec.minReplicas", 1), int(object, "spec.maxReplicas", 0));
+    let min = int(object, "spec.minReplicas", 1);
+    let max = int(object, "spec.maxReplicas", 0);
     if max < min && max >= 1 {
         let why = "must be greater than or equal to `minReplicas`";
         causes.push(Cause::invalid("spec.maxReplicas", at(object, "spec.maxReplicas"), why));

@@ -27,7 +27,8 @@ pub(super) fn update_status(
 ) {
     let sum = |field: &str| -> i64 { sets.iter().map(|(_, set)| int(set, field, 0)).sum() };
     let wanted = int(deployment, "spec.replicas", 1);
-    let (all, ready) = (sum("status.replicas"), sum("status.readyReplicas"));
+    let all = sum("status.replicas");
+    let ready = sum("status.readyReplicas");
     let available = sum("status.availableReplicas");
     let updated = newest.map_or(0, |(_, set)| int(set, "status.replicas", 0));
     let unavailable = (sum("spec.replicas").max(wanted) - available).max(0);

@@ -39,7 +39,7 @@ pub async fn records_and_messages<B: Blobs, M: Bus>(
 ) -> Result<f64> {
     let one = || async {
         // Same path as in Marea, which creates a folder per task.
-        let key = format!("bare/tasks/{}/000001/command", domain::TaskId::new());
+        let key = format!("bare/tasks/{}/000001/command", task_model::TaskId::new());
         blobs.create(&key, Bytes::copy_from_slice(body)).await?;
         let now = jiff::Timestamp::now();
         let message = Message::event("bare", key.clone(), key, now, &"");

@@ -7,7 +7,7 @@ use std::{
 
 use anyhow::{Context, Result, ensure};
 use client::{Client, Upload};
-use domain::{SourceFile, State};
+use task_model::{SourceFile, State};
 
 use crate::{
     bare::cluster,

@@ -5,11 +5,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use client::{Client, TokenRequest, Upload};
-use domain::{SourceFile, State, Tenant, access::Scope};
 use futures::{StreamExt, TryStreamExt, stream};
 use k8s_openapi::api::core::v1::Namespace;
 use kube::{Api, api::PostParams};
 use serde_json::json;
+use task_model::{SourceFile, State, Tenant, access::Scope};
 use tempfile::TempDir;
 use testkit::{Gateway, Kubernetes, KubernetesOptions, Process, RabbitMq, RedisCluster, S3};
 

@@ -3,11 +3,11 @@
 use std::{fmt::Write as _, path::Path, sync::Arc};
 
 use anyhow::Result;
-use domain::{Fact, FactBody, TaskId, fact::CommandKind};
 use embedded::Database;
 use futures::{StreamExt, TryStreamExt, stream};
 use jiff::Timestamp;
-use state::{StateStore, embedded::EmbeddedStateStore};
+use task_model::{Fact, FactBody, TaskId, fact::CommandKind};
+use task_states::{StateStore, embedded::EmbeddedStateStore};
 use testkit::http;
 
 use crate::{
@@ -96,7 +96,7 @@ fn finished_task(task: TaskId) -> Vec<Fact> {
     let fact = |body| Fact {
         tenant: "local".parse().expect("a label"),
         task,
-        name: domain::TaskName::generated(task),
+        name: task_model::TaskName::generated(task),
         revision: 1,
         time: Timestamp::now(),
         stamps: Default::default(),

@@ -3,7 +3,6 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result};
-use domain::SourceFile;
 use futures::{TryStreamExt, future};
 use kube::{
     Api, Client,
@@ -12,6 +11,7 @@ use kube::{
 };
 use manifests::{Defaults, render};
 use serde_json::{Value, json};
+use task_model::SourceFile;
 
 const NAMESPACE: &str = "default";
 
@@ -56,7 +56,7 @@ pub async fn five_applies(client: &Client, rounds: usize, warm: usize) -> Result
 /// Returns the milliseconds from the first apply of a sample's objects until every `kind: Job` is complete and every
 /// Deployment is ready. Deletes the objects afterwards.
 pub async fn apply_and_watch(client: &Client, files: &[SourceFile]) -> Result<f64> {
-    let rendering = render(files, &domain::Tenant::local(), domain::TaskId::new(), Defaults::Add);
+    let rendering = render(files, &task_model::Tenant::local(), task_model::TaskId::new(), Defaults::Add);
     let rendered = rendering.rendered.context("the sample is accepted")?;
     let objects: Vec<Value> = rendered.objects.into_iter().map(|o| o.manifest).collect();
     let began = Instant::now();

@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use client::{Client, ContestSource, PutContestOptions, Upload};
-use domain::{SourceFile, State};
 use futures::{StreamExt, TryStreamExt, stream};
+use task_model::{SourceFile, State};
 use testkit::{http, until};
 
 use super::{data::PROCESSING_TIMEOUT, figure::Figure, server::Server};

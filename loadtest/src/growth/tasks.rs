@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use client::{Client, Upload};
-use domain::{SourceFile, State, TaskId};
 use futures::{StreamExt, TryStreamExt, stream};
+use task_model::{SourceFile, State, TaskId};
 use testkit::until;
 
 use super::data::{GrowingData, PROCESSING_TIMEOUT, READS};

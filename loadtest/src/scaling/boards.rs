@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail, ensure};
 use client::Upload;
-use domain::SourceFile;
 use serde_json::{Value, json};
+use task_model::SourceFile;
 use testkit::http;
 
 use self::{exporters::Exporters, queries::Query};

@@ -4,8 +4,8 @@ use std::{sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, bail};
 use client::{Client, TokenRequest};
-use domain::{Tenant, access::Scope};
 use serde_json::json;
+use task_model::{Tenant, access::Scope};
 use testkit::{
     Folder, Gateway, Kubernetes, KubernetesOptions, Mongo, Process, RabbitMq, RedisCluster, S3, free_port, until,
 };

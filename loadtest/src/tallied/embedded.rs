@@ -12,11 +12,11 @@ use blobs::embedded::EmbeddedBlobs;
 use bootstrap::{Access, Context};
 use contests::{Definition, Gate};
 use counters::EmbeddedCounterStore;
-use domain::Tenant;
 use messaging::embedded::EmbeddedBus;
-use records::Records;
-use state::embedded::EmbeddedStateStore;
 use tally::{Config, Stores, TallyService};
+use task_model::Tenant;
+use task_records::Records;
+use task_states::embedded::EmbeddedStateStore;
 use tokio_util::sync::CancellationToken;
 
 use crate::{

@@ -16,7 +16,7 @@ use std::sync::Arc;
 
 use axum::http::StatusCode;
 use bootstrap::{Caller, HttpError};
-use domain::access::Scope;
+use task_model::access::Scope;
 
 use crate::{
     Autoscaler,

@@ -203,7 +203,7 @@ pub fn routes(autoscaler: &Autoscaler) -> OpenApiRouter {
 /// # Errors
 /// If the kubeconfig or a setting is invalid, or the address is not available.
 pub async fn run(context: RecordsContext, config: Config, shutdown: CancellationToken) -> anyhow::Result<()> {
-    let connection = cluster::connect(&find_cluster(&config)).await?;
+    let connection = apply_engine::connect(&find_cluster(&config)).await?;
     let client = connection.client;
     let namespace = &connection.namespace;
     let autoscaler = Autoscaler::new(&context, client, namespace, &config, "", &Secret::default());
@@ -224,10 +224,10 @@ pub async fn run(context: RecordsContext, config: Config, shutdown: Cancellation
     tokio::try_join!(serving, scaling).map(drop)
 }
 
-fn find_cluster(config: &Config) -> cluster::Source {
+fn find_cluster(config: &Config) -> apply_engine::Source {
     let given = |text: &str| Some(text.to_owned()).filter(|text| !text.is_empty());
     match (given(&config.kubeconfig), given(&config.kube_context)) {
-        (None, None) => cluster::Source::Infer,
-        (path, context) => cluster::Source::Kubeconfig { path: path.map(PathBuf::from), context },
+        (None, None) => apply_engine::Source::Infer,
+        (path, context) => apply_engine::Source::Kubeconfig { path: path.map(PathBuf::from), context },
     }
 }

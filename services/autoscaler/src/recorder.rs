@@ -13,8 +13,8 @@ use std::{collections::VecDeque, time::Duration};
 use futures::{StreamExt as _, stream};
 use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
-use records::{RecordingBlock, Records};
 use scaling::{Measurements, Query, RecordedDecision, Recording};
+use task_records::{RecordingBlock, Records};
 use tokio_util::sync::CancellationToken;
 
 use recent_decisions::RecentDecisions;

@@ -11,9 +11,9 @@ use std::{
 
 use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
-use records::Records;
 use scaling::{RuleMemory, WorkloadRef};
 use serde::{Deserialize, Serialize};
+use task_records::Records;
 use tokio::sync::{Notify, watch};
 
 #[cfg(test)]
@@ -134,7 +134,7 @@ impl RuleMemories {
     pub async fn erase_removed(&self, matches: impl Fn(&str) -> bool, timeout: Duration) -> bool {
         self.state.lock().content.rules.retain(|rule, stored| stored.removed.is_none() || !matches(rule));
         // Deleting them instead would let an earlier leader continue the chain.
-        for _ in 0..records::KEPT_SCALING_STATES {
+        for _ in 0..task_records::KEPT_SCALING_STATES {
             self.state.lock().changes += 1;
             if !self.store_now(timeout).await {
                 return false;

@@ -15,9 +15,9 @@ use std::{
 };
 
 use bootstrap::RecordsContext;
-use domain::Problem;
 use jiff::Timestamp;
 use scaling::{Catalog, RuleFile, SourceDefinition, TenantScope};
+use task_model::Problem;
 
 pub use rule_set::{NamedRule, RuleSet};
 use rule_text::RuleText;

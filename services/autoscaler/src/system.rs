@@ -24,9 +24,9 @@ use bootstrap::{
     },
 };
 pub(crate) use cluster_flow::ClusterFlow;
-use domain::access::Scope;
-use flow::api::{BallotFlow, Flow};
 use serde::Deserialize;
+use system_report::api::{BallotFlow, Flow};
+use task_model::access::Scope;
 use utoipa::IntoParams;
 use utoipa_axum::{router::OpenApiRouter, routes};
 

@@ -2,7 +2,7 @@
 
 use std::{fmt, sync::Arc};
 
-use ::cluster::{Connection, Engine, Limits};
+use apply_engine::{Connection, Engine, Limits};
 use autoscaler::Autoscaler;
 use bootstrap::{Context, CoreContext, Platform};
 use cli_base::failure::Failure;
@@ -49,8 +49,8 @@ async fn start_sandbox(data: &Database) -> Result<Sandbox, Failure> {
 }
 
 async fn connect_context(context: &str, applier: &cluster_applier::Config) -> Result<Cluster, Failure> {
-    let source = cluster::Source::Kubeconfig { path: None, context: Some(context.to_owned()) };
-    let connected = cluster::connect(&source)
+    let source = apply_engine::Source::Kubeconfig { path: None, context: Some(context.to_owned()) };
+    let connected = apply_engine::connect(&source)
         .await
         .map_err(|e| Failure::usage(e).hint("list your contexts with `kubectl config get-contexts`"))?;
     let permissions = permissions::read_permissions(&connected.client, &connected.namespace)
@@ -135,7 +135,7 @@ impl Cluster {
         let mut environments = EnvironmentPart::list(config)?;
         let is_unset = environments.iter().all(|environment| environment.cluster.is_none());
         for (index, environment) in environments.iter_mut().enumerate() {
-            let is_own = matches!(environment.cluster, Some(ClusterAccess::Kubeconfig(cluster::Source::Infer)));
+            let is_own = matches!(environment.cluster, Some(ClusterAccess::Kubeconfig(apply_engine::Source::Infer)));
             if is_own || (is_unset && index == 0) {
                 environment.cluster = Some(ClusterAccess::Client(client.clone()));
                 if environment.namespaces.is_empty() {

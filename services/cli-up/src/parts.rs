@@ -8,15 +8,15 @@ use blobs::embedded::EmbeddedBlobs;
 use bootstrap::{Access, Context, Platform, Secret, http::Guard};
 use cli_base::failure::Failure;
 use counters::{CounterStore, EmbeddedCounterStore};
-use domain::Tenant;
 use embedded::Database;
 use messaging::{
     Bus,
     embedded::{EmbeddedBus, MoveError, move_messages},
 };
-use records::{Records, WrappingKeys};
-use state::{StateStore, embedded::EmbeddedStateStore};
 use tally::Stores;
+use task_model::Tenant;
+use task_records::{Records, WrappingKeys};
+use task_states::{StateStore, embedded::EmbeddedStateStore};
 
 use crate::{draw_key, options::UpOptions, settings::Settings};
 

@@ -23,12 +23,6 @@ use axum::{
 };
 use bootstrap::{Caller, Context, HttpError, ReadinessReport, http::is_from_this_computer, telemetry};
 use cli_platform::local_sources::BALLOTS_PATH;
-use flow::{
-    HISTORY_LENGTH, HISTORY_STEP, Installation, Measure, Reading,
-    api::{BallotFlow, Flow, FlowOrigin, RuleFlow, ServiceScaling},
-    build_report, describe_ballots,
-    parts::{self, BALLOTS, CONSUMERS, DEAD_LETTERS, STORES, find_consumer, list_services},
-};
 use futures::{
     FutureExt as _,
     future::{join_all, try_join_all},
@@ -37,6 +31,12 @@ use jiff::Timestamp;
 use messaging::{
     Bus,
     topology::{DEAD_LETTER_QUEUE, ballot_groups, pipeline_queues},
+};
+use system_report::{
+    HISTORY_LENGTH, HISTORY_STEP, Installation, Measure, Reading,
+    api::{BallotFlow, Flow, FlowOrigin, RuleFlow, ServiceScaling},
+    build_report, describe_ballots,
+    parts::{self, BALLOTS, CONSUMERS, DEAD_LETTERS, STORES, find_consumer, list_services},
 };
 use tokio::{
     sync::Mutex,

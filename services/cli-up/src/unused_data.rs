@@ -6,7 +6,7 @@ use ballots::{BallotLog as _, embedded::EmbeddedBallots};
 use blobs::embedded::EmbeddedBlobs;
 use cli_base::failure::Failure;
 use embedded::Database;
-use records::Records;
+use task_records::Records;
 
 use crate::settings::Settings;
 

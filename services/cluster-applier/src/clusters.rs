@@ -2,10 +2,10 @@
 
 use std::{collections::BTreeMap, path::PathBuf, sync::Arc};
 
+use apply_engine::{ConnectError, Engine, Source};
 use bootstrap::Readiness;
-use cluster::{ConnectError, Engine, Source};
-use domain::{Action, Command, Revision};
-use tasks::History;
+use task_history::History;
+use task_model::{Action, Command, Revision};
 
 use crate::config::Config;
 
@@ -37,10 +37,10 @@ impl Clusters {
             (None, None) => Source::Infer,
             (_, context) => kubeconfig(context),
         };
-        let default = config.create_engine(&cluster::connect(&source).await?);
+        let default = config.create_engine(&apply_engine::connect(&source).await?);
         let mut others = BTreeMap::new();
         for (name, context) in &config.targets {
-            let connection = cluster::connect(&kubeconfig(Some(context.clone()))).await?;
+            let connection = apply_engine::connect(&kubeconfig(Some(context.clone()))).await?;
             others.insert(name.clone(), config.create_engine(&connection));
         }
         Ok(Self { default, others: Arc::new(others) })

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, net::SocketAddr};
 
+use apply_engine::{Connection, Engine, Limits};
 use bootstrap::Secret;
-use cluster::{Connection, Engine, Limits};
 use jiff::SignedDuration;
 
 bootstrap::settings! {

@@ -12,6 +12,7 @@ mod uploads;
 
 use std::{sync::Arc, time::Duration};
 
+use apply_engine::StepError;
 use axum::{
     extract::{Request, State},
     http::{StatusCode, header},
@@ -20,7 +21,6 @@ use axum::{
     routing::{get, post, put},
 };
 use bootstrap::{Context, HttpError, Secret};
-use cluster::StepError;
 use subtle::ConstantTimeEq as _;
 use task_services::TaskServers;
 use utoipa_axum::{router::OpenApiRouter, routes};

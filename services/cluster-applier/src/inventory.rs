@@ -2,13 +2,13 @@
 
 use std::{collections::HashSet, pin::pin};
 
+use apply_engine::ON_DELETE_ANNOTATION;
 use blobs::Error;
-use cluster::ON_DELETE_ANNOTATION;
-use domain::{Rendered, Revision, record::RenderedObject};
 use futures::TryStreamExt as _;
 use manifests::annotations::ROLLOUT;
 use serde_json::{Value, json};
-use tasks::History;
+use task_history::History;
+use task_model::{Rendered, Revision, record::RenderedObject};
 
 #[cfg(test)]
 mod tests;

@@ -3,9 +3,9 @@
 
 use std::{sync::Arc, time::Duration};
 
-use cluster::SendDeadline;
-use domain::TaskKey;
-use state::{Error, Lease, StateStore};
+use apply_engine::SendDeadline;
+use task_model::TaskKey;
+use task_states::{Error, Lease, StateStore};
 use tokio::time::Instant;
 
 #[cfg(test)]

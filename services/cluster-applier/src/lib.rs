@@ -3,7 +3,7 @@
 //!
 //! Each message requests one step of a task. The step ends with a fact, or with a delayed `task.check` message that
 //! requests the next step. Any replica can run any step, because none depends on data in memory. `lifecycle.rs` has the
-//! phases of a command and all transitions. The apply engine is in `libs/tasks/cluster`.
+//! phases of a command and all transitions. The apply engine is in `libs/tasks/apply-engine`.
 //!
 //! An apply publishes `task.apply_started`, creates the task's own part of each server that it asks for, reads the
 //! existing objects, creates the *parent* (a `ConfigMap` that owns all objects except kept ones), and applies the
@@ -62,7 +62,7 @@ pub use config::Config;
 pub use internal::routes;
 use jiff::SignedDuration;
 use messaging::topology::CLUSTER_APPLIER;
-use records::DELETION_TIMEOUT;
+use task_records::DELETION_TIMEOUT;
 pub use task_servers::connect_task_servers;
 use task_services::TaskServers;
 use tokio::net::TcpListener;

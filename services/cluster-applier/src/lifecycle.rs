@@ -8,10 +8,10 @@ mod outcomes;
 mod tests;
 mod verdict;
 
-use cluster::{Observation, Pruned, RemainingCopies, Trial};
+use apply_engine::{Observation, Pruned, RemainingCopies, Trial};
 pub(crate) use deadlines::{DeletionLimits, ReadyDeadline};
-use domain::{Action, Command, ObjectRef, ObjectStatus, OnFailure, Outcome, Problem, Revision, trial::TrialStep};
 use jiff::{SignedDuration, Timestamp};
+use task_model::{Action, Command, ObjectRef, ObjectStatus, OnFailure, Outcome, Problem, Revision, trial::TrialStep};
 pub(crate) use verdict::{Check, Observed, RunVerdict};
 
 use crate::task_step::{Revert, StepAction};
@@ -228,7 +228,7 @@ impl Failure {
 
     /// If it is unknown whether a Job ran, a user decides whether to run it again, and nothing is reverted.
     fn reverts(&self, command: &Command) -> bool {
-        let is_undecided = self.problems.iter().any(|problem| problem.code == cluster::JOB_OUTCOME_UNKNOWN);
+        let is_undecided = self.problems.iter().any(|problem| problem.code == apply_engine::JOB_OUTCOME_UNKNOWN);
         match self.reaction {
             Reaction::AsRequested => command.options.on_failure == OnFailure::Revert && !is_undecided,
             Reaction::Revert => true,
@@ -274,7 +274,7 @@ fn end_step(mut trial: Trial, mut observation: Observation, is_approved: bool, n
 }
 
 fn begin_revert(failure: Failure, to: Revision, at: &Situation) -> Transition {
-    let revert = Revert { to, since: at.now, problems: domain::problem::limit_problems(failure.problems) };
+    let revert = Revert { to, since: at.now, problems: task_model::problem::limit_problems(failure.problems) };
     (Phase::Reverting(revert.clone()), vec![Effect::SaveRevert(revert)])
 }
 

@@ -1,8 +1,8 @@
 //! Saves the last lines of crashed containers, before the kubelet deletes them.
 
-use cluster::{Observation, Session};
-use domain::Command;
-use records::Records;
+use apply_engine::{Observation, Session};
+use task_model::Command;
+use task_records::Records;
 
 /// Saves the last lines of the crashes in an observation. A failure is only logged: no state depends on the lines.
 pub(crate) async fn save_log_excerpts(

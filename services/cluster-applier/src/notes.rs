@@ -2,8 +2,8 @@
 //! learned, because messages may be delivered twice and a watch may trigger steps early.
 
 use blobs::Error;
-use records::Records;
 use serde::de::DeserializeOwned;
+use task_records::Records;
 use uuid::Uuid;
 
 use crate::task_step::{Revert, StepAction, TaskStep};

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use cluster::OwnerLookup;
-use domain::{ObjectRef, TaskKey, record::Ending};
-use records::Records;
-use tasks::History;
+use apply_engine::OwnerLookup;
+use task_history::History;
+use task_model::{ObjectRef, TaskKey, record::Ending};
+use task_records::Records;
 
 use crate::task_servers::records_unavailable;
 

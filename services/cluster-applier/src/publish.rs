@@ -1,10 +1,10 @@
 //! Publishes facts about commands, and stores their outcomes.
 
 use bootstrap::{Context, trace};
-use domain::{Command, Fact, Outcome, record::Ending};
 use jiff::Timestamp;
 use messaging::{HandlerError, PublishError};
-use tasks::{create_fact, create_outcome_bodies, publish_fact};
+use task_history::{create_fact, create_outcome_bodies, publish_fact};
+use task_model::{Command, Fact, Outcome, record::Ending};
 use tracing::Span;
 
 /// Publishes a fact that continues a trace.

@@ -2,13 +2,13 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use apply_engine::{ApplyResult, Session, StepError};
 use bootstrap::Context;
-use cluster::{ApplyResult, Session, StepError};
 use computation::{INDEX_VARIABLE, RUN_FAILED, SECRET_PREFIX, SecretValues, find_run_spec};
-use domain::{Problem, Rendered, Revision, TaskId, TaskKey, TaskServer};
 use manifests::annotations::{FROM, UPLOAD};
+use task_history::{History, missing_tenant_problem};
+use task_model::{Problem, Rendered, Revision, TaskId, TaskKey, TaskServer};
 use task_services::{Limits, ServerAccess, TaskServers};
-use tasks::{History, missing_tenant_problem};
 
 use crate::task_servers::{SERVER_UNAVAILABLE, describe_storage_error, limit_step_time, records_unavailable};
 

@@ -4,12 +4,12 @@
 mod tests;
 
 use computation::{RunSpec, read_pod_spec};
-use domain::{
+use piece_store::{Death, DeathCause, Mark, STORAGE_FULL, STORAGE_FULL_MARK};
+use serde_json::Value;
+use task_model::{
     PodFailure,
     pod_failure::{OUT_OF_MEMORY, Shortage},
 };
-use piece_store::{Death, DeathCause, Mark, STORAGE_FULL, STORAGE_FULL_MARK};
-use serde_json::Value;
 
 /// Words with which registries and container runtimes say that an image does not exist.
 const MISSING_IMAGE: [&str; 5] =

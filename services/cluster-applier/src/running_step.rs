@@ -8,16 +8,16 @@ mod work;
 
 use std::sync::Arc;
 
+use apply_engine::{Observation, Session, StepError, Trial, WriteRules};
 use bootstrap::Context;
-use cluster::{Observation, Session, StepError, Trial, WriteRules};
-use domain::{
+use messaging::HandlerError;
+use task_history::{History, create_outcome, create_start_body};
+use task_model::{
     Action, Command, Outcome, Rendered,
     record::Ending,
     trial::{TRIAL_NOTE, TrialStep},
 };
-use messaging::HandlerError;
 use task_services::TaskServers;
-use tasks::{History, create_outcome, create_start_body};
 
 use self::reports::Reporter;
 use crate::{

@@ -6,15 +6,15 @@ mod memory;
 
 use std::time::Duration;
 
+use apply_engine::{SendDeadline, Session, Task};
 use async_trait::async_trait;
 use bootstrap::{Context, trace};
-use cluster::{SendDeadline, Session, Task};
-use domain::{Action, Command, Outcome, Problem, Rendered, TaskKey, record::Ending};
 use futures::future::BoxFuture;
 use jiff::Timestamp;
 use messaging::{Delivery, Handler, HandlerError, Route, topology::CLUSTER_APPLIER};
+use task_history::{History, create_outcome, republish_commands};
+use task_model::{Action, Command, Outcome, Problem, Rendered, TaskKey, record::Ending};
 use task_services::TaskServers;
-use tasks::{History, create_outcome, republish_commands};
 use tracing::Instrument as _;
 use uuid::Uuid;
 

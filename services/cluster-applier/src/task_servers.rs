@@ -4,8 +4,8 @@ mod connect;
 
 use std::{fmt, time::Duration};
 
-use cluster::StepError;
-use domain::{Health, ObjectRef, ObjectStatus, Problem, TaskId, TaskKey, credentials_secret_name};
+use apply_engine::StepError;
+use task_model::{Health, ObjectRef, ObjectStatus, Problem, TaskId, TaskKey, credentials_secret_name};
 use task_services::TaskServers;
 use tokio_util::sync::CancellationToken;
 

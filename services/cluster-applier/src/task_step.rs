@@ -1,10 +1,10 @@
 //! The message `task.check`: the next step of a task, with data that is neither in the records nor in the cluster.
 
-use cluster::Crash;
-use domain::{Fact, Health, ObjectStatus, Problem, Revision, TaskKey, TaskName};
+use apply_engine::Crash;
 use jiff::{SignedDuration, Timestamp};
 use messaging::{HandlerError, Message, topology::Delay};
 use serde::{Deserialize, Serialize};
+use task_model::{Fact, Health, ObjectStatus, Problem, Revision, TaskKey, TaskName};
 use uuid::Uuid;
 
 use crate::lifecycle::ReadyDeadline;

@@ -3,10 +3,10 @@
 use std::{collections::HashMap, pin::pin};
 
 use blobs::Error;
-use domain::{Rendered, Revision, record::Ending};
 use futures::TryStreamExt as _;
 use serde_json::Value;
-use tasks::{History, RecordReader};
+use task_history::{History, RecordReader};
+use task_model::{Rendered, Revision, record::Ending};
 
 #[cfg(test)]
 mod tests;
@@ -26,13 +26,13 @@ pub(crate) async fn read_unpruned(history: &History<'_>, revision: Revision) -> 
                 let live = outcome.live.unwrap_or(below);
                 // `PRUNE_HELD` means that not everything was pruned, so objects of a failed revision and of still
                 // earlier ones may exist.
-                let is_held = outcome.problems.iter().any(|problem| problem.code == cluster::PRUNE_HELD);
+                let is_held = outcome.problems.iter().any(|problem| problem.code == apply_engine::PRUNE_HELD);
                 if is_held && live != below {
                     unread.push(below);
                 }
                 unread.push(live);
                 found.read_revisions(history, std::mem::take(&mut unread)).await?;
-                found.add_revision(cluster::revision_of_kept_objects(&outcome.kept));
+                found.add_revision(apply_engine::revision_of_kept_objects(&outcome.kept));
                 if !is_held {
                     break;
                 }

@@ -4,13 +4,13 @@ mod pages;
 
 use std::{collections::HashMap, time::Duration};
 
+use apply_engine::{Engine, PodState, PodTime};
 use bootstrap::Context;
-use cluster::{Engine, PodState, PodTime};
-use domain::{Action, Command, TaskKey, Tenant};
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
-use records::{PodEnd, PodUsage, USAGE_BACKFILL_DAYS};
-use tasks::History;
+use task_history::History;
+use task_model::{Action, Command, TaskKey, Tenant};
+use task_records::{PodEnd, PodUsage, USAGE_BACKFILL_DAYS};
 use tokio_util::sync::CancellationToken;
 
 use self::pages::UsagePages;
@@ -215,7 +215,7 @@ impl<'a> UsageWriter<'a> {
         let records = &self.context.records;
         let history = History::read(records, key).await?;
         let mut commands = vec![];
-        for (revision, existing) in history.existing_records_below(domain::Revision::MAX) {
+        for (revision, existing) in history.existing_records_below(task_model::Revision::MAX) {
             let command = match records.read_command(key, revision).await {
                 Err(blobs::Error::Corrupt { .. }) => None,
                 read => read?,

@@ -6,11 +6,11 @@ mod watch_lease;
 
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use cluster::Engine;
-use domain::TaskKey;
+use apply_engine::Engine;
 use futures::{FutureExt as _, StreamExt as _, future::join_all, stream::FuturesUnordered};
 use jiff::Timestamp;
 use messaging::{HandlerError, topology::HANDLE_TIMEOUT};
+use task_model::TaskKey;
 use tokio::{
     sync::{mpsc, watch},
     time::Instant,

@@ -38,11 +38,11 @@ use axum::{
     response::sse::Event,
 };
 use client::Error;
-use domain::Problem;
 use maud::Markup;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::json;
+use task_model::Problem;
 use uuid::Uuid;
 
 /// Tells the script how long to wait before the next request, in milliseconds.

@@ -173,7 +173,7 @@ pub fn routes_in_process(
         .route("/logout", post(handlers::login::log_out))
         .layer(from_fn(error::show_errors))
         // A multipart form is larger than its files, because each part has headers.
-        .layer(DefaultBodyLimit::max(domain::limits::MAX_BODY_BYTES + (64 << 10)))
+        .layer(DefaultBodyLimit::max(task_model::limits::MAX_BODY_BYTES + (64 << 10)))
         .layer(from_fn(session::reject_foreign_forms))
         .layer(from_fn(headers::add_security_headers))
         .merge(assets::asset_routes())

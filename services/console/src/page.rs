@@ -52,7 +52,6 @@ pub use contest_content::{ContestLayout, ContestPage};
 pub use contests::{CONTESTS_PER_PAGE, ContestList, ListedContest, contests, contests_live};
 pub use costs::render_costs;
 use document::amounts::{format_count, format_number};
-use domain::{Health, Problem, State};
 pub use frame::failure;
 pub use login::{LoginPage, render_login, render_tenant_choice};
 pub use logs::{LogPart, join_lines, logs, logs_live};
@@ -80,6 +79,7 @@ pub use table_page::TablePage;
 pub use tally::{ROWS_PER_PAGE, tally};
 pub use task::{TaskDetails, task, task_live};
 pub use task_list::{TaskList, task_list, task_list_live};
+use task_model::{Health, Problem, State};
 pub use upload::{UploadForm, upload};
 pub use vote::{
     BallotState, NEW_BALLOT, SentBallot, VoteForm, announce_ballot, collect_choices, sent, sent_live, unsent, vote,
@@ -154,7 +154,7 @@ fn health_badge(health: Health) -> Markup {
 fn render_problems(problems: &[Problem]) -> Markup {
     html! {
         ul.problems {
-            @for (problem, n) in domain::problem::group_problems(problems) {
+            @for (problem, n) in task_model::problem::group_problems(problems) {
                 li.error[problem.is_error()] {
                     strong { (if problem.is_error() { "Error" } else { "Warning" }) } " "
                     @if !problem.file.is_empty() {

@@ -7,8 +7,8 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use client::Client;
-use domain::TenantName;
 use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use task_model::TenantName;
 
 use crate::{ConsoleService, page};
 

@@ -5,7 +5,7 @@ use axum::{
     http::{StatusCode, header},
     response::{IntoResponse, Response},
 };
-use domain::api::Accepted;
+use task_model::api::Accepted;
 
 /// Responds with 202 and the location of the task's status.
 pub fn respond_accepted(accepted: Accepted) -> Response {

@@ -8,14 +8,14 @@ use bootstrap::{
         error_responses::{Denied, Invalid},
     },
 };
-use domain::{
+use serde::Deserialize;
+use task_history::History;
+use task_model::{
     Revision,
     access::Scope,
     api::Accepted,
     trial::{APPROVAL_NOTE, TRIAL_NOTE, TrialStep},
 };
-use serde::Deserialize;
-use tasks::History;
 use utoipa::IntoParams;
 
 use crate::{EntrypointService, accepted::respond_accepted};
@@ -77,5 +77,5 @@ pub async fn approve_canary(
         None => return Err(refuse(&format!("revision {revision} has started none"))),
     }
     records.put_note(&key, revision, APPROVAL_NOTE, &caller.actor).await?;
-    Ok(respond_accepted(Accepted::new(&command, domain::State::ApplyingInCluster)))
+    Ok(respond_accepted(Accepted::new(&command, task_model::State::ApplyingInCluster)))
 }

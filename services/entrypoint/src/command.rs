@@ -4,10 +4,10 @@ use std::time::Instant;
 
 use axum::http::StatusCode;
 use bootstrap::{Caller, HttpError};
-use domain::{Action, Command, Options, Revision, TaskId, TaskName, api::Accepted};
 use jiff::Timestamp;
 use messaging::topology::CONFIRM_TIMEOUT;
-use tasks::publish_fact;
+use task_history::publish_fact;
+use task_model::{Action, Command, Options, Revision, TaskId, TaskName, api::Accepted};
 use tracing::Span;
 
 use crate::{

@@ -9,8 +9,8 @@ use bootstrap::{
     Caller, HttpError,
     http::{Path, Query, error_responses::Denied},
 };
-use domain::{Action, Revision, access::Scope, api::FileComparison};
 use serde::Deserialize;
+use task_model::{Action, Revision, access::Scope, api::FileComparison};
 use utoipa::IntoParams;
 
 use crate::{

@@ -17,11 +17,11 @@ use computation::{
     Computation, JobStart, check_worker_limit, has_split, is_computation, read_run_spec, write_manifests,
     write_next_run,
 };
-use domain::{
+use task_history::{History, RecordReader};
+use task_model::{
     Action, Problem, Revision, SourceFile, TaskId, TaskKey, TaskName, TaskServer, Tenant, access::Scope, api::Accepted,
     record::Ending,
 };
-use tasks::{History, RecordReader};
 
 use self::{
     body::{AnyComputation, ComputationForm, SentComputation, read_computation},

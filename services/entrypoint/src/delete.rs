@@ -5,7 +5,7 @@ use bootstrap::{
     Caller, HttpError,
     http::{Path, Query},
 };
-use domain::{Action, Options, access::Scope, api::Accepted};
+use task_model::{Action, Options, access::Scope, api::Accepted};
 
 use crate::{
     EntrypointService,

@@ -7,10 +7,10 @@ use std::{sync::Arc, time::Duration};
 
 use axum::http::StatusCode;
 use bootstrap::{Caller, HttpError};
-use domain::{Action, Command, Options, Tenant};
 use jiff::{SignedDuration, Timestamp};
-use records::Expiry;
-use tasks::History;
+use task_history::History;
+use task_model::{Action, Command, Options, Tenant};
+use task_records::Expiry;
 
 use crate::{EntrypointService, command::Origin, next_command::NextCommand};
 

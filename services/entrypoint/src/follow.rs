@@ -9,7 +9,8 @@ use bootstrap::{
     },
     notifications::publish_step,
 };
-use domain::{
+use jiff::Timestamp;
+use task_model::{
     Action, Command, Provenance,
     access::Scope,
     api::{FollowReport, FollowStatus},
@@ -17,7 +18,6 @@ use domain::{
     limits::MAX_FOLLOW_PAUSE_SECONDS,
     provenance::{MAX_PROVENANCE_BYTES, is_commit_id},
 };
-use jiff::Timestamp;
 
 use crate::{EntrypointService, error_responses::AmbiguousId};
 

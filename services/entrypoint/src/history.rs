@@ -10,16 +10,16 @@ use bootstrap::{
         error_responses::{Denied, Invalid},
     },
 };
-use domain::{
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use serde::Deserialize;
+use task_history::{FindError, History, read_facts};
+use task_model::{
     Revision, TaskKey, TaskStatus,
     access::Scope,
     api::{ContainerImage, HistoryEntry, HistoryPage, ImageChange},
     fact::CommandKind,
     status::{RevisionStatus, compute_status},
 };
-use futures::{StreamExt as _, TryStreamExt as _, stream};
-use serde::Deserialize;
-use tasks::{FindError, History, read_facts};
 use utoipa::IntoParams;
 
 use crate::{EntrypointService, error_responses::AmbiguousId};

@@ -1,9 +1,9 @@
 //! Recognizes repeated requests by their `Idempotency-Key`.
 
 use bootstrap::HttpError;
-use domain::{Options, Revision, SourceFile, TaskId, TenantName};
-use records::IdempotencyClaim;
 use sha2::{Digest, Sha256};
+use task_model::{Options, Revision, SourceFile, TaskId, TenantName};
+use task_records::IdempotencyClaim;
 
 use crate::{EntrypointService, request_files::hash_files};
 

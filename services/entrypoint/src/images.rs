@@ -6,7 +6,7 @@ use bootstrap::{
     Caller, HttpError,
     http::{Json, Path, Query},
 };
-use domain::{
+use task_model::{
     Action, Options, Revision,
     access::Scope,
     api::{Accepted, ContainerImage},

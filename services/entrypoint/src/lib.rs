@@ -48,8 +48,8 @@ use std::{collections::BTreeMap, net::SocketAddr, ops::Deref, sync::Arc};
 
 use bootstrap::{ApplierClient, Context, Secret, app, listen, serve};
 use contest_records::CatalogLog;
-use domain::TenantName;
-use tasks::TaskFinder;
+use task_history::TaskFinder;
+use task_model::TenantName;
 use tokio_util::sync::CancellationToken;
 use utoipa_axum::{router::OpenApiRouter, routes};
 

@@ -3,10 +3,10 @@
 //! Claims of a name are numbered, and the task in the last one has the name.
 
 use bootstrap::HttpError;
-use domain::{Problem, TaskId, TaskKey, TaskName, TenantName};
 use jiff::Timestamp;
-use records::{CLAIM_TAKEOVER_AGE, NameClaim};
-use tasks::History;
+use task_history::History;
+use task_model::{Problem, TaskId, TaskKey, TaskName, TenantName};
+use task_records::{CLAIM_TAKEOVER_AGE, NameClaim};
 
 use crate::EntrypointService;
 

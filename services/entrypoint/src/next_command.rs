@@ -8,10 +8,10 @@ use axum::{
 };
 use bootstrap::{Caller, HttpError};
 use computation::SecretValues;
-use domain::{Action, Command, Options, Problem, Rendered, Revision, State, TaskKey, api::Accepted};
 use futures::TryStreamExt as _;
 use manifests::annotations::COMPUTATION;
-use tasks::{FindError, History, republish_commands};
+use task_history::{FindError, History, republish_commands};
+use task_model::{Action, Command, Options, Problem, Rendered, Revision, State, TaskKey, api::Accepted};
 
 use crate::{
     EntrypointService,
@@ -186,7 +186,7 @@ impl EntrypointService {
         if !self.context.records.lacks_key(key, revision).await? {
             return Ok(());
         }
-        let problem = tasks::missing_key_problem(revision);
+        let problem = task_history::missing_key_problem(revision);
         Err(HttpError::unprocessable("not-possible", problem.message.clone()).with_problems(vec![problem]))
     }
 

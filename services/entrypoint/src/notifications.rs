@@ -16,15 +16,15 @@ use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bootstrap::{Context, notifications::publish_step};
-use domain::{
-    TaskKey,
-    api::DeliveryAttempt,
-    event::{Event, NotificationStep},
-};
 use jiff::{SignedDuration, Timestamp};
 use messaging::{
     Delivery, Handler, HandlerError,
     topology::{Delay, NOTIFICATIONS},
+};
+use task_model::{
+    TaskKey,
+    api::DeliveryAttempt,
+    event::{Event, NotificationStep},
 };
 use tokio_util::sync::CancellationToken;
 

@@ -4,14 +4,14 @@ use std::ops::RangeInclusive;
 
 use axum::http::{HeaderMap, header};
 use bootstrap::{HttpError, http::single_header};
-use domain::{
+use jiff::{SignedDuration, fmt::friendly::SpanParser};
+use serde::Deserialize;
+use task_model::{
     OnFailure, Options, Provenance, Revision, TaskName,
     api::Form,
     limits,
     provenance::{MAX_PROVENANCE_BYTES, is_commit_id},
 };
-use jiff::{SignedDuration, fmt::friendly::SpanParser};
-use serde::Deserialize;
 use utoipa::IntoParams;
 
 #[cfg(test)]

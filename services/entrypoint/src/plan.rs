@@ -2,8 +2,8 @@
 
 use axum::response::Response;
 use bootstrap::{Caller, HttpError, read_answer};
-use domain::{Action, Command, Options, Problem, Revision, SourceFile, TaskId, TaskName, Tenant};
 use serde::{Deserialize, Serialize};
+use task_model::{Action, Command, Options, Problem, Revision, SourceFile, TaskId, TaskName, Tenant};
 use utoipa::ToSchema;
 
 use crate::EntrypointService;
@@ -42,7 +42,7 @@ struct PlannedOccasion {
 }
 
 /// Result of a dry run.
-// The public document promises less about the changes than `domain::api::DryRunResult`, which is sent.
+// The public document promises less about the changes than `task_model::api::DryRunResult`, which is sent.
 #[derive(ToSchema)]
 #[schema(as = Plan)]
 #[expect(dead_code, reason = "only the schema is used; cluster-applier's response is forwarded unchanged")]

@@ -9,7 +9,7 @@ use bootstrap::{
         error_responses::{Denied, Invalid},
     },
 };
-use domain::{access::Scope, api::PreviousRevision};
+use task_model::{access::Scope, api::PreviousRevision};
 
 use crate::{EntrypointService, error_responses::AmbiguousId};
 

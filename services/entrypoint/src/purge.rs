@@ -8,10 +8,10 @@ use bootstrap::{
         error_responses::{Absent, Denied, Invalid},
     },
 };
-use domain::{Revision, TaskKey, access::Scope, api::KeptObjects};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use messaging::DeadLetter;
-use tasks::{FindError, History};
+use task_history::{FindError, History};
+use task_model::{Revision, TaskKey, access::Scope, api::KeptObjects};
 
 use crate::{EntrypointService, admin::is_reserved_tenant};
 

@@ -10,9 +10,9 @@ use bootstrap::{
         error_responses::{Absent, Denied, Invalid},
     },
 };
-use domain::{TenantName, api::QueuedTask};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use serde::Deserialize;
+use task_model::{TenantName, api::QueuedTask};
 use utoipa::IntoParams;
 
 use crate::{

@@ -8,11 +8,11 @@ use std::{
 
 use axum::http::StatusCode;
 use bootstrap::HttpError;
-use domain::{TaskId, TaskKey, Tenant, TenantName};
 use futures::future::try_join_all;
 use jiff::SignedDuration;
 use parking_lot::Mutex;
-use tasks::{History, compute_lowest_task_id};
+use task_history::{History, compute_lowest_task_id};
+use task_model::{TaskId, TaskKey, Tenant, TenantName};
 
 use crate::EntrypointService;
 

@@ -13,13 +13,13 @@ use bootstrap::{
         error_responses::{Denied, Invalid},
     },
 };
-use domain::{
+use jiff::Timestamp;
+use serde::Serialize;
+use task_history::{FindError, History};
+use task_model::{
     Action, Command, Problem, Revision, SourceFile, TaskId, TaskName, access::Scope, api::Form, fact::CommandKind,
     record::RenderedObject,
 };
-use jiff::Timestamp;
-use serde::Serialize;
-use tasks::{FindError, History};
 use utoipa::ToSchema;
 
 use crate::{EntrypointService, error_responses::AmbiguousId, parameters::ReadQuery, request_files::redact_files};

@@ -8,7 +8,7 @@ use bootstrap::{
     Caller, HttpError,
     http::{Path, Query, read_body},
 };
-use domain::{Action, Revision, access::Scope, api::Accepted};
+use task_model::{Action, Revision, access::Scope, api::Accepted};
 
 use crate::{
     EntrypointService,

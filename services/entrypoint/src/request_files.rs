@@ -9,9 +9,9 @@ use bootstrap::{
     HttpError,
     http::{has_media_type, read_body},
 };
-use domain::{Problem, SourceFile};
 use serde::Deserialize;
 use sha2::{Digest, Sha256};
+use task_model::{Problem, SourceFile};
 use utoipa::ToSchema;
 
 /// Media types of a body that is a single file.

@@ -13,8 +13,8 @@ use bootstrap::{
         error_responses::{Denied, Invalid},
     },
 };
-use domain::{TaskId, access::Scope, credentials_secret_name};
 use http_body_util::Limited;
+use task_model::{TaskId, access::Scope, credentials_secret_name};
 
 use crate::{
     EntrypointService,

@@ -1,11 +1,11 @@
 //! Applies the settings that limit how long and how much Marea keeps.
 
 use bootstrap::{Context, HttpError};
-use domain::TaskKey;
 use jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp};
-use records::{SweepLimits, SweepReport, find_day};
 use serde::{Deserialize, Serialize};
-use tasks::History;
+use task_history::History;
+use task_model::TaskKey;
+use task_records::{SweepLimits, SweepReport, find_day};
 
 use crate::{Config, purge::purge_tasks};
 

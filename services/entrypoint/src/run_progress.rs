@@ -14,9 +14,9 @@ use bootstrap::{
     },
 };
 use computation::{RUN_STOPPED, RunSpec, is_repetition, read_run_spec};
-use domain::{Revision, TaskKey, TaskStatus, TenantName, access::Scope, object::QUEUED};
 use jiff::{SignedDuration, Timestamp};
 use pieces::{Phase, RunStatus};
+use task_model::{Revision, TaskKey, TaskStatus, TenantName, access::Scope, object::QUEUED};
 
 use crate::{
     EntrypointService,
@@ -94,13 +94,13 @@ pub async fn stop_run(
 
 /// Returns how and why a task has failed, for a computation that could not say so itself.
 fn explain_failure(task: &TaskStatus) -> Option<(Phase, String)> {
-    if !matches!(task.state, domain::State::Failed | domain::State::Rejected) {
+    if !matches!(task.state, task_model::State::Failed | task_model::State::Rejected) {
         return None;
     }
     let Some(problem) = task.revisions.first()?.problems.iter().find(|problem| problem.is_error()) else {
         return Some((Phase::Failed, format!("the task is {}", task.state.as_str())));
     };
-    let is_late = task.objects.iter().any(|status| status.reason == domain::object::JOB_DEADLINE_EXCEEDED);
+    let is_late = task.objects.iter().any(|status| status.reason == task_model::object::JOB_DEADLINE_EXCEEDED);
     let reason = match problem.object.as_str() {
         object if is_late && !object.is_empty() => "the run has reached its time limit".to_owned(),
         "" => problem.message.clone(),
@@ -152,8 +152,10 @@ impl EntrypointService {
         let needs_workers = status.phase != Phase::Running || status.count_unfinished() > 0;
         if !status.phase.has_ended() && needs_workers && Timestamp::now() > status.started() + USUAL_START_TIME {
             // Until the cluster has reported on this revision, the objects are those of the last one.
-            let objects =
-                task.as_ref().filter(|task| task.health == domain::Health::Progressing).map(|task| &task.objects[..]);
+            let objects = task
+                .as_ref()
+                .filter(|task| task.health == task_model::Health::Progressing)
+                .map(|task| &task.objects[..]);
             let has_workers = status.workers.last().is_some_and(|sample| sample.workers > 0);
             let objects = objects.unwrap_or_default();
             let queued = match objects.iter().any(|object| object.reason == QUEUED) {

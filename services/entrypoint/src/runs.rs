@@ -13,12 +13,12 @@ use bootstrap::{
         error_responses::{Denied, Invalid},
     },
 };
-use domain::{TaskKey, access::Scope};
 use pieces::{
     PieceTail,
     results::{SortedTable, TableFormat},
 };
 use serde::Deserialize;
+use task_model::{TaskKey, access::Scope};
 use utoipa::IntoParams;
 
 use crate::{

@@ -3,7 +3,7 @@
 use axum::http::Method;
 use bootstrap::HttpError;
 use computation::{CommandRun, SecretValues};
-use domain::{Problem, TaskKey};
+use task_model::{Problem, TaskKey};
 
 use crate::EntrypointService;
 

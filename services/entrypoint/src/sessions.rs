@@ -25,15 +25,15 @@ use bootstrap::{
     },
     issue_token,
 };
-use domain::{
+use jiff::Timestamp;
+use task_model::{
     TenantName,
     access::Token,
     api::{
         BrowserLogin, CurrentSession, DeviceLogin, LoginProof, LoginProvider, RedirectRequest, Session, SessionRequest,
     },
 };
-use jiff::Timestamp;
-use records::Login;
+use task_records::Login;
 use tls::SealingKey;
 use utoipa_axum::{router::OpenApiRouter, routes};
 

@@ -6,8 +6,10 @@ use axum::{
 };
 use bootstrap::{Caller, HttpError, http::Query};
 use computation::SecretValues;
-use domain::{Action, Command, Options, Revision, SourceFile, TaskId, TaskKey, TaskName, access::Scope, api::Accepted};
-use tasks::History;
+use task_history::History;
+use task_model::{
+    Action, Command, Options, Revision, SourceFile, TaskId, TaskKey, TaskName, access::Scope, api::Accepted,
+};
 
 use crate::{
     EntrypointService,

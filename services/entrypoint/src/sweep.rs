@@ -3,11 +3,11 @@
 use std::time::Duration;
 
 use bootstrap::Context;
-use domain::TaskKey;
 use jiff::Timestamp;
-use records::RewrapReport;
-use state::ServiceLease;
-use tasks::{read_facts, republish_lost};
+use task_history::{read_facts, republish_lost};
+use task_model::TaskKey;
+use task_records::RewrapReport;
+use task_states::ServiceLease;
 use tokio_util::sync::CancellationToken;
 
 use crate::{Config, retention::remove_old_data};

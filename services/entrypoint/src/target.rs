@@ -1,8 +1,8 @@
 //! Determines the cluster of a task's next revision.
 
 use bootstrap::HttpError;
-use domain::{Command, Options, Problem};
-use tasks::{History, Remains};
+use task_history::{History, Remains};
+use task_model::{Command, Options, Problem};
 
 /// Returns the options with the task's cluster filled in. A task can move to another cluster only if it has nothing in
 /// the current one.

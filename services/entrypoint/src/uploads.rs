@@ -15,7 +15,7 @@ use bootstrap::{
     },
 };
 use computation::{FileUpload, UploadState, is_digest};
-use domain::access::Scope;
+use task_model::access::Scope;
 
 use crate::{
     EntrypointService,

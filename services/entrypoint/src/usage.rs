@@ -21,13 +21,13 @@ use bootstrap::{
     },
 };
 use document::csv::{csv_line, escape_formula};
-use domain::{
+use jiff::{Timestamp, civil::Date};
+use serde::Deserialize;
+use task_model::{
     TenantName,
     api::{UsageColumn, UsageReport, UsageRow},
 };
-use jiff::{Timestamp, civil::Date};
-use records::find_day;
-use serde::Deserialize;
+use task_records::find_day;
 use utoipa::{IntoParams, ToSchema};
 
 use self::meter::Share;

@@ -1,7 +1,7 @@
 //! Decides whose usage and queue a caller sees.
 
 use bootstrap::{Access, Caller, HttpError};
-use domain::{TenantName, access::Scope};
+use task_model::{TenantName, access::Scope};
 
 /// Returns the tenant to show; `None` for all. Only an administrator sees other tenants.
 pub fn choose_tenant(caller: &Caller, wanted: Option<TenantName>) -> Result<Option<TenantName>, HttpError> {

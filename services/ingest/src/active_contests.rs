@@ -343,7 +343,7 @@ impl ActiveContests {
     async fn activate_contest(
         &self,
         definition: &Definition,
-        owner: Option<domain::TenantName>,
+        owner: Option<task_model::TenantName>,
         catalog: &Catalog,
     ) -> Result<Arc<ActiveContest>, ContestProblem> {
         let in_force = self.find_in_edition(&definition.name, catalog);

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use bootstrap::{Caller, HttpError, http::single_header};
 use contests::{Ballot, BallotFault, BallotId, ContestKind, gate::ContestState};
-use domain::access::Scope;
 use http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
+use task_model::access::Scope;
 
 use crate::{
     active_contests::{ActiveContest, ContestAbsence, WITHDRAWAL_REASON},

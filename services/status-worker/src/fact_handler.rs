@@ -8,12 +8,12 @@ use bootstrap::{
     notifications::{SubscribedTenants, publish_step},
     trace,
 };
-use domain::{Fact, FactBody, TaskKey, TenantName, event::NotificationStep};
 use jiff::Timestamp;
 use messaging::{Bus, Delivery, Handler, HandlerError};
-use records::Records;
-use state::{Error, PURGE_MEMORY, StateStore};
-use tasks::History;
+use task_history::History;
+use task_model::{Fact, FactBody, TaskKey, TenantName, event::NotificationStep};
+use task_records::Records;
+use task_states::{Error, PURGE_MEMORY, StateStore};
 use tokio::sync::{mpsc, oneshot};
 use tracing::Instrument as _;
 

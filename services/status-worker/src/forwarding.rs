@@ -9,9 +9,9 @@ use bootstrap::{
         interrupt_on_revocation, interrupt_on_stop,
     },
 };
-use domain::{TaskKey, access::Scope};
 use serde::Serialize;
-use tasks::FindError;
+use task_history::FindError;
+use task_model::{TaskKey, access::Scope};
 
 use crate::{
     StatusService,
@@ -22,8 +22,8 @@ use crate::{
 /// Body of `POST /internal/why`.
 #[derive(Debug, Serialize)]
 struct ExplanationRequest<'a> {
-    tenant: &'a domain::TenantName,
-    task: domain::TaskId,
+    tenant: &'a task_model::TenantName,
+    task: task_model::TaskId,
     /// Left out if false, because older versions of cluster-applier refuse it.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     healthy: bool,

@@ -18,9 +18,9 @@ mod task_status;
 use std::{net::SocketAddr, ops::Deref, sync::Arc, time::Duration};
 
 use bootstrap::{ApplierClient, Context, app, listen, serve};
-use domain::{TaskKey, TenantName};
 use messaging::topology::STATUS_WORKER;
-use tasks::{FindError, TaskFinder};
+use task_history::{FindError, TaskFinder};
+use task_model::{TaskKey, TenantName};
 use tokio_util::sync::CancellationToken;
 use utoipa_axum::{router::OpenApiRouter, routes};
 

@@ -10,11 +10,11 @@ use bootstrap::{
         error_responses::{Denied, Invalid},
     },
 };
-use domain::{TaskId, TaskStatus, TenantName, access::Scope, api::TaskPage};
 use futures::stream::{self, StreamExt as _};
 use jiff::Timestamp;
-use records::ABANDONED_AFTER;
-use state::TaskStatusPage;
+use task_model::{TaskId, TaskStatus, TenantName, access::Scope, api::TaskPage};
+use task_records::ABANDONED_AFTER;
+use task_states::TaskStatusPage;
 
 use crate::{StatusService, parameters::TaskListQuery, rebuild::CONCURRENT_REBUILDS};
 
@@ -53,7 +53,7 @@ impl StatusService {
     async fn read_page(
         &self,
         tenant: &TenantName,
-        state: Option<domain::State>,
+        state: Option<task_model::State>,
         before: Option<TaskId>,
         limit: usize,
     ) -> Result<TaskStatusPage, HttpError> {
@@ -99,7 +99,7 @@ impl StatusService {
 
 /// Returns true if the last command has waited for so long that entrypoint's sweep may have deleted its record.
 fn is_abandoned(task: &TaskStatus, now: Timestamp) -> bool {
-    let is_waiting = matches!(task.state, domain::State::Pending | domain::State::RollingBack);
+    let is_waiting = matches!(task.state, task_model::State::Pending | task_model::State::RollingBack);
     let last_step = task.revisions.first().and_then(|revision| revision.transitions.last());
     is_waiting && last_step.is_some_and(|step| now.duration_since(step.time) > ABANDONED_AFTER)
 }

@@ -2,7 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
-use domain::{TaskKey, TaskStatus};
+use task_model::{TaskKey, TaskStatus};
 
 use crate::StatusService;
 

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use axum::http::StatusCode;
 use bootstrap::HttpError;
-use domain::{TaskId, TaskKey, TenantName};
 use futures::stream::{self, StreamExt as _, TryStreamExt as _};
 use jiff::SignedDuration;
-use state::ServiceLease;
-use tasks::{History, compute_lowest_task_id, republish_lost};
+use task_history::{History, compute_lowest_task_id, republish_lost};
+use task_model::{TaskId, TaskKey, TenantName};
+use task_states::ServiceLease;
 use tokio_util::sync::CancellationToken;
 
 use crate::{StatusService, rebuild::CONCURRENT_REBUILDS};

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use axum::http::HeaderMap;
 use bootstrap::HttpError;
-use domain::{State, TaskId};
 use jiff::{SignedDuration, fmt::friendly::SpanParser};
 use serde::{Deserialize, Deserializer, de::Error as _};
+use task_model::{State, TaskId};
 use utoipa::{
     IntoParams, PartialSchema, ToSchema,
     openapi::{ObjectBuilder, RefOr, Schema, Type},

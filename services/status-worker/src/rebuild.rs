@@ -8,11 +8,11 @@ use std::{
 };
 
 use bootstrap::HttpError;
-use domain::{Fact, Revision, State, TaskKey, TaskStatus, status};
 use jiff::{SignedDuration, Timestamp};
 use parking_lot::Mutex;
-use state::StatusJson;
-use tasks::{History, read_facts};
+use task_history::{History, read_facts};
+use task_model::{Fact, Revision, State, TaskKey, TaskStatus, status};
+use task_states::StatusJson;
 
 use crate::StatusService;
 

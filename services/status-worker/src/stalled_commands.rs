@@ -6,11 +6,11 @@
 use std::{collections::HashMap, time::Duration};
 
 use bootstrap::Context;
-use domain::{Fact, FactBody, Revision, State, TaskKey};
 use jiff::Timestamp;
 use messaging::topology::{CLUSTER_APPLIER, RESTORE_PAUSE, YAML_MANAGER};
 use parking_lot::Mutex;
-use tasks::republish_lost;
+use task_history::republish_lost;
+use task_model::{Fact, FactBody, Revision, State, TaskKey};
 use tokio::time::{Instant, sleep};
 
 /// Time after which a command is stalled. By then, deleted queues and bindings are back.

@@ -7,7 +7,7 @@ use axum::{
     response::{Response, sse::Event},
 };
 use bootstrap::http::stream_events;
-use domain::{TaskKey, TaskStatus, access::Scope};
+use task_model::{TaskKey, TaskStatus, access::Scope};
 
 use crate::StatusService;
 

@@ -15,9 +15,9 @@ use bootstrap::{
         error_responses::{Denied, Invalid},
     },
 };
-use domain::{TaskKey, TaskStatus, access::Scope};
-use state::StatusJson;
-use tasks::FindError;
+use task_history::FindError;
+use task_model::{TaskKey, TaskStatus, access::Scope};
+use task_states::StatusJson;
 use tokio::time::Instant;
 
 use crate::{

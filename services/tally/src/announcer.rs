@@ -6,13 +6,13 @@ use bootstrap::{
     CoreContext,
     notifications::{SubscribedTenants, publish_step},
 };
-use domain::{
+use jiff::{SignedDuration, Timestamp};
+use parking_lot::Mutex;
+use task_model::{
     Tenant, TenantName,
     event::{Event, EventData, EventType, NotificationStep},
 };
-use jiff::{SignedDuration, Timestamp};
-use parking_lot::Mutex;
-use records::ContestEnd;
+use task_records::ContestEnd;
 use tokio::sync::Notify;
 
 use crate::definitions::DefinitionCache;

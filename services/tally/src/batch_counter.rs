@@ -63,7 +63,7 @@ pub enum RoundError {
     Ballots(#[from] ballots::Error),
     /// The counters.
     #[error(transparent)]
-    Counters(#[from] state::Error),
+    Counters(#[from] task_states::Error),
     /// The records, which have the definitions of contests.
     #[error(transparent)]
     Records(#[from] blobs::Error),

@@ -14,8 +14,8 @@ use bootstrap::CoreContext;
 use contest_records::Catalog;
 use contests::{Batch, Round, batch::EVENT_TYPE, edition::parse_stored_name};
 use counters::CounterSlot;
-use domain::api::AuditEntry;
 use messaging::DeadLetter;
+use task_model::api::AuditEntry;
 
 use crate::{StoreError, Stores, catalog::ContestCatalog};
 

@@ -8,7 +8,7 @@ pub enum StoreError {
     Ballots(#[from] ballots::Error),
     /// The counters do not answer.
     #[error(transparent)]
-    Counters(#[from] state::Error),
+    Counters(#[from] task_states::Error),
     /// The numbers of accepted ballots cannot be read.
     #[error("{0}")]
     Records(String),

@@ -15,9 +15,9 @@ use contests::{
     spelling::{fold_case, normalized, stored_spellings},
 };
 use document::amounts::format_phrase;
-use domain::api::AuditEntry;
 use futures::TryStreamExt as _;
 use jiff::Timestamp;
+use task_model::api::AuditEntry;
 
 use crate::{Stores, definitions::DefinitionCache, rebuild::Rebuilder};
 

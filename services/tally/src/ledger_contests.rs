@@ -79,6 +79,6 @@ pub(crate) async fn read_batch_count(
     counters: &dyn CounterStore,
     contest: &LedgerContest,
     slot: u16,
-) -> Result<u64, state::Error> {
+) -> Result<u64, task_states::Error> {
     counters.read_version(&counter_slot(contest, slot)).await
 }

@@ -82,7 +82,8 @@ impl Rebuilder {
         let rebuilder = self.clone();
         let rebuild = tokio::spawn(async move { rebuilder.run_rebuild(&contest).await });
         let task = rebuild.abort_handle();
-        let result = rebuild.map(|result| result.unwrap_or_else(|ended| Err(state::Error(ended.to_string()).into())));
+        let result =
+            rebuild.map(|result| result.unwrap_or_else(|ended| Err(task_states::Error(ended.to_string()).into())));
         RunningRebuild { task, result: result.boxed().shared() }
     }
 

@@ -10,7 +10,7 @@ use contests::{
     standings::{StandingsFilter, StandingsHistory, StandingsStatus},
 };
 use jiff::Timestamp;
-use records::ContestEnd;
+use task_records::ContestEnd;
 
 use crate::{
     StoreError,

@@ -6,13 +6,13 @@ use std::{
 };
 
 use bytes::Bytes;
-use domain::TenantName;
 use jiff::{SignedDuration, Timestamp};
-use releases::{
+use sha2::{Digest as _, Sha256};
+use task_model::TenantName;
+use version_board::{
     BoardClock, EnvironmentColumn, EnvironmentView, Name, PodFailure, ReportedServices, RowInput, RunningWorkload,
     ServiceSummary, VersionBoard, build_row,
 };
-use sha2::{Digest as _, Sha256};
 
 use crate::{
     histories::KnownHistory, namespace_owners::NamespaceOwners, objects::WorkloadKey,

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use domain::text::is_disruptive;
-use releases::ImageRef;
 use serde::Deserialize;
+use task_model::text::is_disruptive;
+use version_board::ImageRef;
 
 /// Annotation of a pod that names the main container.
 const DEFAULT_CONTAINER: &str = "kubectl.kubernetes.io/default-container";

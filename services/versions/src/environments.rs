@@ -9,9 +9,9 @@ use std::{
 use anyhow::{Context as _, bail};
 use http::Uri;
 use kube::Client;
-use releases::Name;
 use tokio::time::timeout;
 use tower::BoxError;
+use version_board::Name;
 
 use crate::Config;
 
@@ -42,7 +42,7 @@ pub enum ClusterAccess {
     /// A client that exists already.
     Client(Client),
     /// A kubeconfig, or the pod's own ServiceAccount.
-    Kubeconfig(cluster::Source),
+    Kubeconfig(apply_engine::Source),
     /// URL of an API server.
     Url {
         /// The URL.
@@ -136,8 +136,8 @@ impl Config {
     fn kubeconfig_access(&self, context: Option<&str>) -> ClusterAccess {
         let path = Some(&self.kubeconfig).filter(|path| !path.is_empty()).map(PathBuf::from);
         ClusterAccess::Kubeconfig(match (path, context) {
-            (None, None) => cluster::Source::Infer,
-            (path, context) => cluster::Source::Kubeconfig { path, context: context.map(str::to_owned) },
+            (None, None) => apply_engine::Source::Infer,
+            (path, context) => apply_engine::Source::Kubeconfig { path, context: context.map(str::to_owned) },
         })
     }
 }
@@ -150,7 +150,7 @@ impl ClusterAccess {
     pub async fn connect(&self) -> anyhow::Result<Client> {
         Ok(limit_response_time(match self {
             Self::Client(client) => client.clone(),
-            Self::Kubeconfig(source) => cluster::connect(source).await?.client,
+            Self::Kubeconfig(source) => apply_engine::connect(source).await?.client,
             Self::Url { url, credentials } => connect_url(url.clone(), credentials.as_deref())?,
         }))
     }

@@ -6,10 +6,10 @@ use std::{
 };
 
 use blobs::Error;
-use domain::TenantName;
 use futures::{StreamExt as _, stream};
 use parking_lot::{Mutex, RwLock, RwLockReadGuard};
-use releases::{Name, ServiceHistory, ServiceSummary};
+use task_model::TenantName;
+use version_board::{Name, ServiceHistory, ServiceSummary};
 
 use crate::history_store::{CreateOutcome, HistoryStore, ServiceKey};
 

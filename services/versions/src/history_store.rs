@@ -12,9 +12,9 @@ use std::{collections::HashMap, sync::Arc, time::Duration};
 use back_off::Backoff;
 use blobs::{Blobs, Error};
 use bytes::Bytes;
-use domain::TenantName;
-use records::VERSION_HISTORIES as PREFIX;
-use releases::{Name, ServiceHistory};
+use task_model::TenantName;
+use task_records::VERSION_HISTORIES as PREFIX;
+use version_board::{Name, ServiceHistory};
 
 #[cfg(test)]
 mod tests;

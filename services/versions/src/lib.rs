@@ -1,7 +1,7 @@
 //! Shows which version of each service should run and does run in each environment.
 //!
 //! Pipelines report their deployments; the clusters are watched with read-only rights. The rules are in
-//! `libs/versions/releases`. Any number of replicas may run: each watches the clusters itself, and all share the histories in
+//! `libs/versions/version-board`. Any number of replicas may run: each watches the clusters itself, and all share the histories in
 //! object storage.
 
 mod board_snapshot;
@@ -29,17 +29,17 @@ use std::{
 
 use anyhow::Context as _;
 use bootstrap::{CoreContext, HttpError, RecordsContext, app, listen, serve};
-use domain::TenantName;
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use parking_lot::{Mutex, RwLock};
-use releases::Name;
+use task_model::TenantName;
 use tokio::{
     sync::watch,
     time::{Instant, timeout_at},
 };
 use tokio_util::sync::CancellationToken;
 use utoipa_axum::{router::OpenApiRouter, routes};
+use version_board::Name;
 
 use board_snapshot::{BoardInput, BoardSnapshot};
 use histories::Histories;

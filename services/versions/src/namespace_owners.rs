@@ -3,10 +3,10 @@
 use std::collections::HashMap;
 
 use blobs::Error;
-use domain::{Tenant, TenantName};
 use jiff::Timestamp;
 use parking_lot::RwLock;
-use records::Records;
+use task_model::{Tenant, TenantName};
+use task_records::Records;
 
 #[cfg(test)]
 mod tests;

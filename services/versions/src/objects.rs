@@ -5,13 +5,15 @@
 
 use std::collections::BTreeMap;
 
-use domain::trial::{COPY_LABEL, STEP_ANNOTATION, TrialStep};
 use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ManagedFieldsEntry, ObjectMeta};
 use kube::core::{NotUsed, Object};
-use releases::{ControllerKind, Name, PodCounts, PodFailure, RunningTrial, RunningWorkload, SERVICE_LABELS, Stall};
 use serde::Deserialize;
 use serde_json::Value;
+use task_model::trial::{COPY_LABEL, STEP_ANNOTATION, TrialStep};
+use version_board::{
+    ControllerKind, Name, PodCounts, PodFailure, RunningTrial, RunningWorkload, SERVICE_LABELS, Stall,
+};
 
 use crate::containers::{PodImages, PodSpec};
 

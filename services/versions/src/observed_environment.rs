@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use jiff::{SignedDuration, Timestamp};
-use releases::{BoardClock, ControllerKind, PodFailure, RunningTrial, RunningWorkload};
+use version_board::{BoardClock, ControllerKind, PodFailure, RunningTrial, RunningWorkload};
 
 use crate::objects::{ObservedCopy, ObservedPod, WorkloadKey};
 

@@ -2,8 +2,8 @@
 
 use std::collections::HashSet;
 
-use domain::TenantName;
-use releases::{BoardClock, CellState, Name};
+use task_model::TenantName;
+use version_board::{BoardClock, CellState, Name};
 
 use crate::Versions;
 

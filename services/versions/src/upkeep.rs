@@ -3,9 +3,9 @@
 
 use std::{collections::HashSet, sync::atomic::Ordering, time::Duration};
 
-use domain::TenantName;
 use futures::{StreamExt as _, stream};
-use releases::{HistoryEntry, Name, list_unreported};
+use task_model::TenantName;
+use version_board::{HistoryEntry, Name, list_unreported};
 
 use crate::{Versions, history_store::ServiceKey, namespace_owners::refresh_owners, problem_gauges::ProblemGauges};
 
@@ -95,7 +95,7 @@ impl Versions {
         let tenants: Vec<TenantName> = self.0.owners.read().tenants().cloned().collect();
         let unreported = tenants.iter().flat_map(|tenant| self.find_unreported(tenant));
         let changes = unreported.map(|(key, entries)| async move {
-            let insert_all = |history: &mut releases::ServiceHistory| {
+            let insert_all = |history: &mut version_board::ServiceHistory| {
                 for (environment, entry) in &entries {
                     history.insert(environment.clone(), entry.clone());
                 }

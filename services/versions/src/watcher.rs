@@ -2,8 +2,8 @@
 
 use std::{fmt::Debug, time::Duration};
 
+use apply_engine::{ApiError, ObjectWatch, WatchLimits, WatchUpdate};
 use back_off::Backoff;
-use cluster::{ApiError, ObjectWatch, WatchLimits, WatchUpdate};
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use k8s_openapi::api::{
@@ -14,9 +14,9 @@ use kube::{
     Client,
     api::{Api, ApiResource, GroupVersionKind, ListParams, Object},
 };
-use releases::{ControllerKind, Name, RunningWorkload};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use version_board::{ControllerKind, Name, RunningWorkload};
 
 use crate::{
     Versions,

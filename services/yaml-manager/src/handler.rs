@@ -4,9 +4,9 @@ use std::{num::NonZero, sync::Arc};
 
 use async_trait::async_trait;
 use bootstrap::{CoreContext, trace};
-use domain::{Fact, Problem, Rendered, Revision, SourceFile, TaskId, Tenant};
 use manifests::{Defaults, Occasion, Rendering};
 use messaging::{Delivery, Handler, HandlerError};
+use task_model::{Fact, Problem, Rendered, Revision, SourceFile, TaskId, Tenant};
 use tokio::sync::Semaphore;
 use tracing::{Instrument, Span};
 

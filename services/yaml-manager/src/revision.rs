@@ -1,14 +1,14 @@
 //! Validates one revision and writes its records.
 
 use bootstrap::CoreContext;
-use domain::{Action, Command, Fact, FactBody, Problem, Rendered, Revision, TaskKey, record::ValidationReport};
 use jiff::{SignedDuration, Timestamp};
 use manifests::{Occasion, Rendering};
 use messaging::HandlerError;
-use tasks::{
+use task_history::{
     History, create_outcome_bodies, create_rejection, create_validation_body, missing_tenant_problem, publish_command,
     publish_fact, republish_commands,
 };
+use task_model::{Action, Command, Fact, FactBody, Problem, Rendered, Revision, TaskKey, record::ValidationReport};
 
 use crate::handler::SubmissionHandler;
 
@@ -189,7 +189,7 @@ impl SubmissionHandler {
                 "no_such_revision",
                 format!("revision {to} was never accepted; choose another one"),
             ))),
-            _ if records.lacks_key(key, to).await? => Ok(rejected_rendering(tasks::missing_key_problem(to))),
+            _ if records.lacks_key(key, to).await? => Ok(rejected_rendering(task_history::missing_key_problem(to))),
             (Some(tenant), Some(earlier)) => Ok(self.recheck_permissions(earlier, tenant, to).await),
         }
     }

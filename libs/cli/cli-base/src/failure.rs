@@ -2,8 +2,8 @@
 
 use std::{fmt, io, process::ExitCode};
 
-use domain::Problem;
 use serde_json::json;
+use task_model::Problem;
 
 use crate::{
     report,

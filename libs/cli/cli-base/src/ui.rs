@@ -6,9 +6,9 @@ use std::{
 };
 
 pub use document::amounts::format_count;
-use domain::{Health, State};
 use pieces::Phase;
 use serde::Serialize;
+use task_model::{Health, State};
 use terminal_size::{Width, terminal_size_of};
 use unicode_width::UnicodeWidthStr as _;
 
@@ -185,7 +185,7 @@ impl Ui {
 
 /// Replaces the characters of a text from a server or file that could affect the terminal or the rest of the line.
 pub fn escape_controls(text: &str) -> String {
-    text.chars().map(|c| if domain::text::is_disruptive(c) && c != '\t' { '\u{fffd}' } else { c }).collect()
+    text.chars().map(|c| if task_model::text::is_disruptive(c) && c != '\t' { '\u{fffd}' } else { c }).collect()
 }
 
 /// Pads a text with spaces to this many columns of a terminal. Wide characters, such as Chinese ones, take two.

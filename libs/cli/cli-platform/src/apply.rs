@@ -11,11 +11,13 @@ use cli_base::{
 use cli_runs::problems;
 use cli_runs::{find, progress::KnownObjects, wait};
 use client::{Accepted, Client, RevisionOptions, Upload};
-use domain::{ExtraKind, Problem, Provenance, Rendered, Revision, SourceFile, State, TaskName, Tenant, access::Policy};
 use jiff::Timestamp;
 use manifests::Defaults;
 use schema::kinds::ALLOWED_KINDS;
 use serde_json::Value;
+use task_model::{
+    ExtraKind, Problem, Provenance, Rendered, Revision, SourceFile, State, TaskName, Tenant, access::Policy,
+};
 
 use crate::{
     check,
@@ -164,7 +166,7 @@ fn check_manifests(sources: &Sources, ui: &Ui) -> Result<Option<Rendered>, Failu
 
 /// Returns a tenant with every permission that these files could need. Problems that remain concern every tenant.
 fn unrestricted_tenant(files: &[SourceFile]) -> Tenant {
-    use domain::access::Capability::{
+    use task_model::access::Capability::{
         AnyIngressHost, ControlPlaneTolerations, ExternalIps, ExternalName, IngressSnippets, LoadBalancer, NodeName,
         NodePort, PriorityClassName, SchedulerName,
     };

@@ -8,9 +8,9 @@ use cli_base::{
     ui::{Tone, Ui, format_count},
 };
 use cli_runs::{problems::format_problem, progress::placeholder_id};
-use domain::{Problem, Rendered, Tenant, access::Policy};
 use manifests::{Defaults, check_syntax, render};
 use serde_json::json;
+use task_model::{Problem, Rendered, Tenant, access::Policy};
 
 use crate::{options::CheckOptions, rendering::ManifestInput, revision_diff, sources::Sources};
 

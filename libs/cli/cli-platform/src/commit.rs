@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use domain::{Provenance, provenance::is_commit_id};
+use task_model::{Provenance, provenance::is_commit_id};
 
 use crate::program::{prepare_program, run_program};
 

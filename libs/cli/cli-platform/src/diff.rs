@@ -11,8 +11,8 @@ use cli_base::{
 };
 use cli_runs::{find, plan::is_change};
 use client::{Client, DryRunResult, FieldChange, Upload};
-use domain::{Problem, State};
 use serde_json::{Value, json};
+use task_model::{Problem, State};
 
 use crate::{check, options::DiffOptions, rendering::ManifestInput, revision_diff, text_diff};
 

@@ -11,8 +11,8 @@ use cli_base::{
     ui::{Tone, Ui, escape_controls, insert_program},
 };
 use client::{Client, Contest, Error, TaskFilter, TaskPage};
-use flow::parts::{BALLOTS, STORES, Store};
 use serde_json::{Value, json};
+use system_report::parts::{BALLOTS, STORES, Store};
 
 /// Time limit for a request. Longer than a service waits for its servers, so that its response can name the one that is
 /// down.

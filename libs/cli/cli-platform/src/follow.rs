@@ -23,14 +23,14 @@ use cli_base::{
 };
 use cli_runs::{find::find_task_by_name, wait};
 use client::Client;
-use domain::{
+use jiff::Timestamp;
+use serde_json::json;
+use task_model::{
     TaskStatus,
     api::{FollowReport, FollowStatus},
     provenance::shorten_text,
     text::join_lines,
 };
-use jiff::Timestamp;
-use serde_json::json;
 use tokio::{
     signal::unix::{SignalKind, signal},
     time::{Instant, sleep},

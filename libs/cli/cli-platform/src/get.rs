@@ -3,8 +3,8 @@
 use cli_base::{CommandResult, failure::Failure, options::OutputFormat, ui::Ui};
 use cli_runs::problems;
 use client::{Client, Form};
-use domain::{Rendered, SourceFile, encoding};
 use serde_json::Value;
+use task_model::{Rendered, SourceFile, encoding};
 
 use crate::options::GetOptions;
 
@@ -73,7 +73,7 @@ fn print_files(value: &Value, ui: &mut Ui) -> CommandResult {
 }
 
 fn print_report(value: Value, ui: &mut Ui) -> CommandResult {
-    let report: domain::record::ValidationReport =
+    let report: task_model::record::ValidationReport =
         serde_json::from_value(value).map_err(|e| unexpected_answer("report", &e))?;
     for problem in &report.problems {
         let line = problems::format_problem(problem, ui);

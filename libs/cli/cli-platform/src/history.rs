@@ -10,8 +10,8 @@ use cli_base::{
 };
 use cli_runs::{find::require_task, status::print_follow};
 use client::Client;
-use domain::api::HistoryEntry;
 use serde_json::json;
+use task_model::api::HistoryEntry;
 
 use crate::options::HistoryOptions;
 

@@ -5,10 +5,10 @@ use std::{f64::consts::TAU, net::SocketAddr};
 
 use autoscaler::{parse_rules, sources::catalog};
 use axum::{Json, Router, routing::get};
-use domain::Tenant;
 use jiff::Timestamp;
 use scaling::SourceDefinition;
 use serde_json::json;
+use task_model::Tenant;
 
 /// Path of the figures about ballots.
 pub const BALLOTS_PATH: &str = "/internal/ballots";

@@ -10,9 +10,9 @@ use cli_base::{
     ui::{Tone, Ui, escape_controls},
 };
 use client::Client;
-use domain::api::{CreatedReceiver, EventFormat, Receiver, ReceiverRequest};
 use jiff::Timestamp;
 use serde_json::json;
+use task_model::api::{CreatedReceiver, EventFormat, Receiver, ReceiverRequest};
 
 use crate::options::{NotifyCommand, ReceiverOptions};
 

@@ -11,7 +11,7 @@ use cli_base::{
 };
 use cli_runs::find;
 use client::Client;
-use domain::{Health, TaskStatus, api::ContainerImage};
+use task_model::{Health, TaskStatus, api::ContainerImage};
 
 use crate::{
     diff::show_plan,

@@ -5,7 +5,7 @@ use std::{collections::BTreeSet, time::Duration};
 
 use cli_base::{CommandResult, failure::Failure};
 use client::{Client, DryRunResult, Error, RevisionOptions, Upload};
-use domain::{Rendered, Revision, TaskStatus};
+use task_model::{Rendered, Revision, TaskStatus};
 
 /// Code of the server's error for such a revision.
 const UNCONFIRMED: &str = "prune_needs_confirmation";

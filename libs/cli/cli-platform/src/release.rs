@@ -3,8 +3,8 @@
 use cli_base::{CommandResult, failure::Failure, report, ui::Ui};
 use cli_runs::{find, options::WaitOptions, wait};
 use client::{Accepted, Client};
-use domain::{Problem, Revision, State, TaskStatus, status::REVERTED, trial::TrialStep};
 use schema::kinds::Kind;
+use task_model::{Problem, Revision, State, TaskStatus, status::REVERTED, trial::TrialStep};
 
 use crate::options::{ApproveOptions, RerunOptions, RestartOptions};
 

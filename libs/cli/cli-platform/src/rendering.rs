@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 use cli_base::failure::Failure;
 use cli_runs::find::find_task_by_name;
 use client::{Client, RevisionOptions, Upload};
-use domain::{SourceFile, State, Tenant, limits::MAX_FILES};
 use serde_json::Value;
+use task_model::{SourceFile, State, Tenant, limits::MAX_FILES};
 
 use self::chart::Release;
 pub use self::chart::{build_dependencies, list_local_dependencies, list_outside_values, varies};
@@ -171,6 +171,6 @@ fn parse_documents(text: &str) -> Vec<Value> {
 /// Returns the first document of a file, such as `Chart.yaml`; null if it cannot be read.
 fn read_main_file(path: &Path) -> Value {
     let bytes = std::fs::read(path).unwrap_or_default();
-    let text = domain::encoding::decode_text(&bytes).unwrap_or_default();
+    let text = task_model::encoding::decode_text(&bytes).unwrap_or_default();
     parse_documents(&text).into_iter().next().unwrap_or_default()
 }

@@ -8,7 +8,7 @@ use cli_base::{
 };
 use cli_runs::{find, wait};
 use client::{Client, RevisionOptions};
-use domain::{State, TaskStatus};
+use task_model::{State, TaskStatus};
 
 use crate::{diff::show_plan, options::RevertOptions, prune_guard};
 

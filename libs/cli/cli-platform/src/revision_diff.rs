@@ -6,9 +6,9 @@ use cli_base::{
     CommandResult,
     ui::{Tone, Ui, escape_controls},
 };
-use domain::{ObjectRef, Rendered};
 use serde::Serialize;
 use serde_json::Value;
+use task_model::{ObjectRef, Rendered};
 
 use crate::text_diff;
 
@@ -37,7 +37,7 @@ pub fn join_diffs(objects: &[DifferingObject]) -> String {
 }
 
 fn format_objects(rendered: &Rendered) -> BTreeMap<ObjectRef, String> {
-    let one = |o: &domain::record::RenderedObject| (object_reference(&o.manifest), manifests::to_yaml(&o.manifest));
+    let one = |o: &task_model::record::RenderedObject| (object_reference(&o.manifest), manifests::to_yaml(&o.manifest));
     rendered.objects.iter().map(one).collect()
 }
 

@@ -7,8 +7,8 @@ use cli_base::{
 };
 use cli_runs::{find, wait};
 use client::Client;
-use domain::{Revision, State, TaskStatus, fact::CommandKind, record::RenderedObject, status::REVERTED};
 use manifests::annotations::NEEDS;
+use task_model::{Revision, State, TaskStatus, fact::CommandKind, record::RenderedObject, status::REVERTED};
 
 use crate::options::RotateOptions;
 

@@ -10,7 +10,7 @@ use std::{
 };
 
 use cli_base::failure::Failure;
-use domain::{Problem, SourceFile, limits};
+use task_model::{Problem, SourceFile, limits};
 
 pub use self::default_name::DefaultName;
 

@@ -5,8 +5,8 @@ mod uses;
 
 use cli_base::{CommandResult, failure::Failure, options::OutputFormat, report, table::Table, ui::Ui};
 use client::Client;
-use domain::{ExtraKind, Tenant, TenantName, access::Policy};
 use serde_json::json;
+use task_model::{ExtraKind, Tenant, TenantName, access::Policy};
 
 use self::deletion::Purge;
 use crate::options::{TenantCommand, TenantOptions, WITHDRAW_ALL};
@@ -152,7 +152,7 @@ mod tests {
 
     #[test]
     fn features_kinds_domains_and_the_service_account_can_be_withdrawn() {
-        let kind = ExtraKind::from("jobsets.jobset.x-k8s.io".parse::<domain::ResourceName>().expect("a name"));
+        let kind = ExtraKind::from("jobsets.jobset.x-k8s.io".parse::<task_model::ResourceName>().expect("a name"));
         let domains = vec!["shop.example.org".to_owned()];
         let service_account = Some("runner".to_owned());
         let mut tenant = Tenant { extra_kinds: vec![kind], domains, service_account, ..Tenant::local() };

@@ -2,9 +2,9 @@
 
 use cli_base::{CommandResult, failure::Failure, options::OutputFormat, report, table::Table, ui::Ui};
 use client::{Client, TokenRequest};
-use domain::access::{Scope, Token};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
+use task_model::access::{Scope, Token};
 
 use crate::options::TokenCommand;
 

@@ -13,7 +13,7 @@ use std::{
 use cli_base::{CommandResult, connect::RETRY_TIME, failure::Failure, options::OutputFormat, ui::Ui};
 use client::{BoardSelection, Client};
 use jiff::Timestamp;
-use releases::{ReportBody, ReportEffect, VersionBoard};
+use version_board::{ReportBody, ReportEffect, VersionBoard};
 
 use crate::options::{RecordOptions, VersionsCommand, VersionsOptions};
 

@@ -10,7 +10,7 @@ use cli_base::{
     ui::{Tone, Ui},
 };
 use client::{Accepted, Client};
-use domain::{State, TaskStatus};
+use task_model::{State, TaskStatus};
 use tokio::time::Instant;
 
 use crate::{find, options::DeleteOptions, plan::show_plan, progress::KnownObjects, wait};

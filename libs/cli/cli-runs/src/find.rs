@@ -9,8 +9,8 @@ use cli_base::{
 };
 use client::{Client, TaskFilter};
 use document::find_nearest;
-use domain::{RunName, State, TaskId, TaskStatus, id::is_distinct_suffix};
 use pieces::local::RunFolder;
+use task_model::{RunName, State, TaskId, TaskStatus, id::is_distinct_suffix};
 
 use crate::runs::find_local_run;
 

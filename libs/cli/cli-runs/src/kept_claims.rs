@@ -5,7 +5,7 @@ use cli_base::{
     options::OutputFormat,
     ui::{Tone, Ui, escape_controls},
 };
-use domain::{ObjectRef, Problem, status::CLAIM_DELETED};
+use task_model::{ObjectRef, Problem, status::CLAIM_DELETED};
 
 /// Prints which volume claims were deleted with a task, and how to delete the others, if the output is for people.
 pub fn print_explanation(kept: &[ObjectRef], warnings: &[Problem], ui: &mut Ui) -> CommandResult {

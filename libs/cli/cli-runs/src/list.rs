@@ -14,9 +14,9 @@ use cli_base::{
 use client::{Client, TaskFilter};
 use computation::{RUN_FAILED, RUN_STOPPED};
 use document::amounts::format_count;
-use domain::{State, TaskStatus};
 use jiff::Timestamp;
 use serde_json::json;
+use task_model::{State, TaskStatus};
 
 use crate::{
     find::{self, MAX_TASKS_PER_REQUEST},
@@ -166,8 +166,8 @@ fn describe_note(task: &TaskStatus) -> Option<String> {
 pub fn health(task: &TaskStatus) -> &'static str {
     match task.health {
         _ if task.objects.is_empty() => "-",
-        domain::Health::Healthy => "healthy",
-        domain::Health::Progressing => "progressing",
-        domain::Health::Degraded => "degraded",
+        task_model::Health::Healthy => "healthy",
+        task_model::Health::Progressing => "progressing",
+        task_model::Health::Degraded => "degraded",
     }
 }

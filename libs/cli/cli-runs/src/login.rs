@@ -11,11 +11,11 @@ use cli_base::{
     ui::{Ui, escape_controls},
 };
 use client::Client;
-use domain::{
+use serde_json::json;
+use task_model::{
     access::Scope,
     api::{DeviceLogin, LoginProof, Session, SessionRequest},
 };
-use serde_json::json;
 
 use crate::options::LoginOptions;
 

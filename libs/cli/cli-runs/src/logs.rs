@@ -8,7 +8,7 @@ use cli_base::{
     ui::{Ui, escape_controls},
 };
 use client::{Client, Error, LogSelection, RunOutput};
-use domain::text::split_log_line;
+use task_model::text::split_log_line;
 
 use crate::{
     find::{Found, find_task_or_run},

@@ -7,8 +7,8 @@ use cli_base::{
     ui::{Tone, Ui, escape_controls},
 };
 use client::{Change, DryRunResult, FieldChange};
-use domain::{ObjectRef, Problem, api::PlanSummary};
 use serde::Serialize;
+use task_model::{ObjectRef, Problem, api::PlanSummary};
 
 use crate::problems;
 

@@ -1,7 +1,7 @@
 //! Prints a revision's problems: errors first, and a problem that many objects share only once.
 
 use cli_base::ui::{Tone, Ui, escape_controls};
-use domain::{LogExcerpt, Problem, TaskName, problem::group_problems};
+use task_model::{LogExcerpt, Problem, TaskName, problem::group_problems};
 
 /// Maximum number of lines. In a large task, every object may have a problem.
 const MAX_LINES: usize = 20;

@@ -6,11 +6,11 @@ use std::{
 };
 
 use cli_base::ui::{Tone, Ui, escape_controls, format_count, pad_text};
-use domain::{
+use jiff::Timestamp;
+use task_model::{
     Health, LogExcerpt, ObjectRef, ObjectStatus, Revision, State, TaskStatus,
     status::{RevisionStatus, format_elapsed},
 };
-use jiff::Timestamp;
 use unicode_width::UnicodeWidthStr as _;
 
 use self::object_summary::ObjectSummary;
@@ -207,7 +207,7 @@ impl Progress {
     /// Reports an object when its health or the reason for it changes.
     fn report_object(&mut self, object: &ObjectStatus, status: &TaskStatus, start: Timestamp) -> Option<ProgressLine> {
         // A start has several steps, each with its own message.
-        let detail = if object.reason == domain::object::STARTING { &object.message } else { &object.reason };
+        let detail = if object.reason == task_model::object::STARTING { &object.message } else { &object.reason };
         let now = (object.health, detail.clone());
         let before = self.objects.insert(object.object.clone(), now.clone());
         // A kind that is healthy at once is reported only if it was not, for example while it waited for others.

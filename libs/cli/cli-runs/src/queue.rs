@@ -9,9 +9,9 @@ use cli_base::{
     ui::{Tone, Ui},
 };
 use client::Client;
-use domain::{TenantName, api::QueuedTask};
 use jiff::Timestamp;
 use serde_json::json;
+use task_model::{TenantName, api::QueuedTask};
 
 use crate::options::QueueOptions;
 

@@ -16,8 +16,8 @@ use cli_base::{
     ui::{Ui, escape_controls},
 };
 use client::{Client, ComputationResult, Error, RunOutput};
-use domain::{State, TaskStatus};
 use pieces::{EarlierResult, RunStatus, format::format_count};
+use task_model::{State, TaskStatus};
 
 use crate::{
     download::{copy, copy_result},

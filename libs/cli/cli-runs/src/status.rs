@@ -12,14 +12,14 @@ use cli_base::{
     ui::{Tone, Ui, escape_controls},
 };
 use client::Client;
-use domain::{
+use jiff::Timestamp;
+use pieces::RunStatus;
+use task_model::{
     Health, ObjectStatus, State, TaskName, TaskStatus,
     api::FollowStatus,
     object::group_unhealthy,
     status::{REVERTED, RevisionStatus, format_elapsed},
 };
-use jiff::Timestamp;
-use pieces::RunStatus;
 
 use crate::{
     find::{Found, find_task_or_run},
@@ -341,7 +341,7 @@ fn print_problems(revision: &RevisionStatus, task: &TaskName, wide: bool, ui: &m
 
 #[cfg(test)]
 mod tests {
-    use domain::{Fact, FactBody, TaskId, fact::CommandKind, status::compute_status};
+    use task_model::{Fact, FactBody, TaskId, fact::CommandKind, status::compute_status};
 
     use super::*;
 

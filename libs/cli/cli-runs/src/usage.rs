@@ -8,8 +8,8 @@ use cli_base::{
     ui::{Ui, escape_controls},
 };
 use client::{Client, UsageSelection};
-use domain::api::{UsageReport, UsageRow};
 use pieces::format::{format_cost, format_decimal};
+use task_model::api::{UsageReport, UsageRow};
 
 use crate::options::UsageOptions;
 

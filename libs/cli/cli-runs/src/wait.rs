@@ -11,7 +11,7 @@ use cli_base::{
     ui::{Tone, Ui},
 };
 use client::{Accepted, Client};
-use domain::{
+use task_model::{
     Problem, Revision, State, TaskStatus,
     status::{CLAIM_DELETED, REVERTED, RevisionStatus},
     trial::TrialStep,

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, HashSet};
 
 use document::amounts::format_bytes;
-use domain::Problem;
 use schema::image::find_image_fault;
 use schema::quantity::Quantity;
+use task_model::Problem;
 
 use crate::{
     Computation, InputFile,

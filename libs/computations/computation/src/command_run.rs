@@ -16,10 +16,10 @@ mod tests;
 mod waiting;
 mod waste;
 
-use domain::{SourceFile, TaskId, TaskName, access::DefaultRequests, api::PodLimits};
 use pieces::{RunOptions, Start};
 use schema::quantity::Quantity;
 use serde::{Deserialize, Serialize};
+use task_model::{SourceFile, TaskId, TaskName, access::DefaultRequests, api::PodLimits};
 
 pub use self::{
     manifests::{

@@ -19,8 +19,8 @@ mod warnings;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::{ObjectStatus, Problem, SourceFile, TaskName, TaskServer};
 use serde::{Deserialize, Serialize};
+use task_model::{ObjectStatus, Problem, SourceFile, TaskName, TaskServer};
 
 pub use check::{MAX_INPUT_BYTES, find_variable_problem};
 pub use command_run::{

@@ -1,10 +1,10 @@
 //! Writes the manifests, in the order and with the comments that help a person to continue by hand.
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use domain::{SourceFile, TaskServer, text::is_invisible};
 use manifests::annotations::{COMPUTATION, DEPENDS_ON, NEEDS, REPLACE};
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
+use task_model::{SourceFile, TaskServer, text::is_invisible};
 
 use crate::{
     Computation, InputFile, JobStart, PartContainer,

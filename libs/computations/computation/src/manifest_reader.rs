@@ -4,12 +4,12 @@ use std::{collections::BTreeSet, time::Duration};
 
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use document::duration;
-use domain::{SourceFile, TaskName, TaskServer};
 use manifests::{
     annotations::{COMPUTATION, DEPENDS_ON, MAX_REPLICAS, NEEDS},
     parse_objects,
 };
 use serde_json::Value;
+use task_model::{SourceFile, TaskName, TaskServer};
 
 use crate::{
     Computation, InputFile, JobStart, Part, PartContainer, Workers, join_arguments,

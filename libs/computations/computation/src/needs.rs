@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use domain::{SourceFile, TaskServer};
+use task_model::{SourceFile, TaskServer};
 
 use crate::{
     Computation, DEFAULT_NEEDS,

@@ -2,11 +2,11 @@
 
 use std::fmt;
 
-use domain::Problem;
 use serde::{
     Deserialize, Deserializer, Serialize,
     de::{Error, MapAccess, Visitor, value::MapAccessDeserializer},
 };
+use task_model::Problem;
 
 use crate::{Computation, check};
 

@@ -2,8 +2,8 @@
 
 use std::fmt::Write as _;
 
-use domain::{TaskName, TaskServer};
 use manifests::annotations::{AUTOSCALE, MAX_REPLICAS, SCALING_RULES};
+use task_model::{TaskName, TaskServer};
 
 use crate::{Computation, Workers};
 

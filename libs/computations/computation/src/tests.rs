@@ -1,4 +1,4 @@
-use domain::{Problem, SourceFile, TaskServer};
+use task_model::{Problem, SourceFile, TaskServer};
 
 use super::*;
 

@@ -1,6 +1,6 @@
 //! Finds values of a computation with its own programs that probably do something else than their author expects.
 
-use domain::Problem;
+use task_model::Problem;
 
 use crate::{Computation, split_arguments};
 

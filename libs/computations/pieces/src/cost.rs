@@ -1,7 +1,7 @@
 //! What a run on a cluster has cost.
 
-use domain::api::Reserved;
 use serde::{Deserialize, Serialize};
+use task_model::api::Reserved;
 
 use crate::format::{format_cost, format_reserved_hours};
 

@@ -1,7 +1,7 @@
 //! Amounts as people read them, for the command line and the web page.
 
 pub use document::amounts::{format_bytes, format_count, format_number};
-use domain::api::Reserved;
+use task_model::api::Reserved;
 
 /// Returns a duration in at most two units: `0.4 s`, `42 s`, `3 min 20 s`, `5 h 2 min`.
 pub fn format_seconds(seconds: f64) -> String {

@@ -12,8 +12,8 @@ mod workers;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use domain::{RunName, api::Priority};
 use serde::{Deserialize, Serialize};
+use task_model::{RunName, api::Priority};
 
 pub use self::{
     parsed::Parsed,

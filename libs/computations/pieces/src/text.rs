@@ -7,9 +7,9 @@ use std::{
     path::Path,
 };
 
-use domain::text::{escape_invisible, find_disguise};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use serde_json::Value;
+use task_model::text::{escape_invisible, find_disguise};
 
 /// Maximum characters of a line in a report.
 const MAX_LINE_CHARACTERS: usize = 300;

@@ -4,10 +4,10 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use contests::{ContestRevision, Edition, edition::parse_stored_name, round::parse_log_name};
-use domain::TenantName;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
+use task_model::TenantName;
 
 /// State of a contest after a change by its organizer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

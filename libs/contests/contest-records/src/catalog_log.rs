@@ -10,10 +10,10 @@ use std::{
 };
 
 use blobs::{Blobs, Error};
-use domain::Tenant;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
+use task_model::Tenant;
 
 use crate::{Catalog, CatalogChange, CatalogEvent, ContestRecords, OrganizedContest};
 

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use blobs::Error;
 use contests::Round;
-use domain::TenantName;
 use serde::{Deserialize, Serialize};
+use task_model::TenantName;
 
 use crate::{ContestRecords, accepted::ACCEPTED, contest::CONTESTS};
 

@@ -1,4 +1,4 @@
-//! Messages of the HTTP interface for contests. The conventions of `domain::api` apply.
+//! Messages of the HTTP interface for contests. The conventions of `task_model::api` apply.
 
 mod ballots;
 mod deletion;

@@ -1,7 +1,7 @@
 //! Stores blobs. The trait [`Blobs`] has two implementations, `object_store` (S3, GCS, folder) and the embedded
-//! database. The crates `records` and `contest-records` add typed paths.
+//! database. The crates `task-records` and `contest-records` add typed paths.
 //!
-//! Blob storage is the source of truth. Data that can be lost and rebuilt belongs in the crates `state` and `counters`.
+//! Blob storage is the source of truth. Data that can be lost and rebuilt belongs in `task-states` and `counters`.
 //! This crate never logs the body of a blob.
 
 pub mod embedded;

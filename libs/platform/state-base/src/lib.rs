@@ -1,4 +1,4 @@
-//! What the crates `state` and `counters` share. Both store data that may be lost, in Redis or the embedded database.
+//! Code that `task-states` and `counters` share. Both store data that may be lost, in Redis or the embedded database.
 
 mod connect;
 mod incarnation;

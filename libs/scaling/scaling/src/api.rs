@@ -1,8 +1,8 @@
-//! Messages of the HTTP interface for scaling rules. The conventions of [`domain::api`] apply.
+//! Messages of the HTTP interface for scaling rules. The conventions of [`task_model::api`] apply.
 
-use domain::Problem;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use task_model::Problem;
 use utoipa::ToSchema;
 
 use crate::{ManualReplicas, MetricProposal, Mode, Pause, RecordedDecision, ReplicaLimits, WorkloadRef};

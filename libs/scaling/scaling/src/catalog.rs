@@ -5,7 +5,7 @@
 
 use std::time::Duration;
 
-use domain::Problem;
+use task_model::Problem;
 use url::Url;
 
 use crate::{

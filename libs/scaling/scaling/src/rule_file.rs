@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, mem};
 
 use document::{Reader, Root, YamlMap, YamlValue, parse_documents};
-use domain::Problem;
+use task_model::Problem;
 
 use crate::{Catalog, Rule, SourceDefinition, catalog::SourceType};
 

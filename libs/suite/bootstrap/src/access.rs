@@ -13,12 +13,12 @@ mod token;
 use std::{fmt, sync::Arc, time::Duration};
 
 use axum::http::HeaderValue;
-use domain::{
+use jiff::Timestamp;
+use task_model::{
     Tenant, TenantName,
     access::{Scope, Token},
 };
-use jiff::Timestamp;
-use records::Records;
+use task_records::Records;
 
 pub use caller::Caller;
 use follower::ReadHistory;

@@ -7,9 +7,9 @@ use axum::{
     http::{HeaderMap, HeaderName, Method, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use domain::TaskKey;
 use reqwest::RequestBuilder;
 use serde::de::DeserializeOwned;
+use task_model::TaskKey;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use crate::{HttpError, Secret, http::ERROR_CODES};

@@ -8,8 +8,8 @@ use messaging::{
     Bus,
     rabbitmq::{self, RabbitMqBus},
 };
-use records::{Records, WrappingKeys};
-use state::{
+use task_records::{Records, WrappingKeys};
+use task_states::{
     StateStore,
     redis::{self, RedisStateStore},
 };
@@ -94,7 +94,7 @@ fn create_access(platform: &Platform, records: &Records) -> Result<Access, Conne
     }
     Ok(match platform.access {
         AccessMode::Tokens => Access::require_tokens(records.clone(), admin),
-        AccessMode::Local => Access::allow_local(records.clone(), domain::Tenant::local()),
+        AccessMode::Local => Access::allow_local(records.clone(), task_model::Tenant::local()),
     })
 }
 

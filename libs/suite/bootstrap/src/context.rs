@@ -9,8 +9,8 @@ use std::{
 
 use contest_records::ContestRecords;
 use messaging::Bus;
-use records::Records;
-use state::StateStore;
+use task_records::Records;
+use task_states::StateStore;
 use tokio_util::sync::CancellationToken;
 
 use crate::{Access, Platform, Readiness, Secret, http::Guard};

@@ -2,14 +2,14 @@
 
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
-use domain::{TenantName, event::NotificationStep};
 use jiff::Timestamp;
 use messaging::{
     Bus, Message, PublishError, Route,
     topology::{Delay, NOTIFICATIONS},
 };
 use parking_lot::Mutex;
-use records::Records;
+use task_model::{TenantName, event::NotificationStep};
+use task_records::Records;
 use tokio::time::{Instant, timeout};
 
 /// Time until every service knows a new receiver.

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use domain::{Problem, Rendered, TaskServer, record::RenderedObject};
 use messaging::topology::DEFAULT_GROUPS;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use task_model::{Problem, Rendered, TaskServer, record::RenderedObject};
 
 use crate::Secret;
 

@@ -1,5 +1,6 @@
 //! Logs to stderr, metrics for Prometheus, and traces by OTLP/HTTP.
 
+mod log_filter;
 mod metric_list;
 mod payloads;
 mod readable_fields;
@@ -29,7 +30,7 @@ use tracing_subscriber::{
 };
 
 pub use self::metric_list::{METRICS, Metric, MetricType};
-use self::payloads::without_payloads;
+use self::{log_filter::parse_filter, payloads::without_payloads};
 use crate::{Platform, config::ConfigError};
 
 /// Time limit for sending the remaining traces at exit.
@@ -88,21 +89,16 @@ pub fn render_metrics() -> String {
 pub fn install(service: &'static str, version: &'static str, platform: &Platform) -> Result<(), ConfigError> {
     crate::install_tls();
     install_metrics();
-    // lapin logs an error when a queue does not exist, which is an expected answer to some requests, and hides a refused
-    // login behind its retries. `messaging` logs the causes. The setting can enable these logs.
-    let filter = |what: &str| {
-        EnvFilter::try_new(format!("lapin::channel=off,lapin::io_loop=off,{what}"))
-            .map_err(|e| ConfigError(format!("the setting `log`: {e}")))
-    };
     let mut plan = traces::ExportPlan::new(&platform.otlp, &traces::read_variable);
     let warnings = std::mem::take(&mut plan.warnings);
     let provider = plan.start(traces::describe_process(service, version, &traces::read_variable))?;
     let tracer = provider.map(|provider| TRACES.get_or_init(|| provider).tracer("marea"));
     // Traces include spans at `info` whatever the log filter is.
     let traces = tracer.map(|t| tracing_opentelemetry::layer().with_tracer(t).with_filter(select_own_spans()));
-    let logs = create_log_layer(&platform.log_format)?.with_filter(filter(&platform.log)?.and(without_payloads()));
+    let logs =
+        create_log_layer(&platform.log_format)?.with_filter(parse_filter(&platform.log)?.and(without_payloads()));
     // Counts do not depend on the log filter.
-    let counted = LineCounter::new().with_filter(filter("warn")?.and(without_payloads()));
+    let counted = LineCounter::new().with_filter(parse_filter("warn")?.and(without_payloads()));
     let installed = tracing_subscriber::registry().with(logs).with(counted).with(traces).try_init();
     installed.map_err(|e| ConfigError(format!("telemetry is installed already: {e}")))?;
     count_panics();
@@ -195,7 +191,7 @@ fn select_own_spans() -> EnvFilter {
         "entrypoint",
         "yaml_manager",
         "cluster_applier",
-        "cluster",
+        "apply_engine",
         "status_worker",
         "ingest",
         "tally",

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use domain::{
+use reqwest::{Method, Url};
+use serde_json::Value;
+use task_model::{
     Tenant,
     access::Token,
     api::{AuditPage, TenantUse},
 };
-use reqwest::{Method, Url};
-use serde_json::Value;
 
 use crate::{Client, CreatedToken, DeadLetter, Error, TokenRequest};
 

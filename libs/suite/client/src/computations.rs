@@ -1,12 +1,12 @@
 //! Requests about computations: run, get the result, rotate the credentials of their servers.
 
 use computation::Computation;
-use domain::Revision;
 use futures::{StreamExt as _, stream::BoxStream};
 use reqwest::{
     Method, RequestBuilder, Response, header,
     multipart::{Form as Multipart, Part},
 };
+use task_model::Revision;
 
 use crate::{
     Accepted, Client, Error, Lines, RevisionOptions,

@@ -232,7 +232,7 @@ impl Client {
         let contest = serde_json::from_str(whole.get()).map_err(|e| unexpected(e.to_string()))?;
         let DefinedContest { definition } = serde_json::from_str(whole.get()).map_err(|e| unexpected(e.to_string()))?;
         let describe_first =
-            |problems: Vec<domain::Problem>| problems.first().map(ToString::to_string).unwrap_or_default();
+            |problems: Vec<task_model::Problem>| problems.first().map(ToString::to_string).unwrap_or_default();
         let definition = Definition::parse_canonical_json(definition.get())
             .map_err(|problems| unexpected(describe_first(problems)))?;
         Ok((contest, definition))

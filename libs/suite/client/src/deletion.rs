@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use contests::api::{DeletionCommand, DeletionPlan, DeletionProgress, ForgetCommand, ForgottenVoter};
-use domain::api::{PurgeProgress, TenantRemains};
 use reqwest::Method;
+use task_model::api::{PurgeProgress, TenantRemains};
 
 use crate::{Client, Error};
 

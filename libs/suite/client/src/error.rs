@@ -2,7 +2,7 @@
 
 use std::{error::Error as StdError, fmt, time::Duration};
 
-use domain::Problem;
+use task_model::Problem;
 
 use crate::ProblemDetails;
 

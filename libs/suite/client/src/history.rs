@@ -1,10 +1,10 @@
 //! Requests about the history of a task, and about the repository that it follows.
 
-use domain::{
+use reqwest::Method;
+use task_model::{
     Revision,
     api::{FileComparison, FollowReport, FollowStatus, HistoryPage},
 };
-use reqwest::Method;
 
 use crate::{
     Accepted, Client, Error, RevisionOptions, Upload,

@@ -1,7 +1,7 @@
 //! Requests about the receivers of a tenant's events.
 
-use domain::api::{CreatedReceiver, DeliveryAttempt, Receiver, ReceiverRequest};
 use reqwest::Method;
+use task_model::api::{CreatedReceiver, DeliveryAttempt, Receiver, ReceiverRequest};
 
 use crate::{Client, Error};
 

@@ -1,7 +1,7 @@
 //! Requests that release a task without new files: restart, rerun, approve, promote.
 
-use domain::{Revision, api::ContainerImage};
 use reqwest::Method;
+use task_model::{Revision, api::ContainerImage};
 
 use crate::{Accepted, Client, DryRunResult, Error, RevisionOptions, tasks::new_idempotency_key};
 

@@ -2,7 +2,6 @@
 
 use bytes::Bytes;
 use computation::{CommandRun, FileRole, FileUpload, SecretValues, UploadState};
-use domain::{ObjectStatus, State, TaskStatus};
 use pieces::{
     PieceTail, RunStatus,
     results::{SortedTable, TableFormat, TableOrder},
@@ -11,6 +10,7 @@ use reqwest::{
     Method, RequestBuilder,
     multipart::{Form as Multipart, Part},
 };
+use task_model::{ObjectStatus, State, TaskStatus};
 
 use crate::{
     Accepted, Client, ComputationResult, Error, RevisionOptions,

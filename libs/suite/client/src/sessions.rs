@@ -1,7 +1,9 @@
 //! Requests by which people log in and out.
 
-use domain::api::{BrowserLogin, CurrentSession, DeviceLogin, LoginProvider, RedirectRequest, Session, SessionRequest};
 use reqwest::Method;
+use task_model::api::{
+    BrowserLogin, CurrentSession, DeviceLogin, LoginProvider, RedirectRequest, Session, SessionRequest,
+};
 
 use crate::{Client, Error};
 

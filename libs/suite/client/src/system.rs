@@ -1,6 +1,6 @@
 //! Requests about the flow of work through Marea's services.
 
-use flow::api::{BallotFlow, Flow};
+use system_report::api::{BallotFlow, Flow};
 
 use crate::{Client, Error};
 

@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use domain::{
-    OnFailure, Provenance, Rendered, Revision, SourceFile, TaskName, TaskStatus,
-    api::{Explanation, PreviousRevision},
-};
 use reqwest::{
     Method, RequestBuilder,
     multipart::{Form as Multipart, Part},
 };
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use task_model::{
+    OnFailure, Provenance, Rendered, Revision, SourceFile, TaskName, TaskStatus,
+    api::{Explanation, PreviousRevision},
+};
 use uuid::Uuid;
 
 use crate::{Accepted, Client, DryRunResult, Error, Form, Lines, ObjectPods, RESPONSE_TIMEOUT, TaskPage};
@@ -240,7 +240,7 @@ impl Client {
     /// Returns the last healthy revision that differs from the latest one. A server before 0.6.0 cannot compare them.
     pub async fn find_previous_revision(&self, status: &TaskStatus) -> Result<Option<Revision>, Error> {
         match self.get_json(self.build_url(&["yaml", &status.id.to_string(), "previous"], &[])?).await {
-            Err(error) if error.status() == Some(404) => Ok(domain::undo::find_last_healthy_revision(status)),
+            Err(error) if error.status() == Some(404) => Ok(task_model::undo::find_last_healthy_revision(status)),
             answer => answer.map(|PreviousRevision { revision }| revision),
         }
     }
@@ -282,7 +282,7 @@ impl Client {
 
     /// Returns a task's status, by id, name or id suffix.
     pub async fn get_status(&self, task: &str) -> Result<TaskStatus, Error> {
-        let name = domain::RunName::translate(task);
+        let name = task_model::RunName::translate(task);
         match self.get_json(self.build_url(&["status", &name], &[])?).await {
             // An id in capitals looks like the name of a run.
             Err(error) if error.status() == Some(404) && name != task => {
@@ -332,7 +332,7 @@ impl Client {
         let query = present_parameters(
             [("object", object), ("container", container), ("tail", tail.as_deref()), ("follow", follow)].into_iter(),
         );
-        let is_run_name = domain::RunName::translate(task) != task;
+        let is_run_name = task_model::RunName::translate(task) != task;
         let task = if is_run_name { self.get_status(task).await?.id.to_string() } else { task.to_owned() };
         let url = self.build_url(&["status", &task, "logs"], &query)?;
         let client = if wanted.follow { self.without_timeout()? } else { self.clone() };

@@ -13,8 +13,8 @@ use axum::{
     response::IntoResponse,
     routing::{get, post, put},
 };
-use domain::access::Scope;
 use serde_json::{Value, json};
+use task_model::access::Scope;
 
 use crate::{Client, Error, LogSelection, RevisionOptions, TaskFilter, TokenRequest, Upload};
 

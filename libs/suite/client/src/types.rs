@@ -7,22 +7,22 @@ use std::collections::BTreeMap;
 
 #[cfg(feature = "platform")]
 pub use contests::api::{Codes, CounterDifference, GateChange, Rejected, StoredContest};
-pub use domain::api::{
-    Accepted, DeadLetter, FieldChange, Form, ObjectPods, PodStatus, ProblemDetails, TaskPage, TokenRequest,
-};
-#[cfg(feature = "platform")]
-pub use releases::api::{ReportReceipt, ServiceVersions, ServiceWorkload};
 #[cfg(feature = "platform")]
 pub use scaling::api::{MeasuredPoint, MeasurementSeries, RuleCondition, RuleStatus, ScalingOverview};
 #[cfg(feature = "platform")]
 use serde_json::{Map, Value};
+pub use task_model::api::{
+    Accepted, DeadLetter, FieldChange, Form, ObjectPods, PodStatus, ProblemDetails, TaskPage, TokenRequest,
+};
+#[cfg(feature = "platform")]
+pub use version_board::api::{ReportReceipt, ServiceVersions, ServiceWorkload};
 
 /// Result of a dry run.
-pub type DryRunResult = domain::api::DryRunResult<String>;
+pub type DryRunResult = task_model::api::DryRunResult<String>;
 /// Change that a revision would make to one object. Its kind is a word such as `create`.
-pub type Change = domain::api::Change<String>;
+pub type Change = task_model::api::Change<String>;
 /// A new token, with the names of its scopes. Its secret is never returned again.
-pub type CreatedToken = domain::api::CreatedToken<Vec<String>>;
+pub type CreatedToken = task_model::api::CreatedToken<Vec<String>>;
 /// Result of casting the ballots of one request.
 #[cfg(feature = "platform")]
 pub type CastAnswer = contests::api::CastAnswer<Value>;

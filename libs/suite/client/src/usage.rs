@@ -1,8 +1,8 @@
 //! Requests about what tenants use of the cluster, and what they wait for.
 
-use domain::api::{QueuedTask, UsageReport};
 use reqwest::Url;
 use serde::Deserialize;
+use task_model::api::{QueuedTask, UsageReport};
 
 use crate::{Client, Error};
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use releases::{DeployedRelease, ReportBody, VersionBoard};
 use reqwest::{Method, RequestBuilder, header};
+use version_board::{DeployedRelease, ReportBody, VersionBoard};
 
 use crate::{Client, Error, ReportReceipt, ServiceVersions};
 

@@ -1,8 +1,8 @@
 //! Names and passwords of tasks.
 
-use domain::{Revision, TaskId, TaskServer};
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use sha2::Sha256;
+use task_model::{Revision, TaskId, TaskServer};
 
 #[cfg(test)]
 mod tests;

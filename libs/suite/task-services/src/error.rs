@@ -2,7 +2,7 @@
 
 use std::fmt::Display;
 
-use domain::TaskServer;
+use task_model::TaskServer;
 
 /// Error of a server for tasks. Contains no passwords.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]

@@ -20,10 +20,10 @@ use std::{
     sync::Arc,
 };
 
-use domain::{Problem, Revision, TaskId, TaskServer, TenantName};
 use futures::future::{OptionFuture, try_join_all};
 use jiff::Timestamp;
 use piece_store::{RunStore, UploadStore};
+use task_model::{Problem, Revision, TaskId, TaskServer, TenantName};
 
 use self::{
     account::{Account, account_name},

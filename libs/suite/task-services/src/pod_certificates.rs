@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use document::amounts::format_bytes;
-use domain::TaskServer;
+use task_model::TaskServer;
 use tls::{CertificateFiles, Certificates};
 use url::Url;
 

@@ -5,9 +5,9 @@ mod password_hash;
 
 use std::collections::BTreeMap;
 
-use domain::TaskServer;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use task_model::TaskServer;
 use url::Url;
 
 use self::{management::Management, password_hash::hash_password};

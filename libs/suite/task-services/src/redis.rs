@@ -17,8 +17,8 @@ use std::{
 };
 
 use ::redis::cmd;
-use domain::{TaskId, TaskServer};
 use futures::future::{join_all, try_join_all};
+use task_model::{TaskId, TaskServer};
 use url::Url;
 
 use self::{

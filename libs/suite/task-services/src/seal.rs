@@ -1,6 +1,6 @@
 //! Encrypts the secrets of a task with a key that is derived from the installation's, so that none is stored.
 
-use domain::TaskKey;
+use task_model::TaskKey;
 use tls::SealingKey;
 
 use crate::TaskServers;
@@ -23,7 +23,7 @@ impl TaskServers {
 
 #[cfg(test)]
 mod tests {
-    use domain::TaskId;
+    use task_model::TaskId;
 
     use super::*;
 

@@ -9,9 +9,9 @@ mod xml;
 
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc, time::Duration};
 
-use domain::{Problem, TaskServer};
 use object_store::{ClientOptions, aws::AmazonS3Builder};
 use piece_store::StoreFolder;
+use task_model::{Problem, TaskServer};
 
 pub use self::result::TaskResult;
 use self::{

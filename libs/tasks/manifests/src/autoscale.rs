@@ -1,12 +1,12 @@
 //! Adds a HorizontalPodAutoscaler for each worker: a Deployment or StatefulSet that is marked as a worker or named like
 //! one. A worker that the task scales by other means gets none. Rendering adds no other objects.
 
-use domain::{SourceFile, Tenant};
 use schema::{
     autoscalers::{is_autoscaler, resolve_scaled_kind},
     kinds::Kind,
 };
 use serde_json::{Value, json};
+use task_model::{SourceFile, Tenant};
 
 use crate::{
     complete::{Additions, RenderContext},

@@ -1,8 +1,8 @@
 //! Converts HorizontalPodAutoscalers from `autoscaling/v1` to `autoscaling/v2`, the version that the API server stores,
 //! so that all other checks handle only one version.
 
-use domain::Problem;
 use serde_json::{Map, Value, json};
+use task_model::Problem;
 
 use crate::{
     field::Field,

@@ -5,7 +5,7 @@
 
 use std::borrow::Cow;
 
-use domain::encoding::BYTE_ORDER_MARK;
+use task_model::encoding::BYTE_ORDER_MARK;
 
 /// Removes byte-order marks at the start of documents. Marks within a document are kept because they are mistakes or
 /// part of a quoted string.

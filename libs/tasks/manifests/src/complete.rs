@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use domain::{TaskId, Tenant, access::Policy};
 use serde_json::{Map, Value, json};
+use task_model::{TaskId, Tenant, access::Policy};
 
 use crate::{
     defaults::Defaults,

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use domain::{ObjectRef, SourceFile, Tenant};
+use task_model::{ObjectRef, SourceFile, Tenant};
 
 use crate::{
     object::Object,

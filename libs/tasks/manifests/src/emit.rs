@@ -134,7 +134,7 @@ fn has_line_breaks(value: &str) -> bool {
 
 /// Returns true if the character needs no escape: it is harmless and every YAML parser accepts it.
 fn is_readable(c: char) -> bool {
-    !domain::text::is_disruptive(c) && !matches!(c, '\u{fffe}' | '\u{ffff}')
+    !task_model::text::is_disruptive(c) && !matches!(c, '\u{fffe}' | '\u{ffff}')
 }
 
 /// Returns true if a block scalar reproduces the text exactly.

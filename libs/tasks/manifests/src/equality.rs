@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use domain::{Rendered, SourceFile};
 use serde_json::Value;
+use task_model::{Rendered, SourceFile};
 
 use crate::{annotations::DEPENDS_ON, is_never_updated, parse_objects, rollouts::name_object};
 

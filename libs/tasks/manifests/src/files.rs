@@ -1,6 +1,6 @@
 //! Checks files before they are parsed: encoding, number, size and names.
 
-use domain::{Problem, SourceFile, encoding, limits, text};
+use task_model::{Problem, SourceFile, encoding, limits, text};
 
 use crate::{node::Position, report::Report};
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use domain::{Rendered, SourceFile, api::Reserved};
 use serde_json::Value;
+use task_model::{Rendered, SourceFile, api::Reserved};
 
 use crate::{
     annotations::SCALING_RULES,

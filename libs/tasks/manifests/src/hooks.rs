@@ -6,12 +6,12 @@ mod keep;
 mod order;
 mod warnings;
 
-use domain::{ObjectRef, SourceFile, Tenant};
 pub use hook::Occasion;
 use hook::{Hook, Phase};
 pub use keep::{find_keep_annotation, is_never_updated};
 use schema::kinds::Kind;
 use serde_json::Value;
+use task_model::{ObjectRef, SourceFile, Tenant};
 pub use warnings::warn_unused_annotations;
 
 use crate::{

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use domain::{Rendered, SourceFile, api::ContainerImage};
 use serde_json::Value;
+use task_model::{Rendered, SourceFile, api::ContainerImage};
 
 use crate::{emit::to_yaml, parse_objects, rollouts::name_object};
 

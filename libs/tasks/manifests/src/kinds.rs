@@ -1,7 +1,7 @@
 //! Decides which kinds a task may contain, and suggests alternatives for the others.
 
-use domain::ExtraKind;
 use schema::kinds::{ALLOWED_KINDS, AllowedKind, Kind, find_allowed_kind, intern_extra_kind};
+use task_model::ExtraKind;
 
 use crate::autoscaling_v1;
 

@@ -6,8 +6,8 @@
 //!
 //! The crate does no I/O. The result depends only on the files, the tenant, the task's id and the [`Occasion`].
 
-use domain::{ExtraKind, ObjectRef, Problem, Rendered, SourceFile, TaskId, Tenant, limits, record::RenderedObject};
 use serde_json::Value;
+use task_model::{ExtraKind, ObjectRef, Problem, Rendered, SourceFile, TaskId, Tenant, limits, record::RenderedObject};
 
 mod autoscale;
 mod autoscaling_v1;

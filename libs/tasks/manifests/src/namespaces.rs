@@ -1,6 +1,6 @@
 //! Explains which namespaces a tenant may use.
 
-use domain::Tenant;
+use task_model::Tenant;
 
 use crate::report::Report;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use domain::{SourceFile, TaskId, TaskServer, credentials_secret_name};
 use serde_json::{Value, json};
+use task_model::{SourceFile, TaskId, TaskServer, credentials_secret_name};
 
 use crate::{
     object::Object,

@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use domain::SourceFile;
 use schema::kinds::Kind;
+use task_model::SourceFile;
 
 use crate::{object::Object, report::Report};
 

@@ -1,7 +1,7 @@
 //! Extracts objects from documents: flattens lists and checks kinds.
 
-use domain::{Problem, SourceFile, Tenant};
 use schema::kinds::AllowedKind;
+use task_model::{Problem, SourceFile, Tenant};
 
 use crate::{
     autoscaling_v1,

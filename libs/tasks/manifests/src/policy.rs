@@ -1,7 +1,7 @@
 //! Checks what a tenant may do: namespaces, permissions, Pod Security Standards and RBAC.
 
-use domain::{Tenant, access::Policy};
 use schema::kinds::Kind;
+use task_model::{Tenant, access::Policy};
 
 use crate::{defaults::Defaults, object::Object, report::Report};
 

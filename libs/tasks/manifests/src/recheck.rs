@@ -1,7 +1,7 @@
 //! Checks a rendered revision against the tenant's current permissions before a revert.
 
-use domain::{Problem, Rendered, Tenant, access::Policy, record::RenderedObject};
 use serde_json::Value;
+use task_model::{Problem, Rendered, Tenant, access::Policy, record::RenderedObject};
 
 use crate::{
     defaults::Defaults,

@@ -1,7 +1,7 @@
 //! Decides which parts of a Secret may be displayed, and hides the rest.
 
-use domain::{Rendered, SourceFile};
 use serde_json::{Map, Value};
+use task_model::{Rendered, SourceFile};
 
 use crate::report::{REDACTED, Report};
 

@@ -1,6 +1,6 @@
 //! Collects problems with their location.
 
-use domain::{Problem, limits};
+use task_model::{Problem, limits};
 
 use crate::{field::Field, node::Position};
 

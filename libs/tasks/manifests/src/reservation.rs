@@ -1,8 +1,8 @@
 //! Computes what a pod reserves on its node, by the rules of the scheduler. Pure.
 
-use domain::api::Reserved;
 use schema::quantity::Quantity;
 use serde_json::Value;
+use task_model::api::Reserved;
 
 const GIB: f64 = (1_u64 << 30) as f64;
 /// Resources that count as GPUs.

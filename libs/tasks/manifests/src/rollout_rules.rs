@@ -1,8 +1,8 @@
 //! Refuses rollouts and checks that cannot work.
 
-use domain::SourceFile;
 use schema::kinds::Kind;
 use serde_json::Value;
+use task_model::SourceFile;
 
 use crate::{
     object::Object,

@@ -4,8 +4,8 @@
 //! the rest.
 
 use document::{Reader, YamlValue};
-use domain::{Problem, SourceFile, TaskId, Tenant, limits};
 use schema::kinds::Kind;
+use task_model::{Problem, SourceFile, TaskId, Tenant, limits};
 
 use crate::{node::Data, object::Object, policy::annotations::SCALING_RULES, report::Report};
 

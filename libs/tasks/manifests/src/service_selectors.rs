@@ -1,7 +1,7 @@
 //! Warns about Services whose selector is probably misspelled.
 
-use domain::{SourceFile, Tenant};
 use schema::kinds::Kind;
+use task_model::{SourceFile, Tenant};
 
 use crate::{field::Field, object::Object, report::Report};
 

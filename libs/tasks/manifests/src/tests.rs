@@ -1,7 +1,7 @@
 //! Table-driven tests of errors, warnings and additions.
 
-use domain::{Problem, SourceFile, TaskId, Tenant};
 use serde_json::Value;
+use task_model::{Problem, SourceFile, TaskId, Tenant};
 use uuid::Uuid;
 
 use crate::{Defaults, Rendering, render};

@@ -3,8 +3,8 @@
 //! Limits are enforced before values are built, and parsing continues after a broken document so that one run reports
 //! all problems.
 
-use domain::{Problem, SourceFile, limits};
 use granit_parser::{ErrorKind, Event, Parser, ScalarStyle, ScanError, Span, StrInput};
+use task_model::{Problem, SourceFile, limits};
 
 use crate::{
     byte_order_marks,

@@ -4,8 +4,8 @@ use std::{fmt, sync::Arc, time::Duration};
 
 use anyhow::{Context, Result, ensure};
 use client::{Client, Upload};
-use domain::SourceFile;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
+use task_model::SourceFile;
 use testkit::{Process, http};
 use tokio::task::JoinHandle;
 

@@ -8,8 +8,8 @@ use bootstrap::{
         error_responses::{Denied, Invalid},
     },
 };
-use domain::{Problem, access::Scope};
 use scaling::api::ScalingOverview;
+use task_model::{Problem, access::Scope};
 
 use super::{may_see, require_scope_or_admin, rule_status::describe_rule};
 use crate::Autoscaler;

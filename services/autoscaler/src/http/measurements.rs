@@ -8,12 +8,12 @@ use bootstrap::{
         error_responses::{Absent, Denied, Invalid},
     },
 };
-use domain::access::Scope;
 use jiff::{SignedDuration, Timestamp};
 use scaling::{
     Measurement,
     api::{MeasuredPoint, MeasurementSeries},
 };
+use task_model::access::Scope;
 
 use super::{parameters::Period, require_scope_or_admin};
 use crate::Autoscaler;

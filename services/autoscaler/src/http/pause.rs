@@ -8,10 +8,10 @@ use bootstrap::{
         error_responses::{Absent, Denied, Invalid},
     },
 };
-use domain::access::Scope;
 use jiff::Timestamp;
 use scaling::{Pause, api::RuleStatus};
 use serde::Deserialize;
+use task_model::access::Scope;
 use utoipa::IntoParams;
 
 use super::{FoundRule, require_scope_or_admin, rule_status::describe_rule};

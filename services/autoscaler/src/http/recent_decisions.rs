@@ -8,8 +8,8 @@ use bootstrap::{
         error_responses::{Denied, Invalid},
     },
 };
-use domain::access::Scope;
 use scaling::RecordedDecision;
+use task_model::access::Scope;
 
 use super::{decisions::MAX_DECISIONS, may_see, parameters::Period, require_scope_or_admin};
 use crate::Autoscaler;

@@ -14,13 +14,13 @@ use bootstrap::{
         read_body,
     },
 };
-use domain::access::Scope;
 use jiff::Timestamp;
 use scaling::{
     Recording, Rule,
     replay::{ReplayReport, replay_schedule},
 };
 use serde::Deserialize;
+use task_model::access::Scope;
 use utoipa::IntoParams;
 
 use super::{parameters::parse_start, require_scope_or_admin};

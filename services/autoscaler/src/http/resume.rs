@@ -8,8 +8,8 @@ use bootstrap::{
         error_responses::{Absent, Denied, Invalid},
     },
 };
-use domain::access::Scope;
 use scaling::api::RuleStatus;
+use task_model::access::Scope;
 
 use super::require_scope_or_admin;
 use crate::Autoscaler;

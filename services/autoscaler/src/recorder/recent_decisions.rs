@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, HashSet};
 
 use jiff::Timestamp;
-use records::RecordingBlock;
 use scaling::{RecordedDecision, Recording};
+use task_records::RecordingBlock;
 
 /// Memory for decisions, enough for about 28,000.
 const MAX_BYTES: usize = 16 << 20;

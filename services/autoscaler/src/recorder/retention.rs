@@ -1,7 +1,7 @@
 //! Deletes recordings that are too old or exceed the size limit.
 
 use jiff::{SignedDuration, Timestamp};
-use records::{RecordingBlock, Records};
+use task_records::{RecordingBlock, Records};
 
 #[cfg(test)]
 mod tests;

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use domain::{Problem, Tenant};
 use scaling::{Mode, Rule, SourceDefinition, WorkloadRef};
+use task_model::{Problem, Tenant};
 
 use super::{create_tenant_scope, parse_rules, rule_text::RuleText};
 use crate::sources::{self, SourceOwner};

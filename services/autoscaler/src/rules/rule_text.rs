@@ -2,8 +2,8 @@
 
 use std::{borrow::Cow, collections::BTreeMap};
 
-use domain::Problem;
 use scaling::{Catalog, RuleFile, SourceDefinition, TenantScope};
+use task_model::Problem;
 
 use super::parse_rules;
 

@@ -6,7 +6,7 @@ use std::{
 };
 
 use bootstrap::RecordsContext;
-use domain::Tenant;
+use task_model::Tenant;
 
 #[cfg(test)]
 mod tests;

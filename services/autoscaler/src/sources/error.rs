@@ -115,7 +115,7 @@ fn root_cause<'a>(error: &'a (dyn Error + 'static)) -> &'a (dyn Error + 'static)
 
 /// Returns the text on one line, cut to [`MAX_REASON`].
 pub(super) fn shorten(text: &str) -> String {
-    let line = domain::text::join_lines(text);
+    let line = task_model::text::join_lines(text);
     match line.char_indices().nth(MAX_REASON) {
         Some((end, _)) => format!("{}…", &line[..end]),
         None => line,

@@ -1,7 +1,7 @@
 //! Checks the settings of sources while a rule file is read, so that its problems have line and field.
 
-use domain::Problem;
 use scaling::{Query, SourceDefinition, catalog::InvalidSetting, parse_quantity};
+use task_model::Problem;
 
 use super::{BUILT_IN, Connections, SourceError, SourceOwner, SourceSettings, kubernetes_metrics};
 use crate::{address_guard::ForbiddenAddress, credentials::URL_KEY};

@@ -148,7 +148,7 @@ rules:
         );
         let problems = RuleFile::parse(&text, &catalog()).map_or_else(|problems| problems, |file| file.warnings);
         assert!(problems.iter().all(|problem| problem.code == "wrong_unit"), "{problems:?}");
-        problems.first().map(domain::Problem::is_error)
+        problems.first().map(task_model::Problem::is_error)
     };
     for (metric, is_error) in [
         ("source: pods, resource: memory, measure: average, target: 2Gi", None),

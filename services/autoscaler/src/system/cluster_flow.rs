@@ -4,11 +4,6 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use bootstrap::{ConnectError, Secret};
-use flow::{
-    HISTORY_STEP, Installation, Reading,
-    api::{BallotFlow, Flow, ServiceScaling},
-    build_report,
-};
 use futures::{
     FutureExt as _,
     future::{BoxFuture, Shared},
@@ -16,6 +11,11 @@ use futures::{
 use jiff::Timestamp;
 use parking_lot::Mutex;
 use schema::autoscalers::AutoscalerKind;
+use system_report::{
+    HISTORY_STEP, Installation, Reading,
+    api::{BallotFlow, Flow, ServiceScaling},
+    build_report,
+};
 use tokio::time::{Instant, timeout};
 
 use super::{

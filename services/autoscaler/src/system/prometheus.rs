@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use bootstrap::{ConnectError, Secret};
-use flow::{HISTORY_LENGTH, HISTORY_STEP, Measure, Reading, parts::list_services};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
 use serde::Deserialize;
+use system_report::{HISTORY_LENGTH, HISTORY_STEP, Measure, Reading, parts::list_services};
 use url::Url;
 
 use super::queries::{MeasureQuery, list_queries};

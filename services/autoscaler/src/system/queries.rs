@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use flow::{
+use system_report::{
     Measure,
     parts::{BALLOTS, CONSUMERS, DEAD_LETTERS, STORES, WAITING_OPERATION, WAITING_ROUTE},
 };

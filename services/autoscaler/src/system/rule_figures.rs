@@ -1,7 +1,7 @@
 //! Figures of scaling rules for the page `/system`.
 
-use flow::api::RuleFlow;
 use scaling::Measurement;
+use system_report::api::RuleFlow;
 
 use crate::Autoscaler;
 

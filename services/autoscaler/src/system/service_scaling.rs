@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use cluster::read_scaled_workload;
-use flow::{
+use apply_engine::read_scaled_workload;
+use kube::api::DynamicObject;
+use serde_json::Value;
+use system_report::{
     Measure, Reading,
     api::ServiceScaling,
     parts::{CONSUMERS, list_services},
 };
-use kube::api::DynamicObject;
-use serde_json::Value;
 
 #[cfg(test)]
 mod tests;

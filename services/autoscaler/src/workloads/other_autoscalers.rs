@@ -3,7 +3,7 @@
 
 use std::collections::HashMap;
 
-use cluster::{read_scaled_workload, to_api_resource};
+use apply_engine::{read_scaled_workload, to_api_resource};
 use kube::api::{Api, DynamicObject, ListParams};
 use scaling::{WorkloadKind, WorkloadRef};
 use schema::autoscalers::AutoscalerKind;

@@ -15,7 +15,7 @@ use super::{ClusterError, FIELD_MANAGER, Workloads, writer::find_last_write};
 /// Annotation that is changed to make earlier writes fail.
 const LEADER_ANNOTATION: &str = "marea.dev/autoscaler-leader";
 
-/// Annotation with the rule that sets the replicas of a workload. While it is there, `libs/tasks/cluster` leaves them alone
+/// Annotation with the rule that sets the replicas of a workload. While it is there, `libs/tasks/apply-engine` leaves them alone
 /// when it applies a manifest.
 const CLAIM_ANNOTATION: &str = "marea.dev/scaled-by";
 

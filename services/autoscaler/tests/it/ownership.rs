@@ -1,7 +1,7 @@
 //! Rules of the administrator that scale the workload of a tenant.
 
-use domain::{Tenant, access::Scope};
 use reqwest::Method;
+use task_model::{Tenant, access::Scope};
 
 use crate::{tenants::create_rules, world::World};
 

@@ -5,7 +5,6 @@ use std::{sync::Arc, time::Duration};
 use autoscaler::{Autoscaler, Config};
 use blobs::{Blobs, embedded::EmbeddedBlobs};
 use bootstrap::{Access, CoreContext, Secret};
-use domain::Tenant;
 use embedded::Database;
 use k8s_openapi::api::{apps::v1::Deployment, core::v1::Event};
 use kube::{
@@ -13,9 +12,10 @@ use kube::{
     api::{Api, ListParams, Patch, PatchParams, PostParams},
 };
 use messaging::embedded::EmbeddedBus;
-use records::Records;
 use reqwest::Method;
 use serde_json::{Value, json};
+use task_model::Tenant;
+use task_records::Records;
 use testkit::{Folder, until};
 use tokio::{net::TcpListener, task::JoinHandle};
 use tokio_util::sync::{CancellationToken, DropGuard};

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use cli_runs::wait::find_end;
 use client::{Client, Error, Upload};
-use domain::{Revision, SourceFile, TaskStatus, fact::CommandKind};
 use jiff::{SignedDuration, Timestamp};
-use releases::{Name, ReportBody};
+use task_model::{Revision, SourceFile, TaskStatus, fact::CommandKind};
 use tokio::time::{Instant, sleep};
+use version_board::{Name, ReportBody};
 
 use super::task::find_task;
 

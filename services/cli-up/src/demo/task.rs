@@ -8,7 +8,7 @@ use cli_runs::{
     wait::{self, Wait},
 };
 use client::{Client, Upload};
-use domain::{SourceFile, State, TaskStatus, Tenant};
+use task_model::{SourceFile, State, TaskStatus, Tenant};
 
 use crate::banner;
 

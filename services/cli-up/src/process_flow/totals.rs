@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use flow::{
+use messaging::topology::{find_queue, pipeline_queues};
+use system_report::{
     Measure, Reading,
     parts::{BALLOTS, CONSUMERS, STORES, WAITING_OPERATION, WAITING_ROUTE, find_consumer, list_services},
 };
-use messaging::topology::{find_queue, pipeline_queues};
 
 use super::request_owner::find_owner;
 

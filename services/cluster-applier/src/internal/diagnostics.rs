@@ -1,5 +1,6 @@
 //! Explains the health of a task, and reads its logs.
 
+use apply_engine::{CheckRun, HealthyObjects, LogOptions, SendDeadline, Session, StepError, Task, Trial};
 use axum::{
     Json,
     body::Body,
@@ -11,11 +12,10 @@ use bootstrap::{
     HttpError,
     http::{self, IdleSuspensions, interrupt_on_stop},
 };
-use cluster::{CheckRun, HealthyObjects, LogOptions, SendDeadline, Session, StepError, Task, Trial};
-use domain::{Rendered, Revision, TaskId, TaskKey, TenantName, api::Explanation, trial::TRIAL_NOTE};
 use futures::StreamExt as _;
 use serde::Deserialize;
-use tasks::History;
+use task_history::History;
+use task_model::{Rendered, Revision, TaskId, TaskKey, TenantName, api::Explanation, trial::TRIAL_NOTE};
 use utoipa::{IntoParams, ToSchema};
 
 use super::{

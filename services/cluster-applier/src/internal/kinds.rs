@@ -1,10 +1,10 @@
 //! Looks up kinds that an administrator allows a tenant.
 
+use apply_engine::StepError;
 use axum::{Json, extract::State};
 use bootstrap::{HttpError, http};
-use cluster::StepError;
-use domain::Tenant;
-use tasks::KindDefinitions;
+use task_history::KindDefinitions;
+use task_model::Tenant;
 
 use super::{
     RETRY_TIME, Shared, convert_error,

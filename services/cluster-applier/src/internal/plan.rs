@@ -2,20 +2,20 @@
 
 use std::collections::BTreeMap;
 
+use apply_engine::{SendDeadline, Session, StepError, Task, WriteRules, summarize_plan};
 use axum::{
     Json,
     extract::{Request, State},
 };
 use bootstrap::{HttpError, http::read_body};
-use cluster::{SendDeadline, Session, StepError, Task, WriteRules, summarize_plan};
-use domain::{
-    Options, Problem, Rendered, Revision, SourceFile, TaskId, TaskKey, TaskName, Tenant,
-    api::{DryRunResult, PlanSummary},
-};
 use jiff::Timestamp;
 use manifests::{Defaults, Occasion, Rendering};
 use serde::{Deserialize, Serialize};
-use tasks::History;
+use task_history::History;
+use task_model::{
+    Options, Problem, Rendered, Revision, SourceFile, TaskId, TaskKey, TaskName, Tenant,
+    api::{DryRunResult, PlanSummary},
+};
 use utoipa::ToSchema;
 
 use super::{

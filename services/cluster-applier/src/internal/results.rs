@@ -7,10 +7,10 @@ use axum::{
     response::{IntoResponse, Response},
 };
 use bootstrap::{HttpError, http};
-use domain::{TaskId, TaskKey, TenantName};
 use pieces::Phase;
+use task_history::History;
+use task_model::{TaskId, TaskKey, TenantName};
 use task_services::TaskResult;
-use tasks::History;
 
 use super::{
     Shared,

@@ -9,10 +9,10 @@ use bootstrap::{
     http::{Path, Query, read_body},
 };
 use computation::SecretValues;
-use domain::{TaskId, TaskKey, TenantName, api::PodLimits};
 use pieces::Start;
-use records::SealedSecrets;
 use serde::Deserialize;
+use task_model::{TaskId, TaskKey, TenantName, api::PodLimits};
+use task_records::SealedSecrets;
 
 use super::{Shared, convert_error, runs::storage_unavailable};
 

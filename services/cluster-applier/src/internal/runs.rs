@@ -15,7 +15,6 @@ use bootstrap::{
     HttpError,
     http::{Path, Query, stream_written},
 };
-use domain::TaskId;
 use piece_store::{RemoteData, RunStore, STORAGE_FULL};
 use pieces::{
     IoContext as _, RunStatus,
@@ -23,6 +22,7 @@ use pieces::{
     results::{self, TableFormat, TableOrder},
 };
 use serde::Deserialize;
+use task_model::TaskId;
 use tokio::sync::{Semaphore, SemaphorePermit};
 
 use super::Shared;

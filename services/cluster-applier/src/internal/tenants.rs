@@ -11,11 +11,11 @@ use bootstrap::{
     HttpError,
     http::{self, Path},
 };
-use domain::{
+use parking_lot::Mutex;
+use task_model::{
     TaskKey, Tenant, TenantName,
     api::{KeptObjects, LeftObject, LeftState, NamespaceState, QueuedTask},
 };
-use parking_lot::Mutex;
 
 use super::{InternalApi, Shared, TIMEOUT, convert_error};
 

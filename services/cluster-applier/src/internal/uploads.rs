@@ -12,11 +12,11 @@ use bootstrap::{
     http::{Path, Query, read_body},
 };
 use computation::{FileUpload, UploadState, digest_bytes, is_digest};
-use domain::{TaskId, TenantName};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use parking_lot::Mutex;
 use piece_store::{UploadError, UploadStore};
 use serde::Deserialize;
+use task_model::{TaskId, TenantName};
 
 use super::{InternalApi, Shared, runs::storage_unavailable};
 

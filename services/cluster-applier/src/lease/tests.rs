@@ -1,6 +1,6 @@
-use domain::TaskId;
 use embedded::Database;
-use state::embedded::EmbeddedStateStore;
+use task_model::TaskId;
+use task_states::embedded::EmbeddedStateStore;
 
 use super::*;
 

@@ -1,6 +1,6 @@
 //! The deadlines of a command.
 
-use cluster::Observation;
+use apply_engine::Observation;
 use jiff::{SignedDuration, Timestamp};
 use serde::{Deserialize, Serialize};
 

@@ -1,10 +1,10 @@
 //! Builds the outcomes of commands.
 
-use cluster::{Observation, PRUNE_HELD, Pruned};
-use domain::{
+use apply_engine::{Observation, PRUNE_HELD, Pruned};
+use task_history::create_outcome_at;
+use task_model::{
     ObjectRef, ObjectStatus, Outcome, Problem, Revision, problem::limit_problems, record::Ending, status::REVERTED,
 };
-use tasks::create_outcome_at;
 
 use super::{Failure, Situation};
 use crate::task_step::Revert;

@@ -1,6 +1,6 @@
-use cluster::{StepError, Verdict};
-use domain::{Options, TaskId, record::Ending};
+use apply_engine::{StepError, Verdict};
 use serde_json::json;
+use task_model::{Options, TaskId, record::Ending};
 
 use super::*;
 
@@ -121,8 +121,11 @@ fn a_deletion_is_reported_as_blocked_and_later_given_up() {
 fn a_canary_fails_if_it_was_unready_between_two_checks() {
     let mut machine = Machine::new(OnFailure::Keep);
     let see_ready_since = |second| {
-        let pod =
-            cluster::PodReadiness { uid: "a".to_owned(), original: "web".to_owned(), since: Some(at_second(second)) };
+        let pod = apply_engine::PodReadiness {
+            uid: "a".to_owned(),
+            original: "web".to_owned(),
+            since: Some(at_second(second)),
+        };
         Observed::Check(Check { readiness: vec![pod], ..Check::new(Observation::default()) })
     };
     let (phase, effects) = machine.advance(5, Phase::Trying(create_trial("Canary")), see_ready_since(1));

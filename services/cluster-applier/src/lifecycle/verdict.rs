@@ -1,8 +1,8 @@
 //! Judges checks and errors against the deadline, in the same way for revisions, trials and reverts.
 
-use cluster::{Observation, PodReadiness, RemainingCopies, StepError, Verdict};
-use domain::Problem;
+use apply_engine::{Observation, PodReadiness, RemainingCopies, StepError, Verdict};
 use jiff::SignedDuration;
+use task_model::Problem;
 
 use super::{Event, Failure, Phase, Reaction, ReadyDeadline, Situation};
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use cluster::{Deletion, find_trial_namespaces};
-use domain::{ObjectRef, Problem, Rendered, status::CLAIM_DELETED};
+use apply_engine::{Deletion, find_trial_namespaces};
+use task_model::{ObjectRef, Problem, Rendered, status::CLAIM_DELETED};
 
 use super::WorkError;
 use crate::{

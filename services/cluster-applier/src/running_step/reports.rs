@@ -1,11 +1,11 @@
 //! Publishes the progress of a command, but only changes, and at most once per second.
 
+use apply_engine::{Observation, RemainingCopies, StepError};
 use bootstrap::Context;
-use cluster::{Observation, RemainingCopies, StepError};
-use domain::{Command, FactBody, Health, ObjectStatus, Problem, problem, trial::TrialStep};
 use jiff::{SignedDuration, Timestamp};
 use messaging::HandlerError;
-use tasks::{create_fact, create_progress_body, limit_objects};
+use task_history::{create_fact, create_progress_body, limit_objects};
+use task_model::{Command, FactBody, Health, ObjectStatus, Problem, problem, trial::TrialStep};
 
 use crate::{
     publish::publish_traced,

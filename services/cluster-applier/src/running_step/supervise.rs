@@ -2,11 +2,11 @@
 
 use std::{io, time::Duration};
 
-use cluster::{Observation, Verdict};
+use apply_engine::{Observation, Verdict};
 use computation::{RUN_FAILED, RUN_STOPPED, RunSpec, find_run_spec};
-use domain::{Problem, Rendered, object::JOB_DEADLINE_EXCEEDED};
 use piece_store::{RunStore, STORAGE_FULL, is_storage_full};
 use pieces::{Phase, STOPPED};
+use task_model::{Problem, Rendered, object::JOB_DEADLINE_EXCEEDED};
 
 use crate::{
     lifecycle::RunVerdict,

@@ -2,14 +2,16 @@
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use cluster::{ApplyResult, CheckRun, Observation, RemainingCopies, StepError, Trial, Verdict, find_trial_namespaces};
-use domain::{
-    ObjectRef, ObjectStatus, Options, Problem, Rendered, Revision, problem,
-    trial::{APPROVAL_NOTE, TrialStep},
+use apply_engine::{
+    ApplyResult, CheckRun, Observation, RemainingCopies, StepError, Trial, Verdict, find_trial_namespaces,
 };
 use manifests::rollouts::read_strategy;
 use messaging::HandlerError;
-use tasks::missing_tenant_problem;
+use task_history::missing_tenant_problem;
+use task_model::{
+    ObjectRef, ObjectStatus, Options, Problem, Rendered, Revision, problem,
+    trial::{APPROVAL_NOTE, TrialStep},
+};
 
 use super::{RunningStep, WorkError, delete::continue_deletion, supervise::supervise_run};
 use crate::{
@@ -157,7 +159,7 @@ impl RunningStep<'_> {
 
     /// Also applies objects again that somebody overwrote under Marea's field manager, and those that waited for others.
     async fn check_health(&mut self) -> Result<Check, WorkError> {
-        if cluster::has_late_restarts(self.rendered) {
+        if apply_engine::has_late_restarts(self.rendered) {
             self.replace_earlier().await?;
         }
         let observation = self.session.check(self.rendered).await?;
@@ -244,8 +246,11 @@ impl RunningStep<'_> {
         if self.command.options.take_over {
             let text = "objects that only the failed revision has are kept, because it may have taken them over; the next \
                         revision without them deletes them";
-            let warnings = vec![Problem::warning(cluster::PRUNE_HELD, text)];
-            return Ok(Event::Pruned(cluster::Pruned { warnings, ..cluster::Pruned::default() }, observation.clone()));
+            let warnings = vec![Problem::warning(apply_engine::PRUNE_HELD, text)];
+            return Ok(Event::Pruned(
+                apply_engine::Pruned { warnings, ..apply_engine::Pruned::default() },
+                observation.clone(),
+            ));
         }
         let (live, unpruned) = self.read_revert(to).await?;
         let options = Options { confirm_prune: true, ..Options::default() };
@@ -261,7 +266,7 @@ impl RunningStep<'_> {
         observation: &Observation,
     ) -> Result<Event, StepError> {
         let pruned = self.session.prune(rendered, earlier, options, observation).await?;
-        if !cluster::drops_autoscaler(rendered, earlier) {
+        if !apply_engine::drops_autoscaler(rendered, earlier) {
             return Ok(Event::Pruned(pruned, observation.clone()));
         }
         let applied = self.applier().apply_with_servers(rendered, earlier).await?;
@@ -298,7 +303,8 @@ impl RunningStep<'_> {
     /// Returns the objects of a revision that exist in the cluster. Empty if the check fails.
     pub(super) async fn find_existing(&self, rendered: &Rendered) -> Vec<ObjectStatus> {
         let checked = Box::pin(self.session.check(rendered)).await;
-        let exists = |status: &ObjectStatus| ![cluster::MISSING, cluster::WAITING].contains(&status.reason.as_str());
+        let exists =
+            |status: &ObjectStatus| ![apply_engine::MISSING, apply_engine::WAITING].contains(&status.reason.as_str());
         checked.map_or_else(|_| vec![], |seen| seen.objects.into_iter().filter(exists).collect())
     }
 

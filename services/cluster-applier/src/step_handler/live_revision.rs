@@ -1,12 +1,14 @@
 //! Watches live revisions after their commands ended: reports their health, and repairs changes of stale writers. A
 //! stale writer is a process that still writes after it lost the lease of the task.
 
-use cluster::{Observation, SendDeadline, StepError, WriteRules, find_trial_namespaces};
-use domain::{Action, Command, Health, ObjectStatus, Options, Outcome, Rendered, Revision, TaskKey, record::Ending};
+use apply_engine::{Observation, SendDeadline, StepError, WriteRules, find_trial_namespaces};
 use futures::future::BoxFuture;
 use jiff::{SignedDuration, Timestamp};
 use messaging::{HandlerError, Route, topology::CLUSTER_APPLIER};
-use tasks::{History, create_fact, create_progress_body, limit_objects};
+use task_history::{History, create_fact, create_progress_body, limit_objects};
+use task_model::{
+    Action, Command, Health, ObjectStatus, Options, Outcome, Rendered, Revision, TaskKey, record::Ending,
+};
 
 use super::StepHandler;
 use crate::{
@@ -227,7 +229,7 @@ impl StepHandler {
 /// not count: after a command has ended, a deleted object alone is no reason to apply the revision again.
 fn has_stale_write(observation: &Observation) -> bool {
     let Observation { objects, overwritten, due, .. } = observation;
-    let mut existing = objects.iter().filter(|status| status.reason != cluster::MISSING);
+    let mut existing = objects.iter().filter(|status| status.reason != apply_engine::MISSING);
     // An object is in `due` only if its dependencies are ready and its spec-hash annotation is not that of the
     // revision. Every apply sets this annotation. So an existing object that is in `due` after the end of a command was
     // overwritten by somebody.
@@ -257,11 +259,12 @@ fn convert_status(status: &ObjectStatus, shown: &[ObjectStatus]) -> ObjectStatus
     if status.health != Health::Progressing {
         return status.clone();
     }
-    if !matches!(status.reason.as_str(), "" | "Running" | "Terminating" | cluster::STARTING) {
+    if !matches!(status.reason.as_str(), "" | "Running" | "Terminating" | apply_engine::STARTING) {
         return ObjectStatus { health: Health::Degraded, ..status.clone() };
     }
     let has_cause = |earlier: &&ObjectStatus| {
-        earlier.health == Health::Degraded && ![cluster::MISSING, cluster::EDITED].contains(&earlier.reason.as_str())
+        earlier.health == Health::Degraded
+            && ![apply_engine::MISSING, apply_engine::EDITED].contains(&earlier.reason.as_str())
     };
     shown.iter().find(|earlier| earlier.object == status.object).filter(has_cause).unwrap_or(status).clone()
 }

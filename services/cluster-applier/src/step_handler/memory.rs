@@ -5,9 +5,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use domain::{Revision, TaskKey};
 use messaging::topology::Delay;
 use parking_lot::Mutex;
+use task_model::{Revision, TaskKey};
 
 use crate::task_step::TaskStep;
 

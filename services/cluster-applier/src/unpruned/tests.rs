@@ -1,14 +1,14 @@
 use std::sync::Arc;
 
 use blobs::embedded::EmbeddedBlobs;
-use domain::{
+use embedded::Database;
+use serde_json::json;
+use task_history::{History, create_outcome};
+use task_model::{
     Rendered, TaskId, TaskKey,
     record::{Ending, RenderedObject},
 };
-use embedded::Database;
-use records::Records;
-use serde_json::json;
-use tasks::{History, create_outcome};
+use task_records::Records;
 
 use super::read_unpruned;
 

@@ -5,9 +5,9 @@ mod tests;
 
 use std::collections::{BTreeSet, HashMap};
 
-use domain::TenantName;
 use jiff::{SignedDuration, Timestamp, ToSpan as _, civil::Date, tz::TimeZone};
-use records::{PodEnd, PodUsage, Records, USAGE_BACKFILL_DAYS, find_day};
+use task_model::TenantName;
+use task_records::{PodEnd, PodUsage, Records, USAGE_BACKFILL_DAYS, find_day};
 use uuid::Uuid;
 
 /// Number of ended pods after which a page is complete, so that no write is large.

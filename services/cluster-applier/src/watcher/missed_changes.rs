@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use bootstrap::Context;
-use domain::{Health, TaskKey};
+use task_model::{Health, TaskKey};
 use tokio::{
     sync::{mpsc, watch},
     time::Instant,

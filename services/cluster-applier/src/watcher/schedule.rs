@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use back_off::Backoff;
-use domain::TaskKey;
+use task_model::TaskKey;
 use tokio::time::Instant;
 
 #[cfg(test)]

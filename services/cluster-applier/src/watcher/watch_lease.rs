@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use state::{Lease, ServiceLease, StateStore};
+use task_states::{Lease, ServiceLease, StateStore};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 

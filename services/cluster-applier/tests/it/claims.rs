@@ -1,7 +1,7 @@
 //! Volume claims that a deleted task leaves in the cluster.
 
-use domain::{Options, State};
 use serde_json::{Value, json};
+use task_model::{Options, State};
 
 use crate::world::{World, config_map, deployment};
 

@@ -1,7 +1,7 @@
 //! Containers that crash, or have to stay up.
 
-use domain::{Options, State, record::Ending};
 use jiff::{SignedDuration, Timestamp};
+use task_model::{Options, State, record::Ending};
 
 use crate::world::{World, codes, deadline, deployment};
 

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use domain::{Health, Options, Revision, State, record::Ending};
 use jiff::Timestamp;
 use messaging::{Message, Route, topology::CLUSTER_APPLIER};
 use serde_json::json;
+use task_model::{Health, Options, Revision, State, record::Ending};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;

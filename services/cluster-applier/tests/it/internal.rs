@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
+use apply_engine::Engine;
 use axum::{Router, body::Body};
 use bootstrap::http::{Limits, Server};
-use cluster::Engine;
 use cluster_applier::Clusters;
-use domain::{Options, State, Tenant};
 use http::{Request, StatusCode, response::Parts};
 use http_body_util::BodyExt as _;
 use serde_json::{Value, json};
+use task_model::{Options, State, Tenant};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{TcpListener, TcpStream},
@@ -174,7 +174,7 @@ fn silence_cluster(world: &mut World) {
         std::future::pending::<Result<http::Response<kube::client::Body>, tower::BoxError>>()
     });
     let client = kube::Client::new(service, "default");
-    world.clusters = Clusters::single(Engine::new(client, cluster::Limits::default()));
+    world.clusters = Clusters::single(Engine::new(client, apply_engine::Limits::default()));
 }
 
 #[tokio::test]

@@ -3,9 +3,9 @@
 use std::time::{Duration, Instant};
 
 use bootstrap::Access;
-use domain::{Health, OnFailure, Options, State, TaskStatus, Tenant, record::Ending};
 use jiff::Timestamp;
 use serde_json::json;
+use task_model::{Health, OnFailure, Options, State, TaskStatus, Tenant, record::Ending};
 
 use crate::{
     races::store_rejected_revision,

@@ -6,11 +6,11 @@ use std::sync::{
 };
 use std::time::Duration;
 
-use cluster::{Engine, Limits};
+use apply_engine::{Engine, Limits};
 use cluster_applier::Clusters;
-use domain::State;
 use http::{Request, Response, StatusCode};
 use kube::{Client, client::Body};
+use task_model::State;
 
 use crate::world::{World, deadline, job};
 

@@ -1,14 +1,14 @@
 //! Messages that are delivered twice, too late, or to two replicas.
 
-use cluster::{Engine, Limits};
-use domain::{
-    Action, FactBody, Options, Outcome, Problem, State, TaskStatus,
-    record::{Ending, ValidationReport},
-};
+use apply_engine::{Engine, Limits};
 use jiff::{SignedDuration, Timestamp};
 use messaging::{Message, Route, topology::CLUSTER_APPLIER};
 use sandbox::Sandbox;
 use serde_json::{Value, json};
+use task_model::{
+    Action, FactBody, Options, Outcome, Problem, State, TaskStatus,
+    record::{Ending, ValidationReport},
+};
 use uuid::Uuid;
 
 use crate::world::{World, config_map, deployment, job};
@@ -48,7 +48,7 @@ async fn an_unpublished_revision_blocks_nothing_and_is_published() {
 }
 
 /// Stores a revision that yaml-manager rejected.
-pub async fn store_rejected_revision(world: &World, n: domain::Revision, live: Option<domain::Revision>) {
+pub async fn store_rejected_revision(world: &World, n: task_model::Revision, live: Option<task_model::Revision>) {
     world.store_command(n, Action::Apply { sources: vec![] }, Options::default()).await;
     let problems = vec![Problem::error("unknown_kind", "no")];
     let records = &world.context.records;
@@ -92,7 +92,7 @@ async fn an_accepted_revision_supersedes_the_current_one() {
 }
 
 /// Publishes a check of a blocked deletion that began at `started`.
-async fn publish_blocked_check(world: &World, n: domain::Revision, started: Timestamp) {
+async fn publish_blocked_check(world: &World, n: task_model::Revision, started: Timestamp) {
     let check = json!({"tenant": world.key.tenant, "id": world.key.id, "name": "shop", "revision": n, "attempt": 9_000,
         "started": started, "row": Uuid::from_u128(1), "stage": {"stage": "roll_back", "blocked": true}});
     let id = Uuid::now_v7().to_string();
@@ -172,7 +172,7 @@ fn options_for(target: &str) -> Options {
 }
 
 /// Stores and publishes a revert to revision 1 that yaml-manager accepted.
-async fn revert_to_first_revision(world: &World, n: domain::Revision, options: Options) {
+async fn revert_to_first_revision(world: &World, n: task_model::Revision, options: Options) {
     world.store_command(n, Action::Revert { to: 1 }, options).await;
     let rendered = world.context.records.read_rendered(&world.key, 1).await.unwrap().unwrap();
     world.context.records.put_rendered(&world.key, n, &rendered).await.unwrap();
@@ -228,7 +228,8 @@ async fn duplicate_messages_have_no_effect() {
     world.publish(1, validated()).await;
     world.wait_until_idle().await;
     assert_eq!(uid().await, ran);
-    let ids: std::collections::BTreeSet<_> = world.facts("task.applied").iter().map(domain::Fact::message_id).collect();
+    let ids: std::collections::BTreeSet<_> =
+        world.facts("task.applied").iter().map(task_model::Fact::message_id).collect();
     assert_eq!(ids.len(), 1);
 }
 

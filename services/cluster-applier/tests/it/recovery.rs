@@ -1,7 +1,7 @@
 //! Changes that a cluster makes by itself. They must not fail a revision.
 
-use domain::{OnFailure, Options, record::Ending};
 use serde_json::{Value, json};
+use task_model::{OnFailure, Options, record::Ending};
 
 use crate::world::{World, codes, config_map, deadline, deployment, job};
 
@@ -52,7 +52,7 @@ async fn objects_that_a_paused_deployment_needs_are_pruned_after_it_resumes() {
     world.submit_revision(2, deadline(20), &[paused, config_map("conf-2", "1")]).await;
     let ending = world.wait_for_outcome(2).await;
     assert_eq!(ending.ending, Ending::Applied);
-    assert_eq!(codes(&ending.problems), [cluster::PRUNE_HELD, "deployment_paused"]);
+    assert_eq!(codes(&ending.problems), [apply_engine::PRUNE_HELD, "deployment_paused"]);
     assert!(ending.problems[0].message.starts_with("1 object of an earlier revision is kept"));
     assert!(world.get(CONF).await.is_some(), "the old pods read it when they restart");
     world.submit_revision(3, deadline(20), &[changed, config_map("conf-2", "1")]).await;
@@ -77,7 +77,7 @@ async fn objects_of_a_reverted_revision_are_pruned_after_a_paused_deployment_res
     world.submit_revision(3, options, &failing).await;
     let ending = world.wait_for_outcome(3).await;
     assert_eq!((ending.ending, ending.live), (Ending::Reverted, Some(2)));
-    assert!(codes(&ending.problems).contains(&cluster::PRUNE_HELD) && world.get(CONF).await.is_some());
+    assert!(codes(&ending.problems).contains(&apply_engine::PRUNE_HELD) && world.get(CONF).await.is_some());
     let options = Options { confirm_prune: true, ..deadline(20) };
     world.submit_revision(4, options, &[changed]).await;
     let ending = world.wait_for_outcome(4).await;
@@ -118,7 +118,7 @@ async fn a_job_that_may_have_run_before_a_crash_does_not_cause_a_revert() {
     migrate["metadata"]["name"] = json!("again");
     world.submit_revision(2, revert_on_failure(), &[migrate, config_map("a", "2")]).await;
     let ending = world.wait_for_outcome(2).await;
-    assert_eq!((ending.ending, codes(&ending.problems)), (Ending::Failed, vec![cluster::JOB_OUTCOME_UNKNOWN]));
+    assert_eq!((ending.ending, codes(&ending.problems)), (Ending::Failed, vec![apply_engine::JOB_OUTCOME_UNKNOWN]));
 }
 
 fn database(image: &str, outcome: &str) -> Value {

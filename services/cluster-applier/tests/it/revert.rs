@@ -2,10 +2,10 @@
 
 use std::{sync::atomic::Ordering::Relaxed, time::Duration};
 
-use domain::{FactBody, OnFailure, Options, Outcome, Revision, State, record::Ending};
 use jiff::{SignedDuration, Timestamp};
 use messaging::{Message, Route, topology::CLUSTER_APPLIER};
 use serde_json::json;
+use task_model::{FactBody, OnFailure, Options, Outcome, Revision, State, record::Ending};
 use uuid::Uuid;
 
 use crate::{

@@ -2,10 +2,10 @@
 
 use std::sync::atomic::Ordering::Relaxed;
 
-use domain::{Action, Fact, FactBody, Options, Outcome, Revision, State, record::Ending};
 use jiff::Timestamp;
-use records::LOST_AFTER;
 use serde_json::{Value, json};
+use task_model::{Action, Fact, FactBody, Options, Outcome, Revision, State, record::Ending};
+use task_records::LOST_AFTER;
 
 use crate::world::{SOON, World, config_map, deadline, deployment};
 

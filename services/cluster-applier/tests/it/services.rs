@@ -8,10 +8,10 @@ use std::sync::{
 use axum::{Router, body::to_bytes, extract::Request};
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use bootstrap::Access;
-use domain::{OnFailure, Options, State, Tenant, credentials_secret_name, record::Ending};
 use http::{Method, StatusCode};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
+use task_model::{OnFailure, Options, State, Tenant, credentials_secret_name, record::Ending};
 use task_services::{RabbitMqSettings, Settings, TaskServers};
 use tokio::net::TcpListener;
 
@@ -123,7 +123,7 @@ async fn a_repair_does_not_need_the_servers() {
     world.start_replica();
     let joiner = {
         let mut manifest = config_map("late", "1");
-        manifest["metadata"]["annotations"] = json!({cluster::DEPENDS_ON_ANNOTATION: "Deployment/web"});
+        manifest["metadata"]["annotations"] = json!({apply_engine::DEPENDS_ON_ANNOTATION: "Deployment/web"});
         manifest
     };
     world.submit_revision(1, deadline(60), &[with_needs(&world, "rabbitmq"), joiner]).await;
@@ -233,6 +233,9 @@ async fn a_revision_whose_job_may_have_run_does_not_change_the_passwords_of_runn
     let options = Options { rotate_credentials: true, ..deadline(60) };
     world.submit_revision(2, options, &[web, migrate]).await;
     let outcome = world.wait_for_outcome(2).await;
-    assert_eq!((outcome.ending, outcome.problems[0].code.as_str()), (Ending::Failed, cluster::JOB_OUTCOME_UNKNOWN));
+    assert_eq!(
+        (outcome.ending, outcome.problems[0].code.as_str()),
+        (Ending::Failed, apply_engine::JOB_OUTCOME_UNKNOWN)
+    );
     assert_eq!(rabbitmq.writes.lock().len(), writes);
 }

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use domain::{Options, State};
 use serde_json::Value;
+use task_model::{Options, State};
 
 use crate::world::{SOON, World, config_map};
 

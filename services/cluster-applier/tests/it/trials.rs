@@ -1,11 +1,11 @@
 //! Trials of revisions, and edits after their end.
 
-use domain::{
+use serde_json::{Value, json};
+use task_model::{
     Health, Options, State,
     record::Ending,
     trial::{APPROVAL_NOTE, TrialStep},
 };
-use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
 use crate::world::{SOON, World, config_map, deployment, job};

@@ -3,14 +3,10 @@
 
 use std::{sync::Arc, time::Duration};
 
+use apply_engine::{Engine, Limits};
 use async_trait::async_trait;
 use bootstrap::{Access, Context, Platform};
-use cluster::{Engine, Limits};
 use cluster_applier::{Clusters, Config};
-use domain::{
-    Action, Command, Fact, FactBody, Health, Options, Outcome, Problem, Rendered, Revision, State, TaskId, TaskKey,
-    TaskStatus, Tenant, fact::CommandKind, record::RenderedObject,
-};
 use embedded::Database;
 use jiff::Timestamp;
 use kube::Client;
@@ -21,8 +17,12 @@ use messaging::{
 use parking_lot::Mutex;
 use sandbox::Sandbox;
 use serde_json::{Value, json};
-use state::embedded::EmbeddedStateStore;
+use task_model::{
+    Action, Command, Fact, FactBody, Health, Options, Outcome, Problem, Rendered, Revision, State, TaskId, TaskKey,
+    TaskStatus, Tenant, fact::CommandKind, record::RenderedObject,
+};
 use task_services::TaskServers;
+use task_states::embedded::EmbeddedStateStore;
 use testkit_bus::RecordingBus;
 use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -66,7 +66,7 @@ impl Handler for FactHandler {
 }
 
 /// Creates the context of the service. Its addresses of the servers for tasks do not exist.
-fn create_context(bus: &Arc<RecordingBus>, records: records::Records, states: Arc<EmbeddedStateStore>) -> Context {
+fn create_context(bus: &Arc<RecordingBus>, records: task_records::Records, states: Arc<EmbeddedStateStore>) -> Context {
     let access = Access::allow_local(records.clone(), Tenant::local());
     let mut context = Context::new("cluster-applier", bus.clone(), records, states, access);
     context.internal_token = "between-us".into();
@@ -94,7 +94,7 @@ impl World {
         let bus = RecordingBus::new(embedded);
         let blobs = PausableBlobs::new(blobs::embedded::EmbeddedBlobs::open(database.clone()).await.unwrap());
         let states = Arc::new(EmbeddedStateStore::open(database).await.unwrap());
-        let mut context = create_context(&bus, records::Records::new(blobs.clone()), states);
+        let mut context = create_context(&bus, task_records::Records::new(blobs.clone()), states);
         let stop = CancellationToken::new();
         let sandbox = Sandbox::new(sandbox::Options::default());
         let client = sandbox.client();
@@ -212,13 +212,13 @@ impl World {
             stamps: Default::default(),
             body,
         };
-        self.context.bus.publish(&Route::Fact(fact.body.type_name()), tasks::to_message(&fact)).await.unwrap();
+        self.context.bus.publish(&Route::Fact(fact.body.type_name()), task_history::to_message(&fact)).await.unwrap();
     }
 
     pub fn with_labels(&self, manifest: &Value) -> Value {
         let mut manifest = manifest.clone();
         manifest["metadata"]["namespace"] = json!("default");
-        let labels = json!({cluster::TASK_LABEL: self.key.id, cluster::TENANT_LABEL: "local"});
+        let labels = json!({apply_engine::TASK_LABEL: self.key.id, apply_engine::TENANT_LABEL: "local"});
         manifest["metadata"]["labels"] = labels.clone();
         if let Some(template) = manifest.pointer_mut("/spec/template/metadata/labels").and_then(Value::as_object_mut) {
             template.extend(labels.as_object().unwrap().clone());
@@ -239,7 +239,7 @@ impl World {
     /// but nothing else shows whether the copy ran.
     pub async fn announce_copy_of_job(&self, job: &str, copy: &str) {
         let job = self.get(&format!("/apis/batch/v1/namespaces/default/jobs/{job}")).await.unwrap();
-        let hash = job["metadata"]["annotations"][cluster::SPEC_HASH_ANNOTATION].as_str().unwrap();
+        let hash = job["metadata"]["annotations"][apply_engine::SPEC_HASH_ANNOTATION].as_str().unwrap();
         let announced = json!({format!("{copy}/{hash}"): jiff::Timestamp::now() - jiff::SignedDuration::from_hours(2)});
         let parent = format!("marea-{}", self.key.id);
         let announcement = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": parent},

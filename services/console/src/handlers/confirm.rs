@@ -6,9 +6,9 @@ use axum::{
     response::Redirect,
 };
 use client::RevisionOptions;
-use domain::{OnFailure, Revision};
 use maud::Markup;
 use serde::Deserialize;
+use task_model::{OnFailure, Revision};
 
 use crate::{error::PageError, page, session::PageReader};
 

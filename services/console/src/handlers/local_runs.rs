@@ -11,13 +11,13 @@ use axum::{
 };
 use bootstrap::http::{is_from_this_computer, stream_written};
 use client::{Client, Error, Refusal, RunOutput, TaskFilter};
-use domain::api::ProblemDetails;
 use maud::Markup;
 use pieces::{
     IoContext as _,
     local::{LocalRuns, RunFolder},
     results::{self, TableOrder},
 };
+use task_model::api::ProblemDetails;
 
 use super::{
     ANNOUNCEMENT_HEADER, PAUSE_HEADER, escape_header,

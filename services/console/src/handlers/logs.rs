@@ -11,10 +11,10 @@ use axum::{
     response::{Response, sse::Event},
 };
 use client::{Client, Error, Lines, LogSelection};
-use domain::text::split_log_line;
 use maud::Markup;
 use serde::Deserialize;
 use serde_json::json;
+use task_model::text::split_log_line;
 use tokio::time::{Instant, sleep_until, timeout_at};
 use tokio_util::sync::CancellationToken;
 

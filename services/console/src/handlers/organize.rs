@@ -18,7 +18,7 @@ use axum::{
     routing::{get, post},
 };
 use client::Error;
-use domain::Problem;
+use task_model::Problem;
 
 use crate::{ConsoleService, page::organize};
 

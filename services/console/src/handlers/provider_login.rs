@@ -6,12 +6,12 @@ use axum::{
     response::{AppendHeaders, IntoResponse, Redirect, Response},
 };
 use client::Error;
-use domain::{
+use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
+use serde::{Deserialize, Serialize};
+use task_model::{
     TenantName,
     api::{LoginProof, SessionRequest},
 };
-use percent_encoding::{NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
-use serde::{Deserialize, Serialize};
 
 use super::login::{end_session, find_first_page, keep_local, render_form};
 use crate::{

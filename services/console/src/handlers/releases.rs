@@ -10,9 +10,9 @@ use axum::{
 use client::{BoardSelection, Client, ServiceVersions, TaggedBoard};
 use jiff::Timestamp;
 use maud::Markup;
-use releases::ServiceRow;
 use serde::Deserialize;
 use tokio_util::sync::CancellationToken;
+use version_board::ServiceRow;
 
 use super::{ANNOUNCEMENT_HEADER, MIN_EVENT_INTERVAL, PAUSE_HEADER, VERSION_HEADER, change_event, escape_header};
 use crate::{

@@ -10,8 +10,8 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use client::{Client, ComputationResult, Error};
-use domain::{Health, ObjectStatus, TaskStatus};
 use futures::TryStreamExt as _;
+use task_model::{Health, ObjectStatus, TaskStatus};
 
 use crate::{
     error::PageError,

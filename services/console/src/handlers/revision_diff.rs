@@ -1,9 +1,9 @@
 //! Differences between two revisions of a task.
 
 use axum::extract::{Path, Query};
-use domain::Revision;
 use maud::Markup;
 use serde::Deserialize;
+use task_model::Revision;
 
 use super::task::none_if_absent;
 use crate::{

@@ -19,8 +19,8 @@ use computation::{
     write_manifests,
 };
 use document::amounts::format_bytes;
-use domain::{Problem, TaskId, TaskName, TaskServer};
 use serde::Deserialize;
+use task_model::{Problem, TaskId, TaskName, TaskServer};
 use uuid::Uuid;
 
 use self::last_run::{fill_form, keep_inputs, list_computations, read_last_run};

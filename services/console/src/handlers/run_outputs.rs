@@ -8,7 +8,6 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use client::{Client, RunOutput};
-use domain::TaskStatus;
 use futures::TryStreamExt as _;
 use maud::Markup;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
@@ -17,6 +16,7 @@ use pieces::{
     results::{TableFormat, TableOrder},
 };
 use serde::Deserialize;
+use task_model::TaskStatus;
 
 use super::result::{PICTURE_POLICY, RESULT_TIMEOUT};
 use crate::{

@@ -7,8 +7,8 @@ use axum::{
     http::{HeaderMap, HeaderValue, StatusCode},
 };
 use client::Client;
-use flow::api::FlowOrigin;
 use maud::Markup;
+use system_report::api::FlowOrigin;
 
 use super::{ANNOUNCEMENT_HEADER, PAUSE_HEADER, escape_header};
 use crate::{

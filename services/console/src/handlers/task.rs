@@ -7,10 +7,10 @@ use axum::{
     http::{HeaderMap, HeaderValue},
 };
 use client::{Client, ObjectPods};
-use domain::{Revision, TaskStatus, api::HistoryEntry};
 use jiff::Timestamp;
 use maud::Markup;
 use serde::Deserialize;
+use task_model::{Revision, TaskStatus, api::HistoryEntry};
 use tokio::time::timeout;
 
 use super::{TableQuery, result::read_preview, run_outputs::read_run};

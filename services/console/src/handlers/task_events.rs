@@ -6,8 +6,8 @@ use axum::{
     response::Response,
 };
 use client::Client;
-use domain::TaskStatus;
 use jiff::Timestamp;
+use task_model::TaskStatus;
 use tokio_util::sync::CancellationToken;
 
 use super::{

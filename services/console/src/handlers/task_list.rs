@@ -5,10 +5,10 @@ use axum::{
     http::{HeaderMap, HeaderValue},
 };
 use client::TaskFilter;
-use domain::State;
 use jiff::Timestamp;
 use maud::Markup;
 use serde::Deserialize;
+use task_model::State;
 
 use crate::{
     error::PageError,

@@ -10,8 +10,8 @@ use axum::{
     response::{IntoResponse, Redirect, Response},
 };
 use client::{Client, Error, Upload};
-use domain::{OnFailure, Problem, SourceFile, TaskName};
 use maud::Markup;
+use task_model::{OnFailure, Problem, SourceFile, TaskName};
 use uuid::Uuid;
 
 use self::last_text::{is_same_text, read_last_text};

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use client::RevisionOptions;
-use domain::{Revision, TaskStatus};
 use maud::{Markup, html};
+use task_model::{Revision, TaskStatus};
 
 use super::{
     format_count,

@@ -1,9 +1,9 @@
 //! The page of usage and cost.
 
-use domain::api::{UsageColumn, UsageReport, UsageRow};
 use maud::{Markup, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use pieces::format::{format_cost, format_decimal, format_number};
+use task_model::api::{UsageColumn, UsageReport, UsageRow};
 
 use super::frame::{Frame, NavigationItem};
 

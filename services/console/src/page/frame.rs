@@ -1,7 +1,7 @@
 //! The frame of every page: head, navigation, footer. Also the error page.
 
-use domain::Problem;
 use maud::{DOCTYPE, Markup, html};
+use task_model::Problem;
 
 use super::message::render_message;
 use crate::assets::{Asset, LIVE_SCRIPT, PAGE_STYLES};

@@ -1,8 +1,8 @@
 //! The login page, and the choice of a tenant after a login.
 
-use domain::api::Session;
 use maud::{Markup, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use task_model::api::Session;
 
 use super::{
     frame::{Frame, NavigationItem, format_sentence},

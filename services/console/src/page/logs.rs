@@ -1,8 +1,8 @@
 //! Logs of a task's pods.
 
-use domain::TaskStatus;
 use maud::{Markup, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use task_model::TaskStatus;
 
 use super::{
     frame::{Frame, NavigationItem},

@@ -1,7 +1,7 @@
 //! Source and rendered manifests of a revision, side by side. Long ones are split into pages.
 
-use domain::{Rendered, Revision, SourceFile, TaskStatus, record::RenderedObject};
 use maud::{Markup, html};
+use task_model::{Rendered, Revision, SourceFile, TaskStatus, record::RenderedObject};
 
 use super::{
     TablePage,

@@ -3,10 +3,10 @@
 use std::{cmp::Reverse, collections::BTreeMap};
 
 use client::ObjectPods;
-use domain::{Health, ObjectStatus, TaskStatus, object::group_unhealthy};
 use jiff::Timestamp;
 use maud::{Markup, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use task_model::{Health, ObjectStatus, TaskStatus, object::group_unhealthy};
 
 use super::{
     format_count, health_badge, health_word,

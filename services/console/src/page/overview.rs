@@ -6,11 +6,11 @@ mod versions;
 
 use client::{Contest, RuleCondition, RuleStatus, ServiceWorkload, TaskPage};
 use contests::{Definition, Standings};
-use flow::api::Flow;
 use jiff::Timestamp;
 use maud::{Markup, html};
-use releases::VersionBoard;
 use scaling::RecordedDecision;
+use system_report::api::Flow;
+use version_board::VersionBoard;
 
 use super::{
     dashboard::render_ranking,

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use client::{ObjectPods, PodStatus};
-use domain::{Health, ObjectRef, TaskStatus};
 use maud::{Markup, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use schema::kinds::{Kind, PodMode};
+use task_model::{Health, ObjectRef, TaskStatus};
 
 use super::{health_badge, message::render_message};
 

@@ -3,8 +3,8 @@
 use client::ObjectPods;
 use computation::{RUN_FAILED, RUN_STOPPED};
 use document::amounts::format_phrase;
-use domain::{Health, ObjectStatus, PodFailure, State, TaskStatus, status::RevisionStatus};
 use maud::{Markup, html};
+use task_model::{Health, ObjectStatus, PodFailure, State, TaskStatus, status::RevisionStatus};
 
 use super::message::render_message;
 

@@ -7,7 +7,7 @@ use client::BoardSelection;
 use jiff::Timestamp;
 use maud::{Markup, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
-use releases::{EnvironmentColumn, ServiceRow, VersionBoard};
+use version_board::{EnvironmentColumn, ServiceRow, VersionBoard};
 
 use super::{
     TablePage, format_count,

@@ -1,8 +1,8 @@
 //! Result of a task.
 
 use document::amounts::format_bytes;
-use domain::TaskStatus;
 use maud::{Markup, html};
+use task_model::TaskStatus;
 
 use super::message::render_message;
 

@@ -5,9 +5,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use domain::{Rendered, Revision, TaskStatus, record::RenderedObject};
 use maud::{Markup, html};
 use similar::{ChangeTag, TextDiff};
+use task_model::{Rendered, Revision, TaskStatus, record::RenderedObject};
 
 use super::{
     format_count,

@@ -1,8 +1,8 @@
 //! Form fields for the options of a revision.
 
 use client::RevisionOptions;
-use domain::OnFailure;
 use maud::{Markup, html};
+use task_model::OnFailure;
 
 /// Renders the checkboxes. `prunes` is false for a new task, which has nothing to prune.
 pub fn render_options(ticked: &RevisionOptions, prunes: bool) -> Markup {

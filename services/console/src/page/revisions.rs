@@ -1,13 +1,13 @@
 //! History of a task: its revisions with their state changes.
 
-use domain::{
+use maud::{Markup, html};
+use task_model::{
     Revision, State, TaskStatus,
     api::HistoryEntry,
     fact::CommandKind,
     provenance::shorten_commit,
     status::{RevisionStatus, Transition, format_elapsed},
 };
-use maud::{Markup, html};
 
 use super::{
     TablePage, format_count,

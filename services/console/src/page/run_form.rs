@@ -7,8 +7,8 @@ use std::collections::BTreeMap;
 
 use computation::{Computation, MAX_INPUT_BYTES};
 use document::amounts::format_bytes;
-use domain::{Problem, TaskId, TaskName, TaskStatus};
 use maud::{Markup, html};
+use task_model::{Problem, TaskId, TaskName, TaskStatus};
 
 use self::inputs::{MORE_INPUTS, PROGRAM_INPUTS, SERVERS, TextInput, find_field, name_server_input};
 use super::{

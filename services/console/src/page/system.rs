@@ -7,10 +7,10 @@ mod pipelines;
 mod runbook;
 mod summary;
 
-use flow::api::{Flow, FlowOrigin};
 use maud::{Markup, html};
 pub use runbook::render_runbook;
 pub use summary::{render_rate_chart, render_summary};
+use system_report::api::{Flow, FlowOrigin};
 
 use super::{
     Period,

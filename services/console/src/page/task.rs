@@ -1,14 +1,14 @@
 //! The page of one task: details, objects, problems, history.
 
 use client::ObjectPods;
-use domain::{
+use jiff::Timestamp;
+use maud::{Markup, html};
+use task_model::{
     Revision, State, TaskStatus,
     api::{FollowStatus, HistoryEntry},
     status::RevisionStatus,
     trial::TrialStep,
 };
-use jiff::Timestamp;
-use maud::{Markup, html};
 
 use super::{
     frame::{Frame, NavigationItem},

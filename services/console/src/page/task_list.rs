@@ -1,9 +1,9 @@
 //! The list of tasks.
 
-use domain::{Health, State, TaskName, TaskStatus};
 use jiff::Timestamp;
 use maud::{Markup, html};
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
+use task_model::{Health, State, TaskName, TaskStatus};
 
 use super::{
     describe_deletion,

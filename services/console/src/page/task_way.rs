@@ -1,11 +1,11 @@
 //! The way of a task's newest revision through the four services, with the time in each.
 
-use domain::{
+use jiff::{SignedDuration, Timestamp};
+use maud::{Markup, html};
+use task_model::{
     fact::CommandKind,
     status::{RevisionStatus, State, Transition, format_elapsed},
 };
-use jiff::{SignedDuration, Timestamp};
-use maud::{Markup, html};
 
 #[cfg(test)]
 mod tests;

@@ -4,11 +4,11 @@ mod releases;
 mod tasks;
 mod trials;
 
-use domain::{
+use jiff::Timestamp;
+use task_model::{
     Fact, FactBody, Health, ObjectRef, ObjectStatus, Rendered, SourceFile, TaskStatus, fact::CommandKind,
     record::RenderedObject, status::compute_status,
 };
-use jiff::Timestamp;
 
 use super::*;
 
@@ -199,7 +199,7 @@ fn an_unfinished_task_reloads_without_script_and_a_finished_one_does_not() {
     let page = super::task(&task, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, None)
         .into_string();
     assert!(page.contains("<noscript><meta http-equiv=\"refresh\""));
-    task.state = domain::State::Done;
+    task.state = task_model::State::Done;
     assert!(
         !super::task(&task, &TaskDetails::default(), &ObjectChoice::default(), Timestamp::UNIX_EPOCH, None)
             .into_string()
@@ -255,7 +255,7 @@ fn a_superseded_revision_names_its_successor_and_the_list_has_no_filter_for_its_
 #[test]
 fn the_list_distinguishes_tasks_of_one_name_and_shows_an_id_suffix_once() {
     let named = status("");
-    let generated = TaskStatus { name: domain::TaskName::generated(named.id), ..named.clone() };
+    let generated = TaskStatus { name: task_model::TaskName::generated(named.id), ..named.clone() };
     let page = |task: TaskStatus| {
         task_list(&TaskList { tasks: vec![task], ..TaskList::default() }, Timestamp::UNIX_EPOCH, None).into_string()
     };
@@ -269,7 +269,7 @@ fn the_list_keeps_its_filter_on_the_next_page() {
     let of = TaskList {
         tasks: vec![status("x")],
         next: Some("a/b".into()),
-        state: Some(domain::State::Failed),
+        state: Some(task_model::State::Failed),
         ..TaskList::default()
     };
     let page = task_list(&of, Timestamp::UNIX_EPOCH, None).into_string();
@@ -301,11 +301,11 @@ fn a_task_with_many_objects_is_summarized_with_unhealthy_objects_first() {
     );
 }
 
-fn create_usage() -> domain::api::UsageReport {
-    let row = domain::api::UsageRow { person: Some(EVIL.to_owned()), cost: Some(1.5), ..Default::default() };
+fn create_usage() -> task_model::api::UsageReport {
+    let row = task_model::api::UsageRow { person: Some(EVIL.to_owned()), cost: Some(1.5), ..Default::default() };
     let day = jiff::civil::Date::constant(2026, 1, 31);
-    let (by, rows) = (vec![domain::api::UsageColumn::Person], vec![row.clone()]);
-    domain::api::UsageReport {
+    let (by, rows) = (vec![task_model::api::UsageColumn::Person], vec![row.clone()]);
+    task_model::api::UsageReport {
         from: day,
         to: day,
         by,

@@ -1,8 +1,8 @@
 //! The form that submits manifests.
 
 use client::RevisionOptions;
-use domain::Problem;
 use maud::{Markup, html};
+use task_model::Problem;
 
 use super::{
     frame::{Frame, NavigationItem},

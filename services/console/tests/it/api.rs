@@ -13,12 +13,12 @@ use axum::{
     response::{IntoResponse, Response},
     routing::{get, post},
 };
-use domain::{
-    Fact, FactBody, Health, ObjectRef, ObjectStatus, Problem, TaskStatus, fact::CommandKind, status::compute_status,
-};
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
 use serde_json::json;
+use task_model::{
+    Fact, FactBody, Health, ObjectRef, ObjectStatus, Problem, TaskStatus, fact::CommandKind, status::compute_status,
+};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 

@@ -10,12 +10,12 @@ use axum::{
     routing::{get, post},
 };
 use base64::{Engine as _, engine::general_purpose::STANDARD};
-use domain::{State, TaskStatus};
 use reqwest::{
     Response,
     multipart::{Form, Part},
 };
 use serde_json::json;
+use task_model::{State, TaskStatus};
 use tokio_util::sync::CancellationToken;
 
 use crate::{

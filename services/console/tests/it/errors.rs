@@ -8,9 +8,9 @@ use axum::{
     response::IntoResponse as _,
     routing::post,
 };
-use domain::Problem;
 use reqwest::{Response, multipart};
 use serde_json::json;
+use task_model::Problem;
 use tokio_util::sync::CancellationToken;
 
 use crate::{

@@ -9,8 +9,8 @@ use std::{
 };
 
 use axum::{Json, Router, extract::Request, routing::get};
-use domain::{State, TaskId, TaskStatus};
 use serde_json::json;
+use task_model::{State, TaskId, TaskStatus};
 use testkit::until;
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;

@@ -9,12 +9,12 @@ use ::contests::{
     standings::{Counts, StandingsFilter, StandingsStatus, Totals},
 };
 use axum::{Json, Router, extract::Query, routing::get};
-use domain::{
+use jiff::Timestamp;
+use serde_json::{Value, json};
+use task_model::{
     Fact, FactBody, Health, ObjectRef, ObjectStatus, State, TaskId, TaskStatus, fact::CommandKind,
     status::compute_status,
 };
-use jiff::Timestamp;
-use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 

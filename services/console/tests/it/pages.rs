@@ -1,7 +1,7 @@
 use axum::{Json, Router, extract::Request, routing::post};
-use domain::Problem;
 use reqwest::{Client, Response, StatusCode, multipart, redirect::Policy};
 use serde_json::json;
+use task_model::Problem;
 use tokio_util::sync::CancellationToken;
 
 use crate::api::{EVIL, ID, TOKEN, page, serve, start, start_without_api};

@@ -10,8 +10,8 @@ use bootstrap::{
         error_responses::{Denied, Invalid},
     },
 };
-use domain::{Tenant, access::Scope, api::AuditPage};
 use serde::Deserialize;
+use task_model::{Tenant, access::Scope, api::AuditPage};
 use utoipa::IntoParams;
 
 use crate::EntrypointService;

@@ -10,8 +10,8 @@ use bootstrap::{
     },
 };
 use contests::Batch;
-use domain::{access::Scope, api::DeadLetter};
 use serde::Deserialize;
+use task_model::{access::Scope, api::DeadLetter};
 use utoipa::IntoParams;
 
 use crate::EntrypointService;

@@ -3,8 +3,8 @@
 
 use axum::{body::to_bytes, http::StatusCode};
 use bootstrap::HttpError;
-use domain::Tenant;
-use tasks::KindDefinitions;
+use task_history::KindDefinitions;
+use task_model::Tenant;
 
 use crate::EntrypointService;
 

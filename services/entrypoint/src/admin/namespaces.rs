@@ -7,9 +7,9 @@
 //! any other after a minute.
 
 use bootstrap::HttpError;
-use domain::{Problem, Tenant, TenantName, access::Token};
 use jiff::Timestamp;
-use records::NamespaceClaim;
+use task_model::{Problem, Tenant, TenantName, access::Token};
+use task_records::NamespaceClaim;
 
 use crate::EntrypointService;
 

@@ -12,14 +12,14 @@ use bootstrap::{
 };
 use contest_records::{Catalog, CatalogChange, GateChangeError, OrganizedContest};
 use contests::{Gate, gate::GateStep};
-use domain::{
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use jiff::Timestamp;
+use task_history::History;
+use task_model::{
     Problem, TaskKey, Tenant, TenantName,
     access::Scope,
     api::{KeptObjects, LeftObject, LeftState, TenantRemains},
 };
-use futures::{StreamExt as _, TryStreamExt as _, stream};
-use jiff::Timestamp;
-use tasks::History;
 
 use super::is_reserved_tenant;
 use crate::{EntrypointService, purge::find_kept_objects, visible::tenant_not_found};

@@ -18,16 +18,16 @@ use bootstrap::{
     },
 };
 use contest_records::{Catalog, CatalogChange, CatalogEvent, NameDigest};
-use domain::{
+use jiff::{SignedDuration, Timestamp};
+use messaging::DeadLetter;
+use serde_json::Value;
+use task_history::History;
+use task_model::{
     TaskKey, TenantName,
     access::Scope,
     api::{LeftState, PurgeProgress},
 };
-use jiff::{SignedDuration, Timestamp};
-use messaging::DeadLetter;
-use records::DeletedTenant;
-use serde_json::Value;
-use tasks::History;
+use task_records::DeletedTenant;
 
 use crate::{EntrypointService, purge::purge_tasks, visible::tenant_not_found};
 

@@ -8,7 +8,7 @@ use bootstrap::{
         error_responses::{Absent, Denied, Invalid},
     },
 };
-use domain::{
+use task_model::{
     Tenant, TenantName,
     access::Scope,
     api::{NamespaceState, TenantUse},

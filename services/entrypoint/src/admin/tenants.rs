@@ -10,20 +10,20 @@ use bootstrap::{
         error_responses::{Absent, Denied, Invalid, RefusedBody},
     },
 };
-use domain::{
-    Problem, Tenant, TenantName,
-    access::{DefaultRequests, Scope},
-};
 use manifests::names;
 use schema::quantity::Quantity;
 use serde::Deserialize;
+use task_model::{
+    Problem, Tenant, TenantName,
+    access::{DefaultRequests, Scope},
+};
 use utoipa::IntoParams;
 
 use super::audit_log::describe_differences;
 use crate::{EntrypointService, visible::tenant_not_found};
 
 /// Names that no other tenant may have: those of the tenants of `marea up` and of the configured administrator, and
-/// those in the keys of [leases](state::ServiceLease), also of earlier versions.
+/// those in the keys of [leases](task_states::ServiceLease), also of earlier versions.
 const RESERVED_NAMES: [&str; 4] = ["local", "platform", "marea-sweep", "marea-refold"];
 /// Time within which every `ingest` and `tally` learns that a contest is closed. They read that every second.
 const CLOSE_TIME: Duration = Duration::from_millis(1_500);

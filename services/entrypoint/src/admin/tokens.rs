@@ -9,13 +9,13 @@ use bootstrap::{
     },
     issue_token,
 };
-use domain::{
+use jiff::Timestamp;
+use serde::Deserialize;
+use task_model::{
     TenantName,
     access::{Scope, Token},
     api::{CreatedToken, TokenRequest},
 };
-use jiff::Timestamp;
-use serde::Deserialize;
 use utoipa::IntoParams;
 
 use crate::EntrypointService;

@@ -12,8 +12,8 @@ use bootstrap::{
     http::{Json, has_media_type, read_body},
 };
 use computation::{CommandRun, Computation, FileRole, InputFile, SecretValues};
-use domain::{TaskName, encoding::decode_text};
 use serde::{Serialize, de::IgnoredAny};
+use task_model::{TaskName, encoding::decode_text};
 use utoipa::ToSchema;
 
 use crate::request_files::{check_encoding, malformed_multipart, open_multipart};

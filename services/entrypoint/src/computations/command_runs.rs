@@ -11,9 +11,9 @@ use computation::{
     DEFAULT_MAX_WORKERS, FileUpload, Installation, PART_BYTES, RunSpec, UploadFile, UploadState, Workers,
     check_worker_limit, digest_bytes, read_run_spec,
 };
-use domain::{Problem, RunName, SourceFile, State, TaskId, TaskKey, TaskServer, Tenant, api::PodLimits};
 use jiff::Timestamp;
 use pieces::Phase;
+use task_model::{Problem, RunName, SourceFile, State, TaskId, TaskKey, TaskServer, Tenant, api::PodLimits};
 
 use super::{
     body::{AttachedFile, SentRun},

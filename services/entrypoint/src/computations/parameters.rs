@@ -1,8 +1,8 @@
 //! Query parameters of computations.
 
 use bootstrap::HttpError;
-use domain::{OnFailure, Options};
 use serde::Deserialize;
+use task_model::{OnFailure, Options};
 use utoipa::IntoParams;
 
 use crate::parameters::{parse_lifetime, parse_options};

@@ -1,15 +1,15 @@
 //! Writes the body of an event for a receiver, and signs it. Pure.
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use domain::{
+use hmac::{Hmac, KeyInit as _, Mac as _};
+use serde_json::json;
+use sha2::Sha256;
+use task_model::{
     State,
     api::{EventFormat, Receiver},
     event::{Event, EventData, EventType},
     text::is_disruptive,
 };
-use hmac::{Hmac, KeyInit as _, Mac as _};
-use serde_json::json;
-use sha2::Sha256;
 
 /// Returns the media type and the body.
 pub(super) fn write_body(receiver: &Receiver, event: &Event) -> (&'static str, String) {

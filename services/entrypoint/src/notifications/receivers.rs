@@ -13,15 +13,15 @@ use bootstrap::{
     },
     notifications::RECEIVER_CACHE_TIME,
 };
-use domain::{
+use jiff::Timestamp;
+use reqwest::Url;
+use task_model::{
     TaskId,
     access::Scope,
     api::{CreatedReceiver, DeliveryAttempt, Receiver, ReceiverRequest},
     event::{Event, EventData, EventType},
 };
-use jiff::Timestamp;
-use records::ReceiverSecret;
-use reqwest::Url;
+use task_records::ReceiverSecret;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use crate::EntrypointService;

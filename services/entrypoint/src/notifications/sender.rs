@@ -9,14 +9,14 @@ use std::{
 
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use bootstrap::http::is_loopback;
-use domain::{
+use jiff::Timestamp;
+use parking_lot::Mutex;
+use reqwest::{Client, Url, header::CONTENT_TYPE, redirect::Policy};
+use task_model::{
     api::{DeliveryAttempt, Receiver},
     event::Event,
 };
-use jiff::Timestamp;
-use parking_lot::Mutex;
-use records::{ReceiverSecret, Records};
-use reqwest::{Client, Url, header::CONTENT_TYPE, redirect::Policy};
+use task_records::{ReceiverSecret, Records};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::{

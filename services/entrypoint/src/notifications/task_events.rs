@@ -3,18 +3,18 @@
 //! One fact ends a revision, and gives one event. Health and a waiting canary are lasting states that many facts repeat.
 //! A record has those that were announced, so only a change gives an event.
 
-use domain::{
+use jiff::{SignedDuration, Timestamp};
+use manifests::annotations::COMPUTATION;
+use messaging::HandlerError;
+use serde::Deserialize;
+use task_model::{
     Health, Revision, State, TaskKey, TaskStatus,
     event::{Event, EventData, EventType},
     provenance::shorten_text,
     status::RevisionStatus,
     trial::{TRIAL_NOTE, TrialStep},
 };
-use jiff::{SignedDuration, Timestamp};
-use manifests::annotations::COMPUTATION;
-use messaging::HandlerError;
-use records::AnnouncedStates;
-use serde::Deserialize;
+use task_records::AnnouncedStates;
 
 use super::Notifier;
 use crate::history::read_status;

@@ -1,12 +1,12 @@
-use domain::{
+use reqwest::Url;
+use task_model::{
     Fact, FactBody, Health, ObjectRef, ObjectStatus, Provenance, TaskId, TaskStatus,
     api::{EventFormat, Receiver},
     event::{EventData, EventType},
     fact::CommandKind,
     status::compute_status,
 };
-use records::AnnouncedStates;
-use reqwest::Url;
+use task_records::AnnouncedStates;
 
 use super::{formats::write_body, task_events::describe_health_change, *};
 

@@ -1,7 +1,7 @@
 //! Reads a person from the claims of a checked ID token and of the user info. Pure.
 
-use records::Membership;
 use serde_json::Value;
+use task_records::Membership;
 
 /// Maximum length of a person's name in characters.
 const MAX_NAME_CHARS: usize = 200;

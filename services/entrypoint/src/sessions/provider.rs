@@ -5,17 +5,17 @@ use std::{borrow::Cow, error::Error, fmt::Display};
 use axum::http::StatusCode;
 use base64::{Engine as _, engine::general_purpose::URL_SAFE_NO_PAD};
 use bootstrap::{HttpError, Secret};
-use domain::api::{BrowserLogin, DeviceLogin};
 use openidconnect::{
     AdditionalClaims, AdditionalProviderMetadata, AuthType, AuthorizationCode, ClientId, ClientSecret, CsrfToken,
     DeviceAuthorizationUrl, EndpointMaybeSet, EndpointNotSet, EndpointSet, ErrorResponse, IssuerUrl, Nonce,
     OAuth2TokenResponse as _, PkceCodeChallenge, PkceCodeVerifier, ProviderMetadata, RedirectUrl, RefreshToken,
     RequestTokenError, Scope, SubjectIdentifier, TokenResponse as _, UserInfoError, core as oidc,
 };
-use records::{Login, Membership};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
+use task_model::api::{BrowserLogin, DeviceLogin};
+use task_records::{Login, Membership};
 use tokio::sync::{Notify, Semaphore, SemaphorePermit};
 
 use super::{

@@ -6,11 +6,11 @@ use std::{
 };
 
 use bootstrap::HttpError;
-use domain::access::Token;
 use futures::{StreamExt as _, stream};
 use jiff::Timestamp;
-use records::Login;
-use state::ServiceLease;
+use task_model::access::Token;
+use task_records::Login;
+use task_states::ServiceLease;
 use tokio_util::sync::CancellationToken;
 
 use super::{

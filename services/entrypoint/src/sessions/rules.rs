@@ -2,9 +2,9 @@
 
 use std::{collections::BTreeSet, fmt};
 
-use domain::{TenantName, access::Scope};
-use records::Membership;
 use serde::{Deserialize, Serialize};
+use task_model::{TenantName, access::Scope};
+use task_records::Membership;
 
 use super::person::Person;
 

@@ -8,11 +8,11 @@ use std::{
 
 use axum::http::StatusCode;
 use bootstrap::HttpError;
-use domain::{Problem, Rendered, Revision, SourceFile, TaskId, Tenant, TenantName};
 use manifests::{Defaults, Occasion, list_growth, render_revision};
 use parking_lot::Mutex;
 use pieces::format::format_cost;
-use tasks::History;
+use task_history::History;
+use task_model::{Problem, Rendered, Revision, SourceFile, TaskId, Tenant, TenantName};
 
 use crate::{EntrypointService, request_files::process_files};
 

@@ -5,14 +5,14 @@ use std::{
     sync::Arc,
 };
 
-use domain::{
-    Revision, TaskId, TaskName, TenantName,
-    api::{Reserved, UsageRow},
-};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::{SignedDuration, Timestamp, ToSpan as _, civil::Date};
 use parking_lot::Mutex;
-use records::{PodEnd, PodUsage, Records, USAGE_BACKFILL_DAYS, find_day};
+use task_model::{
+    Revision, TaskId, TaskName, TenantName,
+    api::{Reserved, UsageRow},
+};
+use task_records::{PodEnd, PodUsage, Records, USAGE_BACKFILL_DAYS, find_day};
 
 /// Age of its record up to which a running pod counts until now. Records of young pods are written every 5 s.
 const FRESH_AGE: SignedDuration = SignedDuration::from_secs(15);

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use domain::api::{Reserved, UsageRow};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use task_model::api::{Reserved, UsageRow};
 
 const NAMES: [&str; 6] = ["cpu", "memory", "gpu", "spot_cpu", "spot_memory", "spot_gpu"];
 /// Highest price. Sums of such prices stay finite.

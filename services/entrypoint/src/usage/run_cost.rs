@@ -1,9 +1,9 @@
 //! Computes the cost of a run that has ended.
 
-use domain::api::UsageRow;
 use jiff::SignedDuration;
 use pieces::{RunCost, RunStatus};
-use records::find_day;
+use task_model::api::UsageRow;
+use task_records::find_day;
 
 use super::meter::Share;
 use crate::{EntrypointService, run_progress::FoundRun};

@@ -1,8 +1,8 @@
 use std::sync::Arc;
 
 use blobs::Blobs as _;
-use domain::access::Scope;
 use serde_json::json;
+use task_model::access::Scope;
 use tokio::sync::Barrier;
 
 use crate::{

@@ -9,9 +9,9 @@ use std::{
 use axum::{Json, Router, routing::post};
 use blobs::Blobs as _;
 use bytes::Bytes;
-use domain::{Problem, access::Scope};
 use messaging::{Bus as _, Message, Route, topology::QueueSet};
 use serde_json::{Value, json};
+use task_model::{Problem, access::Scope};
 use tokio::net::TcpListener;
 
 use crate::harness::{CONFIG_MAP, Harness, HarnessOptions, send};

@@ -1,7 +1,7 @@
 //! The audit log.
 
-use domain::access::Scope;
 use serde_json::json;
+use task_model::access::Scope;
 
 use crate::harness::{Harness, HarnessOptions, send};
 

@@ -5,13 +5,15 @@ use axum::{
     response::{IntoResponse as _, Response},
     routing::get,
 };
-use domain::{Action, Command, Health, ObjectRef, ObjectStatus, Outcome, Rendered, TaskKey, Tenant, record::Ending};
 use reqwest::{
     RequestBuilder,
     multipart::{Form, Part},
 };
 use serde_json::{Value, json};
-use tasks::{create_fact, create_outcome, create_progress_body};
+use task_history::{create_fact, create_outcome, create_progress_body};
+use task_model::{
+    Action, Command, Health, ObjectRef, ObjectStatus, Outcome, Rendered, TaskKey, Tenant, record::Ending,
+};
 use tokio::net::TcpListener;
 
 use crate::harness::{CONFIG_MAP, Harness, HarnessOptions, send};
@@ -294,7 +296,7 @@ async fn new_credentials_are_an_option_of_a_revision() {
     let id = harness.submit("").await;
     let (status, body) = send(harness.put(&id, "?rotate_credentials=true", CONFIG_MAP)).await;
     assert_eq!(status, 202, "{body}");
-    let key = domain::TaskKey { tenant: Tenant::local().name, id: id.parse().expect("an id") };
+    let key = task_model::TaskKey { tenant: Tenant::local().name, id: id.parse().expect("an id") };
     let command = harness.context.records.read_command(&key, 2).await.expect("read").expect("stored");
     assert!(command.options.rotate_credentials);
 }

@@ -4,11 +4,11 @@ use std::{
 };
 
 use axum::{Json, Router, http::HeaderMap, routing::post};
-use domain::{Command, TaskId, TaskKey, access::Scope, record::Ending};
 use jiff::SignedDuration;
-use records::{ABANDONED_AFTER, CLAIM_TAKEOVER_AGE};
 use reqwest::RequestBuilder;
 use serde_json::{Value, json};
+use task_model::{Command, TaskId, TaskKey, access::Scope, record::Ending};
+use task_records::{ABANDONED_AFTER, CLAIM_TAKEOVER_AGE};
 use tokio::{net::TcpListener, sync::Barrier};
 use tokio_util::sync::CancellationToken;
 
@@ -143,7 +143,7 @@ async fn a_sweep_that_a_shutdown_interrupts_does_not_delay_the_next_one() {
     };
     let (ended, ()) = tokio::join!(entrypoint::run(harness.context.clone(), config, stop.clone()), interrupt);
     ended.expect("the service ended without an error");
-    let key = state::ServiceLease::Sweep.key();
+    let key = task_states::ServiceLease::Sweep.key();
     let lease = harness.context.states.acquire_lease(&key, "another replica", Duration::from_secs(1)).await;
     assert!(lease.expect("answered").is_some());
 }
@@ -157,7 +157,7 @@ async fn a_task_with_an_invalid_record_keeps_its_state_when_a_sweep_deletes_its_
         let id = harness.submit("").await.parse().expect("an id");
         let key = TaskKey { tenant: "local".parse().expect("a label"), id };
         let first = records.read_command(&key, 1).await.expect("answered").expect("stored");
-        records.put_outcome(&key, 1, &tasks::create_outcome(Ending::Applied)).await.expect("stored");
+        records.put_outcome(&key, 1, &task_history::create_outcome(Ending::Applied)).await.expect("stored");
         // No service has processed the second command.
         let second = Command { revision: 2, ..first.clone() };
         assert!(records.create_command(&second).await.expect("stored"));

@@ -16,15 +16,15 @@ use bootstrap::{
     issue_token,
 };
 use bytes::Bytes;
-use domain::{Fact, Tenant, TenantName, access::Scope};
 use embedded::Database;
 use jiff::SignedDuration;
 use messaging::{Bus as _, Delivery, Handler, HandlerError, embedded::EmbeddedBus, topology::STATUS_WORKER};
 use parking_lot::Mutex;
-use records::Records;
 use reqwest::{Client, RequestBuilder, Response};
 use serde_json::Value;
-use state::embedded::EmbeddedStateStore;
+use task_model::{Fact, Tenant, TenantName, access::Scope};
+use task_records::Records;
+use task_states::embedded::EmbeddedStateStore;
 use testkit_bus::RecordingBus;
 use tokio::{
     net::TcpListener,

@@ -1,7 +1,7 @@
 //! Tests of addresses that contain only the end of an id.
 
-use domain::{Action, Command, Options, SourceFile, TaskId, TaskName};
 use jiff::Timestamp;
+use task_model::{Action, Command, Options, SourceFile, TaskId, TaskName};
 
 use crate::harness::{CONFIG_MAP, Harness, send};
 

@@ -1,9 +1,9 @@
-use domain::{
+use jiff::Timestamp;
+use task_model::{
     FactBody, Outcome, Problem, Rendered, TaskKey,
     fact::RevertDetails,
     record::{Ending, ValidationReport},
 };
-use jiff::Timestamp;
 
 use crate::harness::{CONFIG_MAP, Harness, HarnessOptions, next_fact, send};
 

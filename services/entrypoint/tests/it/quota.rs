@@ -2,10 +2,10 @@
 
 use std::sync::atomic::Ordering;
 
-use domain::{Action, Command, TaskKey, TenantName, access::Scope, record::Ending};
 use jiff::SignedDuration;
 use serde_json::Value;
-use tasks::compute_lowest_task_id;
+use task_history::compute_lowest_task_id;
+use task_model::{Action, Command, TaskKey, TenantName, access::Scope, record::Ending};
 
 use crate::harness::{CONFIG_MAP, Harness, send};
 
@@ -37,7 +37,7 @@ async fn delete_task(harness: &Harness, first: &Command) {
     let deletion = Command { revision: 2, action: Action::Delete, ..first.clone() };
     let records = &harness.context.records;
     assert!(records.create_command(&deletion).await.expect("stored"));
-    records.put_outcome(&deletion.key(), 2, &tasks::create_outcome(Ending::RolledBack)).await.expect("stored");
+    records.put_outcome(&deletion.key(), 2, &task_history::create_outcome(Ending::RolledBack)).await.expect("stored");
 }
 
 #[tokio::test]

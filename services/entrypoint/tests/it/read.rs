@@ -1,8 +1,8 @@
-use domain::{
+use serde_json::json;
+use task_model::{
     Problem, Rendered, TaskKey,
     record::{RenderedObject, ValidationReport},
 };
-use serde_json::json;
 
 use crate::harness::{CONFIG_MAP, Harness, send};
 

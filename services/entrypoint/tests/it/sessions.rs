@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use domain::access::Scope;
 use reqwest::Url;
 use serde_json::{Value, json};
+use task_model::access::Scope;
 
 use crate::{
     harness::{CONFIG_MAP, Harness, HarnessOptions, send},
@@ -66,7 +66,7 @@ async fn groups_give_tenants_and_scopes_and_a_task_records_its_person() {
     let shown = json!([session["person"], session["tenant"], session["scopes"], session["other_tenants"]]);
     assert_eq!(shown, json!(["user-a (1)", "acme", ["read", "write"], ["bank"]]));
     let (_, task) = send(harness.post("", CONFIG_MAP).bearer_auth(session["token"].as_str().expect("a token"))).await;
-    let key = domain::TaskKey {
+    let key = task_model::TaskKey {
         tenant: "acme".parse().expect("a name"),
         id: serde_json::from_value(task["id"].clone()).expect("an id"),
     };

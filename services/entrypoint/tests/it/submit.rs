@@ -1,5 +1,5 @@
-use domain::{Action, FactBody, OnFailure, TaskKey};
 use reqwest::multipart::{Form, Part};
+use task_model::{Action, FactBody, OnFailure, TaskKey};
 
 use crate::harness::{CONFIG_MAP, Harness, next_fact, send};
 

@@ -1,9 +1,9 @@
 //! Reports on usage, and budgets.
 
-use domain::{SourceFile, TaskId, TaskKey, Tenant, TenantName, access::Scope, api::Reserved};
 use jiff::{SignedDuration, Timestamp, civil::Date, tz::TimeZone};
-use records::{PodEnd, PodUsage};
 use serde_json::{Value, json};
+use task_model::{SourceFile, TaskId, TaskKey, Tenant, TenantName, access::Scope, api::Reserved};
+use task_records::{PodEnd, PodUsage};
 
 use crate::harness::{CONFIG_MAP, Harness, HarnessOptions, send};
 

@@ -12,10 +12,10 @@ use std::{
 use arc_swap::ArcSwap;
 use audience::{Identity, Signer};
 use contests::{Definition, Edition, NumberedGate, Round, batch::BatchHeader, gate::ContestState};
-use domain::TenantName;
 use jiff::Timestamp;
 use messaging::topology;
 use parking_lot::Mutex;
+use task_model::TenantName;
 use tokio_util::sync::CancellationToken;
 use uuid::Uuid;
 

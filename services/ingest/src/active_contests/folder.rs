@@ -8,7 +8,7 @@ use std::{
 };
 
 use contests::{Definition, definition::MAX_FILE_BYTES, samples};
-use domain::{Problem, encoding};
+use task_model::{Problem, encoding};
 
 #[cfg(test)]
 mod tests;

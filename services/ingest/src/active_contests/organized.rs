@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use bootstrap::{Caller, HttpError};
 use contest_records::{Catalog, CatalogChange, ContestRecords, OrganizedContest, Rest};
 use contests::{Definition, definition::is_contest_name, edition::parse_stored_name, round::parse_log_name};
-use domain::{Problem, TenantName};
 use futures::{StreamExt as _, stream};
 use http::StatusCode;
+use task_model::{Problem, TenantName};
 
 use super::{ActiveContests, CONCURRENT_CALLS, problem::RefreshProblems};
 

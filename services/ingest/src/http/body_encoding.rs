@@ -2,8 +2,8 @@
 
 use axum::body::Bytes;
 use bootstrap::HttpError;
-use domain::encoding::{self, DecodeError};
 use encoding_rs::{Decoder, DecoderResult, Encoding, UTF_8};
+use task_model::encoding::{self, DecodeError};
 
 use crate::refusal::Refusal;
 

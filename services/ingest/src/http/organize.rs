@@ -21,8 +21,8 @@ use contests::{
     definition::VoterProof,
     templates::TemplateAnswers,
 };
-use domain::{Problem, access::Scope, encoding};
 use serde::Deserialize;
+use task_model::{Problem, access::Scope, encoding};
 use utoipa::IntoParams;
 
 use super::gate::PROPAGATION_TIME;

@@ -3,16 +3,16 @@
 use std::net::SocketAddr;
 
 use bootstrap::CoreContext;
-use domain::{Tenant, access::Scope};
 use ingest::proto::{self, CastRequest, ingest_client::IngestClient, value::Value as Sent};
 use reqwest::{Method, RequestBuilder};
 use serde_json::{Value, json};
+use task_model::{Tenant, access::Scope};
 use tonic::transport::Channel;
 
 use crate::harness::{Harness, HarnessOptions, TIMEOUT, code, embedded_bus};
 
 /// Starts an ingest that requires tokens.
-async fn start(records: Option<records::Records>) -> Harness {
+async fn start(records: Option<task_records::Records>) -> Harness {
     Harness::new(embedded_bus().await, HarnessOptions { tokens: true, records, ..HarnessOptions::default() }).await
 }
 

@@ -15,14 +15,14 @@ use blobs::{
     object::{ObjectBlobs, Options},
 };
 use bootstrap::{Access, Context, Secret, app, http::Server};
-use domain::Tenant;
 use embedded::Database;
 use ingest::{Config, FrontService, Ingest, routes};
 use messaging::{Bus, embedded::EmbeddedBus, rabbitmq as amqp, topology::ballot_groups};
-use records::Records;
 use reqwest::{Client, RequestBuilder};
 use serde_json::{Value, json};
-use state::{StateStore, embedded::EmbeddedStateStore, redis::RedisStateStore};
+use task_model::Tenant;
+use task_records::Records;
+use task_states::{StateStore, embedded::EmbeddedStateStore, redis::RedisStateStore};
 use testkit::{RabbitMq, RedisCluster, S3, TIMED_OUT};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;

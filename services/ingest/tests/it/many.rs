@@ -15,7 +15,7 @@ use contest_records::ContestRecords;
 use contests::{gate::GateStep, samples};
 use embedded::Database;
 use jiff::Timestamp;
-use records::Records;
+use task_records::Records;
 use tempfile::TempDir;
 
 use crate::harness::{Harness, HarnessOptions, TIMEOUT, embedded_bus, vote};

@@ -1,9 +1,9 @@
 //! Changes of contest files, tokens and browser access.
 
 use contests::samples;
-use domain::{Tenant, access::Scope};
 use ingest::proto::{CastRequest, ingest_client::IngestClient};
 use serde_json::json;
+use task_model::{Tenant, access::Scope};
 
 use crate::{
     grpc::{ballot, request},

@@ -1,8 +1,8 @@
 //! Commands for tasks and tenants, against `marea up`.
 
-use domain::{Fact, FactBody, Problem, status::compute_status};
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use task_model::{Fact, FactBody, Problem, status::compute_status};
 
 use crate::{
     contest::fake::{Asked, Fake},

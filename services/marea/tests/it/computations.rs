@@ -3,10 +3,10 @@
 use std::{fs, path::Path, time::Duration};
 
 use axum::{Json, Router, routing::get};
-use domain::{Fact, FactBody, Revision, SourceFile, TaskId, fact::CommandKind, status::compute_status};
 use jiff::Timestamp;
 use manifests::parse_objects;
 use serde_json::Value;
+use task_model::{Fact, FactBody, Revision, SourceFile, TaskId, fact::CommandKind, status::compute_status};
 
 use crate::program::{CONFIG, Ran, Up, command, folder, marea, ok};
 

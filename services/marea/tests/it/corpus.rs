@@ -11,10 +11,10 @@ use std::{
 };
 
 use client::{Client, Error, Upload};
-use domain::{Problem, SourceFile, State, TaskId, TaskStatus, Tenant};
 use futures::{StreamExt as _, stream};
 use manifests::{Defaults, render};
 use serde_json::Value;
+use task_model::{Problem, SourceFile, State, TaskId, TaskStatus, Tenant};
 use tokio::sync::Mutex;
 
 use crate::program::Up;

@@ -38,16 +38,14 @@ fn no_library_uses_a_group_above_it() {
     let mut checked = 0;
     for package in metadata["packages"].as_array().expect("a list") {
         let group = find_group(&package["manifest_path"]).expect("a folder");
-        if ["services", "docs", "e2e", "loadtest"].contains(&group) {
+        if ["services", "dev", "docs", "e2e", "loadtest"].contains(&group) {
             continue;
         }
         let allowed = groups.get(group).unwrap_or_else(|| panic!("add `libs/{group}` to the groups"));
         for dependency in package["dependencies"].as_array().expect("a list") {
             let Some(used) = find_group(&dependency["path"]) else { continue };
             let is_for_tests = used == "testing" && dependency["kind"] == "dev";
-            // `marea scaling check` reads rules with the sources of the service.
-            let is_exception = package["name"] == "cli-platform" && dependency["name"] == "autoscaler";
-            let is_allowed = is_exception || used == group || allowed.contains(&used) || is_for_tests;
+            let is_allowed = used == group || allowed.contains(&used) || is_for_tests;
             assert!(is_allowed, "{} in `{group}` uses {} in `{used}`", package["name"], dependency["name"]);
             checked += 1;
         }
@@ -69,7 +67,7 @@ fn an_edit_of_the_engine_rebuilds_only_the_runner_and_the_command_line() {
     let services = testkit::workspace().join("services").display().to_string();
     let names: Vec<_> =
         users.iter().filter(|line| line.contains(&services)).filter_map(|line| line.split(' ').next()).collect();
-    assert_eq!(names, ["all-features", "cli-up", "marea", "marea-light", "runner"]);
+    assert_eq!(names, ["cli-up", "marea", "runner"]);
 }
 
 #[test]
@@ -82,5 +80,5 @@ fn the_light_program_is_built_without_schemas_and_servers() {
 #[test]
 fn the_tests_of_one_package_share_the_build_of_the_workspace() {
     let others = &list_crates("--package=all-features") - &list_crates("--workspace");
-    assert!(others.is_empty(), "add the features that these crates lack to services/all-features: {others:#?}");
+    assert!(others.is_empty(), "add the features that these crates lack to dev/all-features: {others:#?}");
 }

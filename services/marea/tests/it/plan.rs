@@ -6,8 +6,8 @@ use std::{
 };
 
 use client::{Client, RevisionOptions, Upload};
-use domain::{Revision, SourceFile, State};
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng};
+use task_model::{Revision, SourceFile, State};
 use tokio::time::sleep;
 
 use crate::line::manifests::{config, job, worker};

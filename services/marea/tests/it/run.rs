@@ -9,8 +9,8 @@ mod task_servers;
 
 use std::{path::Path, process::Command, time::Duration};
 
-use domain::State;
 use rand::{RngExt as _, rngs::StdRng, seq::IndexedRandom as _};
+use task_model::State;
 use testkit::{Folder, KubernetesOptions, PodRunner, Process, RabbitMq, RedisCluster, binary};
 use tokio::{task::JoinHandle, time::sleep};
 

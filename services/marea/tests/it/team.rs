@@ -158,7 +158,7 @@ async fn only_an_apply_changes_a_lifetime_and_its_end_is_an_ordinary_delete() {
     let client = client::Client::new(&team.up.server, None).expect("an address");
     let is_deleted = async || {
         let status = client.get_status("preview").await.expect("answered");
-        (status.state == domain::State::RolledBack).then_some(status).ok_or("it exists")
+        (status.state == task_model::State::RolledBack).then_some(status).ok_or("it exists")
     };
     let deleted = testkit::until("the preview is deleted", PATIENCE, is_deleted).await.expect("in time");
     assert_eq!((deleted.revisions[0].actor.as_deref(), deleted.delete_at), (Some("expiry"), None));

@@ -4,16 +4,16 @@ use async_trait::async_trait;
 use axum::body::Bytes;
 use blobs::{BlobEntry, Blobs, Error, embedded::EmbeddedBlobs};
 use bootstrap::{Access, Context};
-use domain::{
-    Action, Command, Options, Outcome, Rendered, Revision, State, TaskId, TaskKey, Tenant,
-    record::{Ending, ValidationReport},
-};
 use embedded::Database;
 use jiff::{SignedDuration, Timestamp};
 use messaging::embedded::EmbeddedBus;
-use records::Records;
-use state::embedded::EmbeddedStateStore;
-use tasks::{compute_lowest_task_id, read_facts};
+use task_history::{compute_lowest_task_id, read_facts};
+use task_model::{
+    Action, Command, Options, Outcome, Rendered, Revision, State, TaskId, TaskKey, Tenant,
+    record::{Ending, ValidationReport},
+};
+use task_records::Records;
+use task_states::embedded::EmbeddedStateStore;
 
 use super::{StatusService, restore_lost_states};
 use crate::Config;

@@ -1,5 +1,5 @@
-use domain::{FactBody, TaskKey};
 use messaging::{Route, topology::STATUS_WORKER};
+use task_model::{FactBody, TaskKey};
 
 use crate::harness::{Harness, applied, apply_action, fact, new_command, new_key, send, submitted, wait_for_state};
 
@@ -43,7 +43,7 @@ async fn an_invalid_message_becomes_a_dead_letter() {
     let harness = Harness::new().await;
     harness.start_consumer();
     let key = new_key();
-    let mut message = tasks::to_message(&fact(&key, 1, submitted()));
+    let mut message = task_history::to_message(&fact(&key, 1, submitted()));
     message.body = "{}".into();
     harness.context.bus.publish(&Route::Queue(&STATUS_WORKER), message.clone()).await.expect("confirmed");
     let given_up = async {

@@ -8,19 +8,19 @@ use bootstrap::{
     Access, Context, Secret, app,
     http::{Limits, Server},
 };
-use domain::{
+use embedded::Database;
+use jiff::Timestamp;
+use messaging::{Route, embedded::EmbeddedBus};
+use reqwest::{Client, RequestBuilder};
+use serde_json::Value;
+use status_worker::Config;
+use task_model::{
     Action, Command, Fact, FactBody, Options, Revision, SourceFile, TaskId, TaskKey, TaskName, Tenant,
     access::{Scope, Token},
     fact::CommandKind,
 };
-use embedded::Database;
-use jiff::Timestamp;
-use messaging::{Route, embedded::EmbeddedBus};
-use records::Records;
-use reqwest::{Client, RequestBuilder};
-use serde_json::Value;
-use state::embedded::EmbeddedStateStore;
-use status_worker::Config;
+use task_records::Records;
+use task_states::embedded::EmbeddedStateStore;
 use tokio::{net::TcpListener, sync::Semaphore};
 use tokio_util::sync::CancellationToken;
 
@@ -115,7 +115,7 @@ impl Harness {
 
     pub async fn publish(&self, fact: &Fact) {
         let route = Route::Fact(fact.body.type_name());
-        self.context.bus.publish(&route, tasks::to_message(fact)).await.expect("confirmed");
+        self.context.bus.publish(&route, task_history::to_message(fact)).await.expect("confirmed");
     }
 
     /// Runs the consumer until the harness is dropped.

@@ -1,7 +1,7 @@
 use std::time::{Duration, Instant};
 
-use domain::{FactBody, State};
 use futures::StreamExt;
+use task_model::{FactBody, State};
 
 use crate::harness::{Harness, applied, apply_action, fact, new_command, new_key, send, submitted};
 

@@ -3,11 +3,11 @@ use std::{collections::BTreeSet, sync::Arc, time::Duration};
 use async_trait::async_trait;
 use axum::body::Bytes;
 use blobs::{BlobEntry, Blobs, Error, embedded::EmbeddedBlobs};
-use domain::{
+use jiff::{SignedDuration, Timestamp};
+use task_model::{
     Action, Fact, Outcome, Problem, Rendered, Revision, TaskKey,
     record::{Ending, ValidationReport},
 };
-use jiff::{SignedDuration, Timestamp};
 use tokio::sync::watch;
 
 use crate::harness::{Harness, apply_action, config, fact, new_command, new_key, send, submitted, wait_for_state};

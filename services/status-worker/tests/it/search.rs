@@ -1,4 +1,4 @@
-use domain::{Fact, TaskId, TaskKey};
+use task_model::{Fact, TaskId, TaskKey};
 
 use crate::harness::{Harness, fact, send, submitted};
 

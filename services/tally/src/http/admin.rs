@@ -9,7 +9,7 @@ use bootstrap::{
     },
 };
 use contests::api::VerifyResult;
-use domain::access::Scope;
+use task_model::access::Scope;
 
 use super::{RoundQuery, find_round, store_unavailable};
 use crate::{RebuildResult, TallyService};

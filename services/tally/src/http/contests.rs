@@ -11,11 +11,11 @@ use bootstrap::{
 use contest_records::Catalog;
 use contests::round::strip_round;
 use contests::{Audit, ContestKind, Gate, api::SharedAddress, corrections::Corrections, gate};
-use domain::{TenantName, access::Scope};
 use futures::{StreamExt as _, TryStreamExt as _, future::join_all, stream};
 use jiff::Timestamp;
 use serde::Serialize;
 use serde_json::value::RawValue;
+use task_model::{TenantName, access::Scope};
 use utoipa::ToSchema;
 use uuid::Uuid;
 

@@ -6,7 +6,7 @@ use axum::{
     response::Response,
 };
 use bootstrap::{Caller, HttpError};
-use domain::access::Scope;
+use task_model::access::Scope;
 
 use super::explain_missing;
 use crate::TallyService;

@@ -18,13 +18,13 @@ use contests::{
     standings::Counts,
 };
 use counters::{EmbeddedCounterStore, RedisCounterStore};
-use domain::Tenant;
 use embedded::Database;
 use jiff::Timestamp;
 use messaging::{embedded::EmbeddedBus, topology::VOTES};
-use records::Records;
-use state::embedded::EmbeddedStateStore;
 use tally::{BatchCounter, Config, CountError, DeliveredBatch, Stores, TallyService};
+use task_model::Tenant;
+use task_records::Records;
+use task_states::embedded::EmbeddedStateStore;
 use testkit::{Mongo, RedisCluster, TIMED_OUT};
 use uuid::Uuid;
 

@@ -2,12 +2,12 @@
 
 use bootstrap::{app, serve};
 use contests::batch::EVENT_TYPE;
-use domain::{Tenant, access::Scope};
 use futures::future::join_all;
 use jiff::Timestamp;
 use messaging::{Message, Route, topology::VOTES};
 use reqwest::{Client, RequestBuilder, Response, StatusCode};
 use serde_json::{Value, json};
+use task_model::{Tenant, access::Scope};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 

@@ -3,9 +3,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use domain::{Tenant, TenantName};
 use jiff::{SignedDuration, Timestamp};
-use releases::{ControllerKind, HistoryEntry, Name, PodCounts, Release, ReportSource, RunningWorkload, ServiceHistory};
+use task_model::{Tenant, TenantName};
+use version_board::{
+    ControllerKind, HistoryEntry, Name, PodCounts, Release, ReportSource, RunningWorkload, ServiceHistory,
+};
 
 use super::{BoardInput, BoardSnapshot};
 use crate::{

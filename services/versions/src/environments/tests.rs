@@ -25,9 +25,9 @@ fn clusters_are_contexts_urls_or_the_own_one() {
     let [dev, pre, pro] = EnvironmentPart::list(&config).unwrap().try_into().ok().unwrap();
     assert_eq!(dev.namespaces, ["shop", "payments"]);
     let context = Some("gke_shop_dev".to_owned());
-    let expected = cluster::Source::Kubeconfig { path: None, context };
+    let expected = apply_engine::Source::Kubeconfig { path: None, context };
     assert!(matches!(dev.cluster, Some(ClusterAccess::Kubeconfig(source)) if source == expected));
-    assert!(matches!(pre.cluster, Some(ClusterAccess::Kubeconfig(cluster::Source::Infer))));
+    assert!(matches!(pre.cluster, Some(ClusterAccess::Kubeconfig(apply_engine::Source::Infer))));
     assert!(pre.namespaces.is_empty());
     assert!(matches!(pro.cluster, Some(ClusterAccess::Url { credentials: Some(_), .. })));
 }
@@ -56,7 +56,7 @@ fn an_environment_may_have_namespaces_in_several_clusters() {
     let shown: Vec<_> = parts.iter().map(|one| (one.name.as_str(), one.namespaces.join("+"))).collect();
     assert_eq!(shown, [("pro", "shop".to_owned()), ("pro", "marea".to_owned())]);
     let context = Some("management".to_owned());
-    let expected = cluster::Source::Kubeconfig { path: None, context };
+    let expected = apply_engine::Source::Kubeconfig { path: None, context };
     assert!(matches!(&parts[1].cluster, Some(ClusterAccess::Kubeconfig(source)) if *source == expected));
     assert_eq!(crate::create_environments(&parts).len(), 1);
     assert!(list("*+marea@management").is_err() && list("shop+shop@management").is_err());

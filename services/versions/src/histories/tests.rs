@@ -6,7 +6,7 @@ use bytes::Bytes;
 use embedded::Database;
 use jiff::Timestamp;
 use parking_lot::Mutex;
-use releases::{HistoryEntry, Release, ReportEffect, ReportSource, ServiceHistory};
+use version_board::{HistoryEntry, Release, ReportEffect, ReportSource, ServiceHistory};
 
 use super::Histories;
 use crate::history_store::{CreateOutcome, HistoryStore, ServiceKey};

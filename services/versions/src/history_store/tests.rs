@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use blobs::{BlobEntry, Blobs, Error, embedded::EmbeddedBlobs};
 use bytes::Bytes;
 use embedded::Database;
-use releases::ServiceHistory;
+use version_board::ServiceHistory;
 
 use super::{CreateOutcome, HistoryStore, ServiceKey};
 

@@ -13,11 +13,11 @@ use bootstrap::{
         single_header,
     },
 };
-use domain::{TenantName, access::Scope};
-use releases::{CellState, Name, ServiceRow, VersionCell};
 use serde::Deserialize;
+use task_model::{TenantName, access::Scope};
 use unicode_width::UnicodeWidthStr as _;
 use utoipa::IntoParams;
+use version_board::{CellState, Name, ServiceRow, VersionCell};
 
 use super::filter::parse_environment;
 use crate::Versions;

@@ -1,6 +1,6 @@
 //! The board as CSV, one line per cell.
 
-use releases::{Name, VersionBoard, VersionCell};
+use version_board::{Name, VersionBoard, VersionCell};
 
 #[cfg(test)]
 mod tests;

@@ -12,10 +12,10 @@ use bootstrap::{
         has_media_type, read_body,
     },
 };
-use domain::{Problem, access::Scope};
 use jiff::Timestamp;
-use releases::{api::ReportReceipt, cdevents::ServiceEvent};
 use serde_json::Value;
+use task_model::{Problem, access::Scope};
+use version_board::{api::ReportReceipt, cdevents::ServiceEvent};
 
 use super::report::{DeniedReport, refuse};
 use crate::Versions;

@@ -3,9 +3,9 @@
 use std::{borrow::Cow, sync::Arc, time::Duration};
 
 use bootstrap::HttpError;
-use releases::{Name, ServiceRow, VersionBoard, VersionCell};
 use serde::Deserialize;
 use utoipa::IntoParams;
+use version_board::{Name, ServiceRow, VersionBoard, VersionCell};
 
 #[cfg(test)]
 mod tests;

@@ -8,10 +8,10 @@ use bootstrap::{
         error_responses::{Absent, Denied, Invalid},
     },
 };
-use domain::access::Scope;
-use releases::{DeployedRelease, Name};
 use serde::Deserialize;
+use task_model::access::Scope;
 use utoipa::IntoParams;
+use version_board::{DeployedRelease, Name};
 
 use super::filter::parse_environment;
 use crate::{Versions, history_store::ServiceKey};

@@ -14,9 +14,9 @@ use bootstrap::{
         error_responses::{Denied, Invalid},
     },
 };
-use domain::{TenantName, access::Scope};
-use releases::VersionBoard;
+use task_model::{TenantName, access::Scope};
 use tokio::time::Instant;
+use version_board::VersionBoard;
 
 use super::{
     browser::ProgramRequest,

@@ -8,9 +8,9 @@ use bootstrap::{
         error_responses::{Denied, Invalid, RefusedBody},
     },
 };
-use domain::{Problem, access::Scope};
 use jiff::Timestamp;
-use releases::{DeploymentReport, Name, ReportBody, ReportEffect, VersionBoard, api::ReportReceipt};
+use task_model::{Problem, access::Scope};
+use version_board::{DeploymentReport, Name, ReportBody, ReportEffect, VersionBoard, api::ReportReceipt};
 
 use crate::{Versions, history_store::ServiceKey};
 

@@ -8,9 +8,9 @@ use bootstrap::{
         error_responses::{Absent, Denied, Invalid},
     },
 };
-use domain::{TenantName, access::Scope};
 use jiff::Timestamp;
-use releases::{
+use task_model::{TenantName, access::Scope};
+use version_board::{
     BoardClock, Name, ServiceRow,
     api::{ServiceVersions, ServiceWorkload},
 };

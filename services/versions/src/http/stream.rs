@@ -7,9 +7,9 @@ use axum::{
     response::{Response, sse::Event},
 };
 use bootstrap::http::stream_events;
-use domain::{TenantName, access::Scope};
-use releases::{EnvironmentColumn, Name, ServiceRow, VersionBoard};
 use serde::Serialize;
+use task_model::{TenantName, access::Scope};
+use version_board::{EnvironmentColumn, Name, ServiceRow, VersionBoard};
 
 use super::filter::BoardFilter;
 use crate::{Versions, board_snapshot::EncodedJson};

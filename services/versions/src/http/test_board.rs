@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use releases::VersionBoard;
 use serde_json::json;
+use version_board::VersionBoard;
 
 /// Creates the board.
 pub fn create_board() -> Arc<VersionBoard> {

@@ -2,11 +2,11 @@ use std::sync::Arc;
 
 use blobs::{Blobs, embedded::EmbeddedBlobs};
 use bytes::Bytes;
-use domain::{Tenant, TenantName};
 use embedded::Database;
 use jiff::Timestamp;
 use parking_lot::RwLock;
-use records::Records;
+use task_model::{Tenant, TenantName};
+use task_records::Records;
 
 use super::{NamespaceOwners, refresh_owners};
 

@@ -1,7 +1,7 @@
-use domain::trial::{COPY_LABEL, STEP_ANNOTATION, TrialStep};
 use jiff::{SignedDuration, Timestamp};
-use releases::{BoardClock, ControllerKind, PodCounts, PodFailure, RolloutState, RunningWorkload, Stall};
 use serde_json::{Value, json};
+use task_model::trial::{COPY_LABEL, STEP_ANNOTATION, TrialStep};
+use version_board::{BoardClock, ControllerKind, PodCounts, PodFailure, RolloutState, RunningWorkload, Stall};
 
 use super::{PodObject, WorkloadKey, WorkloadObject, describe_copy, describe_pod, describe_workload, is_service};
 

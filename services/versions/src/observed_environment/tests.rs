@@ -1,5 +1,5 @@
 use jiff::{SignedDuration, Timestamp};
-use releases::{BoardClock, ControllerKind, PodCounts, PodFailure, RolloutState, RunningTrial, RunningWorkload};
+use version_board::{BoardClock, ControllerKind, PodCounts, PodFailure, RolloutState, RunningTrial, RunningWorkload};
 
 use super::{ObservedEnvironment, PodKey, WatchScope};
 use crate::{

@@ -15,9 +15,9 @@ use futures::stream;
 use http::{Request, Response};
 use jiff::Timestamp;
 use kube::Client;
-use records::Records;
-use releases::BoardClock;
+use task_records::Records;
 use tokio::time::{sleep, timeout};
+use version_board::BoardClock;
 
 use super::watch_part;
 use crate::{ClusterAccess, Config, EnvironmentPart, Versions};

@@ -5,7 +5,6 @@ use std::{fmt::Debug, sync::Arc, time::Duration};
 use blobs::{Blobs, embedded::EmbeddedBlobs};
 use bootstrap::{Access, CoreContext, Secret, issue_token};
 use bytes::Bytes;
-use domain::{Tenant, TenantName, access::Scope};
 use embedded::Database;
 use futures::future::try_join_all;
 use k8s_openapi::api::{
@@ -19,10 +18,11 @@ use kube::{
     core::NamespaceResourceScope,
 };
 use messaging::embedded::EmbeddedBus;
-use records::Records;
 use reqwest::{Method, RequestBuilder};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Value, json};
+use task_model::{Tenant, TenantName, access::Scope};
+use task_records::Records;
 use testkit::until;
 use tokio::net::TcpListener;
 use tokio_util::sync::{CancellationToken, DropGuard};

@@ -7,14 +7,14 @@ use std::{sync::Arc, time::Duration};
 use async_trait::async_trait;
 use blobs::{Blobs, embedded::EmbeddedBlobs};
 use bootstrap::{Access, CoreContext};
-use domain::{
-    Action, Command, Fact, FactBody, Options, Outcome, Revision, SourceFile, TaskId, TaskKey, TaskName, Tenant,
-    fact::CommandKind, record::Ending,
-};
 use embedded::Database;
 use jiff::Timestamp;
 use messaging::{Delivery, Handler, HandlerError, Message, Route, embedded::EmbeddedBus, topology::STATUS_WORKER};
-use records::Records;
+use task_model::{
+    Action, Command, Fact, FactBody, Options, Outcome, Revision, SourceFile, TaskId, TaskKey, TaskName, Tenant,
+    fact::CommandKind, record::Ending,
+};
+use task_records::Records;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use yaml_manager::Config;
@@ -100,7 +100,7 @@ impl Harness {
         };
         let (tenant, task, name) = (key.tenant.clone(), key.id, TaskName::generated(key.id));
         let fact = Fact { tenant, task, name, revision, time: Timestamp::now(), stamps: Default::default(), body };
-        let message = tasks::to_message(&fact).with_traceparent(Some(PARENT));
+        let message = task_history::to_message(&fact).with_traceparent(Some(PARENT));
         self.context.bus.publish(&Route::Fact("task.submitted"), message).await.expect("confirmed");
     }
 

@@ -4,11 +4,11 @@ use std::{sync::Arc, time::Duration};
 
 use async_trait::async_trait;
 use blobs::{BlobEntry, Blobs, Error, embedded::EmbeddedBlobs};
-use domain::{
+use embedded::Database;
+use task_model::{
     FactBody, Rendered, TaskKey, Tenant,
     record::{Ending, ValidationReport},
 };
-use embedded::Database;
 use tokio::sync::Barrier;
 use tokio_util::bytes::Bytes;
 

@@ -7,8 +7,8 @@ use cli_base::{
 };
 use client::{Client, Contest};
 use contests::{Definition, definition::BallotField, spelling::is_same_text};
-use domain::Problem;
 use serde_json::json;
+use task_model::Problem;
 
 use super::{check_answer, organize::describe_problems};
 use crate::options::{ChoiceOptions, RenameOptions};

@@ -19,8 +19,8 @@ use contests::{
     generate::{GeneratedLine, Generator, csv_columns},
     samples,
 };
-use domain::{Problem, SourceFile};
 use serde_json::json;
+use task_model::{Problem, SourceFile};
 
 use super::fit::fit_contest;
 use crate::options::{FileFormat, GenerateOptions, InitOptions, KindName, ReadingOptions};

@@ -13,9 +13,9 @@ use cli_platform::{check::print_verdict, sources::Sources};
 use cli_runs::problems::format_problem;
 use client::{Client, ContestSource, Error, PutContestOptions, StoredContest};
 use contests::{Definition, definition::VoterProof, templates::Template};
-use domain::Problem;
 use serde::Serialize;
 use serde_json::json;
+use task_model::Problem;
 
 use super::{addresses::PublicPages, check_answer, contest_failure};
 use crate::options::{ApplyContestOptions, CopyOptions, CreateContestOptions};

@@ -1,8 +1,8 @@
 //! Sums up a plan for people, and removes the fields that would bury its changes. Pure.
 
 use client::{Change, DryRunResult, FieldChange};
-use domain::api::{PlanSummary, describe_image_change};
 use serde_json::Value;
+use task_model::api::{PlanSummary, describe_image_change};
 
 /// Maximum number of names in a line.
 const MAX_NAMES: usize = 6;

@@ -1,6 +1,6 @@
 //! Decides from the history of a task whether a commit is applied. Pure.
 
-use domain::{Revision, State, TaskStatus, fact::CommandKind, status::RevisionStatus};
+use task_model::{Revision, State, TaskStatus, fact::CommandKind, status::RevisionStatus};
 
 /// Treatment of the newest commit of a branch.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -11,8 +11,8 @@ use cli_base::{
     ui::Ui,
 };
 use client::{Accepted, Client, RevisionOptions, Upload};
-use domain::{Provenance, Revision, State, TaskId, TaskStatus, provenance::shorten_commit, text::join_lines};
 use sha2::{Digest as _, Sha256};
+use task_model::{Provenance, Revision, State, TaskId, TaskStatus, provenance::shorten_commit, text::join_lines};
 use walkdir::WalkDir;
 
 use super::{

@@ -2,8 +2,8 @@
 
 use cli_base::failure::Failure;
 use client::{Accepted, Client, RevisionOptions};
-use domain::{Health, Provenance, Revision, State, TaskStatus, status::RevisionStatus};
 use jiff::{SignedDuration, Timestamp};
+use task_model::{Health, Provenance, Revision, State, TaskStatus, status::RevisionStatus};
 
 use crate::{options::FollowOptions, release::find_running_revision};
 

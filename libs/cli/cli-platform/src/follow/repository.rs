@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use cli_base::{CommandResult, failure::Failure};
-use domain::{
+use task_model::{
     Provenance,
     provenance::{is_commit_id, shorten_text},
 };

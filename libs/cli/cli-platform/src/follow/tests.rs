@@ -1,9 +1,9 @@
-use domain::{
+use jiff::SignedDuration;
+use task_model::{
     Fact, FactBody, Health, Provenance, Revision, TaskId,
     fact::{CommandContext, CommandKind, RevertDetails},
     status::compute_status,
 };
-use jiff::SignedDuration;
 
 use super::{
     decision::{Decision, Fingerprint, judge_commit},

@@ -7,7 +7,7 @@ use cli_base::{
     options::{parse_limit, parse_number},
     time::parse_duration,
 };
-use domain::{
+use task_model::{
     ResourceName, TenantName,
     access::{Capability, Scope},
 };

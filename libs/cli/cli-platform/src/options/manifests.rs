@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, ValueEnum};
 use cli_base::options::parse_number;
 use cli_runs::options::{RevisionOptions, WaitOptions, parse_lifetime};
-use domain::{Revision, TaskName, access::Policy, provenance::MAX_PROVENANCE_BYTES, text::join_lines};
+use task_model::{Revision, TaskName, access::Policy, provenance::MAX_PROVENANCE_BYTES, text::join_lines};
 
 /// Options that Helm gets for a chart.
 #[derive(Debug, Clone, Args)]

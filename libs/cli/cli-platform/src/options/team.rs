@@ -8,7 +8,7 @@ use std::{
 use clap::{Args, Subcommand, ValueEnum};
 use cli_base::{options::parse_number, time::parse_duration};
 use cli_runs::options::{RevisionOptions, parse_lifetime};
-use domain::{
+use task_model::{
     TaskName, api::EventFormat, event::EventType, limits::MAX_FOLLOW_PAUSE_SECONDS, provenance::MAX_PROVENANCE_BYTES,
 };
 

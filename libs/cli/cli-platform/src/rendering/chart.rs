@@ -6,8 +6,8 @@ use std::{
 };
 
 use cli_base::{CommandResult, failure::Failure};
-use domain::Problem;
 use serde_json::Value;
+use task_model::Problem;
 use walkdir::WalkDir;
 
 use super::{RenderedFile, add_document, parse_documents, read_main_file};

@@ -14,7 +14,6 @@ use cli_base::{
 use cli_runs::problems::format_problem;
 use client::{Client, Error};
 use document::duration;
-use domain::{Problem, SourceFile, Tenant};
 use jiff::Timestamp;
 use manifests::{TASK_ID_PLACEHOLDER, annotations::SCALING_RULES};
 use scaling::{
@@ -23,6 +22,7 @@ use scaling::{
     strategy::format_number,
 };
 use serde_json::json;
+use task_model::{Problem, SourceFile, Tenant};
 
 use super::{
     rule_failure,

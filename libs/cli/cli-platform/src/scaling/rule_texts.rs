@@ -1,9 +1,9 @@
 //! Finds scaling rules in files: a rule file is one text, and a manifest can have several in its ConfigMaps.
 
 use document::{Node, Root, find_nearest, parse_documents};
-use domain::{Problem, Severity, Tenant};
 use manifests::annotations::SCALING_RULES;
 use scaling::rule_file::MAX_FILE_BYTES;
+use task_model::{Problem, Severity, Tenant};
 
 /// Text with scaling rules.
 pub struct RuleText {

@@ -6,8 +6,8 @@ use std::{
 };
 
 use contests::spelling::{normalized, other_spellings};
-use domain::TaskName;
 use sha2::{Digest as _, Sha256};
+use task_model::TaskName;
 
 #[cfg(test)]
 mod tests;

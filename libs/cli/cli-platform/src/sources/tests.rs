@@ -39,8 +39,12 @@ fn a_duplicate_object_is_reported_with_the_path_of_the_other_file() {
     let dir = folder(&[("x/a.yaml", manifest), ("y/a.yaml", manifest), ("z/a.yaml", manifest)]);
     let paths = ["x/a.yaml", "y/a.yaml", "z/a.yaml"].map(|name| dir.path().join(name));
     let sources = Sources::read(&paths, false).expect("read");
-    let rendering =
-        manifests::render(&sources.files, &domain::Tenant::local(), domain::TaskId::new(), manifests::Defaults::Add);
+    let rendering = manifests::render(
+        &sources.files,
+        &task_model::Tenant::local(),
+        task_model::TaskId::new(),
+        manifests::Defaults::Add,
+    );
     let duplicates = rendering.problems.into_iter().filter(|problem| problem.code == "duplicate_object");
     let messages: Vec<String> = duplicates.map(|problem| sources.locate(problem).message).collect();
     let expected = [0, 1].map(|first| format!("duplicate of the object at {}:1; keep one", paths[first].display()));

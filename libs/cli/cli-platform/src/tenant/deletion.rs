@@ -10,11 +10,11 @@ use cli_base::{
 };
 use client::Client;
 use document::amounts::format_count;
-use domain::{
+use serde_json::json;
+use task_model::{
     TenantName,
     api::{LeftObject, LeftState, TenantRemains},
 };
-use serde_json::json;
 
 /// Time for which the command waits for a purge.
 const PURGE_TIMEOUT: Duration = Duration::from_mins(15);

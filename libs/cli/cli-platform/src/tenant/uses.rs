@@ -2,8 +2,8 @@
 
 use cli_base::{report, ui::escape_controls};
 use client::Client;
-use domain::{Tenant, TenantName, api::TenantUse};
 use pieces::format::{format_bytes, format_cost, format_reserved_hours};
+use task_model::{Tenant, TenantName, api::TenantUse};
 
 /// Returns limits and use as comments of YAML.
 pub(super) fn describe_use(tenant: &Tenant, used: &Result<TenantUse, client::Error>) -> String {

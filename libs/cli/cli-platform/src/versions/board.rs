@@ -8,7 +8,7 @@ use cli_base::{
     ui::{Tone, Ui, escape_controls},
 };
 use jiff::Timestamp;
-use releases::{CellState, EnvironmentColumn, VersionBoard, VersionCell};
+use version_board::{CellState, EnvironmentColumn, VersionBoard, VersionCell};
 
 /// Prints the board in the chosen format.
 pub fn print_board(board: &VersionBoard, ui: &mut Ui) -> CommandResult {

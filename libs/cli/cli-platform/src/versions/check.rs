@@ -8,7 +8,7 @@ use cli_base::{
     ui::{Tone, Ui, escape_controls, format_count},
 };
 use jiff::{SignedDuration, Timestamp};
-use releases::{VersionBoard, VersionCell};
+use version_board::{VersionBoard, VersionCell};
 
 use super::board::describe_outage;
 

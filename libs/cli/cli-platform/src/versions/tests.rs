@@ -1,8 +1,8 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use releases::VersionBoard;
 use serde_json::json;
+use version_board::VersionBoard;
 
 use super::{board::format_version, check::find_problems, refuse_unknown_environments};
 

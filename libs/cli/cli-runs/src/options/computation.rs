@@ -15,7 +15,6 @@ use cli_base::{
     options::{OutputTarget, parse_encoding},
     time::parse_duration,
 };
-use domain::{RunName, TaskServer};
 use encoding_rs::Encoding;
 use pieces::{
     RawText, RunOptions,
@@ -23,6 +22,7 @@ use pieces::{
     pattern::PathPattern,
     results::TableFormat,
 };
+use task_model::{RunName, TaskServer};
 
 use super::RevisionOptions;
 

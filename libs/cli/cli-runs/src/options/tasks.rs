@@ -7,7 +7,7 @@ use cli_base::{
     options::{parse_limit, parse_number, parse_positive},
     time::parse_duration,
 };
-use domain::{OnFailure, Revision};
+use task_model::{OnFailure, Revision};
 
 /// Options of a revision.
 #[derive(Debug, Clone, Args)]
@@ -75,7 +75,7 @@ fn parse_deadline(text: &str) -> Result<String, String> {
 pub fn parse_lifetime(text: &str) -> Result<String, String> {
     let seconds = parse_duration(text)?.as_secs();
     // `48` must not delete a task after 48 seconds.
-    if text.ends_with(char::is_numeric) || !(1..=domain::limits::MAX_LIFETIME_SECONDS.into()).contains(&seconds) {
+    if text.ends_with(char::is_numeric) || !(1..=task_model::limits::MAX_LIFETIME_SECONDS.into()).contains(&seconds) {
         return Err("expected 1s to 366d, with its unit, for example 48h".into());
     }
     parse_deadline(text)
@@ -162,8 +162,8 @@ pub struct ListOptions {
 
 fn parse_state(text: &str) -> Result<&'static str, String> {
     let wanted = text.to_ascii_uppercase().replace('-', "_");
-    let found = domain::State::TASK_STATES.into_iter().map(domain::State::as_str).find(|name| *name == wanted);
-    let all = || domain::State::TASK_STATES.map(domain::State::as_str).join(", ").to_lowercase();
+    let found = task_model::State::TASK_STATES.into_iter().map(task_model::State::as_str).find(|name| *name == wanted);
+    let all = || task_model::State::TASK_STATES.map(task_model::State::as_str).join(", ").to_lowercase();
     found.ok_or_else(|| format!("no such state; expected one of {}", all()))
 }
 

@@ -1,8 +1,8 @@
 //! Options of the commands for people who share a cluster.
 
 use clap::Args;
-use domain::TenantName;
 use jiff::civil::Date;
+use task_model::TenantName;
 
 /// Options of `login`.
 #[derive(Debug, Args)]

@@ -1,7 +1,7 @@
 //! Objects of a command, as far as this computer knows them when it sends the command.
 
-use domain::{ObjectStatus, Rendered, TaskId, Tenant};
 use manifests::{Defaults, render};
+use task_model::{ObjectStatus, Rendered, TaskId, Tenant};
 use unicode_width::UnicodeWidthStr as _;
 
 /// Number of objects that a command applies or deletes, and the width of their longest name.
@@ -36,7 +36,7 @@ impl KnownObjects {
 }
 
 /// Returns the number of objects in the files and the length of their longest name, or `None` if the files have errors.
-pub fn find_known_objects(files: &[domain::SourceFile], tenant: &Tenant) -> Option<KnownObjects> {
+pub fn find_known_objects(files: &[task_model::SourceFile], tenant: &Tenant) -> Option<KnownObjects> {
     render(files, tenant, placeholder_id(), Defaults::Add).rendered.as_ref().map(KnownObjects::of_revision)
 }
 

@@ -6,7 +6,7 @@ use std::{
 };
 
 use cli_base::ui::{Tone, format_count};
-use domain::{Health, ObjectRef, ObjectStatus, State, object::group_unhealthy};
+use task_model::{Health, ObjectRef, ObjectStatus, State, object::group_unhealthy};
 
 use super::{ProgressLine, describe_object, has_ended};
 

@@ -1,5 +1,5 @@
 use cli_base::options::{ColorWhen, OutputFormat};
-use domain::{
+use task_model::{
     Fact, FactBody, ObjectRef, ObjectStatus,
     fact::{CommandKind, RevertDetails},
     status::compute_status,
@@ -144,7 +144,7 @@ fn a_reason_is_reported_before_the_failure() {
     let mut progress = Progress::new(1, None);
     let mut bad = object("Pod", Health::Degraded, "");
     bad.reason = "ImagePullBackOff".into();
-    let problems = vec![domain::Problem::error("deadline", "not healthy")];
+    let problems = vec![task_model::Problem::error("deadline", "not healthy")];
     let facts = [submit(CommandKind::Apply, 1, None), fact(900, FactBody::Failed { problems, objects: vec![bad] })];
     assert_eq!(
         said(&mut progress, &facts),

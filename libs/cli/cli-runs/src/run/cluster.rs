@@ -15,12 +15,12 @@ use client::{Client, SentRun};
 use computation::{
     CommandRun, FileUpload, MAX_CLUSTER_PIECES, MAX_UPLOAD_FILES, PiecePathFinder, SecretValues, UploadedFiles,
 };
-use domain::{RunName, State};
 use piece_engine::planner::{Decision, Planner};
 use pieces::{
     IoContext as _, JournalIndex, Parsed, PieceCommands, PieceKind, PieceList, RunDescription, Source,
     earlier_starts::read_earlier_starts, plan::History,
 };
+use task_model::{RunName, State};
 
 use super::{
     check_commands,

@@ -19,8 +19,8 @@ use computation::{
     Computation, DEFAULT_RETRIES, InputFile, MAX_INPUT_BYTES, Part, PartContainer, find_argument_warnings,
     find_setting_warnings, split_arguments, write_manifests,
 };
-use domain::{Problem, SourceFile, State, Tenant};
 use serde_json::json;
+use task_model::{Problem, SourceFile, State, Tenant};
 
 use super::warn;
 use crate::{

@@ -11,9 +11,9 @@ use std::{
 };
 
 use cli_base::{failure::Failure, ui::escape_controls};
-use domain::encoding::decode_text;
 use piece_engine::follow::NamedFiles;
 use pieces::{PieceCommands, RawText, RunDescription, packages::MAX_REQUIREMENTS_BYTES};
+use task_model::encoding::decode_text;
 
 use self::script::{ScriptPackages, read_lock_file, read_metadata};
 use crate::options::ComputationOptions;

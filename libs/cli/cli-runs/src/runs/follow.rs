@@ -12,8 +12,8 @@ use cli_base::{
     ui::Ui,
 };
 use client::Client;
-use domain::{Revision, State, TaskId, TaskName, TaskStatus};
 use pieces::{Phase, RunStatus};
+use task_model::{Revision, State, TaskId, TaskName, TaskStatus};
 
 use super::{RunProgress, TerminalText};
 use crate::{download::copy_result, problems, wait::find_end};
@@ -123,7 +123,7 @@ fn print_outputs(outputs: &mut File, ui: &mut Ui) -> io::Result<()> {
 
 fn conclude(
     task: &TaskStatus,
-    end: &domain::status::RevisionStatus,
+    end: &task_model::status::RevisionStatus,
     status: Option<RunStatus>,
 ) -> Result<RunStatus, Failure> {
     let hint = format!("see `{{marea}} status {}`", task.name);

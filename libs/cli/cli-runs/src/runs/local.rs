@@ -11,7 +11,6 @@ use cli_base::{
     time::format_age,
     ui::{Ui, escape_controls},
 };
-use domain::RunName;
 use jiff::Timestamp;
 use pieces::{
     IoContext as _, RunStatus,
@@ -19,6 +18,7 @@ use pieces::{
     local::{LocalRuns, RunFolder},
 };
 use serde_json::json;
+use task_model::RunName;
 
 use super::{
     RunProgress, describe_run,

@@ -5,11 +5,11 @@ use std::{io, path::Path};
 use buckets::BucketSaver;
 use cli_base::{CommandResult, failure::Failure, report, shell::quote_path};
 use client::RunOutput;
-use domain::RunName;
 use futures::TryStreamExt as _;
 use pieces::{
     FileSink, Phase, RawText, RunStatus, SaveReport, Saver, format::format_count, results, sources::BucketAddress,
 };
+use task_model::RunName;
 use tokio::task::spawn_blocking;
 use tokio_util::io::{StreamReader, SyncIoBridge};
 

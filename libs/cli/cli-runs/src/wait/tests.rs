@@ -1,5 +1,5 @@
-use domain::{fact::CommandKind, status::Transition};
 use jiff::Timestamp;
+use task_model::{fact::CommandKind, status::Transition};
 
 use super::*;
 

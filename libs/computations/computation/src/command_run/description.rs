@@ -1,7 +1,7 @@
 //! Converts between a request of the HTTP interface and the description of a run.
 
-use domain::TaskName;
 use pieces::{CommandLine, RawText, RunDescription, Source, Work};
+use task_model::TaskName;
 
 use super::CommandRun;
 use crate::FileRole;

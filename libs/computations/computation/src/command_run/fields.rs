@@ -3,7 +3,6 @@
 
 use std::fmt;
 
-use domain::TaskName;
 use pieces::RunOptions;
 use serde::{
     Deserialize, Deserializer,
@@ -12,6 +11,7 @@ use serde::{
         value::{self, MapAccessDeserializer},
     },
 };
+use task_model::TaskName;
 
 use super::CommandRun;
 

@@ -1,11 +1,11 @@
 //! Manifests of a computation that consists of one command: a coordinator, and workers with their scaling rule.
 
-use domain::SourceFile;
 use manifests::{
     annotations::{COMPUTATION, FROM, NEEDS, PRIORITY, QUEUE_LABEL, REPLACE, UPLOAD},
     parse_objects, to_yaml,
 };
 use serde_json::{Value, json};
+use task_model::SourceFile;
 
 use super::{
     DEFAULT_MAX_WORKERS, Installation, RunSpec, placement::list_lost_node_tolerations, resources::read_amount,

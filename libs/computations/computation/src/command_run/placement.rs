@@ -6,9 +6,9 @@ use std::{
     str::FromStr,
 };
 
-use domain::Problem;
 use manifests::annotations::SPOT_LABELS;
 use serde_json::{Value, json};
+use task_model::Problem;
 
 use super::{CommandRun, PROGRAM_FOLDER, RUNNER_FOLDER};
 

@@ -1,7 +1,7 @@
 //! Checks the fields of a computation that consists of one command.
 
-use domain::Problem;
 use pieces::{CommandLine, Origin, Parsed, PieceKind, RawText, Source, Template, sources::BucketAddress};
+use task_model::Problem;
 
 use super::{CommandRun, MAX_CLUSTER_PIECES, MAX_RETRIES};
 use crate::{FileRole, check, upload::is_digest};

@@ -1,7 +1,7 @@
 //! The sizes of workers, and the amounts that a namespace can never give them.
 
-use domain::{Problem, api::PodLimits};
 use schema::quantity::Quantity;
+use task_model::{Problem, api::PodLimits};
 
 use super::CommandRun;
 

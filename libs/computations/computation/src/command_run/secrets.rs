@@ -6,8 +6,8 @@ use std::{
 };
 
 use document::amounts::format_bytes;
-use domain::Problem;
 use serde::{Deserialize, Serialize};
+use task_model::Problem;
 
 use super::CommandRun;
 use crate::check::find_variable_problem;

@@ -1,5 +1,5 @@
-use domain::{Health, ObjectRef, ObjectStatus, api::PodLimits};
 use serde_json::{Value, json};
+use task_model::{Health, ObjectRef, ObjectStatus, api::PodLimits};
 
 use super::{CommandRun, Installation, RunSpec, list_memories, looks_secret, read_run_spec};
 use crate::FileRole;
@@ -191,7 +191,7 @@ fn a_run_says_when_it_has_reserved_far_more_than_it_used() {
     let spec = create_spec(&json!({"cpu": "4", "memory": "8Gi"}), &PodLimits::default());
     let advise = |cpu_seconds, memory_bytes, hours: f64| {
         let status = pieces::RunStatus { done: 9, cpu_seconds, memory_bytes, ..Default::default() };
-        spec.find_waste(&status, domain::api::Reserved { cpu: hours * 4.0, gib: hours * 8.0, gpu: 0.0 })
+        spec.find_waste(&status, task_model::api::Reserved { cpu: hours * 4.0, gib: hours * 8.0, gpu: 0.0 })
     };
     let expected = [
         "the run reserved 4 h 0 min of CPU time and used 50 min 0 s; a lower --cpu would cost less",

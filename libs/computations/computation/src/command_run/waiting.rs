@@ -1,6 +1,6 @@
 //! Says in the words of a run what its pods wait for.
 
-use domain::{Health, ObjectStatus, PodFailure, object::QUEUED};
+use task_model::{Health, ObjectStatus, PodFailure, object::QUEUED};
 
 use super::RunSpec;
 use crate::scaling_rule::name_workers;

@@ -1,11 +1,11 @@
 //! Says when a run has reserved far more than it has used.
 
-use domain::api::Reserved;
 use pieces::{
     RunStatus,
     format::{format_bytes, format_seconds},
 };
 use schema::quantity::Quantity;
+use task_model::api::Reserved;
 
 use super::RunSpec;
 

@@ -6,9 +6,9 @@ use computation::{
     Computation, InputFile, JobStart, Part, PartContainer, is_computation, read_manifests, write_manifests,
     write_next_run,
 };
-use domain::{Problem, SourceFile, TaskId, TaskServer, Tenant, access::Policy};
 use manifests::{Defaults, Rendering, parse_objects, render};
 use serde_json::Value;
+use task_model::{Problem, SourceFile, TaskId, TaskServer, Tenant, access::Policy};
 
 fn computation() -> Computation {
     let json = r#"{

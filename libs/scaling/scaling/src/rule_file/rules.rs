@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use document::{Node, YamlMap, YamlValue};
-use domain::Problem;
+use task_model::Problem;
 
 use super::{
     FileReader,

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use document::{Node, Reader, YamlMap, YamlValue, duration};
-use domain::Problem;
 use serde_json::{Map, Value};
+use task_model::Problem;
 
 use super::{FileReader, names::read_object_name};
 use crate::{

@@ -1,7 +1,7 @@
 //! Reads the sources of a rule file.
 
 use document::{YamlMap, YamlValue, find_nearest};
-use domain::Problem;
+use task_model::Problem;
 
 use super::{
     FileReader,

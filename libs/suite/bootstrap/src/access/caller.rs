@@ -6,9 +6,9 @@ use axum::{
     extract::FromRequestParts,
     http::{StatusCode, header, request::Parts},
 };
-use domain::{Problem, Tenant, TenantName, access::Scope, api::AuditEntry};
 use jiff::Timestamp;
-use records::Records;
+use task_model::{Problem, Tenant, TenantName, access::Scope, api::AuditEntry};
+use task_records::Records;
 
 use super::Access;
 use crate::{HttpError, http::single_header};

@@ -1,12 +1,12 @@
 //! Creates, parses and verifies tokens.
 
-use domain::{
-    Tenant, TenantName,
-    access::{Scope, Token},
-};
 use jiff::Timestamp;
 use sha2::{Digest, Sha256};
 use subtle::ConstantTimeEq;
+use task_model::{
+    Tenant, TenantName,
+    access::{Scope, Token},
+};
 
 use crate::Secret;
 

@@ -10,8 +10,8 @@ use axum::{
     response::{IntoResponse, Response},
     routing::get,
 };
-use domain::access::Scope;
 use serde_json::json;
+use task_model::access::Scope;
 use utoipa_axum::router::OpenApiRouter;
 
 use super::{

@@ -36,7 +36,7 @@ impl Default for BodyLimits {
         // 8 MiB in 2 minutes is 70 kB/s: slow, but faster than attackers that hold memory by sending single bytes.
         let idle = Duration::from_secs(10);
         let total = Duration::from_secs(120);
-        Self { bytes: domain::limits::MAX_BODY_BYTES, idle, total }
+        Self { bytes: task_model::limits::MAX_BODY_BYTES, idle, total }
     }
 }
 

@@ -5,9 +5,9 @@ use axum::{
     http::{HeaderValue, StatusCode, header},
     response::{IntoResponse, Response},
 };
-use domain::{Problem, TaskId, api::ProblemDetails};
 use messaging::{BrokerError, DeadLetterError, PublishError};
-use tasks::FindError;
+use task_history::FindError;
+use task_model::{Problem, TaskId, api::ProblemDetails};
 
 use super::error_codes::is_listed;
 
@@ -69,7 +69,7 @@ impl HttpError {
     /// Adds the problems found: a limited number, errors first.
     #[must_use]
     pub fn with_problems(mut self, errors: Vec<Problem>) -> Self {
-        self.0.errors = domain::problem::limit_problems(errors);
+        self.0.errors = task_model::problem::limit_problems(errors);
         self
     }
 
@@ -127,8 +127,8 @@ impl From<blobs::Error> for HttpError {
     }
 }
 
-impl From<state::Error> for HttpError {
-    fn from(error: state::Error) -> Self {
+impl From<task_states::Error> for HttpError {
+    fn from(error: task_states::Error) -> Self {
         tracing::warn!(error = %error, "request failed: the state store does not answer");
         Self::unavailable("the state store does not answer; try again")
     }

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::api::ProblemDetails;
+use task_model::api::ProblemDetails;
 use utoipa::{
     PartialSchema as _, ToSchema as _,
     openapi::{Content, OpenApi, PathItem, Ref, RefOr, Response},

@@ -7,9 +7,9 @@ use axum::{
     extract::{FromRequest, FromRequestParts, Request},
     http::{HeaderMap, StatusCode, header, request::Parts},
 };
-use domain::Problem;
 use http_body_util::BodyExt;
 use serde::de::DeserializeOwned;
+use task_model::Problem;
 
 use super::{BodyError, HttpError};
 

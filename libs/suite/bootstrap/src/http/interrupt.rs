@@ -6,8 +6,8 @@ use axum::{
     body::Body,
     http::{HeaderMap, header},
 };
-use domain::access::Scope;
 use futures::{StreamExt as _, stream};
+use task_model::access::Scope;
 use tokio_util::sync::CancellationToken;
 
 use crate::Access;

@@ -3,7 +3,7 @@
 
 use std::{error::Error, fmt};
 
-use domain::text::is_disruptive;
+use task_model::text::is_disruptive;
 use tracing::field::{Field, Visit};
 use tracing_subscriber::{
     field::{RecordFields, VisitOutput as _},

@@ -23,15 +23,15 @@ use bootstrap::{
     http::{App, BODIES_IN_FLIGHT_BYTES, BodyLimits, Guard, Limits, Server, read_body},
     telemetry,
 };
-use domain::Tenant;
 use embedded::Database;
 use futures::{StreamExt as _, stream};
 use hyper_util::rt::TokioExecutor;
 use messaging::embedded::EmbeddedBus;
-use records::Records;
 use reqwest::Client;
 use serde_json::Value;
-use state::embedded::EmbeddedStateStore;
+use task_model::Tenant;
+use task_records::Records;
+use task_states::embedded::EmbeddedStateStore;
 use tokio::{
     net::{TcpListener, TcpStream},
     sync::{Notify, Semaphore},

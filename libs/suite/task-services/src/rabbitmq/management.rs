@@ -2,11 +2,11 @@
 
 use std::{io, time::Duration};
 
-use domain::TaskServer;
 use http::StatusCode;
 use reqwest::{Client, RequestBuilder, Response, redirect::Policy};
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::Value;
+use task_model::TaskServer;
 use tls::CertificateFiles;
 use url::Url;
 

@@ -1,7 +1,7 @@
 //! Deletes the keys of a task.
 
 use ::redis::cmd;
-use domain::TaskId;
+use task_model::TaskId;
 
 use super::node::ClusterNode;
 use crate::{Error, account::account_name};

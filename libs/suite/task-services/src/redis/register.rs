@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 
 use ::redis::{Cmd, FromRedisValue, cmd};
-use domain::TaskId;
 use jiff::{SignedDuration, Timestamp};
+use task_model::TaskId;
 
 use super::{admin_client::AdminClient, node::ClusterNode, users::UserList};
 use crate::Error;

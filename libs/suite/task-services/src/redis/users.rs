@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, HashMap};
 
 use ::redis::{Value, cmd, from_redis_value};
-use domain::TaskId;
 use sha2::{Digest, Sha256};
+use task_model::TaskId;
 
 use super::{commands::CommandRules, failed, node::ClusterNode};
 use crate::{

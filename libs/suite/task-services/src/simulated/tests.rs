@@ -1,6 +1,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::{TaskId, TaskServer};
+use task_model::{TaskId, TaskServer};
 
 use crate::{Limits, TaskServers};
 

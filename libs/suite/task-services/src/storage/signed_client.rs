@@ -49,7 +49,7 @@ impl SignedClient {
         AwsAuthorizer::new(&self.credential, service, region).try_authorize(&mut signed, None).map_err(failed)?;
         let (parts, _) = signed.into_parts();
         let host = parts.uri.authority().map(ToString::to_string).unwrap_or_default();
-        let fail = |error: reqwest::Error| Error::from_http(domain::TaskServer::Storage, &host, &error);
+        let fail = |error: reqwest::Error| Error::from_http(task_model::TaskServer::Storage, &host, &error);
         let request = reqwest::Request::try_from(Request::from_parts(parts, body)).map_err(fail)?;
         self.http.execute(request).await.map_err(fail)
     }

@@ -2,7 +2,7 @@
 
 use std::fs::read_to_string;
 
-use domain::{TaskId, TaskServer};
+use task_model::{TaskId, TaskServer};
 use task_services::{RabbitMqSettings, RedisSettings, Settings};
 use testkit::{RabbitMq, RedisServer, TlsFiles};
 

@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use domain::{TaskId, TaskServer};
 use object_store::ObjectStoreExt;
+use task_model::{TaskId, TaskServer};
 use task_services::{RabbitMqSettings, Settings, TaskServers};
 use testkit::{Gateway, RabbitMq, RedisCluster, S3, http, until};
 

@@ -1,12 +1,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::TaskServer;
 use lapin::{
     BasicProperties, Channel, Confirmation, Connection, ConnectionProperties,
     options::{BasicGetOptions, BasicPublishOptions, ConfirmSelectOptions, QueueDeclareOptions},
     types::FieldTable,
 };
 use serde_json::Value;
+use task_model::TaskServer;
 use task_services::{RabbitMqSettings, Settings, TaskServers};
 use testkit::{Gateway, RabbitMq, http};
 

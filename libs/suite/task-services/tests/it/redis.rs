@@ -1,7 +1,7 @@
 use std::collections::BTreeMap;
 
-use domain::TaskServer;
 use redis::{Client, RedisError, Script, Value, aio::MultiplexedConnection, cmd};
+use task_model::TaskServer;
 use task_services::{Error, Settings, TaskServers};
 use testkit::RedisCluster;
 

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use domain::TaskServer;
+use task_model::TaskServer;
 use testkit::{RedisCluster, until};
 
 use crate::{

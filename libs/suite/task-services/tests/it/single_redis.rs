@@ -1,7 +1,7 @@
 //! A Redis without a cluster, which has several databases.
 
-use domain::TaskServer;
 use redis::{Client, aio::MultiplexedConnection, cmd};
+use task_model::TaskServer;
 use task_services::{RedisSettings, Settings, TaskServers};
 use testkit::RedisServer;
 

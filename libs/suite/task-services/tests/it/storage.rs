@@ -5,13 +5,13 @@ use std::{
     time::SystemTime,
 };
 
-use domain::TaskServer;
 use futures::{StreamExt, TryStreamExt, stream};
 use object_store::{
     MultipartUpload, ObjectStore, ObjectStoreExt,
     aws::{AmazonS3, AmazonS3Builder},
     path::Path,
 };
+use task_model::TaskServer;
 use task_services::{Settings, TaskServers};
 use testkit::S3;
 
@@ -157,7 +157,7 @@ async fn a_warning_says_that_tasks_share_credentials_without_an_iam_service() {
     let Some(s3) = S3::start().await else { return };
     let storage = Some(storage_settings(&s3, None));
     let services = connect(Settings { storage, ..Settings::default() });
-    let provided = provide(&services, domain::TaskId::new(), TaskServer::Storage, 1, &BTreeMap::new()).await;
+    let provided = provide(&services, task_model::TaskId::new(), TaskServer::Storage, 1, &BTreeMap::new()).await;
     assert_eq!(provided.warnings[0].code, "shared_storage_credentials");
     assert_eq!(provided.variables["AWS_ACCESS_KEY_ID"], s3.key());
 }

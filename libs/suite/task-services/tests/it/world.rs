@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::{Revision, TaskId, TaskServer};
+use task_model::{Revision, TaskId, TaskServer};
 use task_services::{Limits, RabbitMqSettings, RedisSettings, ServerAccess, Settings, StorageSettings, TaskServers};
 use testkit::{RabbitMq, RedisCluster, S3};
 

@@ -4,7 +4,7 @@ use serde_json::json;
 use super::*;
 
 fn read_back(text: &str) -> Value {
-    let file = domain::SourceFile { name: "t.yaml".into(), content: text.into() };
+    let file = task_model::SourceFile { name: "t.yaml".into(), content: text.into() };
     let parsed = crate::parse_objects(&file);
     assert!(parsed.is_complete, "{text}");
     parsed.objects.into_iter().next().unwrap_or(Value::Null)

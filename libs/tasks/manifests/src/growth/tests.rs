@@ -1,5 +1,5 @@
-use domain::{ExtraKind, record::RenderedObject};
 use serde_json::json;
+use task_model::{ExtraKind, record::RenderedObject};
 
 use super::*;
 use crate::annotations::ROLE;

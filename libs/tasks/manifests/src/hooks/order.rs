@@ -2,10 +2,10 @@
 
 use std::collections::{HashMap, HashSet};
 
-use domain::{SourceFile, Tenant};
 use schema::kinds::Kind;
 use schema::kinds::PodMode;
 use serde_json::Value;
+use task_model::{SourceFile, Tenant};
 
 use super::hook::{ARGO_WAVE, HELM_WEIGHT, Hook, Occasion, Phase};
 use crate::{

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeSet;
 
-use domain::TaskServer;
 use jiff::SignedDuration;
 use schema::kinds::{AllowedKind, Kind};
+use task_model::TaskServer;
 
 use crate::{field::Field, object::Object, report::Report};
 
@@ -194,8 +194,8 @@ fn check_annotation(kind: &AllowedKind, key: &str, field: &Field<'_>, report: &m
         DEPENDS_ON => parse_dependencies(text).is_none().then_some("Kind/name of other objects, separated by commas"),
         COMPUTATION => (!matches!(text, "programs" | "command")).then_some("programs or command"),
         UPLOAD => (text.len() != 64 || !text.bytes().all(|b| b.is_ascii_hexdigit())).then_some("the id of an upload"),
-        FROM => text.parse::<domain::TaskId>().is_err().then_some("the id of a task"),
-        PRIORITY => domain::api::Priority::parse(text).is_none().then_some("low, normal or high"),
+        FROM => text.parse::<task_model::TaskId>().is_err().then_some("the id of a task"),
+        PRIORITY => task_model::api::Priority::parse(text).is_none().then_some("low, normal or high"),
         _ => (text != "keep").then_some("keep"),
     };
     if let Some(expected) = expected {

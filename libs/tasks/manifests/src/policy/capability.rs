@@ -1,6 +1,6 @@
 //! Rejects uses of permissions that the tenant has not been granted.
 
-use domain::{Tenant, access::Capability};
+use task_model::{Tenant, access::Capability};
 
 use crate::{field::Field, report::Report};
 

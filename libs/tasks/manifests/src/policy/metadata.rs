@@ -1,7 +1,7 @@
 //! Checks metadata: ownership, finalizers, namespace and reserved names.
 
-use domain::{TaskId, Tenant};
 use schema::kinds::Kind;
+use task_model::{TaskId, Tenant};
 
 use super::annotations;
 use crate::{

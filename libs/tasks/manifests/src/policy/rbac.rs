@@ -1,6 +1,6 @@
 //! RBAC: restricts the permissions that Roles grant and the subjects that RoleBindings name.
 
-use domain::Tenant;
+use task_model::Tenant;
 
 use crate::{field::Field, names, namespaces::describe_foreign_namespace, report::Report};
 

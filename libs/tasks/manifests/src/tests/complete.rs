@@ -1,5 +1,5 @@
-use domain::access::Policy;
 use serde_json::json;
+use task_model::access::Policy;
 
 use super::*;
 use crate::{REDACTED, redact, redact_source};

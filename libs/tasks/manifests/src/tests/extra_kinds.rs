@@ -1,7 +1,7 @@
 //! Tests of kinds that an administrator allowed a tenant.
 
-use domain::{ExtraKind, access::Policy};
 use serde_json::json;
+use task_model::{ExtraKind, access::Policy};
 
 use super::*;
 use crate::check_rendered;

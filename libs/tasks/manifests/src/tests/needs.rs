@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use domain::{TaskServer, credentials_secret_name};
 use serde_json::json;
+use task_model::{TaskServer, credentials_secret_name};
 
 use super::*;
 

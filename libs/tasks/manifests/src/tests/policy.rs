@@ -1,4 +1,4 @@
-use domain::access::{Capability, Policy};
+use task_model::access::{Capability, Policy};
 
 use super::*;
 
@@ -190,7 +190,7 @@ fn objects_outside_the_tenants_namespaces_are_rejected() {
 fn the_names_of_a_tasks_parent_and_credentials_are_reserved() {
     let named = |kind: &str, name: &str| format!("apiVersion: v1\nkind: {kind}\nmetadata: {{name: {name}}}\n");
     let parent = "marea-01a2020c-26b9-723a-a9a1-9c7ef743ee9f";
-    let credentials = domain::credentials_secret_name(task());
+    let credentials = task_model::credentials_secret_name(task());
     for (kind, name) in [("ConfigMap", parent), ("Secret", credentials.as_str())] {
         assert_eq!(errors(&named(kind, name)), ["3 metadata.name reserved_name"], "{kind} {name}");
     }

@@ -1,6 +1,6 @@
 //! Tests of rendered revisions whose tenant has changed since.
 
-use domain::access::{Capability, Policy};
+use task_model::access::{Capability, Policy};
 
 use super::*;
 use crate::check_rendered;

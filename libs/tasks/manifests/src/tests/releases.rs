@@ -1,5 +1,5 @@
-use domain::api::ContainerImage;
 use serde_json::json;
+use task_model::api::ContainerImage;
 
 use super::{errors, file, rendering};
 use crate::{find_keep_annotation, replace_images};

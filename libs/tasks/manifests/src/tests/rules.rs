@@ -1,6 +1,6 @@
 //! Tests of values that the API server accepts or refuses.
 
-use domain::access::Capability;
+use task_model::access::Capability;
 
 use super::*;
 

@@ -74,7 +74,7 @@ fn a_worker_that_the_task_s_own_rules_scale_gets_no_autoscaler() {
 #[test]
 fn a_worker_that_keda_scales_gets_no_autoscaler() {
     let (name, api_versions) = ("scaledobjects.keda.sh".parse().unwrap(), vec!["keda.sh/v1alpha1".to_owned()]);
-    let kind = domain::ExtraKind { name, kind: "ScaledObject".to_owned(), api_versions };
+    let kind = task_model::ExtraKind { name, kind: "ScaledObject".to_owned(), api_versions };
     let tenant = Tenant { extra_kinds: vec![kind], ..Tenant::local() };
     for (target, expected) in [
         ("name: worker", "Deployment ScaledObject"),

@@ -2,8 +2,8 @@
 
 use std::collections::HashMap;
 
-use domain::{Problem, limits};
 use granit_parser::{Event, ScalarStyle, Span, Tag as ParsedTag};
+use task_model::{Problem, limits};
 
 use super::{
     ParseBudget, Stop,

@@ -1,8 +1,8 @@
 //! Names the invisible characters that break a manifest or change its meaning.
 
 use document::{StrayCharacter, find_invisible_cause, find_stray_character};
-use domain::Problem;
 use granit_parser::Parser;
+use task_model::Problem;
 
 use super::{new_position, parser_options};
 use crate::{node::Position, report::Report};

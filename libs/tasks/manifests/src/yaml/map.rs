@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use domain::Problem;
+use task_model::Problem;
 
 use crate::node::{Data, MapEntry, Position, YamlNode};
 

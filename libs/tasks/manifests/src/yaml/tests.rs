@@ -1,8 +1,8 @@
 use std::time::{Duration, Instant};
 
-use domain::SourceFile;
 use proptest::prelude::*;
 use serde_json::Value;
+use task_model::SourceFile;
 
 use super::*;
 

@@ -8,8 +8,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use domain::{Problem, SourceFile, TaskId, Tenant};
 use manifests::{Defaults, Rendering, render};
+use task_model::{Problem, SourceFile, TaskId, Tenant};
 use testkit::{corpus, workspace};
 use uuid::Uuid;
 

@@ -2,9 +2,9 @@
 
 use std::{fs, path::Path};
 
-use domain::SourceFile;
 use schema::kinds::ALLOWED_KINDS;
 use serde_json::Value;
+use task_model::SourceFile;
 
 fn read_file(path: &str) -> String {
     fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("../../..").join(path)).expect("the file is there")

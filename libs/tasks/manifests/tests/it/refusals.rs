@@ -1,8 +1,8 @@
 //! Tests that Marea refuses the same manifests as a real API server. Each refused manifest has a similar one that both
 //! accept, so that a rule that is too strict fails, too.
 
-use domain::{SourceFile, TaskId, Tenant, access::Capability};
 use manifests::{Defaults, render};
+use task_model::{SourceFile, TaskId, Tenant, access::Capability};
 use uuid::Uuid;
 
 use super::dry_run;

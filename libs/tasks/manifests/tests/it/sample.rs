@@ -2,8 +2,8 @@
 
 use std::{fs, path::Path, time::Instant};
 
-use domain::{SourceFile, TaskId, Tenant, access::Policy};
 use manifests::{Defaults, ParsedObjects, Rendering, check_syntax, parse_objects, render, to_yaml};
+use task_model::{SourceFile, TaskId, Tenant, access::Policy};
 use uuid::Uuid;
 
 fn sample() -> Vec<SourceFile> {

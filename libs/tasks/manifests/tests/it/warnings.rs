@@ -1,7 +1,7 @@
 //! Tests of warnings about accepted manifests, compared with those of a real API server.
 
-use domain::{Problem, SourceFile, TaskId, Tenant};
 use manifests::{Defaults, render};
+use task_model::{Problem, SourceFile, TaskId, Tenant};
 use uuid::Uuid;
 
 use super::dry_run;

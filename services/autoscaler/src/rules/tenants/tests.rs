@@ -3,7 +3,7 @@ use std::sync::Arc;
 use blobs::{Blobs as _, embedded::EmbeddedBlobs};
 use bootstrap::Access;
 use embedded::Database;
-use records::Records;
+use task_records::Records;
 
 use super::*;
 

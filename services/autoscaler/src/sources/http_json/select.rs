@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use domain::Problem;
 use jiff::Timestamp;
 use jsonpath_rust::{JsonPath, parser::parse_json_path};
 use scaling::catalog::INVALID_SETTING;
 use serde_json::Value;
+use task_model::Problem;
 
 use crate::sources::{
     PodValues, SourceError,

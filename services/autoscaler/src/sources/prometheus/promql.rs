@@ -5,9 +5,9 @@
 
 use std::{str::Chars, thread, time::Duration};
 
-use domain::Problem;
 use promql_parser::parser::{self, value::ValueType};
 use scaling::catalog::INVALID_SETTING;
+use task_model::Problem;
 
 #[cfg(test)]
 mod tests;

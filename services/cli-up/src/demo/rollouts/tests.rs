@@ -1,4 +1,4 @@
-use releases::{BoardClock, EnvironmentView, RowInput, ServiceHistory, ServiceSummary, build_row};
+use version_board::{BoardClock, EnvironmentView, RowInput, ServiceHistory, ServiceSummary, build_row};
 
 use super::*;
 

@@ -1,6 +1,6 @@
 use std::sync::Arc;
 
-use domain::{TaskId, api::Reserved};
+use task_model::{TaskId, api::Reserved};
 
 use super::*;
 

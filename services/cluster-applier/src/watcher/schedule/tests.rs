@@ -1,6 +1,6 @@
 use std::time::Duration;
 
-use domain::{TaskId, TaskKey};
+use task_model::{TaskId, TaskKey};
 use tokio::time::Instant;
 
 use super::{CHECK_PAUSE, CheckResult, GATHER_TIME, MAX_PAUSE, Schedule};

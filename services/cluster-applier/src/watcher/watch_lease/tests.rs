@@ -1,7 +1,7 @@
 use std::sync::Arc;
 
 use embedded::Database;
-use state::embedded::EmbeddedStateStore;
+use task_states::embedded::EmbeddedStateStore;
 use tokio::task::JoinHandle;
 
 use super::*;

@@ -9,17 +9,17 @@ use std::{
 use axum::body::Body;
 use bootstrap::Context;
 use cluster_applier::Clusters;
-use domain::{
+use http::{Method, Request};
+use messaging::{Delivery, topology::YAML_MANAGER};
+use serde_json::{Value, json};
+use task_history::History;
+use task_model::{
     Action, Command, OnFailure, Options, Outcome, Problem, Revision, SourceFile, TaskId, TaskKey, Tenant,
     record::Ending,
     status::compute_status,
     trial::{APPROVAL_NOTE, TRIAL_NOTE, TrialStep},
     undo,
 };
-use http::{Method, Request};
-use messaging::{Delivery, topology::YAML_MANAGER};
-use serde_json::{Value, json};
-use tasks::History;
 use tower::ServiceExt as _;
 
 use super::{
@@ -128,7 +128,8 @@ impl Player {
         }
         self.pass_time(PAUSE).await;
         let model = self.backend.model.lock();
-        let own = model.objects.values().filter(|object| object["metadata"]["labels"][cluster::TASK_LABEL].is_string());
+        let own =
+            model.objects.values().filter(|object| object["metadata"]["labels"][apply_engine::TASK_LABEL].is_string());
         let lasting = own.filter(|object| !["Pod", "ReplicaSet", "Job"].contains(&text(&object["kind"])));
         let names = lasting.map(|object| name_object(object)).filter(|name| !name.contains("/marea-"));
         self.trace.lines.push(names.collect::<Vec<_>>().join(" "));
@@ -356,11 +357,11 @@ impl Player {
             idempotency: None,
         };
         assert!(self.context.records.create_command(&command).await.unwrap());
-        tasks::publish_command(&*self.context.bus, &command).await.unwrap();
+        task_history::publish_command(&*self.context.bus, &command).await.unwrap();
     }
 
     async fn read_trial_step(&self) -> Option<TrialStep> {
-        let trial: Option<cluster::Trial> =
+        let trial: Option<apply_engine::Trial> =
             self.context.records.read_note(&self.key, self.latest(), TRIAL_NOTE).await.unwrap();
         trial.filter(|trial| trial.is_applied).map(|trial| trial.step)
     }

@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use domain::trial::TrialStep;
 use proptest::{collection::vec, option::weighted, prelude::*, sample::select};
+use task_model::trial::TrialStep;
 
 use super::application::{Application, Change, Fault, Hook, Origin, Rollout};
 

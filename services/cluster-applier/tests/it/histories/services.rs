@@ -8,13 +8,12 @@ use std::{
     },
 };
 
+use apply_engine::{Engine, Limits};
 use async_trait::async_trait;
 use blobs::{BlobEntry, Blobs};
 use bootstrap::{Access, Context};
 use bytes::Bytes;
-use cluster::{Engine, Limits};
 use cluster_applier::Clusters;
-use domain::{Fact, Tenant};
 use jiff::Timestamp;
 use kube::{Client, client::Body};
 use messaging::{
@@ -22,8 +21,9 @@ use messaging::{
     topology::{CLUSTER_APPLIER, QueueSet, YAML_MANAGER},
 };
 use parking_lot::Mutex;
-use state::embedded::EmbeddedStateStore;
+use task_model::{Fact, Tenant};
 use task_services::TaskServers;
+use task_states::embedded::EmbeddedStateStore;
 use tokio::{sync::Notify, time::Instant};
 use tokio_util::sync::CancellationToken;
 
@@ -79,7 +79,7 @@ impl Stores {
 
     /// Starts both services without any memory of earlier processes, or of their leases.
     pub async fn start_services(self: &Arc<Self>, backend: &Backend) -> (Context, Clusters) {
-        let records = records::Records::new(self.clone());
+        let records = task_records::Records::new(self.clone());
         let states = EmbeddedStateStore::open(embedded::Database::open_temporary().unwrap()).await.unwrap();
         let access = Access::allow_local(records.clone(), Tenant::local());
         let mut context = Context::new("histories", self.clone(), records, Arc::new(states), access);

@@ -5,8 +5,8 @@ use axum::{
     http::{HeaderMap, Uri},
     response::{IntoResponse as _, Response},
 };
-use domain::Problem;
 use serde::Deserialize;
+use task_model::Problem;
 
 use super::{downloads::send_table, manage::show_with_problems, parse_number};
 use crate::{

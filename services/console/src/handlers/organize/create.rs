@@ -13,9 +13,9 @@ use contests::{
     gate::{ContestState, POSTPONEMENT},
     templates::{Template, TemplateAnswers},
 };
-use domain::Problem;
 use jiff::Timestamp;
 use maud::Markup;
+use task_model::Problem;
 
 use super::{
     explain_failure,

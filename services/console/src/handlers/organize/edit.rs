@@ -8,8 +8,8 @@ use axum::{
 };
 use client::{ContestSource, PutContestOptions};
 use contests::Definition;
-use domain::Problem;
 use maud::Markup;
+use task_model::Problem;
 
 use super::{explain_failure, split_lines};
 use crate::{

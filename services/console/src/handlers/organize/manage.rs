@@ -10,10 +10,10 @@ use axum::{
 };
 use client::{Client, Error};
 use contests::Gate;
-use domain::Problem;
 use jiff::{SignedDuration, Timestamp};
 use maud::Markup;
 use serde::Deserialize;
+use task_model::Problem;
 
 use super::parse_number;
 use crate::{

@@ -7,9 +7,9 @@ use axum::{
     response::{IntoResponse as _, Redirect, Response},
 };
 use contests::Definition;
-use domain::Problem;
 use maud::Markup;
 use serde::Deserialize;
+use task_model::Problem;
 
 use crate::{
     error::PageError,

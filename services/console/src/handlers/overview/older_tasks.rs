@@ -3,11 +3,11 @@
 use std::{collections::HashMap, sync::Arc, time::Duration};
 
 use client::{Client, TaskFilter};
-use domain::{State, TaskStatus, TenantName};
 use futures::{
     FutureExt as _,
     future::{BoxFuture, Shared},
 };
+use task_model::{State, TaskStatus, TenantName};
 use tokio::{
     sync::Mutex,
     time::{Instant, timeout_at},

@@ -7,8 +7,8 @@ use axum::{
 };
 use client::{AttachedFile, Client, Error, RevisionOptions, SentRun};
 use computation::{CommandRun, DEFAULT_MAX_WORKERS, FileRole, SecretValues, Workers, read_run_spec};
-use domain::{Problem, TaskId, TaskName, limits::MAX_BODY_BYTES};
 use pieces::{Parsed, RunOptions};
+use task_model::{Problem, TaskId, TaskName, limits::MAX_BODY_BYTES};
 use uuid::Uuid;
 
 use super::{FormQuery, accept_value, explain_taken_name, read_number, read_parts, read_settings};

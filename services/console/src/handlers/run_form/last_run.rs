@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use client::{Client, Error, TaskFilter};
 use computation::{Computation, DEFAULT_RETRIES, InputFile, Part, join_arguments, read_manifests};
-use domain::{TaskId, TaskName};
+use task_model::{TaskId, TaskName};
 
 use crate::page::{self, LastRun, RunForm};
 

@@ -1,7 +1,7 @@
 //! Manifests of a task's last revision, with which the form for the next one begins.
 
 use client::Client;
-use domain::SourceFile;
+use task_model::SourceFile;
 
 #[cfg(test)]
 mod tests;

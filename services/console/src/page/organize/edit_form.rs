@@ -1,8 +1,8 @@
 //! The form that changes the question and the choices of a contest.
 
 use contests::{Definition, definition::BallotField};
-use domain::Problem;
 use maud::{Markup, html};
+use task_model::Problem;
 
 use super::{
     fields::{Field, render_summary},

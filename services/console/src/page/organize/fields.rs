@@ -1,7 +1,7 @@
 //! Fields of the organizer's forms, each with its label, its hint and its problems.
 
-use domain::Problem;
 use maud::{Markup, html};
+use task_model::Problem;
 
 use crate::page::{format_count, message::render_message};
 

@@ -1,8 +1,8 @@
 //! The form that takes a contest file.
 
 use contests::Definition;
-use domain::Problem;
 use maud::{Markup, html};
+use task_model::Problem;
 
 use super::{FILE_PATH, NEW_PATH, manage_path, render_page};
 use crate::page::{format_count, render_problems};

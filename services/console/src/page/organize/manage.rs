@@ -1,8 +1,8 @@
 //! The page that manages a contest. It shows no standings, because its reader may be connected to a projector.
 
 use contests::{Definition, Round, definition::VoterProof};
-use domain::Problem;
 use maud::{Markup, html};
+use task_model::Problem;
 
 use super::{
     FILE_PATH, MAX_EXPORTED_CODES, MAX_PRINTED_CODES, ManagedContest, fields::render_summary, find_choice_field,

@@ -4,9 +4,9 @@ use contests::{
     definition::{Visibility, VoterProof},
     templates::Template,
 };
-use domain::Problem;
 use maud::{Markup, html};
 use serde::Deserialize;
+use task_model::Problem;
 
 use super::{
     FILE_PATH, NEW_PATH, PREVIEW_PATH,

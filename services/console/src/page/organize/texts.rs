@@ -1,8 +1,8 @@
 //! Texts that people have typed, with the buttons that remove and rename them.
 
 use contests::{Definition, Standings, definition::BallotField};
-use domain::Problem;
 use maud::{Markup, html};
+use task_model::Problem;
 
 use super::{fields::render_summary, manage_path, render_page};
 use crate::page::{

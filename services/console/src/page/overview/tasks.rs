@@ -2,9 +2,9 @@
 
 use client::TaskPage;
 use document::amounts::format_phrase;
-use domain::{State, TaskStatus};
 use jiff::Timestamp;
 use maud::{Markup, html};
+use task_model::{State, TaskStatus};
 
 use crate::page::{reason::needs_attention, render_task_state, task_list};
 

@@ -1,7 +1,7 @@
 //! Versions on the overview: environments that are behind or have problems.
 
 use maud::{Markup, html};
-use releases::{Name, VersionBoard, VersionCell};
+use version_board::{Name, VersionBoard, VersionCell};
 
 use crate::page::format_count;
 

@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use maud::{Markup, html};
-use releases::{CellState, Name, VersionCell};
+use version_board::{CellState, Name, VersionCell};
 
 use crate::time::render_age;
 

@@ -3,7 +3,7 @@
 use client::{ServiceVersions, ServiceWorkload};
 use jiff::Timestamp;
 use maud::{Markup, html};
-use releases::{DeployedRelease, EnvironmentColumn, ReportSource};
+use version_board::{DeployedRelease, EnvironmentColumn, ReportSource};
 
 use super::{
     PATH, REFRESH,

@@ -1,4 +1,4 @@
-use domain::Problem;
+use task_model::Problem;
 
 use super::*;
 

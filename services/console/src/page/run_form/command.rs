@@ -1,8 +1,8 @@
 //! The form that runs one command for each piece, on the cluster.
 
 use document::amounts::format_bytes;
-use domain::limits::MAX_BODY_BYTES;
 use maud::{Markup, html};
+use task_model::limits::MAX_BODY_BYTES;
 
 use super::{
     PATH, RunForm,

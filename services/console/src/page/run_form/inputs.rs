@@ -1,6 +1,6 @@
 //! Inputs of the form that runs a computation.
 
-use domain::{Problem, TaskServer};
+use task_model::{Problem, TaskServer};
 
 /// Input for one line of text.
 pub struct TextInput {

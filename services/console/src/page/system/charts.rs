@@ -2,11 +2,11 @@
 //! them.
 
 use document::amounts::format_count;
-use flow::{
+use maud::{Markup, html};
+use system_report::{
     api::{Flow, FlowHistory, FlowOrigin, RuleFlow, ScalingHistory, ServiceFlow, ServiceScaling},
     parts::OTHER_SERVICES,
 };
-use maud::{Markup, html};
 
 use super::{
     chart::{LineKind, Times},

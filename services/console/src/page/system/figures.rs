@@ -1,8 +1,8 @@
 //! Formats figures that may be unknown.
 
 use document::amounts::format_number;
-use flow::api::Flow;
 use maud::{Markup, html};
+use system_report::api::Flow;
 
 /// Formats a value with as many decimals as tell it from zero: `0`, `0.02`, `3.4`, `1,250`.
 pub fn format_value(value: f64) -> String {

@@ -1,10 +1,10 @@
 //! Draws the services in the order in which work passes them, with the queues between them, and lists the stores.
 
-use flow::{
+use maud::{Markup, html};
+use system_report::{
     api::{Flow, FlowOrigin, ServiceFlow, StoreFlow},
     parts::{DEAD_LETTERS, KUBERNETES, MONGODB, OBJECT_STORAGE, REDIS},
 };
-use maud::{Markup, html};
 
 use super::{
     charts::render_ballots,

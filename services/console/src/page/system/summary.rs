@@ -1,10 +1,10 @@
 //! The small form of the page `/system`, with which the overview begins.
 
-use flow::{
+use maud::{Markup, html};
+use system_report::{
     api::{Flow, ServiceFlow},
     parts::PIPELINE_SERVICES,
 };
-use maud::{Markup, html};
 
 use super::{
     LONGEST_PERIOD, PERIODS,

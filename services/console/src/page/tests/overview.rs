@@ -1,8 +1,8 @@
 use ::contests::gate::ContestState;
 use client::{Contest, ScalingOverview, TaskPage};
-use domain::{Health, Problem, State};
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use task_model::{Health, Problem, State};
 
 use super::{EVIL, object, status};
 use crate::page::{
@@ -115,7 +115,7 @@ fn tasks_that_need_attention_come_first_and_deleted_ones_last() {
 fn a_task_with_a_broken_image_needs_attention_before_it_fails() {
     let mut broken = status("");
     broken.objects = vec![object("web", Health::Progressing, "ready 0/1")];
-    let page = |task: &domain::TaskStatus| {
+    let page = |task: &task_model::TaskStatus| {
         let tasks = Ok(TaskPage { tasks: vec![task.clone()], next: None });
         overview(&Overview { tasks, ..example() }, None).into_string()
     };

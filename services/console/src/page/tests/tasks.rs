@@ -1,10 +1,10 @@
 use client::{ObjectPods, PodStatus};
-use domain::{
+use jiff::Timestamp;
+use serde_json::json;
+use task_model::{
     Health, Problem, Rendered, State, TaskId, TaskStatus, fact::CommandKind, record::RenderedObject,
     status::RevisionStatus,
 };
-use jiff::Timestamp;
-use serde_json::json;
 
 use super::{EVIL, object, rendered, status};
 use crate::page::{

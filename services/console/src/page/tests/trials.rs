@@ -1,5 +1,5 @@
-use domain::{Health, ObjectStatus, Problem, State, TaskStatus, trial::TrialStep};
 use jiff::Timestamp;
+use task_model::{Health, ObjectStatus, Problem, State, TaskStatus, trial::TrialStep};
 
 use super::{object, status};
 use crate::page::{ObjectChoice, TaskDetails, UploadForm, confirm_revert, task_live, upload};

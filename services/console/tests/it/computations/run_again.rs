@@ -10,9 +10,9 @@ use axum::{
     routing::{get, post, put},
 };
 use computation::{Computation, InputFile, write_manifests};
-use domain::{SourceFile, State, TaskId, TaskStatus};
 use reqwest::multipart::Form;
 use serde_json::json;
+use task_model::{SourceFile, State, TaskId, TaskStatus};
 use tokio_util::sync::CancellationToken;
 
 use super::{FORM, find_problems, send};

@@ -1,9 +1,9 @@
 //! An organizer in a world that requires tokens.
 
 use bootstrap::{Access, Secret, issue_token};
-use domain::{Tenant, access::Scope};
-use records::Records;
 use reqwest::{Response, StatusCode};
+use task_model::{Tenant, access::Scope};
+use task_records::Records;
 
 use super::world::{LONG, World};
 use crate::pages::header;

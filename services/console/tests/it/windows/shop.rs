@@ -14,11 +14,11 @@ use axum::{
     response::{IntoResponse as _, Response},
     routing::get,
 };
-use domain::{
-    Fact, FactBody, Health, ObjectRef, ObjectStatus, Problem, TaskStatus, fact::CommandKind, status::compute_status,
-};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
+use task_model::{
+    Fact, FactBody, Health, ObjectRef, ObjectStatus, Problem, TaskStatus, fact::CommandKind, status::compute_status,
+};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 

@@ -3,12 +3,12 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use client::{Form, RevisionOptions, Upload};
-use domain::{Health, OnFailure, State};
 use kube::{
     Api,
     api::{DynamicObject, ListParams},
     core::{ApiResource, GroupVersionKind},
 };
+use task_model::{Health, OnFailure, State};
 use testkit::{Otlp, Span, until};
 
 use super::{
@@ -115,7 +115,7 @@ fn worker_with_other_selector() -> String {
     worker("worker").content.replace("app: worker}", "app: other}")
 }
 
-async fn replace_files(line: &Platform, task: &str, files: Vec<domain::SourceFile>, on_failure: OnFailure) {
+async fn replace_files(line: &Platform, task: &str, files: Vec<task_model::SourceFile>, on_failure: OnFailure) {
     let options = RevisionOptions { on_failure: Some(on_failure), ..RevisionOptions::default() };
     let upload = Upload { files, options, ..Upload::default() };
     line.client.replace_task(task, &upload).await.expect("the revision is taken");

@@ -1,6 +1,6 @@
 //! Manifests that the tests upload.
 
-use domain::SourceFile;
+use task_model::SourceFile;
 
 /// Returns a file.
 pub fn file(name: &str, content: impl Into<String>) -> SourceFile {

@@ -3,7 +3,7 @@
 use std::{collections::BTreeMap, path::Path, process::Command, time::Duration};
 
 use client::{Client, TokenRequest, Upload};
-use domain::{
+use task_model::{
     Revision, SourceFile, State, TaskStatus, Tenant,
     access::{Policy, Scope},
 };

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use domain::State;
 use serde_json::Value;
+use task_model::State;
 use testkit::{http, until};
 
 use super::{manifests::config, platform::Platform};

@@ -31,7 +31,7 @@ const STEPS: [(&str, &str, &[&str]); 3] = [
 /// Runs a command on the cluster, and kills a worker or deletes its pod at a random point.
 async fn run_with_kill(user: &User<'_>, name: &str, options: &str, texts: &[&str]) -> Ran {
     let run = user.start(&format!("run {name} {options} --image {PYTHON_IMAGE} --workers 2"), texts);
-    let task = domain::RunName::translate(name);
+    let task = task_model::RunName::translate(name);
     let (done, deletes) = (rand::rng().random_range(1..12), rand::rng().random_bool(0.3));
     println!("{name}: a kill after {done} pieces; of the pod: {deletes}");
     user.await_done_pieces(&task, done).await;
@@ -63,7 +63,7 @@ pub async fn a_pipeline_of_all_forms_equals_the_local_one(user: &User<'_>) {
         cells.flatten().map(|(_, cell)| cell.to_owned()).collect::<Vec<_>>()
     };
     assert_eq!(table("").await, table(" --local").await);
-    let page = user.read_page(&format!("/tasks/{}", domain::RunName::translate("call.2"))).await;
+    let page = user.read_page(&format!("/tasks/{}", task_model::RunName::translate("call.2"))).await;
     assert_says(&page, "pieces?sort=crc");
 
     let exits = "while read x; do sleep 0.02; case $x in *\\\"77\\\"*b*) exit 7;; esac; echo $x; done";

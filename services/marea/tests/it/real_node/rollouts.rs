@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use domain::{Revision, State, TaskStatus, trial::COPY_LABEL};
+use task_model::{Revision, State, TaskStatus, trial::COPY_LABEL};
 use testkit::{NodeInstallation, in_own_network, until};
 use tokio_util::sync::CancellationToken;
 

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use domain::{TaskId, credentials_secret_name};
 use kube::{
     Api,
     api::DynamicObject,
     core::{ApiResource, GroupVersionKind},
 };
 use serde_json::Value;
+use task_model::{TaskId, credentials_secret_name};
 use testkit::{RedisCluster, http, until};
 
 use super::leaks::add_files;

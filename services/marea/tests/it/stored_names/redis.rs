@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use domain::{TaskId, TaskKey};
-use state::{StateStore, redis::RedisStateStore};
+use task_model::{TaskId, TaskKey};
+use task_states::{StateStore, redis::RedisStateStore};
 use testkit::RedisCluster;
 
 use super::{installation::Installation, json_keys::mask_ids};

@@ -2,13 +2,13 @@
 
 use std::{collections::BTreeSet, fs, time::Duration};
 
-use domain::{Fact, FactBody, ObjectRef, ObjectStatus, Problem, TaskId};
 use jiff::Timestamp;
 use messaging::{
     Bus, Message, Route,
     rabbitmq::{Config, RabbitMqBus},
 };
 use serde_json::json;
+use task_model::{Fact, FactBody, ObjectRef, ObjectStatus, Problem, TaskId};
 use testkit::until;
 
 use super::{installation::Installation, storage::collect_cluster_names};
@@ -142,7 +142,7 @@ pub async fn run_contest(installation: &Installation) {
 pub async fn publish_unusual_facts(installation: &Installation) {
     let (vhost, route) = (&installation.vhost, Route::Fact("task.rollback_blocked"));
     let bus = RabbitMqBus::connect(Config::new(&vhost.url)).await.expect("the broker answers");
-    let blocked = tasks::to_message(&create_blocked_deletion(installation.tenant));
+    let blocked = task_history::to_message(&create_blocked_deletion(installation.tenant));
     bus.publish(&route, blocked.clone()).await.expect("published");
     let failures = json!({ "marea-retries": 1, "marea-panics": 1, "marea-redeliveries": 1, "marea-alone-deaths": 1 });
     let repeated = json!({

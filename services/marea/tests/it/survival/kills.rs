@@ -3,9 +3,9 @@
 use std::{collections::BTreeSet, time::Duration};
 
 use client::Client;
-use domain::Health;
 use futures::future::join_all;
 use rand::{SeedableRng as _, rngs::StdRng};
+use task_model::Health;
 use testkit::until;
 use tokio::time::sleep;
 

@@ -3,8 +3,8 @@
 use std::{path::Path, time::Duration};
 
 use client::{Client, Upload};
-use domain::{Health, Revision, State};
 use futures::future::{join_all, try_join_all};
+use task_model::{Health, Revision, State};
 use testkit::{Process, RabbitMq, RedisCluster, S3, free_port, http, until};
 
 use crate::{

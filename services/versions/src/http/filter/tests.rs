@@ -1,6 +1,6 @@
 use std::sync::Arc;
 
-use releases::CellState;
+use version_board::CellState;
 
 use super::BoardQuery;
 use crate::http::test_board::create_board;

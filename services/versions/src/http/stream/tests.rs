@@ -1,4 +1,4 @@
-use releases::VersionBoard;
+use version_board::VersionBoard;
 
 use super::BoardChange;
 use crate::http::test_board::create_board;

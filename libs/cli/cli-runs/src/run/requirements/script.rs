@@ -6,8 +6,8 @@ use std::{
     path::Path,
 };
 
-use domain::encoding::decode_text;
 use pieces::packages::{CONSTRAINT_PREFIX, OVERRIDE_PREFIX, PYTHON_VERSION_PREFIX, UV_OPTION_PREFIX};
+use task_model::encoding::decode_text;
 use toml::{Table, Value};
 
 use super::check_line;

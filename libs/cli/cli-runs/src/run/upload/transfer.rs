@@ -10,9 +10,9 @@ use std::{
 use cli_base::failure::Failure;
 use client::Client;
 use computation::{FileUpload, PART_BYTES, digest_bytes};
-use domain::limits::MAX_BODY_BYTES;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use pieces::{IoContext as _, format::format_bytes};
+use task_model::limits::MAX_BODY_BYTES;
 use tokio::sync::Semaphore;
 
 use super::{LocalFile, LocalFiles};

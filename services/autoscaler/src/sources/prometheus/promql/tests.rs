@@ -1,4 +1,4 @@
-use domain::Severity;
+use task_model::Severity;
 
 use super::*;
 

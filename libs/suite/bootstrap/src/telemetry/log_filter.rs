@@ -1,0 +1,66 @@
+//! Parses the setting `log`.
+
+use tracing_subscriber::EnvFilter;
+
+use crate::config::ConfigError;
+
+/// lapin logs an error when a queue does not exist, which is an expected answer to some requests, and hides a refused
+/// login behind its retries. `messaging` logs the causes. The setting can enable these logs.
+const DEFAULTS: &str = "lapin::channel=off,lapin::io_loop=off";
+
+/// Names of crates that users' filters may still contain, each with the crate's current name.
+const RENAMED_CRATES: [(&str, &str); 7] = [
+    ("cluster", "apply_engine"),
+    ("domain", "task_model"),
+    ("flow", "system_report"),
+    ("records", "task_records"),
+    ("releases", "version_board"),
+    ("state", "task_states"),
+    ("tasks", "task_history"),
+];
+
+/// Parses a filter such as `info,apply_engine=debug`.
+pub(super) fn parse_filter(filter: &str) -> Result<EnvFilter, ConfigError> {
+    // The old name stays, because a target is a prefix: `cluster` also selects `cluster_applier`.
+    let renamed = filter.split(',').filter_map(rename_target).map(|directive| directive + ",");
+    // Of two directives for one target, the later one applies.
+    EnvFilter::try_new(format!("{DEFAULTS},{}{filter}", renamed.collect::<String>()))
+        .map_err(|e| ConfigError(format!("the setting `log`: {e}")))
+}
+
+/// Returns a directive with the current name of its crate, if it has an old one.
+fn rename_target(directive: &str) -> Option<String> {
+    let directive = directive.trim();
+    let (name, rest) = directive.split_at(directive.find([':', '[', '=']).unwrap_or(directive.len()));
+    let (_, current) = RENAMED_CRATES.iter().find(|(old, _)| *old == name)?;
+    Some(format!("{current}{rest}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use tracing::{Level, enabled};
+    use tracing_subscriber::layer::SubscriberExt;
+
+    use super::*;
+
+    fn list_debug_targets(filter: &str) -> [bool; 4] {
+        let subscriber = tracing_subscriber::registry().with(parse_filter(filter).expect("a filter"));
+        tracing::subscriber::with_default(subscriber, || {
+            [
+                enabled!(target: "apply_engine::apply", Level::DEBUG),
+                enabled!(target: "apply_engine::prune", Level::DEBUG),
+                enabled!(target: "cluster_applier", Level::DEBUG),
+                enabled!(target: "task_records::sweep", Level::DEBUG),
+            ]
+        })
+    }
+
+    #[test]
+    fn filters_with_the_old_names_of_crates_select_the_same_logs() {
+        assert_eq!(list_debug_targets("info"), [false; 4]);
+        assert_eq!(list_debug_targets("info,cluster=debug"), [true, true, true, false]);
+        assert_eq!(list_debug_targets("cluster::apply=debug,records"), [true, false, false, true]);
+        assert_eq!(list_debug_targets("debug,records=warn"), [true, true, true, false]);
+        assert_eq!(list_debug_targets("apply_engine=warn,cluster=debug"), [false, false, true, false]);
+    }
+}

@@ -1,0 +1,301 @@
+//! Prepares the objects of a rendered revision for the engine. Pure.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use manifests::{
+    REDACTED, annotations::parse_dependencies, find_keep_annotation, is_never_updated, rollouts::is_check,
+};
+use schema::kinds::{self, AllowedKind, Kind};
+use serde_json::{Value, json};
+use sha2::{Digest as _, Sha256};
+use task_model::{ExtraKind, ObjectRef, Problem, Rendered, record::RenderedObject};
+
+use crate::{
+    fields,
+    jobs::Rerun,
+    scaled_workloads::list_scaled_workloads,
+    secrets,
+    settings::ChangeNumbers,
+    task::{DEPENDS_ON_ANNOTATION, REPLACE_ANNOTATION, SPEC_HASH_ANNOTATION, TASK_LABEL, Task},
+    view,
+};
+
+/// Object to apply.
+#[derive(Debug, Clone)]
+pub(crate) struct DesiredObject {
+    pub kind: &'static AllowedKind,
+    pub object: ObjectRef,
+    pub manifest: Value,
+    pub autoscaler: Autoscaler,
+    /// Numbers of the changes of this setting, or of this workload's settings; see [`crate::settings`].
+    pub changes: ChangeNumbers,
+    /// Time of the command in milliseconds, which marks its runs of Jobs. 0 outside a command.
+    pub stamp: u64,
+    pub rerun: Rerun,
+    /// True if the object has to be written although it has this spec; see [`crate::outdated`].
+    pub is_outdated: bool,
+    /// Manifest that the live revision has for this object, if it differs.
+    pub earlier: Option<Value>,
+    /// Uid of a live object that is not the task's, but that it may take over.
+    pub takeable_uid: Option<String>,
+    file: String,
+    line: u32,
+}
+
+/// Fields of a ConfigMap or Secret with its keys and values.
+pub(crate) const VALUE_MAPS: [&str; 2] = ["data", "binaryData"];
+
+/// Desired object and live object, if there is one.
+pub(crate) type ObjectPair = (DesiredObject, Option<Value>);
+
+/// Autoscaler of a workload, as far as it was looked up.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Autoscaler {
+    None,
+    /// Autoscaler of the same revision.
+    SameRevision,
+    /// Another autoscaler in the cluster.
+    Other,
+    /// Listing autoscalers is forbidden.
+    Unknown,
+}
+
+/// Identifies an object within its namespace: `<plural>/<name>`. The plural of an extra kind includes the group.
+pub(crate) type ObjectKey = String;
+
+/// Returns the objects of a revision without its checks, which run only as [`crate::trial`] prepares them.
+pub(crate) fn desired_objects(rendered: &Rendered) -> Vec<DesiredObject> {
+    let mut all = desired_objects_and_checks(rendered);
+    all.retain(|desired| !is_check(&desired.manifest));
+    all
+}
+
+/// Returns all objects of a revision, which has only allowed kinds after rendering.
+pub(crate) fn desired_objects_and_checks(rendered: &Rendered) -> Vec<DesiredObject> {
+    let scaled = list_scaled_workloads(rendered);
+    let of_known_kind = |object| Some(DesiredObject::new(find_kind(object, &rendered.extra_kinds)?, object));
+    let mut all: Vec<_> = rendered.objects.iter().filter_map(of_known_kind).collect();
+    for desired in &mut all {
+        let key = (desired.object.namespace.clone(), desired.object.kind.clone(), desired.object.name.clone());
+        if scaled.contains(&key) {
+            desired.autoscaler = Autoscaler::SameRevision;
+        }
+    }
+    all
+}
+
+fn find_kind(object: &RenderedObject, extra_kinds: &[ExtraKind]) -> Option<&'static AllowedKind> {
+    let api_version = view::text(&object.manifest, "/apiVersion");
+    let kind = view::text(&object.manifest, "/kind");
+    let find_extra = || {
+        let extra = extra_kinds.iter().find(|extra| extra.matches(api_version, kind))?;
+        Some(kinds::intern_extra_kind(api_version, kind, extra.name.plural()))
+    };
+    kinds::find_allowed_kind(api_version, kind).or_else(find_extra)
+}
+
+/// Sets `policyTypes` to the API server's default. Otherwise a policy that was created without egress rules would keep
+/// `[Ingress]`, and rules added later would have no effect.
+fn complete_policy_types(manifest: &mut Value) {
+    let spec = &mut manifest["spec"];
+    if spec.is_object() && view::list(spec, "/policyTypes").is_empty() {
+        let has_egress = !view::list(spec, "/egress").is_empty();
+        spec["policyTypes"] = if has_egress { json!(["Ingress", "Egress"]) } else { json!(["Ingress"]) };
+    }
+}
+
+/// Kinds of a task's objects by namespace.
+pub(crate) type KindsByNamespace = BTreeMap<String, BTreeSet<&'static AllowedKind>>;
+
+/// Returns the kinds of the objects by namespace.
+pub(crate) fn kinds_by_namespace<'a>(all: impl IntoIterator<Item = &'a DesiredObject>) -> KindsByNamespace {
+    let mut kinds = KindsByNamespace::new();
+    for desired in all {
+        kinds.entry(desired.object.namespace.clone()).or_default().insert(desired.kind);
+    }
+    kinds
+}
+
+impl DesiredObject {
+    fn new(kind: &'static AllowedKind, rendered: &RenderedObject) -> Self {
+        let object = view::object_ref(&rendered.manifest);
+        let mut manifest = rendered.manifest.clone();
+        match kind.id {
+            Kind::Secret => secrets::encode_string_data(&mut manifest),
+            Kind::NetworkPolicy => complete_policy_types(&mut manifest),
+            _ => {}
+        }
+        Self {
+            kind,
+            object,
+            manifest,
+            autoscaler: Autoscaler::None,
+            changes: ChangeNumbers::default(),
+            stamp: 0,
+            rerun: Rerun::Never,
+            is_outdated: false,
+            earlier: None,
+            takeable_uid: None,
+            file: rendered.file.clone(),
+            line: rendered.line,
+        }
+    }
+
+    /// Converts an object from the API server.
+    pub(crate) fn from_live(kind: &'static AllowedKind, object: &Value) -> Self {
+        Self::new(kind, &RenderedObject { manifest: object.clone(), file: String::new(), document: 0, line: 0 })
+    }
+
+    pub(crate) fn key(&self) -> ObjectKey {
+        let AllowedKind { plural, group, .. } = self.kind;
+        let name = &self.object.name;
+        if self.kind.is_extra { format!("{plural}.{group}/{name}") } else { format!("{plural}/{name}") }
+    }
+
+    pub(crate) fn path(&self) -> String {
+        crate::api::object_path(self.kind, &self.object.namespace, &self.object.name)
+    }
+
+    pub(crate) fn is_job(&self) -> bool {
+        self.kind.id == Kind::Job
+    }
+
+    /// Returns true if a `kind: Job` may be replaced even if it is running or may have run.
+    pub(crate) fn may_be_replaced(&self) -> bool {
+        view::annotation(&self.manifest, REPLACE_ANNOTATION) == "true"
+    }
+
+    pub(crate) fn is_secret(&self) -> bool {
+        self.kind.id == Kind::Secret
+    }
+
+    pub(crate) fn is_setting(&self) -> bool {
+        matches!(self.kind.id, Kind::ConfigMap | Kind::Secret)
+    }
+
+    /// Replaces the values of a setting that is never updated with those of the `existing` one. Leaves out the keys of
+    /// other managers, which stay theirs unless the task takes the setting over.
+    pub(crate) fn keep_values(&mut self, existing: Option<&Value>, task: &Task) {
+        let Some(existing) = existing.filter(|_| is_never_updated(&self.manifest)) else { return };
+        let is_own = view::label(existing, TASK_LABEL) == task.key.id.to_string();
+        for map in VALUE_MAPS {
+            self.manifest.as_object_mut().map(|fields| fields.remove(map));
+            for (key, value) in existing[map].as_object().into_iter().flatten() {
+                if !is_own || !fields::is_foreign_key(existing, map, key, &task.manager()) {
+                    self.manifest[map][key] = value.clone();
+                }
+            }
+        }
+    }
+
+    /// Returns true if the object outlives its task.
+    pub(crate) fn is_kept(&self) -> bool {
+        is_kept(&self.manifest)
+    }
+
+    /// Returns true if the object has `spec.replicas`.
+    pub(crate) fn is_scalable(&self) -> bool {
+        self.kind.id.is_scalable()
+    }
+
+    /// Returns true if decisions need the full live object, not only metadata: for the end of a Job, the live
+    /// `replicas`, changed settings, or the size of a claim.
+    pub(crate) fn needs_full_object(&self) -> bool {
+        self.is_job()
+            || self.is_scalable()
+            || matches!(self.kind.id, Kind::ConfigMap | Kind::Secret | Kind::PersistentVolumeClaim)
+    }
+
+    /// Returns true if the manifest has placeholders instead of secret values, because its record was not decrypted.
+    pub(crate) fn lacks_secrets(&self) -> bool {
+        (self.is_secret() || self.kind.is_extra) && view::contains_text(&self.manifest, REDACTED)
+    }
+
+    /// Returns the kinds and names of the objects that must be healthy or complete before this one is applied.
+    pub(crate) fn dependencies(&self) -> Vec<(&str, &str)> {
+        parse_dependencies(view::annotation(&self.manifest, DEPENDS_ON_ANNOTATION)).unwrap_or_default()
+    }
+
+    /// Returns a hash of the spec that does not depend on the order of fields. For kinds without a spec, the hash
+    /// covers everything except the metadata and the values of a Secret.
+    pub(crate) fn spec_hash(&self) -> String {
+        // During a trial, a Job reads copies of its settings, but is still the same Job.
+        let pinned = view::annotation(&self.manifest, SPEC_HASH_ANNOTATION);
+        if !pinned.is_empty() {
+            return pinned.to_owned();
+        }
+        let mut text = String::new();
+        match &self.manifest["spec"] {
+            Value::Null => write_canonical_json(&self.content_without_secrets(), &mut text),
+            spec => write_canonical_json(spec, &mut text),
+        }
+        hex::encode(&Sha256::digest(text)[..16])
+    }
+
+    /// Returns true if the live object was applied with this spec.
+    pub(crate) fn has_spec_of(&self, live: &Value) -> bool {
+        view::annotation(live, SPEC_HASH_ANNOTATION) == self.spec_hash()
+    }
+
+    fn content_without_secrets(&self) -> Value {
+        let mut content = self.manifest.clone();
+        content["metadata"] = Value::Null;
+        if is_never_updated(&self.manifest) {
+            VALUE_MAPS.into_iter().for_each(|map| content[map] = Value::Null);
+        }
+        if let Some(data) = content.get_mut("data").and_then(Value::as_object_mut).filter(|_| self.is_secret()) {
+            // The hash is visible to more people than the Secret, and could be used to guess a short value.
+            data.values_mut().for_each(|value| *value = Value::Null);
+        }
+        content
+    }
+
+    /// Adds the object and its position in the manifest to a problem.
+    pub(crate) fn locate_problem(&self, problem: Problem) -> Problem {
+        Problem { file: self.file.clone(), line: self.line, ..problem.on(&self.object) }
+    }
+
+    /// Returns the manifest to send. With a `uid`, the write fails if the object was replaced.
+    pub(crate) fn build_manifest(&self, owner: Option<&Value>, uid: Option<&str>) -> Value {
+        let mut manifest = self.manifest.clone();
+        let metadata = &mut manifest["metadata"];
+        if let Some(owner) = owner.filter(|_| !self.is_kept()) {
+            metadata["ownerReferences"] = json!([owner]);
+        }
+        if let Some(uid) = uid {
+            metadata["uid"] = json!(uid);
+        }
+        if self.is_job() || !self.dependencies().is_empty() {
+            metadata["annotations"][SPEC_HASH_ANNOTATION] = json!(self.spec_hash());
+        }
+        manifest
+    }
+}
+
+/// Returns true if a manifest or a live object outlives its task.
+pub(crate) fn is_kept(object: &Value) -> bool {
+    find_keep_annotation(object).is_some()
+}
+
+/// Writes a value as text for the hash, with sorted keys. `serde_json` sorts keys only if no crate in the build enables
+/// `preserve_order`.
+fn write_canonical_json(value: &Value, out: &mut String) {
+    match value {
+        Value::Object(map) => {
+            let sorted: BTreeMap<_, _> = map.iter().collect();
+            for (key, value) in sorted {
+                out.push_str(&Value::String(key.clone()).to_string());
+                write_canonical_json(value, out);
+            }
+            out.push('}');
+        }
+        Value::Array(items) => {
+            items.iter().for_each(|item| write_canonical_json(item, out));
+            out.push(']');
+        }
+        scalar => {
+            out.push_str(&scalar.to_string());
+            out.push(',');
+        }
+    }
+}

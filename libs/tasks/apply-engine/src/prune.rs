@@ -1,0 +1,230 @@
+//! Prunes: deletes objects of earlier revisions that the new revision does not have, once it is healthy.
+
+use std::collections::BTreeSet;
+
+use document::amounts::format_phrase;
+use futures::future::join_all;
+use manifests::find_keep_annotation;
+use schema::kinds::Kind;
+use serde_json::{Value, json};
+use task_model::{ObjectRef, Options, Problem, Rendered, record::RenderedObject};
+
+use crate::{
+    StepError,
+    api::Call,
+    desired::{DesiredObject, desired_objects, desired_objects_and_checks},
+    observation::Observation,
+    owned_pods::find_pods,
+    ownership::{Owner, find_owner},
+    references::find_needed_objects,
+    step_error::object_error,
+    task::ON_DELETE_ANNOTATION,
+    task_api::{TaskApi, propagation_policy},
+    view,
+};
+
+/// Warning code: objects were not pruned, because pods or other objects may need them. A later revision prunes them.
+pub const PRUNE_HELD: &str = "prune_held";
+
+/// Result of a prune.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct Pruned {
+    /// Deleted objects.
+    pub deleted: Vec<ObjectRef>,
+    /// Objects that were kept on purpose.
+    pub kept: Vec<ObjectRef>,
+    /// Reasons why objects were kept.
+    pub warnings: Vec<Problem>,
+}
+
+/// Object that a prune may delete, with its uid.
+type Deletable = (DesiredObject, String);
+
+/// Returns the newest manifest of each object that earlier revisions have and `current` does not. A hook that
+/// `current` leaves out is still in the files, and may hold data, so it does not count as dropped. Pure.
+pub(crate) fn dropped_objects(current: &Rendered, earlier: &[Rendered]) -> Vec<DesiredObject> {
+    // Without the API version, because two revisions may write the same object in different versions.
+    let identity = |desired: &DesiredObject| {
+        let ObjectRef { namespace, name, .. } = &desired.object;
+        (desired.kind.group, desired.kind.kind, namespace.clone(), name.clone())
+    };
+    let mut seen: BTreeSet<_> = desired_objects_and_checks(current).iter().map(identity).collect();
+    let is_left_out = |object: &ObjectRef| {
+        let mut hooks = current.left_out.iter();
+        hooks.any(|hook| hook.name == object.name && hook.kind == object.kind && hook.namespace == object.namespace)
+    };
+    let dropped = earlier.iter().flat_map(desired_objects).filter(|desired| seen.insert(identity(desired)));
+    dropped.filter(|desired| !is_left_out(&desired.object)).collect()
+}
+
+/// Returns the objects that an earlier prune kept, in the form of a revision. The next prune keeps the objects again,
+/// except for volumes if these may be deleted. Objects of extra kinds are kept, but no longer reported, because an
+/// `ObjectRef` lacks the plural of the kind, which requests need.
+pub fn revision_of_kept_objects(kept: &[ObjectRef]) -> Rendered {
+    let render = |object: &ObjectRef| {
+        let mut manifest = json!({
+            "apiVersion": object.api_version,
+            "kind": object.kind,
+            "metadata": {"name": object.name, "namespace": object.namespace},
+        });
+        if Kind::named(&object.kind) != Kind::PersistentVolumeClaim {
+            manifest["metadata"]["annotations"] = json!({ON_DELETE_ANNOTATION: "keep"});
+        }
+        RenderedObject { manifest, file: String::new(), document: 0, line: 0 }
+    };
+    Rendered { objects: kept.iter().map(render).collect(), ..Rendered::default() }
+}
+
+/// Returns the same as [`Session::find_prune_problem`](crate::Session::find_prune_problem), but assumes that every object exists. Pure.
+fn find_expected_prune_problem(current: &Rendered, earlier: &[Rendered], options: &Options) -> Option<Problem> {
+    let dropped = dropped_objects(current, earlier);
+    let (kept, deleted): (Vec<_>, Vec<_>) = dropped.iter().partition(|desired| is_kept_by_manifest(desired, options));
+    // Kept objects count neither as deleted nor in the total.
+    let kept: BTreeSet<_> = kept.into_iter().map(|desired| &desired.object).collect();
+    let all: BTreeSet<_> = earlier.iter().flat_map(desired_objects).map(|desired| desired.object).collect();
+    let deleted = deleted.len();
+    let total = all.iter().filter(|object| !kept.contains(object)).count();
+    if options.confirm_prune || deleted * 2 <= total {
+        return None;
+    }
+    let text = format!(
+        "would delete {deleted} of {total} objects: to confirm, send it again with `--confirm-prune` (over HTTP \
+         `?confirm_prune=true`)"
+    );
+    Some(Problem::error("prune_needs_confirmation", text))
+}
+
+/// See [`Session::find_prune_problem`](crate::Session::find_prune_problem).
+pub(crate) async fn find_prune_problem(
+    cluster: &TaskApi,
+    current: &Rendered,
+    earlier: &[Rendered],
+    options: &Options,
+) -> Result<Option<Problem>, StepError> {
+    let dropped = dropped_objects(current, earlier);
+    if options.confirm_prune || dropped.iter().all(|desired| is_kept_by_manifest(desired, options)) {
+        return Ok(None);
+    }
+    let all = cluster.read_live_objects(dropped_objects(&Rendered::default(), earlier)).await?;
+    let ours =
+        all.into_iter().filter(|(_, live)| matches!(find_owner(live.as_ref(), &cluster.task), Owner::ThisTask { .. }));
+    let mut there: BTreeSet<ObjectRef> = ours.map(|(desired, _)| desired.object).collect();
+    // Of the objects that stay, Jobs may have been deleted after their end, and others may wait for dependencies.
+    let may_be_absent = |desired: &DesiredObject| desired.is_job() || !desired.dependencies().is_empty();
+    there.extend(desired_objects(current).into_iter().filter(may_be_absent).map(|desired| desired.object));
+    let mut earlier = earlier.to_vec();
+    for revision in &mut earlier {
+        revision.objects.retain(|desired| there.contains(&view::object_ref(&desired.manifest)));
+    }
+    Ok(find_expected_prune_problem(current, &earlier, options))
+}
+
+/// See [`Session::prune`](crate::Session::prune).
+pub(crate) async fn prune(
+    cluster: &TaskApi,
+    current: &Rendered,
+    earlier: &[Rendered],
+    options: &Options,
+    observation: &Observation,
+) -> Result<Pruned, StepError> {
+    let mut pruned = Pruned::default();
+    let mut deletable = vec![];
+    for (desired, live) in cluster.read_live_objects(dropped_objects(current, earlier)).await? {
+        let Owner::ThisTask { uid } = find_owner(live.as_ref(), &cluster.task) else { continue };
+        match live.and_then(|live| reason_to_keep(&desired, &live, options)) {
+            None => deletable.push((desired, uid)),
+            Some(text) => {
+                pruned.warnings.push(Problem::warning("not_pruned", text).on(&desired.object));
+                pruned.kept.push(desired.object);
+            }
+        }
+    }
+    let dropped: Vec<_> = deletable.iter().map(|(desired, _)| desired.object.clone()).collect();
+    for (object, text) in find_needed_objects(cluster, current, &dropped).await? {
+        deletable.retain(|(desired, _)| desired.object != object);
+        pruned.warnings.insert(0, Problem::warning(PRUNE_HELD, text).on(&object));
+    }
+    if let Some(warning) = take_needed_objects(cluster, &mut deletable, current, observation).await? {
+        // First in the list, because the next prune depends on it and records hold a limited number of problems.
+        pruned.warnings.insert(0, warning);
+    }
+    deletable.sort_by_key(|(desired, _)| std::cmp::Reverse(desired.kind.tier));
+    for tier in deletable.chunk_by(|(a, _), (b, _)| a.kind.tier == b.kind.tier) {
+        for deleted in join_all(tier.iter().map(|(desired, uid)| delete_object(cluster, desired, uid))).await {
+            pruned.deleted.push(deleted?);
+        }
+    }
+    Ok(pruned)
+}
+
+/// Takes out the objects that pods of an earlier template may need. Such pods read ConfigMaps and Secrets again at
+/// each start. Returns a warning if there are any of these objects.
+///
+/// While a Deployment is paused, these are all objects. A StatefulSet can keep old pods for months, so only the
+/// objects that its pods refer to stay.
+async fn take_needed_objects(
+    cluster: &TaskApi,
+    deletable: &mut Vec<Deletable>,
+    current: &Rendered,
+    observation: &Observation,
+) -> Result<Option<Problem>, StepError> {
+    let with_old_pods = &observation.with_old_pods;
+    let paused = with_old_pods.iter().find(|workload| Kind::named(&workload.kind) == Kind::Deployment);
+    let workload = paused.or(with_old_pods.first()).filter(|_| !deletable.is_empty());
+    let Some(workload) = workload else { return Ok(None) };
+    let held = if paused.is_some() {
+        std::mem::take(deletable).len()
+    } else {
+        let mut sets = desired_objects(current);
+        sets.retain(|desired| with_old_pods.contains(&desired.object));
+        let pods = find_pods(cluster, &sets.iter().collect::<Vec<_>>()).await?;
+        deletable.extract_if(.., |(object, _)| pods.iter().flatten().any(|pod| refers_to(pod, object))).count()
+    };
+    if held == 0 {
+        return Ok(None);
+    }
+    let kept = format_phrase(held, "object of an earlier revision is kept", "objects of earlier revisions are kept");
+    let text = format!(
+        "{kept}, because pods of {workload} still run an earlier template and may need old objects. The next \
+         revision without such pods deletes these"
+    );
+    Ok(Some(Problem::warning(PRUNE_HELD, text).on(workload)))
+}
+
+async fn delete_object(cluster: &TaskApi, desired: &DesiredObject, uid: &str) -> Result<ObjectRef, StepError> {
+    let call = Call::delete(&desired.path(), uid, propagation_policy(desired.kind));
+    match cluster.api.send(&call).await {
+        // Already deleted, or replaced by another object of the same name.
+        Err(e) if e.is_not_found() || e.refusal().is_some_and(crate::Refusal::is_race) => Ok(desired.object.clone()),
+        other => other.map(|_| desired.object.clone()).map_err(|e| object_error(desired, e)),
+    }
+}
+
+/// Returns true if a pod may need the object to start, because a field of the pod has the object's name. Other kinds do
+/// not count: an Ingress or an autoscaler often has the name of a container, and must not stay because of it.
+fn refers_to(pod: &Value, desired: &DesiredObject) -> bool {
+    let ObjectRef { namespace, name, .. } = &desired.object;
+    desired.kind.id.is_named_by_pods()
+        && view::text(pod, "/metadata/namespace") == namespace
+        && view::contains_text(&pod["spec"], name)
+}
+
+/// Returns true if a prune keeps the object, whatever the live object says.
+fn is_kept_by_manifest(desired: &DesiredObject, options: &Options) -> bool {
+    desired.is_kept() || is_volume(desired) && !options.prune_volumes
+}
+
+/// Returns true for the kind that is kept because of its data.
+fn is_volume(desired: &DesiredObject) -> bool {
+    desired.kind.id == Kind::PersistentVolumeClaim
+}
+
+/// Returns the reason why a prune keeps an object; `None` if it deletes the object.
+pub(crate) fn reason_to_keep(desired: &DesiredObject, live: &Value, options: &Options) -> Option<String> {
+    if let Some((key, value)) = find_keep_annotation(live).or_else(|| find_keep_annotation(&desired.manifest)) {
+        return Some(format!("was kept because of `{key}: {value}`"));
+    }
+    let text = "was kept with its data; to delete it, send the revision with `--prune-volumes` (over HTTP \
+        `?prune_volumes=true`)";
+    (is_volume(desired) && !options.prune_volumes).then(|| text.to_owned())
+}

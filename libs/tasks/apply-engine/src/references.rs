@@ -1,0 +1,242 @@
+//! Finds objects that name a Service, a setting or a key that is missing or about to be deleted.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures::future::try_join_all;
+use manifests::is_never_updated;
+use schema::kinds::Kind;
+use serde_json::Value;
+use task_model::{ObjectRef, Problem, Rendered, credentials_secret_name, trial::COPY_LABEL};
+
+use crate::{
+    StepError,
+    api::{Accept, object_path},
+    desired::{DesiredObject, VALUE_MAPS, desired_objects, desired_objects_and_checks},
+    fields::is_foreign_key,
+    setting_references::{find_pod_spec, list_references, refer_to_neighbour},
+    task::{TASK_LABEL, TENANT_LABEL},
+    task_api::TaskApi,
+    view,
+};
+
+/// Code of the warning about an object that names something which does not exist.
+const MISSING_REFERENCE: &str = "missing_reference";
+/// Kinds that keep needing what they name.
+const USER_KINDS: [Kind; 4] = [Kind::Deployment, Kind::StatefulSet, Kind::CronJob, Kind::Ingress];
+
+/// Service or setting that an object cannot work without.
+struct Need {
+    target: ObjectRef,
+    keys: Vec<String>,
+    /// True for Secrets that often come later, or are not needed at all: certificates and logins for registries.
+    may_be_missing: bool,
+}
+
+fn list_needs(object: &Value) -> Vec<Need> {
+    let required = list_references(object).into_iter().filter(|reference| !reference.is_optional);
+    let mut needs: Vec<_> =
+        required.map(|found| Need { target: found.setting, keys: found.keys, may_be_missing: false }).collect();
+    let mut add = |kind, name: &Value| {
+        let Some(name) = name.as_str().filter(|name| !name.is_empty()) else { return };
+        needs.push(Need {
+            target: refer_to_neighbour(object, kind, name),
+            keys: vec![],
+            may_be_missing: kind == Kind::Secret,
+        });
+    };
+    view::list(find_pod_spec(object), "/imagePullSecrets").iter().for_each(|login| add(Kind::Secret, &login["name"]));
+    let spec = &object["spec"];
+    match view::kind(object) {
+        Kind::StatefulSet => add(Kind::Service, &spec["serviceName"]),
+        Kind::Ingress => {
+            let paths = view::list(spec, "/rules").iter().flat_map(|rule| view::list(rule, "/http/paths"));
+            let backends = paths.map(|path| &path["backend"]).chain([&spec["defaultBackend"]]);
+            // The controller of AWS uses this port for a backend that is no Service.
+            let services =
+                backends.map(|backend| &backend["service"]).filter(|to| to["port"]["name"] != "use-annotation");
+            services.for_each(|service| add(Kind::Service, &service["name"]));
+            view::list(spec, "/tls").iter().for_each(|tls| add(Kind::Secret, &tls["secretName"]));
+        }
+        _ => {}
+    }
+    needs
+}
+
+fn can_be_needed(object: &ObjectRef) -> bool {
+    matches!(Kind::named(&object.kind), Kind::Service | Kind::ConfigMap | Kind::Secret)
+}
+
+fn has_key(setting: &Value, key: &str) -> bool {
+    VALUE_MAPS.iter().any(|map| setting[map].get(key).is_some())
+}
+
+/// Names an object, and says if it is not the task's.
+fn describe_user(cluster: &TaskApi, user: &Value) -> String {
+    let owner = match view::label(user, TASK_LABEL) {
+        "" => ", which is in no task,",
+        id if id == cluster.task.key.id.to_string() => "",
+        _ => " of another task",
+    };
+    format!("{}{owner}", view::object_ref(user))
+}
+
+/// Returns the tenant's live objects that may need one of `targets`. Sends no request if none of these can be needed.
+async fn list_users(cluster: &TaskApi, targets: &[ObjectRef]) -> Result<Vec<Value>, StepError> {
+    let namespaces: BTreeSet<_> = targets.iter().filter(|target| can_be_needed(target)).map(|t| &t.namespace).collect();
+    let lists = namespaces.into_iter().flat_map(|namespace| {
+        USER_KINDS.map(async |kind| match cluster.list_selected(kind.definition(), namespace, "").await {
+            // The account may not list this kind.
+            Err(StepError::Failed(_)) => Ok(vec![]),
+            listed => listed.map(|list| list.items),
+        })
+    });
+    let mut users = try_join_all(lists).await?.concat();
+    users.retain(|user| {
+        ["", cluster.task.key.tenant.as_str()].contains(&view::label(user, TENANT_LABEL))
+            && view::label(user, COPY_LABEL).is_empty()
+            && !view::is_terminating(user)
+    });
+    Ok(users)
+}
+
+/// Returns those of the `dropped` objects that the revision or another live object needs, each with the reason.
+pub(crate) async fn find_needed_objects(
+    cluster: &TaskApi,
+    current: &Rendered,
+    dropped: &[ObjectRef],
+) -> Result<BTreeMap<ObjectRef, String>, StepError> {
+    if !dropped.iter().any(can_be_needed) {
+        return Ok(BTreeMap::new());
+    }
+    let own: BTreeMap<_, _> =
+        current.objects.iter().map(|own| (view::object_ref(&own.manifest), &own.manifest)).collect();
+    let mut others = list_users(cluster, dropped).await?;
+    others.retain(|user| !own.contains_key(&view::object_ref(user)) && !dropped.contains(&view::object_ref(user)));
+    let mut needed = BTreeMap::new();
+    for user in own.into_values().filter(|manifest| manifest["kind"] != "Job").chain(&others) {
+        for Need { target, .. } in list_needs(user).into_iter().filter(|need| dropped.contains(&need.target)) {
+            let verb = if target.kind == "Service" { "naming" } else { "reading" };
+            let user = describe_user(cluster, user);
+            needed
+                .entry(target)
+                .or_insert_with(|| format!("is no longer in the files, but is kept until {user} stops {verb} it"));
+        }
+    }
+    Ok(needed)
+}
+
+/// See [`Session::find_missing_references`](crate::Session::find_missing_references). `pruned` are about to be deleted.
+pub(crate) async fn find_missing_references(
+    cluster: &TaskApi,
+    current: &Rendered,
+    earlier: &[Rendered],
+    pruned: &[ObjectRef],
+) -> Result<Vec<Problem>, StepError> {
+    let all = desired_objects_and_checks(current);
+    let wanted: BTreeMap<_, _> = all.iter().map(|desired| (&desired.object, &desired.manifest)).collect();
+    let credentials = credentials_secret_name(cluster.task.key.id);
+    let is_met = |need: &Need| {
+        let has_keys =
+            |setting: &&Value| need.keys.iter().all(|key| has_key(setting, key) && !is_never_updated(setting));
+        need.may_be_missing || need.target.name == credentials || wanted.get(&need.target).is_some_and(has_keys)
+    };
+    let mut doubts: Vec<_> =
+        all.iter().flat_map(|user| list_needs(&user.manifest).into_iter().map(move |need| (user, need))).collect();
+    doubts.retain(|(_, need)| !is_met(need));
+    let targets: BTreeSet<_> = doubts.iter().map(|(_, need)| &need.target).collect();
+    let reads = targets.into_iter().map(async |target| {
+        let live = read_target(cluster, target).await?.map(|live| live.filter(|_| !pruned.contains(target)));
+        Ok::<_, StepError>((target, live))
+    });
+    let found: BTreeMap<_, _> = try_join_all(reads).await?.into_iter().collect();
+    let mut warnings = vec![];
+    for (user, need) in &doubts {
+        let Some(live) = &found[&need.target] else { continue };
+        let text = describe_gap(need, wanted.get(&need.target).copied(), live.as_ref(), &cluster.task.manager());
+        let warning = text.map(|text| user.locate_problem(Problem::warning(MISSING_REFERENCE, text)));
+        warnings.extend(warning.filter(|warning| !warnings.contains(warning)));
+    }
+    warnings.extend(find_dropped_keys(cluster, &all, earlier).await?);
+    Ok(warnings)
+}
+
+/// Reads a Service or a setting. The outer `None` means that the account may not read it.
+async fn read_target(cluster: &TaskApi, target: &ObjectRef) -> Result<Option<Option<Value>>, StepError> {
+    let path = object_path(Kind::named(&target.kind).definition(), &target.namespace, &target.name);
+    match cluster.get_object(&path, Accept::Object).await {
+        Err(error) if error.refusal().is_some() => Ok(None),
+        read => Ok(Some(read?)),
+    }
+}
+
+/// Says what is missing once the revision is applied. `manifest` is the revision's version of the target.
+fn describe_gap(need: &Need, manifest: Option<&Value>, live: Option<&Value>, manager: &str) -> Option<String> {
+    let target = &need.target;
+    let will_have = |key: &str| match (manifest, live) {
+        (Some(manifest), Some(live)) if !is_never_updated(manifest) => {
+            has_key(manifest, key) || VALUE_MAPS.iter().any(|map| is_foreign_key(live, map, key, manager))
+        }
+        _ => live.or(manifest).is_some_and(|setting| has_key(setting, key)),
+    };
+    if manifest.or(live).is_none() {
+        return Some(format!("names {target}, which is neither in the files nor in the namespace"));
+    }
+    let key = need.keys.iter().find(|key| !will_have(key))?;
+    let is_ignored = manifest.is_some_and(|manifest| has_key(manifest, key));
+    let cause = if is_ignored { ", because it is marked as never updated; apply once without the mark" } else { "" };
+    Some(format!("reads the key `{key}`, which {target} does not have{cause}"))
+}
+
+/// Warns about keys that the revision takes out of its settings, and that objects outside it read.
+async fn find_dropped_keys(
+    cluster: &TaskApi,
+    all: &[DesiredObject],
+    earlier: &[Rendered],
+) -> Result<Vec<Problem>, StepError> {
+    let settings: BTreeMap<_, _> = all.iter().filter(|new| new.is_setting()).map(|new| (&new.object, new)).collect();
+    let mut dropped = BTreeSet::new();
+    for old in earlier.iter().filter(|_| !settings.is_empty()).flat_map(desired_objects) {
+        let Some(new) = settings.get(&old.object).filter(|new| !is_never_updated(&new.manifest)) else { continue };
+        let keys = VALUE_MAPS.iter().filter_map(|map| old.manifest[map].as_object()).flat_map(|values| values.keys());
+        dropped.extend(keys.filter(|key| !has_key(&new.manifest, key)).map(|key| (old.object.clone(), key.clone())));
+    }
+    let targets: Vec<_> = dropped.iter().map(|(setting, _)| setting.clone()).collect();
+    let mut warnings = vec![];
+    for user in list_users(cluster, &targets)
+        .await?
+        .iter()
+        .filter(|user| view::label(user, TASK_LABEL) != cluster.task.key.id.to_string())
+    {
+        for Need { target, keys, .. } in list_needs(user) {
+            let Some(key) = keys.into_iter().find(|key| dropped.contains(&(target.clone(), key.clone()))) else {
+                continue;
+            };
+            let text =
+                format!("loses the key `{key}`, without which {} cannot start a pod", describe_user(cluster, user));
+            warnings.push(settings[&target].locate_problem(Problem::warning(MISSING_REFERENCE, text)));
+        }
+    }
+    Ok(warnings)
+}
+
+/// Warns about other objects that need one of those that go with a task. If the deletion `is_over`, objects that still
+/// exist do not count: they were kept, or belong to somebody else.
+pub(crate) async fn find_stranded_users(
+    cluster: &TaskApi,
+    deleted: &[ObjectRef],
+    is_over: bool,
+) -> Result<Vec<Problem>, StepError> {
+    let mut warnings = vec![];
+    for user in
+        list_users(cluster, deleted).await?.iter().filter(|user| is_over || !deleted.contains(&view::object_ref(user)))
+    {
+        let targets: BTreeSet<_> = list_needs(user).into_iter().map(|need| need.target).collect();
+        for target in targets.iter().filter(|target| deleted.contains(target)) {
+            if !is_over || read_target(cluster, target).await? == Some(None) {
+                let text = format!("goes with the task, although {} needs it", describe_user(cluster, user));
+                warnings.push(Problem::warning(MISSING_REFERENCE, text).on(target));
+            }
+        }
+    }
+    Ok(warnings)
+}

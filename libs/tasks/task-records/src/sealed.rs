@@ -1,0 +1,70 @@
+//! Records with Secrets. Each is stored twice in one blob: encrypted, and readable with the values hidden. So the status
+//! and the deletion of a task need no key.
+
+use blobs::{
+    Error,
+    json::{decode, encode},
+};
+use serde::{
+    Deserialize, Serialize,
+    de::{DeserializeOwned, IgnoredAny},
+};
+use task_model::{Revision, TaskKey};
+use tls::SealingKey;
+
+use crate::Records;
+use crate::keys;
+
+/// Beginning of every [`SealedRecord`], and of no other record.
+const SEALED_START: &[u8] = br#"{"sealed":"#;
+
+/// The hidden form is nested, so that a version without encryption refuses the record instead of applying that form.
+#[derive(Serialize, Deserialize)]
+struct SealedRecord<T> {
+    sealed: String,
+    /// Number of the task's key.
+    key: u32,
+    hidden: T,
+}
+
+impl Records {
+    /// Creates a record, encrypted if it differs from its `hidden` form. Returns `false` if there is another one.
+    pub(crate) async fn create_sealed<T: Serialize + PartialEq>(
+        &self,
+        task: &TaskKey,
+        name: &str,
+        record: &T,
+        hidden: &T,
+    ) -> Result<bool, Error> {
+        let task_key = if record == hidden { None } else { self.provide_task_key(task).await? };
+        let Some((key, secret)) = task_key else { return self.blobs.create_json(name, record).await };
+        let sealed = SealingKey::derive(&secret, name).seal(encode(record).into());
+        self.blobs.create_json(name, &SealedRecord { sealed, key, hidden }).await
+    }
+
+    /// Returns true if a revision has encrypted Secrets, and no entry of `secrets_key` opens them.
+    pub async fn lacks_key(&self, task: &TaskKey, revision: Revision) -> Result<bool, Error> {
+        let name = keys::record_key(task, revision, keys::RENDERED);
+        let Some(body) = self.blobs.get(&name).await?.filter(|body| body.starts_with(SEALED_START)) else {
+            return Ok(false);
+        };
+        let record: SealedRecord<IgnoredAny> = decode(&name, &body)?;
+        Ok(self.read_task_key(task, record.key).await?.is_none())
+    }
+
+    /// Reads a record. Returns its hidden form if it is encrypted and the task's key is not available.
+    pub(crate) async fn read_sealed<T: DeserializeOwned>(
+        &self,
+        task: &TaskKey,
+        name: &str,
+    ) -> Result<Option<T>, Error> {
+        let Some(body) = self.blobs.get(name).await? else { return Ok(None) };
+        if !body.starts_with(SEALED_START) {
+            return decode(name, &body).map(Some);
+        }
+        let SealedRecord { sealed, key, hidden } = decode(name, &body)?;
+        let secret = self.read_task_key(task, key).await?;
+        let opened = secret.and_then(|secret| SealingKey::derive(&secret, name).unseal(&sealed));
+        opened.map_or(Ok(hidden), |body| decode(name, &body)).map(Some)
+    }
+}

@@ -1,0 +1,126 @@
+//! The times for which pods have reserved resources, by day and tenant.
+//!
+//! Each process writes pages of its own, so a pod may be in several. Reading merges them by the pod's uid, and so no
+//! pod counts twice, whatever restarts and however many replicas watch it.
+
+use std::collections::{HashMap, hash_map::Entry};
+
+use blobs::Error;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use jiff::{Timestamp, civil::Date, tz::TimeZone};
+use serde::{Deserialize, Serialize};
+use task_model::{Revision, TaskId, TaskName, TenantName, api::Reserved};
+
+use crate::{
+    Records,
+    access::CONCURRENT_READS,
+    keys::{USAGE, USAGE_DELETION},
+    skip_invalid,
+    tasks::MAX_KEYS_PER_LIST,
+};
+
+/// Number of days before today for which pages are still written, for example after an outage.
+pub const USAGE_BACKFILL_DAYS: i32 = 3;
+
+/// Returns the day to which usage at this time belongs. Days are in UTC.
+pub fn find_day(time: Timestamp) -> Date {
+    TimeZone::UTC.to_datetime(time).date()
+}
+
+/// How well the end of a pod is known, best last.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum PodEnd {
+    /// It was still running.
+    Open,
+    /// It has disappeared.
+    Estimated,
+    /// Its status has the time.
+    Exact,
+}
+
+/// A pod on one day.
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct PodUsage {
+    /// Uid of the pod.
+    pub uid: String,
+    /// Tenant of its task.
+    pub tenant: TenantName,
+    /// Id of its task.
+    pub task: TaskId,
+    /// Name of its task.
+    pub name: TaskName,
+    /// Revision during which it was created.
+    pub revision: Revision,
+    /// Sender of that revision.
+    pub person: String,
+    /// What it reserves.
+    pub reserved: Reserved,
+    /// True if its node is a spot node.
+    pub is_spot: bool,
+    /// Its start, or that of the day.
+    pub from: Timestamp,
+    /// Its end, that of the day, or the last time at which it was seen.
+    pub until: Timestamp,
+    /// What `until` means.
+    pub end: PodEnd,
+}
+
+impl Records {
+    /// Writes a page, or replaces it. Its name must be unique to this process.
+    pub async fn put_usage(&self, day: Date, tenant: &TenantName, page: &str, pods: &[&PodUsage]) -> Result<(), Error> {
+        self.blobs.put_json(&format!("{USAGE}{day}/{tenant}/{page}"), &pods).await
+    }
+
+    /// Deletes the usage of all days before this one.
+    pub async fn delete_usage_before(&self, day: Date) -> Result<(), Error> {
+        let end = format!("{USAGE}{day}/");
+        loop {
+            let oldest = self.blobs.list(USAGE, None, MAX_KEYS_PER_LIST).await?;
+            let old: Vec<String> = oldest.into_iter().map(|blob| blob.key).filter(|key| *key < end).collect();
+            if old.is_empty() {
+                return Ok(());
+            }
+            self.delete_usage(old).await?;
+        }
+    }
+
+    pub(crate) async fn delete_usage(&self, keys: Vec<String>) -> Result<(), Error> {
+        self.blobs.delete_all(keys).await?;
+        self.blobs.put_json(USAGE_DELETION, &Timestamp::now()).await
+    }
+
+    /// Returns when usage was last deleted. If that changes, remembered days are outdated.
+    pub async fn read_usage_deletion(&self) -> Result<Option<Timestamp>, Error> {
+        self.blobs.read_json(USAGE_DELETION).await
+    }
+
+    /// Returns each pod of a day once: those of one tenant, or of all.
+    pub async fn read_usage(&self, day: Date, tenant: Option<&TenantName>) -> Result<Vec<PodUsage>, Error> {
+        let prefix = format!("{USAGE}{day}/{}", tenant.map(|name| format!("{name}/")).unwrap_or_default());
+        let listed = self.blobs.list(&prefix, None, usize::MAX).await?;
+        let reads = listed
+            .into_iter()
+            .map(|blob| async move { skip_invalid(self.blobs.read_json::<Vec<PodUsage>>(&blob.key).await) });
+        let mut pages = stream::iter(reads).buffered(CONCURRENT_READS);
+        let mut by_uid: HashMap<String, PodUsage> = HashMap::new();
+        while let Some(page) = pages.try_next().await? {
+            for pod in page.into_iter().flatten().flatten() {
+                match by_uid.entry(pod.uid.clone()) {
+                    Entry::Vacant(unknown) => _ = unknown.insert(pod),
+                    Entry::Occupied(mut known) => merge_pods(known.get_mut(), pod),
+                }
+            }
+        }
+        Ok(by_uid.into_values().collect())
+    }
+}
+
+fn merge_pods(known: &mut PodUsage, other: PodUsage) {
+    // A process that sees a pod late may find that its node is gone.
+    let is_spot = known.is_spot || other.is_spot;
+    if (other.end, other.until) > (known.end, known.until) {
+        *known = other;
+    }
+    known.is_spot = is_spot;
+}

@@ -1,0 +1,105 @@
+//! Hash of a task: its facts by member, and its version.
+
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+};
+
+use futures::future::try_join_all;
+use redis::cmd;
+use redis_client::Client;
+use task_model::{Fact, Revision, TaskId, TaskKey, TaskStatus, status};
+
+use super::scripts;
+use crate::{Error, PURGE_MEMORY, fact_json};
+
+/// Length of the precedence in a value: digits of the largest `u64`.
+const PRECEDENCE_DIGITS: usize = 20;
+/// Field of the version; all others are members.
+const VERSION_FIELD: &str = "version";
+/// Limit of facts per script call. Lua accepts some 8,000 arguments, and a fact needs two.
+const MAX_FACTS_PER_CALL: usize = 500;
+
+/// Braces limit Redis' slot calculation to the id, so that a task's hash and its lease share a slot.
+pub(super) fn hash_key(id: TaskId) -> String {
+    format!("marea:{{{id}}}")
+}
+
+/// Fact of a task that has no others.
+pub(super) struct LoneFact<'a> {
+    pub fact: &'a Fact,
+    /// True if the fact was ignored, because its task is purged.
+    pub is_purged: bool,
+}
+
+/// Adds facts to all their tasks concurrently. Up to 500 facts of a task are added atomically. Returns one fact
+/// of each task that has no others.
+pub(super) async fn add_facts<'a>(client: &Client, facts: &'a [Fact]) -> Result<Vec<LoneFact<'a>>, Error> {
+    let mut by_task = BTreeMap::<TaskId, Vec<&Fact>>::new();
+    for fact in facts {
+        by_task.entry(fact.task).or_default().push(fact);
+    }
+    let mut calls = Vec::new();
+    for (id, facts) in &by_task {
+        for chunk in facts.chunks(MAX_FACTS_PER_CALL) {
+            calls.push(add_task_facts(client, *id, chunk));
+        }
+    }
+    Ok(try_join_all(calls).await?.into_iter().flatten().collect())
+}
+
+/// Adds facts of one task. Returns the first one if the task has no others.
+async fn add_task_facts<'a>(client: &Client, id: TaskId, facts: &[&'a Fact]) -> Result<Option<LoneFact<'a>>, Error> {
+    let mut arguments = Vec::with_capacity(2 * facts.len());
+    for fact in facts {
+        arguments.push(fact.set_member().into_bytes());
+        arguments.push(encode_value(fact).into_bytes());
+    }
+    let answer: u8 = scripts::ADD_FACTS.run(client, &[hash_key(id)], &arguments).await?;
+    Ok(facts.first().filter(|_| answer > 0).map(|fact| LoneFact { fact, is_purged: answer == 2 }))
+}
+
+fn encode_value(fact: &Fact) -> String {
+    format!("{:0PRECEDENCE_DIGITS$}{}", fact.precedence(), fact_json::encode(fact))
+}
+
+pub(super) async fn read_status(client: &Client, key: &TaskKey) -> Result<Option<Arc<TaskStatus>>, Error> {
+    let hash = hash_key(key.id);
+    let fields: HashMap<String, String> = client.run(&hash, cmd("HGETALL").arg(&hash)).await?;
+    let version = fields.get(VERSION_FIELD).and_then(|v| v.parse().ok()).unwrap_or_default();
+    let mut facts: Vec<Fact> = Vec::new();
+    for (member, value) in &fields {
+        if member != VERSION_FIELD
+            && let Some(body) = value.get(PRECEDENCE_DIGITS..)
+        {
+            facts.extend(fact_json::decode(key, body));
+        }
+    }
+    // Hides tasks of other tenants.
+    let own = status::compute_status(&facts).filter(|status| status.tenant == key.tenant);
+    Ok(own.map(|status| Arc::new(TaskStatus { version, ..status })))
+}
+
+/// Returns a task's version, or 0 if there is no such task.
+pub(super) async fn read_version(client: &Client, key: &TaskKey) -> Result<u64, Error> {
+    let hash = hash_key(key.id);
+    let version: Option<u64> = client.run(&hash, cmd("HGET").arg(&hash).arg(VERSION_FIELD)).await?;
+    Ok(version.unwrap_or_default())
+}
+
+pub(super) async fn delete_facts(client: &Client, key: &TaskKey) -> Result<(), Error> {
+    let hash = hash_key(key.id);
+    Ok(client.run(&hash, cmd("DEL").arg(&hash)).await?)
+}
+
+pub(super) async fn mark_purged(client: &Client, id: TaskId) -> Result<(), Error> {
+    let seconds = PURGE_MEMORY.as_secs().to_string().into_bytes();
+    let _expires: bool = scripts::MARK_PURGED.run(client, &[hash_key(id)], &[seconds]).await?;
+    Ok(())
+}
+
+pub(super) async fn delete_revisions(client: &Client, id: TaskId, revisions: &[Revision]) -> Result<(), Error> {
+    let arguments: Vec<_> = revisions.iter().map(|revision| format!("{revision:06}").into_bytes()).collect();
+    let _removed: u64 = scripts::REMOVE_REVISIONS.run(client, &[hash_key(id)], &arguments).await?;
+    Ok(())
+}

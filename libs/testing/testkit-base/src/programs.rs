@@ -13,19 +13,19 @@ const DEFAULT_KUBERNETES: &str = "1.34.3";
 /// user, which works only for the system's service.
 const SYSTEM_FOLDERS: [&str; 4] = ["/usr/lib/rabbitmq/bin", "/usr/sbin", "/usr/local/sbin", "/opt/homebrew/sbin"];
 
-/// Environment variable that selects the brokers and stores: `trixie` for RabbitMQ 4.0 and Valkey 8.1 of that Debian
-/// release. Unset, tests use the installed versions. `make test` sets it to `none`.
+/// Environment variable that selects the brokers and stores: `newer` for RabbitMQ 4.1 and Valkey 8.1, which the
+/// manifests install. Unset, tests use the installed versions. `make test` sets it to `none`.
 pub const SERVERS: &str = "TESTKIT_SERVERS";
 
-/// Returns true if tests use the servers of Debian trixie.
+/// Returns true if tests use the versions of RabbitMQ and Valkey that the manifests install.
 ///
 /// # Panics
 /// If [`SERVERS`] has an unknown value.
-pub fn uses_trixie() -> bool {
+pub fn uses_newer_servers() -> bool {
     match std::env::var(SERVERS).as_deref() {
         Err(_) | Ok("" | "none") => false,
-        Ok("trixie") => true,
-        Ok(other) => panic!("{SERVERS} is `{other}`; expected `trixie`, or nothing for the installed servers"),
+        Ok("newer") => true,
+        Ok(other) => panic!("{SERVERS} is `{other}`; expected `newer`, or nothing for the installed servers"),
     }
 }
 

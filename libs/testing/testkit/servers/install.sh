@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Installs the servers and tools that tests start: brokers and stores by apt (as root, never by sudo), newer versions of
-# them next to these, MongoDB and Kubernetes from conda-forge, kwok and an S3 server built from Go modules, and Python
+# Installs the servers and tools that tests start: brokers and stores by apt (as root, never by sudo), the versions of
+# the manifests next to these, MongoDB and Kubernetes from conda-forge, kwok and an S3 server built from Go modules, and Python
 # tools by pip. With TESTKIT_KUBERNETES=1.35.4, that version is built from its Go module, which takes a quarter of an
 # hour. Everything is cached by version, so that a second run is quick. Options: `--scaling` also installs the adapter
 # and exporters of Prometheus for the scaling scenarios, and `--adapter` only the adapter;
@@ -17,13 +17,14 @@ kubernetes=${TESTKIT_KUBERNETES:-$packaged_kubernetes}
 kwok=v0.8.0
 versitygw=v1.8.0
 schemathesis=4.32.5
-mongodb=8.3.7
+mongodb=8.0.23
+rabbitmq=4.1.3
 nodejs=22
 uv=0.13.15
 xxhash=3.5.0
 # May be up to three minor versions older than the API server.
 kubelet=$packaged_kubernetes
-# Debian release of the newer servers: RabbitMQ 4.0 and Valkey 8.1.
+# Debian release that has Valkey 8.1.
 newer=trixie
 missing=()
 
@@ -63,7 +64,7 @@ apt_get() { DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=600 -o
 
 install_packages() {
   local wanted
-  mapfile -t wanted < <(packages_missing)
+  read -ra wanted <<<"$(packages_missing | xargs)"
   local etcd_wanted=false
   etcd_fits || etcd_wanted=true
   [[ ${#wanted[@]} -eq 0 && $etcd_wanted == false ]] && return
@@ -87,9 +88,26 @@ install_packages() {
   [[ $made == false ]] || rm -f $policy
 }
 
-# --- Newer servers, next to the machine's own --------------------------------------------------
-# Unpacks packages of a newer Debian release into the cache without installing them. Each program runs with the C
-# library that it was built for, so any user can start it, without a chroot.
+# --- The RabbitMQ and Valkey of the manifests, next to the machine's own ------------------------
+install_newer_rabbitmq() {
+  local folder=$cache/rabbitmq-$rabbitmq
+  if [[ ! -e $folder/whole ]]; then
+    has micromamba || { missing+=("RabbitMQ $rabbitmq: needs micromamba, which installs it from conda-forge"); return; }
+    say "installing RabbitMQ $rabbitmq"
+    rm -rf "$folder"
+    micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$folder" "rabbitmq-server=$rabbitmq" >&2
+    touch "$folder/whole"
+  fi
+  ln -sfn "rabbitmq-$rabbitmq" "$cache/rabbitmq"
+  ln -sf "$folder/bin/epmd" "$cache/bin/epmd-newer"
+  # shellcheck disable=SC2016 # replaced when the script runs
+  printf '#!/bin/sh\nPATH=%q:$PATH exec %q "$@"\n' "$folder/lib/erlang/bin" "$folder/lib/rabbitmq/sbin/rabbitmq-server" \
+    >"$cache/bin/rabbitmq-server-newer"
+  chmod +x "$cache/bin/rabbitmq-server-newer"
+}
+
+# Valkey is unpacked from a newer Debian release into the cache. It runs with the C library that it was built for, so any
+# user can start it, without a chroot.
 
 # start_by_own_library ROOT PROGRAM FILE: writes a script that starts a program with the libraries of ROOT.
 start_by_own_library() {
@@ -101,45 +119,32 @@ start_by_own_library() {
   chmod +x "$3"
 }
 
-# unpack_newer ROOT: unpacks the servers and the libraries that they need, without the rest of the release.
+# unpack_newer ROOT: unpacks Valkey and the libraries that it needs, without the rest of the release.
 unpack_newer() {
   local root=$1 mirror package
   # The mirror that this machine uses; debootstrap chooses one if it is empty.
   # shellcheck disable=SC2016 # apt-get replaces the name
   mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Origin: Debian' 'Label: Debian' | sed -n 1p)
-  debootstrap --variant=minbase --include=rabbitmq-server,valkey-server --download-only "$newer" "$root.packages" \
+  debootstrap --variant=minbase --include=valkey-server --download-only "$newer" "$root.packages" \
     ${mirror:+"$mirror"} >"$root.log" 2>&1 || { cat "$root.log" >&2; return 1; }
   mkdir -p "$root"
-  for package in "$root.packages"/var/cache/apt/archives/{erlang,rabbitmq,valkey,lib}*.deb; do
+  for package in "$root.packages"/var/cache/apt/archives/{valkey,lib}*.deb; do
     dpkg -x "$package" "$root"
   done
   rm -rf "$root.packages" "$root.log"
 }
 
-install_newer() {
-  local root=$cache/$newer program erlang
+install_valkey() {
+  local root=$cache/$newer program
   [[ -e $root/whole ]] && return
   if [[ $(id -u) -ne 0 || $(. /etc/os-release 2>/dev/null && echo "${ID:-}") != debian ]]; then
-    missing+=("RabbitMQ 4.0 and Valkey 8.1 of Debian $newer: this script unpacks them as root on Debian")
+    missing+=("Valkey 8.1 of Debian $newer: this script unpacks it as root on Debian")
     return
   fi
   has debootstrap || { apt_get update; apt_get install -y --no-install-recommends debootstrap; }
-  say "unpacking RabbitMQ 4.0 and Valkey 8.1"
+  say "unpacking Valkey 8.1"
   rm -rf "$root" "$root.packages"
   unpack_newer "$root"
-  # Erlang's virtual machine starts other programs itself, so each of them needs such a script.
-  erlang=$root/usr/lib/erlang
-  find "$erlang" -type f -perm -100 | while read -r program; do
-    [[ $(head -c 4 "$program" | tail -c 3 | tr -d '\0') == ELF ]] || continue
-    mv "$program" "$program.elf"
-    start_by_own_library "$root" "$program.elf" "$program"
-  done
-  sed -i "s|=/usr/lib/erlang|=$erlang|" "$erlang"/bin/erl "$erlang"/erts-*/bin/erl
-  ln -sf "$erlang/bin/epmd" "$cache/bin/epmd-$newer"
-  # shellcheck disable=SC2016 # replaced when the script runs
-  printf '#!/bin/sh\nPATH=%q:$PATH exec %q "$@"\n' "$erlang/bin" "$root/usr/lib/rabbitmq/bin/rabbitmq-server" \
-    >"$cache/bin/rabbitmq-server-$newer"
-  chmod +x "$cache/bin/rabbitmq-server-$newer"
   for program in valkey-server valkey-cli; do
     start_by_own_library "$root" "$root/usr/bin/$program" "$cache/bin/$program"
   done
@@ -147,15 +152,15 @@ install_newer() {
 }
 
 # --- MongoDB ------------------------------------------------------------------------------------
-# The sharding tests set parameters that not every older version knows.
-mongodb_fits() { has mongod && has mongos && mongod --version 2>/dev/null | grep -E '^db version v(8\.[3-9]|9|[1-9][0-9])' >/dev/null; }
+# The manifests install 8.0.
+mongodb_fits() { has mongod && has mongos && mongod --version 2>/dev/null | grep -E '^db version v8\.0\.' >/dev/null; }
 
 install_mongodb() {
   local folder=$cache/mongodb-$mongodb program
   mongodb_fits && return
   if [[ ! -e $folder/whole ]]; then
     if ! has micromamba; then
-      missing+=("MongoDB 8.3 or newer: put mongod and mongos on PATH, or micromamba, which installs them from conda-forge")
+      missing+=("MongoDB 8.0: put mongod and mongos on PATH, or micromamba, which installs them from conda-forge")
       return
     fi
     say "installing MongoDB $mongodb"
@@ -243,7 +248,7 @@ download_kubernetes() {
 
 install_kubernetes() {
   local folder=$cache/kubernetes-$kubernetes
-  [[ ! -x $folder/${kubernetes_programs[-1]} ]] || return 0
+  [[ ! -x $folder/kubectl ]] || return 0
   case $kubernetes in
     "$packaged_kubernetes") download_kubernetes "$folder" ;;
     "$built_kubernetes") build_kubernetes "$folder" ;;
@@ -375,7 +380,8 @@ if has flock; then
   flock -n 9 || { say "waiting for another run"; flock 9; }
 fi
 install_packages
-install_newer
+install_newer_rabbitmq
+install_valkey
 install_mongodb
 install_node
 install_kubernetes

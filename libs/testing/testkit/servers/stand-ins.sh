@@ -2,7 +2,7 @@
 # Usage: stand-ins.sh [--monitoring | --mongosh]
 # Builds stand-ins for the images of other projects, for machines that reach no registry. A stand-in has the name, the
 # user, the paths and the start-up behaviour of the official image, but its programs come from Debian and conda-forge,
-# so their versions differ. Prints the path of an archive for `docker load` or `ctr images import`. It contains
+# so their versions may differ. Prints the path of an archive for `docker load` or `ctr images import`. It contains
 # RabbitMQ, Valkey, MongoDB, nginx, versitygw and curl; with `--monitoring`, Prometheus, Alertmanager and, if
 # `install.sh` has built it, the adapter; with `--mongosh`, MongoDB with its real shell from npm.
 # Builds again only when an input has changed. Needs root, Debian, and `install.sh` before it.
@@ -17,6 +17,8 @@ esac
 
 here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
 cache=${MAREA_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/marea}
+# shellcheck source=libs/testing/testkit/servers/debian.sh
+source "$here/debian.sh"
 folder=$cache/stand-ins
 release=trixie
 # Debian's nginx is older than 1.27.3, so it lacks `resolve`, which the gateway of Compose needs.
@@ -28,49 +30,18 @@ say() { printf '[stand-ins] %s\n' "$*" >&2; }
 fail() { say "$@"; exit 1; }
 
 # --- Debian packages ----------------------------------------------------------------------------
-# Points apt at lists of its own, in which nothing is installed. It then downloads every dependency.
-prepare_apt() {
-  local mirror
-  # shellcheck disable=SC2016 # apt-get replaces the name
-  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Created-By: Packages' 'Origin: Debian' 'Label: Debian' | sed -n 1p)
-  [[ -n $mirror ]] || fail 'apt knows no mirror of Debian; run apt-get update'
-  mkdir -p apt/lists/partial apt/empty
-  touch apt/status
-  echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $release main" >apt/sources.list
-  cat >apt/apt.conf <<END
-Dir::State "$PWD/apt";
-Dir::State::status "$PWD/apt/status";
-Dir::Cache "$PWD/apt";
-Dir::Cache::pkgcache "pkgcache.bin";
-Dir::Etc::sourcelist "$PWD/apt/sources.list";
-Dir::Etc::sourceparts "$PWD/apt/empty";
-Dir::Etc::preferencesparts "$PWD/apt/empty";
-Acquire::Languages "none";
-Acquire::Retries "3";
-APT::Install-Recommends "false";
-APT::Sandbox::User "root";
-#clear APT::Update::Post-Invoke;
-#clear APT::Update::Post-Invoke-Success;
-END
-  apt_get update --error-on=any
-}
-
-apt_get() { apt-get -c "$work/apt/apt.conf" -qq "$@" </dev/null; }
-
 # unpack LAYER: unpacks the downloaded packages of a layer, except those that the layer `base` contains.
 unpack() {
   local package
   for package in "packages/$1"/*.deb; do
     [[ $1 == base || ! -e packages/base/${package##*/} ]] || continue
-    dpkg --fsys-tarfile "$package" | tar -x -C "$1" --keep-directory-symlink \
-      --exclude='./usr/share/'{doc,info,lintian,locale,man} --exclude='./usr/lib/*/gconv'
+    unpack_package "$package" "$1"
   done
 }
 
-# add_packages LAYER PACKAGE…: adds packages with their dependencies. Their installation scripts do not run.
+# add_packages LAYER PACKAGE…: adds packages with their dependencies.
 add_packages() {
-  mkdir -p "packages/$1/partial"
-  apt_get -o "Dir::Cache::archives=$work/packages/$1" install --yes --download-only "${@:2}"
+  download_packages "packages/$1" "${@:2}"
   unpack "$1"
 }
 
@@ -84,17 +55,6 @@ add_package_alone() {
 
 # --- Layers and images --------------------------------------------------------------------------
 # A layer is a folder in the working directory until `pack_layer` turns it into an archive.
-
-new_layer() {
-  local name
-  mkdir -p "$1"/{etc,usr/local/bin}
-  for name in bin sbin lib lib64; do
-    mkdir "$1/usr/$name"
-    ln -s "usr/$name" "$1/$name"
-  done
-  printf '%s\n' root:x:0:0::/root:/bin/sh nobody:x:65534:65534::/:/bin/false >"$1/etc/passwd"
-  printf '%s\n' root:x:0: nobody:x:65534: >"$1/etc/group"
-}
 
 # add_user LAYER NAME UID GID HOME
 add_user() {
@@ -122,7 +82,7 @@ add_image() {
 
 build_base() {
   local program
-  new_layer base
+  create_root base
   add_packages base bash busybox gosu libc-bin libpcre2-8-0 libssl3t64 libstdc++6 zlib1g
   for program in $(chroot base busybox --list); do
     [[ -e base/usr/bin/$program || -e base/usr/sbin/$program ]] || ln -s busybox "base/usr/bin/$program"
@@ -137,18 +97,16 @@ build_base() {
 
 build_rabbitmq() {
   local program
-  new_layer rabbitmq
-  # The package also depends on Python, which only `rabbitmqadmin` needs.
+  create_root rabbitmq
   add_packages rabbitmq erlang-{base,crypto,eldap,inets,mnesia,os-mon,parsetools,public-key,runtime-tools,ssl} \
     erlang-{syntax-tools,tools,xmerl}
-  add_package_alone rabbitmq rabbitmq-server
-  # Debian's wrappers change the user, which the official programs do not.
-  rm -rf rabbitmq/usr/sbin/rabbitmq* rabbitmq/etc/rabbitmq
+  mkdir rabbitmq/opt
+  cp -RL "$broker" rabbitmq/opt/rabbitmq
+  sed -i 's/^SYS_PREFIX=.*/SYS_PREFIX=/' rabbitmq/opt/rabbitmq/sbin/rabbitmq-defaults
   for program in rabbitmqctl rabbitmq-{defaults,diagnostics,env,plugins,queues,server,upgrade}; do
-    ln -s "/usr/lib/rabbitmq/bin/$program" rabbitmq/usr/local/bin/
+    ln -s "/opt/rabbitmq/sbin/$program" rabbitmq/usr/local/bin/
   done
   add_user rabbitmq rabbitmq 999 999 /var/lib/rabbitmq
-  rm -rf rabbitmq/var/{lib,log}/rabbitmq
   install -d -o 999 -g 999 -m 1777 rabbitmq/{etc/rabbitmq,etc/rabbitmq/conf.d,var/lib/rabbitmq,var/log/rabbitmq}
   printf '%s\n' 'loopback_users.guest = false' 'log.console = true' >rabbitmq/etc/rabbitmq/conf.d/10-defaults.conf
   echo '[rabbitmq_management,rabbitmq_prometheus].' >rabbitmq/etc/rabbitmq/enabled_plugins
@@ -159,7 +117,7 @@ build_rabbitmq() {
 }
 
 build_valkey() {
-  new_layer valkey
+  create_root valkey
   add_packages valkey valkey-server
   rm -f valkey/usr/bin/valkey-benchmark
   add_user valkey valkey 999 1000 /home/valkey
@@ -180,7 +138,7 @@ add_mongosh() {
 build_mongo() {
   local prefix library
   prefix=$(dirname "$(dirname "$mongod")")
-  new_layer mongo
+  create_root mongo
   # The program finds its libraries in ../lib.
   mkdir -p mongo/opt/mongodb/{bin,lib}
   strip -o mongo/opt/mongodb/bin/mongod "$mongod"
@@ -198,7 +156,7 @@ build_mongo() {
 }
 
 build_nginx() {
-  new_layer nginx
+  create_root nginx
   # The layer `base` has the libraries that it needs.
   micromamba create --yes --quiet --override-channels --channel conda-forge --no-deps --prefix "$work/conda" "nginx=$nginx"
   install conda/sbin/nginx nginx/usr/sbin/
@@ -210,13 +168,13 @@ build_nginx() {
 }
 
 build_versitygw() {
-  new_layer versitygw
+  create_root versitygw
   strip -o versitygw/usr/local/bin/versitygw "$cache/bin/versitygw"
   add_image ghcr.io/versity/versitygw:v1.8.0 versitygw '{Entrypoint: ["/usr/local/bin/versitygw"]}'
 }
 
 build_curl() {
-  new_layer curl
+  create_root curl
   add_packages curl curl
   add_user curl curl_user 100 101 /home/curl_user
   install -d -o 100 -g 101 curl/home/curl_user
@@ -226,7 +184,7 @@ build_curl() {
 }
 
 build_prometheus() {
-  new_layer prometheus
+  create_root prometheus
   # Its dependencies serve only the web page.
   add_package_alone prometheus prometheus
   install -d -o 65534 -g 65534 prometheus/prometheus
@@ -236,7 +194,7 @@ build_prometheus() {
 }
 
 build_alertmanager() {
-  new_layer alertmanager
+  create_root alertmanager
   add_package_alone alertmanager prometheus-alertmanager
   mv alertmanager/usr/bin/{prometheus-,}alertmanager
   install -d -o 65534 -g 65534 alertmanager/alertmanager
@@ -246,7 +204,7 @@ build_alertmanager() {
 }
 
 build_adapter() {
-  new_layer adapter
+  create_root adapter
   install "$cache/bin/prometheus-adapter" adapter/adapter
   add_image registry.k8s.io/prometheus-adapter/prometheus-adapter:v0.12.0 adapter '{Entrypoint: ["/adapter"],
     User: "65534"}'
@@ -260,13 +218,14 @@ if [[ $archive != monitoring ]]; then
   mongod=$(PATH=$cache/bin:$PATH command -v mongod) || fail "mongod is missing; run $here/install.sh"
   mongod=$(realpath "$mongod")
   [[ -x $cache/bin/versitygw ]] || fail "versitygw is missing; run $here/install.sh"
-  programs=("$mongod" "$cache/bin/versitygw")
+  broker=$(realpath -e "$cache/rabbitmq/lib/rabbitmq") || fail "RabbitMQ is missing; run $here/install.sh"
+  programs=("$mongod" "$cache/bin/versitygw" "$broker/sbin/rabbitmq-server")
 else
   images=(prometheus alertmanager)
   [[ ! -x $cache/bin/prometheus-adapter ]] || { images+=(adapter); programs=("$cache/bin/prometheus-adapter"); }
 fi
 stamp=$({
-  cat "$here/stand-ins.sh" "$here"/stand-ins/*
+  cat "$here/stand-ins.sh" "$here/debian.sh" "$here"/stand-ins/*
   for program in "${programs[@]}"; do stat --dereference --format '%n %s %Y' "$program"; done
 } | sha256sum)
 
@@ -283,7 +242,7 @@ if [[ ! -e $folder/$archive.tar || $(cat "$folder/$archive.stamp" 2>/dev/null) !
   mkdir -p "$work/out"
   cd "$work"
   {
-    prepare_apt
+    prepare_apt "$release"
     build_base
     for image in "${images[@]}"; do "build_$image"; done
   } >&2

@@ -5,7 +5,7 @@
 //! return `None` if the server's programs are not installed, and report it on stderr. With `CI=true` they panic
 //! instead. They always panic if a server does not start.
 //!
-//! `TESTKIT_SERVERS=trixie` selects RabbitMQ 4.0 and Valkey 8.1. By default tests use the installed versions.
+//! `TESTKIT_SERVERS=newer` selects RabbitMQ 4.1 and Valkey 8.1. By default tests use the installed versions.
 //!
 //! A server's whole process group is killed when its handle is dropped, and when the test process dies for any reason
 //! ([`Process`]). [`Service`] does the same for Marea's services, and [`Otlp`] receives their traces. [`PodRunner`]

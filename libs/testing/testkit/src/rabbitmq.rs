@@ -53,8 +53,8 @@ impl RabbitMq {
 
     /// Starts nodes with additional lines for `rabbitmq.conf`.
     async fn start_nodes(nodes: usize, folder: Folder, settings: &str) -> Option<Self> {
-        let is_trixie = programs::uses_trixie();
-        let names = if is_trixie { ["rabbitmq-server-trixie", "epmd-trixie"] } else { ["rabbitmq-server", "epmd"] };
+        let is_newer = programs::uses_newer_servers();
+        let names = if is_newer { ["rabbitmq-server-newer", "epmd-newer"] } else { ["rabbitmq-server", "epmd"] };
         let [server, epmd] = programs::find_programs(names)?;
         let epmd_port = free_port();
         let epmd = start_epmd(&epmd, epmd_port, &folder).await;

@@ -33,15 +33,18 @@ pub struct RedisCluster {
 }
 
 impl RedisCluster {
-    /// Starts a cluster for one test; Valkey with `TESTKIT_SERVERS=trixie`. Returns `None`, and reports a skipped test,
+    /// Starts a cluster for one test; Valkey with `TESTKIT_SERVERS=newer`. Returns `None`, and reports a skipped test,
     /// if it is not installed.
     ///
     /// # Panics
     /// If the cluster does not start.
     pub async fn start() -> Option<Self> {
         let redis = ["redis-server", "redis-cli"];
-        let [server, client] =
-            programs::find_programs(if programs::uses_trixie() { ["valkey-server", "valkey-cli"] } else { redis })?;
+        let [server, client] = programs::find_programs(if programs::uses_newer_servers() {
+            ["valkey-server", "valkey-cli"]
+        } else {
+            redis
+        })?;
         Some(Self::run(&server, &client).await)
     }
 

@@ -8,14 +8,12 @@ use crate::{Folder, free_port, programs};
 /// Replica sets of the shards.
 const SHARD_SETS: [&str; 2] = ["shard-0", "shard-1"];
 /// Arguments of the config server. Without the parameters, changing a shard key takes at least five minutes.
-const CONFIG_ARGUMENTS: [&str; 7] = [
+const CONFIG_ARGUMENTS: [&str; 5] = [
     "--configsvr",
     "--setParameter",
     "reshardingMinimumOperationDurationMillis=0",
     "--setParameter",
     "reshardingDelayBeforeRemainingOperationTimeQueryMillis=0",
-    "--setParameter",
-    "reshardingMaxDelayBetweenRemainingOperationTimeQueriesMillis=500",
 ];
 
 /// A sharded cluster of MongoDB. Config server and shards are replica sets with one member each.

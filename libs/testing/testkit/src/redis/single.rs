@@ -14,7 +14,7 @@ pub struct RedisServer {
 }
 
 impl RedisServer {
-    /// Starts a server; Valkey with `TESTKIT_SERVERS=trixie`. Returns `None`, and reports a skipped test, if it is not
+    /// Starts a server; Valkey with `TESTKIT_SERVERS=newer`. Returns `None`, and reports a skipped test, if it is not
     /// installed.
     ///
     /// # Panics
@@ -42,7 +42,7 @@ impl RedisServer {
     }
 
     async fn run(folder: Folder, add_options: impl FnOnce(&mut Command)) -> Option<Self> {
-        let name = if programs::uses_trixie() { "valkey-server" } else { "redis-server" };
+        let name = if programs::uses_newer_servers() { "valkey-server" } else { "redis-server" };
         let [program] = programs::find_programs([name])?;
         let port = free_port();
         let mut command = Command::new(program);

@@ -22,6 +22,9 @@ use crate::{Error, file::open_write_connection};
 
 /// Number of pages in the log at which a checkpoint begins: 16 MiB. A longer log would make reads slower.
 const CHECKPOINT_START_PAGES: i32 = 4_000;
+/// Number of pages in the log at which commits wait for the checkpoint: 64 MiB. On a busy machine, its thread may fall
+/// behind.
+const MAX_LOG_PAGES: i32 = 16_000;
 /// Number of pages that the writer's thread copies without a noticeable delay.
 const MAX_LAST_PAGES: i32 = 200;
 /// Pause after an error, for example on a full disk.
@@ -72,14 +75,15 @@ impl Checkpointer {
 
     /// Begins or completes a checkpoint if it is time. The writer calls this after each commit.
     pub(crate) fn advance_checkpoint(&mut self, writer: &Connection) {
+        let pages = self.log_pages.load(Ordering::Relaxed);
         if self.is_copying {
-            if self.answers.try_recv().is_ok() {
+            if self.answers.try_recv().is_ok() || (pages >= MAX_LOG_PAGES && self.answers.recv().is_ok()) {
                 self.is_copying = false;
                 if let Err(error) = copy_pages(writer) {
                     warn(&error);
                 }
             }
-        } else if self.log_pages.load(Ordering::Relaxed) >= CHECKPOINT_START_PAGES {
+        } else if pages >= CHECKPOINT_START_PAGES {
             self.is_copying = self.requests.as_ref().is_some_and(|requests| requests.send(()).is_ok());
         }
     }

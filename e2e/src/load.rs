@@ -3,13 +3,10 @@
 use std::time::Duration;
 
 use futures::future::join_all;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-use crate::{
-    tasks::read_state,
-    user::{User, await_ok},
-};
+use crate::user::{User, await_ok};
 
 /// Number of voters, each with one request at a time.
 const VOTERS: usize = 8;
@@ -102,4 +99,9 @@ pub async fn run_under_load(user: &User, name: &str, check: impl Future<Output =
     let values = format!("--namespace demo get configmaps {} -o jsonpath={{..data.of}}", tasks.join(" "));
     assert_eq!(user.kubectl(&values).await, tasks.join(" "));
     println!("{votes} votes counted once, {} tasks done", tasks.len());
+}
+
+/// Returns the state of a task.
+pub async fn read_state(user: &User, task: &str) -> Value {
+    await_ok("the status", async || user.ask_marea(&format!("status {task}")).await).await["state"].clone()
 }

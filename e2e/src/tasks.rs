@@ -1,11 +1,11 @@
 //! Checks of tasks and computations.
 
 use futures::future::join_all;
-use serde_json::{Value, json};
+use serde_json::json;
 use testkit::{BUSYBOX_IMAGE, Process, workspace};
 
 use crate::{
-    load::count_ballots,
+    load::{count_ballots, read_state},
     user::{PATIENCE, User, assert_says, await_ok, run},
 };
 
@@ -26,10 +26,6 @@ fn write_deployment(user: &User, name: &str, script: &str) {
     let deployment = json!({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": name},
         "spec": {"selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels}, "spec": pod}}});
     user.write(&format!("{name}.yaml"), &deployment.to_string());
-}
-
-pub async fn read_state(user: &User, task: &str) -> Value {
-    await_ok("the status", async || user.ask_marea(&format!("status {task}")).await).await["state"].clone()
 }
 
 /// Runs the commands that an installer has printed, without any other setting. Returns their output, and the process

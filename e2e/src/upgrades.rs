@@ -8,9 +8,8 @@ use testkit::workspace;
 
 use crate::{
     installer::{list_pod_ids, read_secrets},
-    load::{cast, count_ballots, run_under_load},
+    load::{cast, count_ballots, read_state, run_under_load},
     step,
-    tasks::read_state,
     user::{Ran, User, assert_says, await_ok, run},
 };
 

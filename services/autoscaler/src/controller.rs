@@ -19,6 +19,7 @@ use std::{
 use arc_swap::ArcSwap;
 use bootstrap::RecordsContext;
 use jiff::Timestamp;
+use metric_sources::{Connections, Sources};
 use parking_lot::Mutex;
 use scaling::{Pause, WorkloadRef};
 use tokio::{sync::RwLock, task::JoinSet};
@@ -29,7 +30,6 @@ use crate::{
     recorder::Recorder,
     rule_memories::RuleMemories,
     rules::{NamedRule, RuleReader, RuleSet},
-    sources::{self, Connections, Sources},
     workloads::{ClusterError, Workloads},
 };
 use conflicts::FoundAutoscalers;
@@ -86,7 +86,7 @@ impl Controller {
     /// Takes over the memories of all rules from the previous leader.
     pub async fn take_over(dependencies: &Dependencies, leadership: Leadership) -> Arc<Self> {
         let memories = RuleMemories::take_over(&dependencies.context.records, &leadership.id).await;
-        let sources = Sources::new(sources::BUILT_IN, [], &dependencies.connections);
+        let sources = Sources::new(metric_sources::BUILT_IN, [], &dependencies.connections);
         Arc::new(Self {
             dependencies: dependencies.clone(),
             leadership,
@@ -118,7 +118,7 @@ impl Controller {
         let Dependencies { context, workloads, rule_file, built_in_rules, .. } = &self.dependencies;
         let file = rule_file.clone();
         let built_in = built_in_rules.clone();
-        let mut reader = RuleReader::open(context, workloads, sources::catalog(), file, built_in).await;
+        let mut reader = RuleReader::open(context, workloads, metric_sources::catalog(), file, built_in).await;
         // Dropped, and thereby aborted, if the leadership is lost.
         let mut tasks = JoinSet::new();
         let mut stop_rules = stop.child_token();
@@ -157,7 +157,8 @@ impl Controller {
         #[expect(clippy::cast_precision_loss, reason = "there are fewer than 2^52 problems")]
         metrics::gauge!("autoscaler_rule_file_problems").set(errors as f64);
         tracing::info!(rules = set.rules.len(), problems = set.problems.len(), "read the scaling rules");
-        let sources = Sources::new(sources::BUILT_IN, set.sources.values().cloned(), &self.dependencies.connections);
+        let sources =
+            Sources::new(metric_sources::BUILT_IN, set.sources.values().cloned(), &self.dependencies.connections);
         let rules = Arc::new(LoadedRules { set, sources });
         self.memories.add_claims(rules.set.claimed.keys());
         self.rules.store(rules.clone());

@@ -1,19 +1,15 @@
 //! Scales workloads by metrics, schedules and busy pods, and explains every decision.
 //!
 //! Any number of replicas may run. One of them is elected and scales; the others forward requests to it. Decisions are
-//! made in `libs/scaling/scaling`. This service measures ([`sources`]), writes to the cluster (`workloads`), records and
+//! made in `libs/scaling/scaling`. This service measures (with [`metric_sources`]), writes to the cluster (`workloads`), records and
 //! serves. It also serves the figures of all of Marea ([`system`]).
 
-mod address_guard;
 mod controller;
-mod credentials;
 mod http;
 mod leader;
-mod query_cache;
 mod recorder;
 mod rule_memories;
 mod rules;
-pub mod sources;
 pub mod system;
 mod workloads;
 
@@ -24,14 +20,13 @@ use arc_swap::ArcSwapOption;
 use bootstrap::{CoreContext, RecordsContext, Secret, app, listen, serve};
 use jiff::SignedDuration;
 use kube::Client;
+use metric_sources::Connections;
 use tokio_util::sync::CancellationToken;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
 use controller::{Controller, Dependencies};
 use leader::{Candidate, Leadership};
 use recorder::{Recorder, Retention};
-pub use rules::{create_tenant_scope, parse_rules};
-use sources::Connections;
 use system::ClusterFlow;
 use workloads::{LeaseName, Workloads};
 

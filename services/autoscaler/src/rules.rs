@@ -16,7 +16,7 @@ use std::{
 
 use bootstrap::RecordsContext;
 use jiff::Timestamp;
-use scaling::{Catalog, RuleFile, SourceDefinition, TenantScope};
+use scaling::{Catalog, SourceDefinition, TenantScope};
 use task_model::Problem;
 
 pub use rule_set::{NamedRule, RuleSet};
@@ -210,7 +210,7 @@ impl RuleReader {
 
     async fn find_scope(&mut self, namespace: &str, sources: &[SourceDefinition]) -> TenantScope {
         let max_replicas = self.tenants.find_max_replicas(&self.context, namespace).await;
-        create_tenant_scope(namespace, max_replicas, sources)
+        TenantScope::new(namespace, max_replicas, sources)
     }
 
     /// Stores the valid texts, so that the next leader has them while a file has problems or cannot be read.
@@ -256,27 +256,4 @@ fn describe_missing_right(namespace: &str) -> Problem {
          have no effect; bind the ClusterRole `marea-autoscaler` there"
     );
     Problem { file: namespace.to_owned(), ..Problem::error("unreadable", message) }
-}
-
-/// Parses an administrator's rules, or those of a tenant within its scope.
-///
-/// # Errors
-/// All problems of the rules.
-pub fn parse_rules(text: &str, catalog: &Catalog, scope: Option<&TenantScope>) -> Result<RuleFile, Vec<Problem>> {
-    match scope {
-        Some(scope) => RuleFile::parse_for_tenant(text, catalog, scope),
-        None => RuleFile::parse(text, catalog),
-    }
-}
-
-/// Returns the limits for the rules of a tenant. `sources` are the administrator's.
-pub fn create_tenant_scope<'s>(
-    namespace: &str,
-    max_replicas: u32,
-    sources: impl IntoIterator<Item = &'s SourceDefinition>,
-) -> TenantScope {
-    let is_shared = |source: &&SourceDefinition| source.shared_with.iter().any(|name| name == namespace);
-    let shared = sources.into_iter().filter(is_shared);
-    let shared_sources = shared.map(|source| (source.name.clone(), source.source_type.to_owned())).collect();
-    TenantScope { namespace: namespace.to_owned(), max_replicas, shared_sources }
 }

@@ -1,10 +1,8 @@
-//! Talks to Kubernetes: reads and scales workloads, chooses the pods that go, finds other autoscalers, and reads
-//! objects for data sources.
+//! Talks to Kubernetes: reads and scales workloads, chooses the pods that go, and finds other autoscalers.
 //!
 //! A write of a number of replicas names the `resourceVersion` that its decision is based on, so that it fails if the
 //! workload has changed.
 
-mod cluster_reader;
 mod events;
 mod lease;
 mod other_autoscalers;
@@ -18,7 +16,6 @@ use std::{sync::Arc, time::Duration};
 use kube::Client;
 use tokio::sync::Semaphore;
 
-pub use cluster_reader::{ClusterReader, ReadError};
 pub use events::WorkloadEvent;
 pub use lease::LeaseName;
 pub use other_autoscalers::OtherAutoscalers;

@@ -46,6 +46,7 @@ mod publish;
 mod revision_applier;
 mod run_pods;
 mod running_step;
+mod step_action;
 mod step_handler;
 mod task_servers;
 mod task_step;

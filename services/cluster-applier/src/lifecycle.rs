@@ -14,7 +14,7 @@ use jiff::{SignedDuration, Timestamp};
 use task_model::{Action, Command, ObjectRef, ObjectStatus, OnFailure, Outcome, Problem, Revision, trial::TrialStep};
 pub(crate) use verdict::{Check, Observed, RunVerdict};
 
-use crate::task_step::{Revert, StepAction};
+use crate::step_action::{Revert, StepAction};
 
 /// Time between two searches for an approval.
 const APPROVAL_INTERVAL: SignedDuration = SignedDuration::from_secs(5);

@@ -6,7 +6,10 @@ use serde::de::DeserializeOwned;
 use task_records::Records;
 use uuid::Uuid;
 
-use crate::task_step::{Revert, StepAction, TaskStep};
+use crate::{
+    step_action::{Revert, StepAction},
+    task_step::TaskStep,
+};
 
 /// Name of the note with the id of the command's current series of steps. In stored data, a series is called `row`.
 const SERIES: &str = "row";

@@ -25,7 +25,8 @@ use crate::{
     notes::note_revert,
     publish::end_command,
     revision_applier::RevisionApplier,
-    task_step::{StepAction, TaskStep},
+    step_action::StepAction,
+    task_step::TaskStep,
 };
 
 /// Step in progress.

@@ -28,7 +28,8 @@ use crate::{
     owner_lookup::create_owner_lookup,
     publish::end_command,
     running_step::{Next, RunningStep},
-    task_step::{StepAction, TaskStep},
+    step_action::StepAction,
+    task_step::TaskStep,
 };
 
 /// Time for which a step retries temporary errors. A delivery must be acknowledged within 60 s.

@@ -1,13 +1,19 @@
 //! The message `task.check`: the next step of a task, with data that is neither in the records nor in the cluster.
 
+use std::hash::Hasher;
+
 use apply_engine::Crash;
+use fnv::FnvHasher;
 use jiff::{SignedDuration, Timestamp};
 use messaging::{HandlerError, Message, topology::Delay};
 use serde::{Deserialize, Serialize};
 use task_model::{Fact, Health, ObjectStatus, Problem, Revision, TaskKey, TaskName};
 use uuid::Uuid;
 
-use crate::lifecycle::ReadyDeadline;
+use crate::{
+    lifecycle::ReadyDeadline,
+    step_action::{Revert, StepAction},
+};
 
 /// Name of the message without prefix and version.
 const MESSAGE_NAME: &str = "task.check";
@@ -54,37 +60,6 @@ pub(crate) struct TaskStep {
     /// Time at which the health may change without a change that a watch reports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check_at: Option<Timestamp>,
-}
-
-/// Action of a step.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "stage")]
-pub(crate) enum StepAction {
-    /// Apply the revision.
-    #[serde(rename = "apply")]
-    Apply,
-    /// Check whether the revision is healthy.
-    #[serde(rename = "ready")]
-    CheckHealth,
-    /// Revert to the live revision.
-    #[serde(rename = "revert")]
-    Revert(Revert),
-    /// Delete the task. Called `roll_back` in messages, logs and traces.
-    #[serde(rename = "roll_back")]
-    Delete { blocked: bool },
-    /// Check the task a last time, some time after the end of the command. Called `settle` in messages, logs and
-    /// traces.
-    #[serde(rename = "settle")]
-    LastCheck,
-}
-
-/// Return to the live revision after a failure.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Revert {
-    pub to: Revision,
-    pub since: Timestamp,
-    /// Problems of the failed revision.
-    pub problems: Vec<Problem>,
 }
 
 /// Last report, which limits repeated and frequent reports.
@@ -215,5 +190,7 @@ fn format_objects(objects: &[ObjectStatus]) -> String {
 
 /// FNV-1a. Unlike the hasher of std, it gives the same result in every process.
 fn hash_text(text: &str) -> u64 {
-    text.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3))
+    let mut hasher = FnvHasher::default();
+    hasher.write(text.as_bytes());
+    hasher.finish()
 }

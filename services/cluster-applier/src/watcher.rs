@@ -24,8 +24,8 @@ use self::{
 };
 use crate::{
     clusters::Clusters,
+    step_action::StepAction,
     step_handler::{NextCheck, StepHandler},
-    task_step::StepAction,
 };
 
 /// Shortest pause between two checks of a task while a command is in progress. Short, because somebody is waiting for

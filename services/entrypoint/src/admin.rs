@@ -12,7 +12,6 @@ mod tokens;
 
 use utoipa_axum::{router::OpenApiRouter, routes};
 
-pub use self::tenants::is_reserved_tenant;
 use crate::EntrypointService;
 
 /// Returns the administrative routes. All require the scope `admin`.

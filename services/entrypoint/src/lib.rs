@@ -31,6 +31,7 @@ mod quota;
 mod read;
 mod replace;
 mod request_files;
+mod reserved_tenants;
 mod result;
 mod retention;
 mod run_progress;

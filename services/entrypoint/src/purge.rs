@@ -13,7 +13,7 @@ use messaging::DeadLetter;
 use task_history::{FindError, History};
 use task_model::{Revision, TaskKey, access::Scope, api::KeptObjects};
 
-use crate::{EntrypointService, admin::is_reserved_tenant};
+use crate::{EntrypointService, reserved_tenants::is_reserved_tenant};
 
 /// Number of tasks that are purged at the same time.
 const CONCURRENT_PURGES: usize = 16;

@@ -129,7 +129,7 @@ pub async fn read_files(
 
 /// Get the log of a computation
 ///
-/// Streams how each piece ended and its standard error, for the pieces that have failed or written any.
+/// Streams the ending and the standard error of each piece that has failed or has written to standard error.
 #[utoipa::path(
     get, path = "/swj/{id}/log", tag = "tasks", operation_id = "piece_log",
     params(("id" = String, Path, description = "Id or name of the task, or the end of its id."), LogQuery),

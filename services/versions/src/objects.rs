@@ -10,6 +10,7 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::{ManagedFieldsEntry, ObjectM
 use kube::core::{NotUsed, Object};
 use serde::Deserialize;
 use serde_json::Value;
+use task_model::annotations::COMPUTATION;
 use task_model::trial::{COPY_LABEL, STEP_ANNOTATION, TrialStep};
 use version_board::{
     ControllerKind, Name, PodCounts, PodFailure, RunningTrial, RunningWorkload, SERVICE_LABELS, Stall,
@@ -20,8 +21,6 @@ use crate::containers::{PodImages, PodSpec};
 #[cfg(test)]
 mod tests;
 
-/// Annotation of the workers of computations.
-const COMPUTATION_ANNOTATION: &str = "marea.dev/computation";
 /// Label of the pods of Argo Rollouts.
 const ROLLOUT_POD_LABEL: &str = "rollouts-pod-template-hash";
 /// Label that names the application to which several workloads belong.
@@ -191,7 +190,7 @@ pub fn describe_copy(kind: ControllerKind, object: &WorkloadObject) -> Option<Ob
 pub fn is_service(object: &WorkloadObject) -> bool {
     let ObjectMeta { labels, annotations, .. } = &object.metadata;
     labels.as_ref().is_none_or(|labels| !labels.contains_key(COPY_LABEL))
-        && annotations.as_ref().is_none_or(|annotations| !annotations.contains_key(COMPUTATION_ANNOTATION))
+        && annotations.as_ref().is_none_or(|annotations| !annotations.contains_key(COMPUTATION))
 }
 
 /// Describes a workload. Its earlier state and its pods are unknown here, so every change of the template counts as a

@@ -35,9 +35,8 @@ use document::amounts::{choose_form, format_phrase};
 use serde_json::{Map, Value, json};
 
 use crate::{
-    contest::{check_answer, find_similar_contest},
     options::{CastOptions, FileFormat, ReadingOptions, RowSelection},
-    vote::read_contest,
+    requests::{check_answer, find_similar_contest, read_contest},
 };
 use columns::ExpectedColumns;
 use journal::{Journal, PreviousCast};

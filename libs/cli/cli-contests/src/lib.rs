@@ -3,4 +3,5 @@
 pub mod cast;
 pub mod contest;
 pub mod options;
+mod requests;
 pub mod vote;

@@ -1,14 +1,14 @@
 //! `vote` and `score`: cast one ballot.
 
 use cli_base::{CommandResult, connect::RETRY_TIME, failure::Failure, options::OutputFormat, ui::Ui};
-use client::{Client, Contest, Error, Rejected};
+use client::{Client, Error, Rejected};
 use contests::ContestKind;
 use serde_json::{Map, Value, json};
 
 use crate::{
     cast::values::parse_argument,
-    contest::{cast_failure, check_answer},
     options::{BallotOptions, parse_pair},
+    requests::{cast_failure, check_answer, read_contest},
 };
 
 /// Runs the command `vote`.
@@ -84,14 +84,4 @@ fn default_contest(kind: ContestKind) -> String {
         ContestKind::Scores => "MAREA_SCORES_CONTEST",
     };
     std::env::var(variable).ok().filter(|name| !name.is_empty()).unwrap_or_else(|| kind.default_contest().to_owned())
-}
-
-/// Reads a contest. Returns `None` if the token has neither the scope `ballots` nor `read`; the server then refuses the
-/// ballots, too.
-pub async fn read_contest(client: &Client, contest: &str) -> Result<Option<Contest>, Error> {
-    match client.contest(contest).await {
-        Ok(contest) => Ok(Some(contest)),
-        Err(error) if error.status() == Some(403) => Ok(None),
-        Err(error) => Err(error),
-    }
 }

@@ -3,10 +3,10 @@
 
 use std::{f64::consts::TAU, net::SocketAddr};
 
-use autoscaler::{parse_rules, sources::catalog};
 use axum::{Json, Router, routing::get};
 use jiff::Timestamp;
-use scaling::SourceDefinition;
+use metric_sources::catalog;
+use scaling::{RuleFile, SourceDefinition};
 use serde_json::json;
 use task_model::Tenant;
 
@@ -36,7 +36,7 @@ pub fn rule_file(address: SocketAddr) -> String {
 /// Returns the sources for checks of rules, which send no requests.
 pub fn define_sources() -> Vec<SourceDefinition> {
     let nowhere = SocketAddr::from(([127, 0, 0, 1], 0));
-    parse_rules(&rule_file(nowhere), &catalog(), None).map(|file| file.sources).unwrap_or_default()
+    RuleFile::parse_in_scope(&rule_file(nowhere), &catalog(), None).map(|file| file.sources).unwrap_or_default()
 }
 
 fn load_at(now: Timestamp) -> f64 {
@@ -56,11 +56,11 @@ mod tests {
     #[test]
     fn the_rule_of_the_demo_uses_the_source() {
         let file = rule_file(SocketAddr::from(([127, 0, 0, 1], 8080)));
-        let own = parse_rules(&file, &catalog(), None).expect("a rule file");
+        let own = RuleFile::parse_in_scope(&file, &catalog(), None).expect("a rule file");
         let map: serde_json::Value =
             serde_saphyr::from_str(include_str!("../../../../docs/samples/scaling.yaml")).expect("a ConfigMap");
         let rules = map["data"]["rules.yaml"].as_str().expect("rules");
-        let scope = autoscaler::create_tenant_scope("default", 50, &own.sources);
-        assert_eq!(parse_rules(rules, &catalog(), Some(&scope)).expect("valid rules").rules.len(), 1);
+        let scope = scaling::TenantScope::new("default", 50, &own.sources);
+        assert_eq!(RuleFile::parse_in_scope(rules, &catalog(), Some(&scope)).expect("valid rules").rules.len(), 1);
     }
 }

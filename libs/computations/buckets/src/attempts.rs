@@ -9,9 +9,10 @@ use object_store::{Error, Result};
 use crate::{
     Bucket,
     errors::{Reach, explain_error},
-    transport::MAX_SILENCE,
 };
 
+/// Longest silence of the store. A whole transfer has no time limit.
+pub(crate) const MAX_SILENCE: Duration = Duration::from_secs(120);
 /// Time for which a request is repeated. That also covers the moment in which a network policy does not know a new pod.
 const RETRY_TIME: Duration = Duration::from_secs(15);
 /// The same for a transfer that is under way, which has more to lose.

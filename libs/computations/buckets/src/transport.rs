@@ -10,10 +10,11 @@ use object_store::{
     },
 };
 
-use crate::listing::{ListRequest, take_odd_keys};
+use crate::{
+    attempts::MAX_SILENCE,
+    listing::{ListRequest, take_odd_keys},
+};
 
-/// Longest silence of the store. A whole transfer has no time limit.
-pub(crate) const MAX_SILENCE: Duration = Duration::from_secs(120);
 /// Bytes per second that an upload has to reach. The store is silent during it, and buffers hide its progress. TCP
 /// notices a dead line much sooner.
 const MIN_UPLOAD_RATE: u64 = 2 << 10;

@@ -122,7 +122,7 @@ pub struct RunOptions {
     #[arg(long, value_name = "COLUMN", help_heading = PIECES)]
     #[serde(default, skip_serializing_if = "is_default")]
     pub group_by: Vec<String>,
-    /// Run the command once, as a step without a source.
+    /// Run the command once, without a list of inputs.
     #[arg(long, help_heading = PIECES)]
     #[serde(default, skip_serializing_if = "is_default")]
     pub once: bool,

@@ -11,6 +11,7 @@ mod connect;
 mod connect_error;
 mod erasure;
 mod errors;
+mod fields;
 mod indexes;
 mod insert;
 mod ledger;

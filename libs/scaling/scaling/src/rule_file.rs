@@ -44,6 +44,20 @@ pub struct TenantScope {
     pub shared_sources: BTreeMap<String, String>,
 }
 
+impl TenantScope {
+    /// Returns the limits for the rules of a tenant. `sources` are the administrator's.
+    pub fn new<'s>(
+        namespace: &str,
+        max_replicas: u32,
+        sources: impl IntoIterator<Item = &'s SourceDefinition>,
+    ) -> Self {
+        let is_shared = |source: &&SourceDefinition| source.shared_with.iter().any(|name| name == namespace);
+        let shared = sources.into_iter().filter(is_shared);
+        let shared_sources = shared.map(|source| (source.name.clone(), source.source_type.to_owned())).collect();
+        Self { namespace: namespace.to_owned(), max_replicas, shared_sources }
+    }
+}
+
 impl RuleFile {
     /// Parses an administrator's rule file. It may consist of several YAML documents.
     ///
@@ -59,6 +73,14 @@ impl RuleFile {
     /// All problems, each with the rule's name, line, column and path.
     pub fn parse_for_tenant(text: &str, catalog: &Catalog, scope: &TenantScope) -> Result<Self, Vec<Problem>> {
         FileReader::new(catalog, Some(scope)).read(text)
+    }
+
+    /// Parses the rules of a tenant within its scope, or those of an administrator.
+    ///
+    /// # Errors
+    /// All problems, each with the rule's name, line, column and path.
+    pub fn parse_in_scope(text: &str, catalog: &Catalog, scope: Option<&TenantScope>) -> Result<Self, Vec<Problem>> {
+        FileReader::new(catalog, scope).read(text)
     }
 
     /// Parses a file with errors, and leaves out the rules and sources that have any. `warnings` contains the errors,

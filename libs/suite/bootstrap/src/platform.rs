@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use messaging::topology::DEFAULT_GROUPS;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use task_model::annotations::NEEDS;
 use task_model::{Problem, Rendered, TaskServer, record::RenderedObject};
 
 use crate::Secret;
@@ -73,9 +74,6 @@ crate::settings! {
     }
 }
 
-/// Annotation with the servers that an object asks for.
-const NEEDS_ANNOTATION: &str = "marea.dev/needs";
-
 impl Platform {
     /// Returns the setting `public_url` without a slash at its end, unless it is empty.
     pub fn find_public_url(&self) -> Option<&str> {
@@ -108,8 +106,7 @@ impl Platform {
         let text = format!(
             "tasks cannot use {server} here: remove it, or ask an administrator to set {setting} for all services"
         );
-        let problem =
-            Problem::error("service_not_configured", text).at(format!("metadata.annotations[{NEEDS_ANNOTATION}]"));
+        let problem = Problem::error("service_not_configured", text).at(format!("metadata.annotations[{NEEDS}]"));
         match rendered.objects.iter().find(|object| asks_for(object, server)) {
             Some(RenderedObject { manifest, file, line, .. }) => {
                 let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
@@ -122,6 +119,6 @@ impl Platform {
 }
 
 fn asks_for(object: &RenderedObject, server: TaskServer) -> bool {
-    let needs = object.manifest["metadata"]["annotations"][NEEDS_ANNOTATION].as_str().unwrap_or_default();
+    let needs = object.manifest["metadata"]["annotations"][NEEDS].as_str().unwrap_or_default();
     needs.split(',').any(|name| name.trim() == server.as_str())
 }

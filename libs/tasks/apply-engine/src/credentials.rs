@@ -6,12 +6,9 @@ use std::collections::BTreeMap;
 use base64::{Engine as _, engine::general_purpose::STANDARD};
 use serde_json::{Value, json};
 use task_model::Revision;
+use task_model::annotations::CREDENTIALS;
 
 use crate::{desired::DesiredObject, view};
-
-/// Annotation with the generation of the credentials: on the Secret, and on templates of pods that read it. A new value
-/// restarts the pods.
-const CREDENTIALS_ANNOTATION: &str = "marea.dev/credentials";
 
 /// Credentials of a task on the servers for tasks. Without `Debug`, so that no log contains them.
 #[derive(Clone)]
@@ -31,7 +28,7 @@ impl Credentials {
             "apiVersion": "v1", "kind": "Secret",
             "metadata": {
                 "name": name, "namespace": namespace,
-                "annotations": {CREDENTIALS_ANNOTATION: self.generation.to_string()},
+                "annotations": {CREDENTIALS: self.generation.to_string()},
                 "ownerReferences": [owner],
             },
             "type": "Opaque",
@@ -46,7 +43,7 @@ impl Credentials {
             Some((name.clone(), String::from_utf8(bytes).ok()?))
         };
         Self {
-            generation: view::annotation(secret, CREDENTIALS_ANNOTATION).parse().unwrap_or_default(),
+            generation: view::annotation(secret, CREDENTIALS).parse().unwrap_or_default(),
             variables: secret["data"].as_object().into_iter().flatten().filter_map(decode).collect(),
         }
     }
@@ -54,7 +51,7 @@ impl Credentials {
     /// Adds the generation to the pod template of a Deployment or StatefulSet.
     pub(crate) fn mark_template(&self, manifest: &mut Value) {
         let metadata = &mut manifest["spec"]["template"]["metadata"];
-        metadata["annotations"][CREDENTIALS_ANNOTATION] = self.generation.to_string().into();
+        metadata["annotations"][CREDENTIALS] = self.generation.to_string().into();
     }
 }
 

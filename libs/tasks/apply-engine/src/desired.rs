@@ -8,15 +8,14 @@ use manifests::{
 use schema::kinds::{self, AllowedKind, Kind};
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
+use task_model::annotations::SPEC_HASH;
 use task_model::{ExtraKind, ObjectRef, Problem, Rendered, record::RenderedObject};
 
 use crate::{
     fields,
-    jobs::Rerun,
     scaled_workloads::list_scaled_workloads,
     secrets,
-    settings::ChangeNumbers,
-    task::{DEPENDS_ON_ANNOTATION, REPLACE_ANNOTATION, SPEC_HASH_ANNOTATION, TASK_LABEL, Task},
+    task::{DEPENDS_ON_ANNOTATION, REPLACE_ANNOTATION, TASK_LABEL, Task},
     view,
 };
 
@@ -220,7 +219,7 @@ impl DesiredObject {
     /// covers everything except the metadata and the values of a Secret.
     pub(crate) fn spec_hash(&self) -> String {
         // During a trial, a Job reads copies of its settings, but is still the same Job.
-        let pinned = view::annotation(&self.manifest, SPEC_HASH_ANNOTATION);
+        let pinned = view::annotation(&self.manifest, SPEC_HASH);
         if !pinned.is_empty() {
             return pinned.to_owned();
         }
@@ -234,7 +233,7 @@ impl DesiredObject {
 
     /// Returns true if the live object was applied with this spec.
     pub(crate) fn has_spec_of(&self, live: &Value) -> bool {
-        view::annotation(live, SPEC_HASH_ANNOTATION) == self.spec_hash()
+        view::annotation(live, SPEC_HASH) == self.spec_hash()
     }
 
     fn content_without_secrets(&self) -> Value {
@@ -266,7 +265,7 @@ impl DesiredObject {
             metadata["uid"] = json!(uid);
         }
         if self.is_job() || !self.dependencies().is_empty() {
-            metadata["annotations"][SPEC_HASH_ANNOTATION] = json!(self.spec_hash());
+            metadata["annotations"][SPEC_HASH] = json!(self.spec_hash());
         }
         manifest
     }
@@ -298,4 +297,25 @@ fn write_canonical_json(value: &Value, out: &mut String) {
             out.push(',');
         }
     }
+}
+
+/// Whether a command runs a Job again that has run with the same spec.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Rerun {
+    /// No, and an earlier success still counts if its last run has failed.
+    Never,
+    /// No, and its last run decides, because the revision has never been healthy.
+    NeverUnproven,
+    /// Only if it is known to have failed.
+    IfFailed,
+    /// Only if it has not run since this stamp.
+    IfBefore(u64),
+    Always,
+}
+
+/// Numbers of the changes of a setting. A workload has only the last one.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub(crate) struct ChangeNumbers {
+    pub last: u64,
+    pub by_key: BTreeMap<String, u64>,
 }

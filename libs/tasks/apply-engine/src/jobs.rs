@@ -1,15 +1,16 @@
 //! Decides whether a `kind: Job` is applied, kept, replaced or refused. Pure.
 
 use serde_json::Value;
+use task_model::annotations::STARTED_BY;
 use task_model::{Problem, record::FinishedJob, trial::STEP_ANNOTATION};
 
 use crate::{
-    desired::{DesiredObject, is_kept},
+    desired::{DesiredObject, Rerun, is_kept},
     health::{Assessment, Phase},
     records::{ApplyRecords, JobRecord, MissingEnd},
     setting_references::list_settings,
     settings::{SettingNumbers, find_last_change},
-    task::{RUN_ANNOTATION, Task},
+    task::Task,
     view,
 };
 
@@ -17,20 +18,6 @@ use crate::{
 const RERUN_FAILED: &str = "RerunFailed";
 /// Numbers of changes below this one are no times, because 0.5.0 counted from 1.
 const MIN_STAMP: u64 = 1_000_000_000;
-
-/// Whether a command runs a Job again that has run with the same spec.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Rerun {
-    /// No, and an earlier success still counts if its last run has failed.
-    Never,
-    /// No, and its last run decides, because the revision has never been healthy.
-    NeverUnproven,
-    /// Only if it is known to have failed.
-    IfFailed,
-    /// Only if it has not run since this stamp.
-    IfBefore(u64),
-    Always,
-}
 
 /// Action for a `kind: Job`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -109,7 +96,7 @@ pub(crate) fn write_stamp(desired: &DesiredObject, live: Option<&Value>, manifes
     let started = live.filter(|live| desired.has_spec_of(live)).map(|live| JobRecord::from_live(live).stamp);
     let stamp = started.unwrap_or(desired.stamp);
     if desired.is_job() && stamp > 0 {
-        manifest["metadata"]["annotations"][RUN_ANNOTATION] = stamp.to_string().into();
+        manifest["metadata"]["annotations"][STARTED_BY] = stamp.to_string().into();
     }
 }
 

@@ -93,8 +93,8 @@ pub use session::Session;
 pub use step_error::StepError;
 pub use succession::has_late_restarts;
 pub use task::{
-    DEPENDS_ON_ANNOTATION, NAME_ANNOTATION, ON_DELETE_ANNOTATION, REPLACE_ANNOTATION, SPEC_HASH_ANNOTATION, TASK_LABEL,
-    TENANT_LABEL, Task, WAIT_ANNOTATION,
+    DEPENDS_ON_ANNOTATION, NAME_ANNOTATION, ON_DELETE_ANNOTATION, REPLACE_ANNOTATION, TASK_LABEL, TENANT_LABEL, Task,
+    WAIT_ANNOTATION,
 };
 pub use trial::{CheckRun, PodReadiness, RemainingCopies, Trial, find_trial_namespaces, summarize_plan};
 pub use write_rules::WriteRules;

@@ -6,10 +6,12 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
+use task_model::annotations::SPEC_HASH;
+use task_model::annotations::STARTED_BY;
 
 use crate::{
     desired::{DesiredObject, ObjectKey},
-    task::{CHECKED_ANNOTATION, NEW_SETTINGS_ANNOTATION, RUN_ANNOTATION, SPEC_HASH_ANNOTATION},
+    task::{CHECKED_ANNOTATION, NEW_SETTINGS_ANNOTATION},
     view,
 };
 
@@ -111,7 +113,7 @@ impl JobRecord {
     /// Records a live Job.
     pub(crate) fn from_live(live: &Value) -> Self {
         let complete = view::job_result(live);
-        let stamp = view::annotation(live, RUN_ANNOTATION).parse().unwrap_or_default();
+        let stamp = view::annotation(live, STARTED_BY).parse().unwrap_or_default();
         let has_tried_settings = !view::annotation(live, NEW_SETTINGS_ANNOTATION).is_empty();
         Self {
             complete,
@@ -202,7 +204,7 @@ impl ApplyRecords {
 
     /// Records a live Job.
     pub(crate) fn record_job(&mut self, name: &str, live: &Value) {
-        let key = job_record_key(name, view::annotation(live, SPEC_HASH_ANNOTATION));
+        let key = job_record_key(name, view::annotation(live, SPEC_HASH));
         let mut job = JobRecord::from_live(live);
         if let Some(known) = self.jobs.get(&key).filter(|known| known.uid == job.uid && known.complete == job.complete)
         {
@@ -238,7 +240,7 @@ impl ApplyRecords {
         for object in live {
             let name = view::text(object, "/metadata/name");
             let uid = view::text(object, "/metadata/uid");
-            let hash = view::annotation(object, SPEC_HASH_ANNOTATION);
+            let hash = view::annotation(object, SPEC_HASH);
             if !hash.is_empty() && self.job(name, hash).is_none_or(|known| known.uid != uid) {
                 self.record_job(name, object);
                 changed = true;

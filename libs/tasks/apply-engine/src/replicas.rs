@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 use task_model::Problem;
+use task_model::annotations::SCALED_BY;
 
 use crate::{
     desired::{Autoscaler, DesiredObject},
@@ -30,10 +31,6 @@ const AUTOSCALER_MANAGERS: [&str; 3] = ["kube-controller-manager", "keda", RULE_
 
 /// Manager of Marea's autoscaler.
 const RULE_AUTOSCALER: &str = "marea-autoscaler";
-
-/// Annotation with the scaling rule that sets the number. Rules are not objects in the cluster, so they cannot be
-/// looked up. The autoscaler writes the annotation, and removes it when the rule ends.
-const SCALED_BY: &str = "marea.dev/scaled-by";
 
 /// Managers that own `spec.replicas`.
 pub(crate) fn replicas_managers(live: &Value) -> impl Iterator<Item = &str> {

@@ -9,30 +9,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use manifests::annotations::RESTART;
 use serde_json::Value;
 use task_model::ObjectRef;
+use task_model::annotations::SETTINGS_CHANGE;
 
 use crate::{
-    desired::{DesiredObject, ObjectPair, VALUE_MAPS},
+    desired::{ChangeNumbers, DesiredObject, ObjectPair, VALUE_MAPS},
     fields::is_foreign_key,
     setting_references::{SettingReference, list_references},
     task::TASK_LABEL,
     view,
 };
 
-/// Annotation with the number of the last change.
-const CHANGE_ANNOTATION: &str = "marea.dev/settings-change";
 /// Annotation of a setting with the numbers of its keys, in JSON.
 const KEYS_ANNOTATION: &str = "marea.dev/settings-change-by-key";
 /// Stands for the keys that this annotation does not list.
 const OTHER_KEYS: &str = "*";
 /// Annotations are limited to 256 KiB. If more keys of a setting have changed, all of them count as changed.
 const MAX_NUMBERED_KEYS: usize = 200;
-
-/// Numbers of the changes of a setting. A workload has only the last one.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub(crate) struct ChangeNumbers {
-    last: u64,
-    by_key: BTreeMap<String, u64>,
-}
 
 /// Numbers of the settings that have changed.
 pub(crate) type SettingNumbers = BTreeMap<ObjectRef, ChangeNumbers>;
@@ -42,7 +34,7 @@ impl ChangeNumbers {
         let marked = live.map(|live| if desired.kind.id.has_rollouts() { &live["spec"]["template"] } else { live });
         let read = |key| marked.map_or("", |marked| view::annotation(marked, key));
         Self {
-            last: read(CHANGE_ANNOTATION).parse().unwrap_or_default(),
+            last: read(SETTINGS_CHANGE).parse().unwrap_or_default(),
             by_key: serde_json::from_str(read(KEYS_ANNOTATION)).unwrap_or_default(),
         }
     }
@@ -141,7 +133,7 @@ pub(crate) fn write_numbers(desired: &DesiredObject, manifest: &mut Value) {
     if *last > 0 {
         let marked = if desired.kind.id.has_rollouts() { &mut manifest["spec"]["template"] } else { manifest };
         let annotations = &mut marked["metadata"]["annotations"];
-        annotations[CHANGE_ANNOTATION] = last.to_string().into();
+        annotations[SETTINGS_CHANGE] = last.to_string().into();
         if !by_key.is_empty() {
             annotations[KEYS_ANNOTATION] = serde_json::json!(by_key).to_string().into();
         }
@@ -150,7 +142,7 @@ pub(crate) fn write_numbers(desired: &DesiredObject, manifest: &mut Value) {
 
 /// Returns true for the path of a number in a diff.
 pub(crate) fn is_number_field(field: &str) -> bool {
-    field.contains(CHANGE_ANNOTATION)
+    field.contains(SETTINGS_CHANGE)
 }
 
 fn allows_restart(desired: &DesiredObject) -> bool {

@@ -26,11 +26,6 @@ pub const REPLACE_ANNOTATION: &str = annotations::REPLACE;
 pub const WAIT_ANNOTATION: &str = annotations::WAIT;
 /// Annotation that lists what an object waits for: objects in its namespace, for example `Job/splitter, Deployment/db`.
 pub const DEPENDS_ON_ANNOTATION: &str = annotations::DEPENDS_ON;
-/// Annotation with the hash of the applied spec, for a `kind: Job` and for objects that wait for others.
-pub const SPEC_HASH_ANNOTATION: &str = "marea.dev/spec-hash";
-
-/// Annotation of a `kind: Job`: the time of the command that has started it, in milliseconds.
-pub(crate) const RUN_ANNOTATION: &str = "marea.dev/started-by";
 
 /// Annotation of a `kind: Job` in a trial that reads values which the originals of its settings do not have yet.
 pub(crate) const NEW_SETTINGS_ANNOTATION: &str = "marea.dev/new-settings";

@@ -1,4 +1,5 @@
 use serde_json::{Value, json};
+use task_model::annotations::SPEC_HASH;
 use task_model::{ExtraKind, Rendered, TaskId, TaskKey, record::RenderedObject};
 
 use crate::{
@@ -13,7 +14,7 @@ use crate::{
     records::{AppliedVersion, ApplyRecords},
     replicas::{self, Replicas},
     scaled_workloads::drops_autoscaler,
-    task::{ON_DELETE_ANNOTATION, SPEC_HASH_ANNOTATION, TASK_LABEL},
+    task::{ON_DELETE_ANNOTATION, TASK_LABEL},
 };
 
 fn revision_of(manifests: impl IntoIterator<Item = Value>) -> Rendered {
@@ -50,7 +51,7 @@ fn job(image: &str) -> Value {
 }
 
 fn live_job(desired: &DesiredObject, ended: &str) -> Value {
-    json!({"metadata": {"name": "a", "uid": "u", "annotations": {SPEC_HASH_ANNOTATION: desired.spec_hash()}},
+    json!({"metadata": {"name": "a", "uid": "u", "annotations": {SPEC_HASH: desired.spec_hash()}},
         "status": {"conditions": [{"type": ended, "status": "True"}]}})
 }
 

@@ -6,7 +6,10 @@ use schema::{kinds::Kind, quantity::Quantity};
 use serde_json::Value;
 use task_model::Options;
 
-use crate::{desired::DesiredObject, jobs::Rerun, view};
+use crate::{
+    desired::{DesiredObject, Rerun},
+    view,
+};
 
 /// Annotation of a pod template with the time of the last command that asked for new pods. The number of a revision
 /// would not do, because it can repeat after a take-over or a restore.

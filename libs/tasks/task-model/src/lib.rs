@@ -4,6 +4,7 @@
 //! and need no second check.
 
 pub mod access;
+pub mod annotations;
 pub mod api;
 pub mod event;
 pub mod extra_kind;

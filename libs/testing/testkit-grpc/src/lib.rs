@@ -14,13 +14,14 @@ pub struct Generated {
     pub descriptors: Vec<u8>,
 }
 
-/// Generates the code of `services/<service>/proto/<interface>.proto`.
+/// Generates the code of `<folder>/proto/<interface>.proto`. `folder` is that of a package in the workspace.
 ///
 /// # Panics
 /// If that file is invalid.
-pub fn generate(service: &str, interface: &str) -> Generated {
+pub fn generate(folder: &str, interface: &str) -> Generated {
+    let name = folder.rsplit('/').next().unwrap_or(folder);
     let file = format!("{interface}.proto");
-    let files = protox::compile([&file], [workspace().join("services").join(service).join("proto")]);
+    let files = protox::compile([&file], [workspace().join(folder).join("proto")]);
     let files = files.expect("the .proto file is valid");
     let descriptors = files.encode_to_vec();
     // Imported files precede the file that imports them.
@@ -30,6 +31,6 @@ pub fn generate(service: &str, interface: &str) -> Generated {
     let generator = tonic_prost_build::configure().build_transport(false).out_dir(folder.path());
     generator.compile_fds(files).expect("a folder of our own is writable");
     let code = fs::read_to_string(folder.path().join(format!("{package}.rs"))).expect("one file per package");
-    let command = format!("BLESS=1 cargo test --package {service} generated_code");
+    let command = format!("BLESS=1 cargo test --package {name} generated_code");
     Generated { code: format!("// Generated from proto/{file}. To renew it: {command}\n{code}"), descriptors }
 }

@@ -131,7 +131,7 @@ fn convert_id(id: &str, type_prefix: &str) -> String {
     if !path.contains('.') && joined.parse::<Name>().is_ok() {
         return joined;
     }
-    // FNV-1a, because names are stored and the hashers of the standard library may change.
+    // Stored names contain this checksum: FNV-1a with 32 bits, which the crate `fnv` does not offer.
     let checksum = path.bytes().fold(0x811c_9dc5_u32, |sum, byte| (sum ^ u32::from(byte)).wrapping_mul(0x0100_0193));
     let end = format!("-{checksum:08x}");
     format!("{}{end}", last.get(..name::MAX_LENGTH - end.len()).unwrap_or(last))

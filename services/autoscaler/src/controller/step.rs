@@ -1,6 +1,7 @@
 //! Takes a step: spares busy pods, announces the write, and sets the number of replicas.
 
 use jiff::{SignedDuration, Timestamp};
+use metric_sources::PodValues;
 use scaling::{BusyPodsRule, Cause, Decision, DeletionCost, Mode, PodState, WorkPerPod, spare_busy_pods};
 
 use super::{
@@ -9,7 +10,6 @@ use super::{
 };
 use crate::{
     rules::NamedRule,
-    sources::PodValues,
     workloads::{ClusterError, ScaleOutcome, Workload},
 };
 

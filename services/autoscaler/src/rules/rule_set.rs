@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use scaling::{Mode, Rule, SourceDefinition, WorkloadRef};
+use metric_sources::SourceOwner;
+use scaling::{Mode, Rule, RuleFile, SourceDefinition, TenantScope, WorkloadRef};
 use task_model::{Problem, Tenant};
 
-use super::{create_tenant_scope, parse_rules, rule_text::RuleText};
-use crate::sources::{self, SourceOwner};
+use super::rule_text::RuleText;
 
 #[cfg(test)]
 mod tests;
@@ -55,8 +55,8 @@ impl RuleSet {
         let text = document::decode(content).map_err(|problem| vec![problem])?;
         let own = self.sources.values().filter(|(_, owner)| *owner == SourceOwner::Administrator);
         let own = own.map(|(source, _)| source);
-        let scope = tenant.map(|tenant| create_tenant_scope(tenant.default_namespace(), tenant.max_replicas, own));
-        let rules = parse_rules(&text, &sources::catalog(), scope.as_ref())?;
+        let scope = tenant.map(|tenant| TenantScope::new(tenant.default_namespace(), tenant.max_replicas, own));
+        let rules = RuleFile::parse_in_scope(&text, &metric_sources::catalog(), scope.as_ref())?;
         let namespace = scope.as_ref().map(|scope| scope.namespace.as_str());
         Ok(Self::merge([(namespace, &RuleText::of_rules(rules))]))
     }

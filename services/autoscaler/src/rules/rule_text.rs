@@ -5,8 +5,6 @@ use std::{borrow::Cow, collections::BTreeMap};
 use scaling::{Catalog, RuleFile, SourceDefinition, TenantScope};
 use task_model::Problem;
 
-use super::parse_rules;
-
 #[cfg(test)]
 mod tests;
 
@@ -59,7 +57,7 @@ impl RuleText {
         };
         self.seen = Some(content);
         let parsed = match &text {
-            Ok(text) => parse_rules(text, catalog, scope),
+            Ok(text) => RuleFile::parse_in_scope(text, catalog, scope),
             Err(problem) => Err(vec![problem.clone()]),
         };
         match parsed {

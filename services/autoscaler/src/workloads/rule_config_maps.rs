@@ -6,11 +6,9 @@ use futures::future::join_all;
 use jiff::Timestamp;
 use k8s_openapi::api::core::v1::ConfigMap;
 use kube::api::{Api, ListParams};
+use task_model::annotations::SCALING_RULES;
 
 use super::{ClusterError, Workloads};
-
-/// Label of ConfigMaps with scaling rules. Its value does not matter.
-const RULES_LABEL: &str = "marea.dev/scaling-rules";
 
 /// ConfigMap whose entries are files with scaling rules.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -56,7 +54,7 @@ impl Workloads {
             ALL_NAMESPACES => Api::all(self.client.clone()),
             name => Api::namespaced(self.client.clone(), name),
         };
-        let list = self.send(api.list(&ListParams::default().labels(RULES_LABEL))).await?;
+        let list = self.send(api.list(&ListParams::default().labels(SCALING_RULES))).await?;
         Ok(list.items.into_iter().map(read_config_map).collect())
     }
 }

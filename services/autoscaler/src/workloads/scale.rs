@@ -9,15 +9,12 @@ use kube::api::{Api, ApiResource, Object, ObjectMeta, Patch, PatchParams, PostPa
 use scaling::{ReplicasWriter, WorkloadKind, WorkloadRef, WorkloadState};
 use serde::Deserialize;
 use serde_json::json;
+use task_model::annotations::SCALED_BY;
 
 use super::{ClusterError, FIELD_MANAGER, Workloads, writer::find_last_write};
 
 /// Annotation that is changed to make earlier writes fail.
 const LEADER_ANNOTATION: &str = "marea.dev/autoscaler-leader";
-
-/// Annotation with the rule that sets the replicas of a workload. While it is there, `libs/tasks/apply-engine` leaves them alone
-/// when it applies a manifest.
-const CLAIM_ANNOTATION: &str = "marea.dev/scaled-by";
 
 /// Workload as the cluster has it.
 #[derive(Debug, Clone)]
@@ -119,7 +116,7 @@ impl Workloads {
     /// # Errors
     /// If the workload does not exist, or the API server refuses or does not answer.
     pub async fn set_claim(&self, workload: &WorkloadRef, rule: Option<&str>) -> Result<Workload, ClusterError> {
-        self.annotate(workload, CLAIM_ANNOTATION, rule).await.map(describe_workload)
+        self.annotate(workload, SCALED_BY, rule).await.map(describe_workload)
     }
 
     /// Writes an annotation through `status`, because the right to do so does not include the pod template.
@@ -146,6 +143,6 @@ fn describe_workload(object: AnyWorkload) -> Workload {
         uid: object.metadata.uid.unwrap_or_default(),
         scaled_at: last_write.is_ours.then(|| last_write.at.unwrap_or_else(Timestamp::now)),
         set_by_hand_at: last_write.at.filter(|_| last_write.writer == ReplicasWriter::Person),
-        claimed_by: object.metadata.annotations.and_then(|mut annotations| annotations.remove(CLAIM_ANNOTATION)),
+        claimed_by: object.metadata.annotations.and_then(|mut annotations| annotations.remove(SCALED_BY)),
     }
 }

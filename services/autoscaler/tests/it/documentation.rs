@@ -2,8 +2,8 @@
 
 use std::{collections::BTreeMap, fs, sync::Arc};
 
-use autoscaler::sources::{Connections, SourceOwner, Sources, catalog};
 use jiff::{Timestamp, tz::TimeZone};
+use metric_sources::{Connections, SourceOwner, Sources, catalog};
 use scaling::{Catalog, Measurement, Query, RuleFile, TenantScope};
 
 use crate::planned_load::PLANNED_LOAD;

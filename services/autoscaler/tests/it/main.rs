@@ -6,7 +6,6 @@ mod claims;
 mod conflicts;
 mod documentation;
 mod gate;
-mod generated_code;
 mod leaders;
 mod manual;
 mod many_rules;

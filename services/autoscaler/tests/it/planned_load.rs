@@ -3,8 +3,8 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use async_trait::async_trait;
-use autoscaler::sources::{Source, SourceError, SourceFactory, SourceSettings};
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
+use metric_sources::{Source, SourceError, SourceFactory, SourceSettings};
 use scaling::{
     Measurement, MissingReason, Query,
     catalog::{Key, SourceType, ValueType},

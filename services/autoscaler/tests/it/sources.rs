@@ -15,8 +15,8 @@ mod tls;
 
 use std::{collections::BTreeMap, sync::Arc};
 
-use autoscaler::sources::{BUILT_IN, Connections, SourceOwner, Sources, catalog};
 use jiff::Timestamp;
+use metric_sources::{BUILT_IN, Connections, SourceOwner, Sources, catalog};
 use scaling::{Measurement, MissingReason, Query, RuleFile, WorkloadKind, WorkloadRef};
 
 /// Opens the sources of an administrator's rule file. The functions below ask the one named `source`.

@@ -7,7 +7,7 @@ use task_model::{
 };
 
 use super::{Failure, Situation};
-use crate::task_step::Revert;
+use crate::step_action::Revert;
 
 pub(super) fn build_applied(pruned: Pruned, observation: Observation, at: &Situation) -> Outcome {
     Outcome {

@@ -16,8 +16,9 @@ use crate::{
     log_excerpts::save_log_excerpts,
     publish::publish_traced,
     revision_applier::RevisionApplier,
+    step_action::StepAction,
     task_servers::remove_from_servers,
-    task_step::{StepAction, TaskStep, hash_health},
+    task_step::{TaskStep, hash_health},
 };
 
 /// Minimum time from the end of a command to its last check. Longer than a request's time-out (10 s), so that requests

@@ -17,6 +17,7 @@ use messaging::{
 use parking_lot::Mutex;
 use sandbox::Sandbox;
 use serde_json::{Value, json};
+use task_model::annotations::SPEC_HASH;
 use task_model::{
     Action, Command, Fact, FactBody, Health, Options, Outcome, Problem, Rendered, Revision, State, TaskId, TaskKey,
     TaskStatus, Tenant, fact::CommandKind, record::RenderedObject,
@@ -239,7 +240,7 @@ impl World {
     /// but nothing else shows whether the copy ran.
     pub async fn announce_copy_of_job(&self, job: &str, copy: &str) {
         let job = self.get(&format!("/apis/batch/v1/namespaces/default/jobs/{job}")).await.unwrap();
-        let hash = job["metadata"]["annotations"][apply_engine::SPEC_HASH_ANNOTATION].as_str().unwrap();
+        let hash = job["metadata"]["annotations"][SPEC_HASH].as_str().unwrap();
         let announced = json!({format!("{copy}/{hash}"): jiff::Timestamp::now() - jiff::SignedDuration::from_hours(2)});
         let parent = format!("marea-{}", self.key.id);
         let announcement = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": parent},

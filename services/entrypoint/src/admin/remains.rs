@@ -21,8 +21,9 @@ use task_model::{
     api::{KeptObjects, LeftObject, LeftState, TenantRemains},
 };
 
-use super::is_reserved_tenant;
-use crate::{EntrypointService, purge::find_kept_objects, visible::tenant_not_found};
+use crate::{
+    EntrypointService, purge::find_kept_objects, reserved_tenants::is_reserved_tenant, visible::tenant_not_found,
+};
 
 /// Number of tasks that are read at the same time.
 const CONCURRENT_READS: usize = 32;
@@ -35,7 +36,7 @@ const MAX_NAMED_OBJECTS: usize = 5;
 #[utoipa::path(
     get, path = "/tenants/{name}/remains", tag = "administration", operation_id = "tenant_remains",
     params(("name" = String, Path, description = "Name of the tenant.")),
-    responses((status = 200, description = "What it leaves.", body = TenantRemains), Invalid, Denied, Absent),
+    responses((status = 200, description = "The data that remains.", body = TenantRemains), Invalid, Denied, Absent),
 )]
 pub async fn list_remains(
     State(service): State<EntrypointService>,

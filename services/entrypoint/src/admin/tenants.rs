@@ -20,11 +20,8 @@ use task_model::{
 use utoipa::IntoParams;
 
 use super::audit_log::describe_differences;
-use crate::{EntrypointService, visible::tenant_not_found};
+use crate::{EntrypointService, reserved_tenants::is_reserved_tenant, visible::tenant_not_found};
 
-/// Names that no other tenant may have: those of the tenants of `marea up` and of the configured administrator, and
-/// those in the keys of [leases](task_states::ServiceLease), also of earlier versions.
-const RESERVED_NAMES: [&str; 4] = ["local", "platform", "marea-sweep", "marea-refold"];
 /// Time within which every `ingest` and `tally` learns that a contest is closed. They read that every second.
 const CLOSE_TIME: Duration = Duration::from_millis(1_500);
 /// Maximum number of tasks that the refusal to delete a tenant names.
@@ -179,11 +176,6 @@ pub async fn delete_tenant(
         tracing::warn!(tenant = %name, error = error.detail(), "uploads not deleted; they expire, or go with a purge");
     }
     Ok(StatusCode::NO_CONTENT)
-}
-
-/// Returns true for a tenant that has no record, and cannot be created or deleted.
-pub fn is_reserved_tenant(name: &TenantName) -> bool {
-    RESERVED_NAMES.contains(&name.as_str())
 }
 
 fn check_tenant(name: &TenantName, tenant: &Tenant) -> Result<(), HttpError> {

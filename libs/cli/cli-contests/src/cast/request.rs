@@ -7,7 +7,7 @@ use client::{CastAnswer, Client, Error, Rejected};
 use document::amounts::format_count;
 
 use super::journal::SentBallot;
-use crate::contest::cast_failure;
+use crate::requests::cast_failure;
 
 /// Maximum bytes of a request, below the server's limit of 4 MiB.
 pub const MAX_REQUEST_BYTES: usize = 1 << 20;

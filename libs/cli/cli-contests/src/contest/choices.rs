@@ -10,8 +10,11 @@ use contests::{Definition, definition::BallotField, spelling::is_same_text};
 use serde_json::json;
 use task_model::Problem;
 
-use super::{check_answer, organize::describe_problems};
-use crate::options::{ChoiceOptions, RenameOptions};
+use super::organize::describe_problems;
+use crate::{
+    options::{ChoiceOptions, RenameOptions},
+    requests::check_answer,
+};
 
 pub async fn rename(client: &Client, options: &RenameOptions, ui: &mut Ui) -> CommandResult {
     let RenameOptions { contest: name, old, new, .. } = options;

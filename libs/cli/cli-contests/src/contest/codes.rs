@@ -5,8 +5,8 @@ use cli_base::{CommandResult, failure::Failure, options::OutputFormat, report, u
 use client::Client;
 use serde_json::json;
 
-use super::{addresses::choose_base_url, check_answer};
-use crate::options::CodesOptions;
+use super::addresses::choose_base_url;
+use crate::{options::CodesOptions, requests::check_answer};
 
 /// Maximum number of codes that the server returns at once.
 const CODES_PER_REQUEST: u32 = 10_000;

@@ -9,7 +9,8 @@ use cli_base::{
 use client::{Client, CounterDifference, VerifyResult};
 use serde_json::{Map, Value, json};
 
-use super::{check_answer, loss};
+use super::loss;
+use crate::requests::check_answer;
 
 /// Prints how ledger, log and counters compare, and fails if they do not agree.
 pub async fn verify(client: &Client, contest: &str, ui: &mut Ui) -> CommandResult {

@@ -12,7 +12,7 @@ use contests::{
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
 
-use super::check_answer;
+use crate::requests::check_answer;
 
 #[cfg(test)]
 mod tests;

@@ -16,7 +16,8 @@ use contests::{Round, api::ForgottenVoter, definition::JUDGE_FIELD, jury::find_c
 use document::amounts::{format_count, format_phrase};
 use serde_json::{Value, json};
 
-use super::{check_answer, log::pages::Pages, strike::find_judge};
+use super::{log::pages::Pages, strike::find_judge};
+use crate::requests::check_answer;
 
 /// Time for which `delete` waits until all stores have erased the contest.
 const ERASURE_TIMEOUT: Duration = Duration::from_mins(15);

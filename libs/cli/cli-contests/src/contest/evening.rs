@@ -1,9 +1,6 @@
 //! `contest clear`, `jury`, `close` and `reveal`: the steps of an event after the contest is created.
 
-use std::{
-    io::{self, IsTerminal as _},
-    time::{Duration, Instant},
-};
+use std::time::{Duration, Instant};
 
 use cli_base::{
     CommandResult,
@@ -16,23 +13,16 @@ use client::Client;
 use contests::{Standings, gate::ContestState, strike::describe_scores};
 use serde_json::json;
 
-use super::{check_answer, gate::set_gate, loss};
-use crate::options::{ClearOptions, GateOptions, RevealOptions};
+use super::{confirmation::confirm, gate::set_gate, loss};
+use crate::{
+    options::{ClearOptions, GateOptions, RevealOptions},
+    requests::check_answer,
+};
 
 /// Time in which the standings of a closed contest usually become final.
 const FINAL_TIMEOUT: Duration = Duration::from_secs(30);
 /// Pause between two attempts meanwhile.
 const FINAL_PAUSE: Duration = Duration::from_millis(500);
-
-/// Asks a question in the terminal. `None` if nobody is there to answer.
-pub(super) fn confirm(question: &str) -> Option<bool> {
-    if !(io::stdin().is_terminal() && io::stderr().is_terminal()) {
-        return None;
-    }
-    eprint!("{question} [y/N] ");
-    let answer = io::stdin().lines().next()?.ok()?;
-    Some(matches!(answer.trim().to_lowercase().as_str(), "y" | "yes"))
-}
 
 pub async fn clear(client: &Client, options: &ClearOptions, ui: &mut Ui) -> CommandResult {
     let name = options.contest.as_str();

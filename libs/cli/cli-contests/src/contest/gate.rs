@@ -6,8 +6,7 @@ use contests::gate::{ContestState, GateStep};
 use jiff::Timestamp;
 use serde::Serialize;
 
-use super::check_answer;
-use crate::options::GateOptions;
+use crate::{options::GateOptions, requests::check_answer};
 
 /// A command and its result, as JSON and YAML show them.
 #[derive(Serialize)]

@@ -4,8 +4,8 @@ use cli_base::{CommandResult, failure::Failure, ui::Ui};
 use client::Client;
 use document::amounts::{format_count, format_phrase};
 
-use super::{check_answer, evening::confirm};
-use crate::options::AcceptLossOptions;
+use super::confirmation::confirm;
+use crate::{options::AcceptLossOptions, requests::check_answer};
 
 pub async fn accept(client: &Client, options: &AcceptLossOptions, ui: &mut Ui) -> CommandResult {
     let name = options.contest.as_str();

@@ -17,8 +17,11 @@ use serde::Serialize;
 use serde_json::json;
 use task_model::Problem;
 
-use super::{addresses::PublicPages, check_answer, contest_failure};
-use crate::options::{ApplyContestOptions, CopyOptions, CreateContestOptions};
+use super::addresses::PublicPages;
+use crate::{
+    options::{ApplyContestOptions, CopyOptions, CreateContestOptions},
+    requests::{check_answer, contest_failure},
+};
 
 /// Result of storing a contest, as JSON and YAML show it.
 #[derive(Serialize)]

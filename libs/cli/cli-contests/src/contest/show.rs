@@ -10,10 +10,8 @@ use client::{Client, Contest};
 use contests::{Audit, Round, gate::ContestState};
 use serde_json::{Value, json};
 
-use super::{
-    check_answer,
-    loss::{describe_accepted_loss, describe_loss},
-};
+use super::loss::{describe_accepted_loss, describe_loss};
+use crate::requests::check_answer;
 
 /// Returns the color of a contest's state.
 pub fn state_tone(state: ContestState) -> Tone {

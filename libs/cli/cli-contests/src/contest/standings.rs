@@ -24,11 +24,10 @@ use terminal_size::{Height, Width, terminal_size_of};
 use unicode_width::UnicodeWidthStr as _;
 
 use super::{
-    contest_failure,
     csv::{check_escape_option, warn_about_formulas},
     show::state_tone,
 };
-use crate::options::StandingsOptions;
+use crate::{options::StandingsOptions, requests::contest_failure};
 
 #[cfg(test)]
 mod tests;

@@ -15,8 +15,8 @@ use contests::{
     strike::{MAX_STRUCK_BALLOTS, StrikeCommand, describe_scores, has_shown_result},
 };
 
-use super::{check_answer, evening::confirm};
-use crate::options::StrikeOptions;
+use super::confirmation::confirm;
+use crate::{options::StrikeOptions, requests::check_answer};
 
 pub async fn run(client: &Client, options: &StrikeOptions, ui: &mut Ui) -> CommandResult {
     let name = options.contest.as_str();

@@ -2,16 +2,19 @@
 
 use client::{Change, DryRunResult, FieldChange};
 use serde_json::Value;
-use task_model::api::{PlanSummary, describe_image_change};
+use task_model::{
+    annotations,
+    api::{PlanSummary, describe_image_change},
+};
 
 /// Maximum number of names in a line.
 const MAX_NAMES: usize = 6;
 /// Parts of the paths of counters and hashes, which only follow other changes.
 const BOOKKEEPING: [&str; 8] = [
-    "marea.dev/spec-hash",
-    "marea.dev/started-by",
-    "marea.dev/settings-change",
-    "marea.dev/credentials",
+    annotations::SPEC_HASH,
+    annotations::STARTED_BY,
+    annotations::SETTINGS_CHANGE,
+    annotations::CREDENTIALS,
     "deployment.kubernetes.io/revision",
     "kubectl.kubernetes.io/last-applied-configuration",
     "annotations[\"checksum/",

@@ -78,7 +78,7 @@ pub enum TenantCommand {
         #[command(flatten)]
         fields: Box<TenantOptions>,
     },
-    /// Delete a tenant that has no tasks left, close its contests, and list what it leaves.
+    /// Delete a tenant that has no tasks left, close its contests, and list the data that remains.
     Delete {
         /// Name of the tenant.
         name: TenantName,

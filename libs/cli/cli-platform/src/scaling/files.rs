@@ -2,7 +2,6 @@
 
 use std::{path::Path, slice};
 
-use autoscaler::{create_tenant_scope, parse_rules, sources::catalog};
 use cli_base::{
     CommandResult,
     failure::Failure,
@@ -16,6 +15,7 @@ use client::{Client, Error};
 use document::duration;
 use jiff::Timestamp;
 use manifests::{TASK_ID_PLACEHOLDER, annotations::SCALING_RULES};
+use metric_sources::catalog;
 use scaling::{
     RuleFile, SourceDefinition, TenantScope,
     replay::{ReplayReport, Usage},
@@ -100,7 +100,7 @@ fn read_scope(namespace: &str, shared: Option<&Path>, ui: &Ui) -> Result<TenantS
 /// Returns the limits and sources of a tenant as `marea up` has them. It shares its own sources with its user.
 fn create_local_scope(namespace: &str, shared: &[SourceDefinition]) -> TenantScope {
     let own = local_sources::define_sources();
-    create_tenant_scope(namespace, Tenant::local().max_replicas, own.iter().chain(shared))
+    TenantScope::new(namespace, Tenant::local().max_replicas, own.iter().chain(shared))
 }
 
 /// Parses a file. Its problems and warnings name the file.
@@ -113,7 +113,7 @@ fn parse_file(file: &SourceFile, scope: Option<&TenantScope>) -> Result<RuleFile
         // A task's rules are in a ConfigMap of its tenant, and get the id when the task is rendered.
         text = text.replace(TASK_ID_PLACEHOLDER, EXAMPLE_TASK_ID);
     }
-    let parsed = parse_rules(&text, &catalog(), scope).map_err(name_all)?;
+    let parsed = RuleFile::parse_in_scope(&text, &catalog(), scope).map_err(name_all)?;
     Ok(RuleFile { warnings: name_all(parsed.warnings), ..parsed })
 }
 

@@ -182,7 +182,7 @@ pub struct PieceOptions {
     /// On this computer, pieces also start while --lines - is still reading.
     #[arg(long, conflicts_with_all = ["join", "detach"], help_heading = RESULT)]
     pub stream: bool,
-    /// Let changes of these files repeat nothing; may be repeated.
+    /// Do not run pieces again when these files change; may be repeated.
     ///
     /// A pattern without a slash, such as '*.log', matches a name in any folder. A folder includes everything in it. Only on
     /// this computer.

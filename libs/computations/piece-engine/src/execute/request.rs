@@ -7,7 +7,7 @@ use serde_json::json;
 
 /// The modules of the package that calls a function. Python gets each through a variable, so that they do not fill the
 /// list of processes.
-const CALLER_MODULES: [(&str, &str); 13] = [
+const CALLER_MODULES: [(&str, &str); 14] = [
     ("", include_str!("caller/__init__.py")),
     ("annotations", include_str!("caller/annotations.py")),
     ("binding", include_str!("caller/binding.py")),
@@ -19,6 +19,7 @@ const CALLER_MODULES: [(&str, &str); 13] = [
     ("opened", include_str!("caller/opened.py")),
     ("replies", include_str!("caller/replies.py")),
     ("results", include_str!("caller/results.py")),
+    ("start", include_str!("caller/start.py")),
     ("streams", include_str!("caller/streams.py")),
     ("worker", include_str!("caller/worker.py")),
 ];

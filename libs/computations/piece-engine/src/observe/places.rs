@@ -274,7 +274,7 @@ impl Places {
         path.0 == b"etc/ld.so.cache" && self.here == Path::new("/")
     }
 
-    /// Says whether a written file is a program's own business. `is_created` says whether the piece has created a folder.
+    /// Recognizes temporary files and caches among written files. `is_created` is true for folders that the piece created.
     pub fn find_scratch(&self, path: &Path, is_created: impl Fn(&Path) -> bool) -> Option<Scratch> {
         let is_inside = self.strip_working_folder(path).is_some();
         let classify = |folder: &PathBuf| {

@@ -8,7 +8,7 @@ use mongodb::{
 };
 use sha2::{Digest as _, Sha256};
 
-use super::{Store, invalid_field, ledger::encode_increments, to_binary};
+use super::{Store, fields::encode_increments, invalid_field, to_binary};
 use crate::Error;
 
 /// Has a digest of the name of each deleted round, so that no process takes its missing entries for a lost database.

@@ -16,7 +16,11 @@ use mongodb::{
 use uuid::Uuid;
 
 use super::{
-    MAX_COMMAND_DOCUMENTS, Store, invalid_field, replacement::DatabaseMemory, to_binary, to_date, to_i64,
+    MAX_COMMAND_DOCUMENTS, Store,
+    fields::{encode_increments, read_number, read_time, read_uuid},
+    invalid_field,
+    replacement::DatabaseMemory,
+    to_binary, to_date, to_i64,
     unique::insert_new,
 };
 use crate::{Error, LedgerContest, StoredEntry};
@@ -48,37 +52,6 @@ fn entry_document(entry: &LedgerEntry) -> Document {
         "added": to_date(Timestamp::now()),
         "mark": 0_i64,
     }
-}
-
-/// Reads a whole number.
-pub(super) fn read_number(row: &Document, field: &str) -> Result<u64, Error> {
-    let found = match row.get(field) {
-        Some(Bson::Int64(number)) => u64::try_from(*number).ok(),
-        Some(Bson::Int32(number)) => u64::try_from(*number).ok(),
-        #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "sums of whole numbers")]
-        Some(Bson::Double(number)) if *number >= 0.0 => Some(*number as u64),
-        _ => None,
-    };
-    found.ok_or_else(|| invalid_field(field))
-}
-
-/// Reads a UUID.
-pub(super) fn read_uuid(row: &Document, field: &str) -> Result<Uuid, Error> {
-    let Some(Bson::Binary(binary)) = row.get(field) else { return Err(invalid_field(field)) };
-    Uuid::from_slice(&binary.bytes).map_err(|_| invalid_field(field))
-}
-
-/// Reads a time.
-pub(super) fn read_time(row: &Document, field: &str) -> Result<Timestamp, Error> {
-    let found = row.get_datetime(field).map_err(|_| invalid_field(field))?;
-    Timestamp::from_millisecond(found.timestamp_millis()).map_err(|_| invalid_field(field))
-}
-
-/// Encodes increments as one JSON text. An entry can have a hundred of them, and as documents they would cost more than
-/// all ballots of the batch.
-pub(super) fn encode_increments(increments: &[Increment]) -> String {
-    let pairs: Vec<(String, i64)> = increments.iter().map(|i| (i.counter_name(), i.amount)).collect();
-    serde_json::to_string(&pairs).expect("texts and numbers")
 }
 
 fn decode_increments(increments: &str) -> Option<Vec<Increment>> {

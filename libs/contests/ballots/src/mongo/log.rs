@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use mongodb::bson::{Bson, DateTime, Document, doc};
 use sha2::{Digest, Sha256};
 
-use super::{MAX_COMMAND_DOCUMENTS, OPERATION_TIMEOUT, Store, invalid_field, ledger, to_date};
+use super::{MAX_COMMAND_DOCUMENTS, OPERATION_TIMEOUT, Store, fields, invalid_field, to_date};
 use crate::{BallotCounts, Error, LogPage, LogQuery, LoggedBallot};
 
 /// Time that the server has to delete expired ballots through its index on `ends`, in milliseconds. It usually takes a
@@ -128,7 +128,7 @@ impl LogPosition {
 
     fn from_document(row: &Document) -> Result<Self, Error> {
         let text = |field| row.get_str(field).map_err(|_| invalid_field(field));
-        let time = ledger::read_time(row, "time")?;
+        let time = fields::read_time(row, "time")?;
         Ok(Self { time, id: text("id")?.to_owned(), digest: hash_row_id(text("_id")?) })
     }
 
@@ -179,8 +179,8 @@ pub(super) fn read_row(document: &Document) -> Result<LoggedBallot, Error> {
         id: text("id")?,
         tenant: text("caller")?,
         voter: document.get_str("voter").ok().map(str::to_owned),
-        time: ledger::read_time(document, "time")?,
-        batch: ledger::read_uuid(document, "batch")?,
+        time: fields::read_time(document, "time")?,
+        batch: fields::read_uuid(document, "batch")?,
         counted: !document.contains_key("over_limit"),
         values: values.collect(),
     })

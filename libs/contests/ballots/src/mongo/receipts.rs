@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use tokio::sync::oneshot;
 use uuid::Uuid;
 
-use super::{MAX_COMMAND_DOCUMENTS, MongoBallots, Store, invalid_field, ledger, log::read_row, to_binary};
+use super::{MAX_COMMAND_DOCUMENTS, MongoBallots, Store, fields, invalid_field, log::read_row, to_binary};
 use crate::{Error, LoggedBallot};
 
 /// Pause after each query, in which further questions gather.
@@ -111,7 +111,7 @@ async fn count_over_limit(store: &Store, batches: BTreeSet<Uuid>) -> Result<Hash
             .projection(doc! { "over_limit": 1 })
             .await?;
         while let Some(entry) = entries.try_next().await? {
-            found.insert(ledger::read_uuid(&entry, "_id")?, ledger::read_number(&entry, "over_limit")?);
+            found.insert(fields::read_uuid(&entry, "_id")?, fields::read_number(&entry, "over_limit")?);
         }
     }
     Ok(found)

@@ -15,7 +15,7 @@ use mongodb::{
 };
 use uuid::Uuid;
 
-use super::{Store, invalid_field, ledger, to_binary, to_date, to_i64};
+use super::{Store, fields, invalid_field, to_binary, to_date, to_i64};
 use crate::{Error, InFlightReport};
 
 fn report_collection(store: &Store) -> Collection<Document> {
@@ -51,14 +51,14 @@ pub(super) async fn list_reports(store: &Store) -> Result<Vec<InFlightReport>, E
 fn read_report(row: &Document) -> Result<InFlightReport, Error> {
     let has = |field: &str| row.contains_key(field);
     Ok(InFlightReport {
-        process: ledger::read_uuid(row, "_id")?,
-        times_caught_up: ledger::read_number(row, "report")?,
-        check: ledger::read_number(row, "turn")?,
+        process: fields::read_uuid(row, "_id")?,
+        times_caught_up: fields::read_number(row, "report")?,
+        check: fields::read_number(row, "turn")?,
         busy_contests: decode_numbers(row, "touched")?,
         busy_since: if has("busy_since") { decode_numbers(row, "busy_since")? } else { BTreeMap::new() },
         markers: has("markers").then(|| decode_numbers(row, "markers")).transpose()?,
-        subscriptions: if has("subscriptions") { ledger::read_number(row, "subscriptions")? } else { 0 },
-        stale_gates: has("stale_gates").then(|| ledger::read_time(row, "stale_gates")).transpose()?,
+        subscriptions: if has("subscriptions") { fields::read_number(row, "subscriptions")? } else { 0 },
+        stale_gates: has("stale_gates").then(|| fields::read_time(row, "stale_gates")).transpose()?,
     })
 }
 
@@ -68,7 +68,7 @@ fn encode_numbers(numbers: &BTreeMap<String, u64>) -> Document {
 
 fn decode_numbers(row: &Document, field: &str) -> Result<BTreeMap<String, u64>, Error> {
     let numbers = row.get_document(field).map_err(|_| invalid_field(field))?;
-    numbers.keys().map(|name| Ok((name.clone(), ledger::read_number(numbers, name)?))).collect()
+    numbers.keys().map(|name| Ok((name.clone(), fields::read_number(numbers, name)?))).collect()
 }
 
 /// Sends a write that changes nothing.

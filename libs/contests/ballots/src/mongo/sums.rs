@@ -10,7 +10,7 @@ use mongodb::bson::{Document, doc};
 use parking_lot::Mutex;
 use uuid::Uuid;
 
-use super::{MAX_CONCURRENT_COMMANDS, Store, invalid_field, ledger, to_binary, to_date, to_i64};
+use super::{MAX_CONCURRENT_COMMANDS, Store, fields, invalid_field, to_binary, to_date, to_i64};
 use crate::{Error, LedgerSums};
 
 /// Batch numbers summed per query, which takes a few hundredths of a second.
@@ -96,22 +96,22 @@ impl ProducerSums {
     fn from_document(row: &Document) -> Result<Self, Error> {
         Ok(Self {
             totals: Totals {
-                batches: ledger::read_number(row, "entries")?,
-                counted: ledger::read_number(row, "counted")?,
-                duplicate: ledger::read_number(row, "duplicate")?,
-                conflicting: ledger::read_number(row, "conflicting")?,
-                over_limit: ledger::read_number(row, "over_limit")?,
-                dead: ledger::read_number(row, "dead")?,
+                batches: fields::read_number(row, "entries")?,
+                counted: fields::read_number(row, "counted")?,
+                duplicate: fields::read_number(row, "duplicate")?,
+                conflicting: fields::read_number(row, "conflicting")?,
+                over_limit: fields::read_number(row, "over_limit")?,
+                dead: fields::read_number(row, "dead")?,
                 ..Totals::default()
             },
-            ballots: ledger::read_number(row, "ballots")?,
-            confirmed: ledger::read_number(row, "confirmed")?,
-            cumulative: ledger::read_number(row, "cumulative")?,
-            newest: ledger::read_time(row, "newest")?,
-            added: ledger::read_time(row, "added")?,
-            highest: ledger::read_number(row, "highest")?,
+            ballots: fields::read_number(row, "ballots")?,
+            confirmed: fields::read_number(row, "confirmed")?,
+            cumulative: fields::read_number(row, "cumulative")?,
+            newest: fields::read_time(row, "newest")?,
+            added: fields::read_time(row, "added")?,
+            highest: fields::read_number(row, "highest")?,
             last: row.get_bool("last").map_err(|_| invalid_field("last"))?,
-            beat: ledger::read_number(row, "newest_ballots")? == 0,
+            beat: fields::read_number(row, "newest_ballots")? == 0,
         })
     }
 }
@@ -150,7 +150,7 @@ fn order_newest_first() -> Document {
 
 async fn sum_producers(store: &Store, cache: &CachedSums, contest: &str) -> Result<LedgerSums, Error> {
     let rows = store.collections().producers.find(doc! { "contest": contest }).await?;
-    let producers: Vec<Uuid> = rows.map(|row| ledger::read_uuid(&row?, "producer")).try_collect().await?;
+    let producers: Vec<Uuid> = rows.map(|row| fields::read_uuid(&row?, "producer")).try_collect().await?;
     let summaries = producers.into_iter().map(|producer| sum_producer(store, cache, contest, producer));
     let found: Vec<Option<SummedProducer>> =
         stream::iter(summaries).buffered(MAX_CONCURRENT_COMMANDS).try_collect().await?;

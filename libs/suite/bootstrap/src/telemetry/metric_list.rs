@@ -96,7 +96,7 @@ pub const METRICS: &[Metric] = {
             "ingest_gates_age_seconds",
             Gauge,
             &[],
-            "Time since a contest's openings and closings were last read, for the contest where it is longest",
+            "Longest time since the openings and closings of any contest were last read",
         ),
         metric("ingest_in_flight_bytes", Gauge, &[], "Memory of ballots that wait for the broker's confirm"),
         metric(

@@ -15,12 +15,12 @@ use crate::{
     StepError,
     credential_secrets::CredentialSecrets,
     dependencies::{ReadyObjects, need_not_wait},
-    desired::{DesiredObject, ObjectPair},
+    desired::{ChangeNumbers, DesiredObject, ObjectPair},
     health::Phase,
     observation::assess_object,
     pod_reader::PodReader,
     records::{TaskNamespace, find_job_record},
-    settings::{ChangeNumbers, collect_numbers, mark_waiting_readers, number_workloads},
+    settings::{collect_numbers, mark_waiting_readers, number_workloads},
 };
 
 /// Writes of an apply.

@@ -4,7 +4,7 @@ use schema::{autoscalers::is_autoscaler, kinds::Kind};
 use serde_json::{Value, json};
 use task_model::{ObjectRef, Rendered, record::RenderedObject};
 
-use super::state::Trial;
+use super::state::{MAX_SCALE_UPS, Trial};
 use crate::{
     StepError,
     api::{Accept, object_path},
@@ -14,9 +14,6 @@ use crate::{
     task_api::TaskApi,
     view,
 };
-
-/// Number of times that a trial overrules an autoscaler whose minimum it cannot raise.
-pub(super) const MAX_SCALE_UPS: u8 = 3;
 
 /// Returns the fields with the lowest and the highest number of replicas, if a manifest is an autoscaler of `original`.
 fn find_bounds(manifest: &Value, original: &ObjectRef) -> Option<[&'static str; 2]> {

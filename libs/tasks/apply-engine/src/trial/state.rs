@@ -7,8 +7,11 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 use task_model::{Health, ObjectRef, ObjectStatus, Problem, trial::TrialStep};
 
-use super::{capacity::MAX_SCALE_UPS, copies::name_copy};
+use super::copies::name_copy;
 use crate::Observation;
+
+/// Number of times that a trial overrules an autoscaler whose minimum it cannot raise.
+pub(super) const MAX_SCALE_UPS: u8 = 3;
 
 /// Time in which all nodes and proxies learn a new selector. Until then, the pods of the old one must stay.
 pub(super) const SWITCH_TIME: SignedDuration = SignedDuration::from_secs(5);

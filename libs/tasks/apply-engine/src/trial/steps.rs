@@ -3,6 +3,7 @@
 use manifests::annotations::{OVERLAP_FOR, PRIORITY, SERVES};
 use schema::kinds::Kind;
 use serde_json::{Value, json};
+use task_model::annotations::SPEC_HASH;
 use task_model::{
     Rendered,
     record::RenderedObject,
@@ -20,7 +21,7 @@ use super::{
 };
 use crate::{
     desired::DesiredObject,
-    task::{DEPENDS_ON_ANNOTATION, NEW_SETTINGS_ANNOTATION, SPEC_HASH_ANNOTATION},
+    task::{DEPENDS_ON_ANNOTATION, NEW_SETTINGS_ANNOTATION},
     view,
 };
 
@@ -123,7 +124,7 @@ impl Trial {
         let mut object = original.clone();
         if view::kind(&object.manifest) == Kind::Job {
             let annotations = &mut object.manifest["metadata"]["annotations"];
-            annotations[SPEC_HASH_ANNOTATION] =
+            annotations[SPEC_HASH] =
                 DesiredObject::from_live(Kind::Job.definition(), &original.manifest).spec_hash().into();
             annotations[STEP_ANNOTATION] = TrialStep::StartingCopy.as_str().into();
             if self.jobs_with_new_settings.contains(&view::object_ref(&original.manifest)) {

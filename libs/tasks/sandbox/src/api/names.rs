@@ -1,5 +1,9 @@
 //! Names: checks, and suffixes of generated names.
 
+use std::hash::Hasher;
+
+use fnv::FnvHasher;
+
 /// Derives five letters and digits from `text`, as the API server appends them to a generated name.
 pub(crate) fn derive_suffix(text: &str) -> String {
     encode_hash(hash_text(text), 5)
@@ -19,7 +23,9 @@ pub(crate) fn template_hash(text: &str) -> String {
 
 /// Hashes a text with FNV-1a, 64 bits.
 pub(crate) fn hash_text(text: &str) -> u64 {
-    text.bytes().fold(0xcbf2_9ce4_8422_2325, |h, byte| (h ^ u64::from(byte)).wrapping_mul(0x0000_0100_0000_01b3))
+    let mut hasher = FnvHasher::default();
+    hasher.write(text.as_bytes());
+    hasher.finish()
 }
 
 /// Alphabet of `k8s.io/apimachinery/pkg/util/rand`: no vowels, so that no words appear.

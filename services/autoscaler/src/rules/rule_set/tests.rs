@@ -1,5 +1,4 @@
 use super::*;
-use crate::sources;
 
 /// Returns a text with the source `metrics` at a host, and a rule of this name for a Deployment.
 fn text(file: &str, host: &str, rule: &str, workload: &str) -> RuleText {
@@ -13,7 +12,7 @@ rules:
       - {{strategy: threshold, source: metrics, query: up, scale_up_above: 80, scale_down_below: 40}}
 "
     );
-    let (mut text, catalog) = (RuleText::new(file.into(), &BTreeMap::new()), sources::catalog());
+    let (mut text, catalog) = (RuleText::new(file.into(), &BTreeMap::new()), metric_sources::catalog());
     text.update(Ok(content.into()), None, &catalog);
     assert!(text.problems.is_empty(), "{:?}", text.problems);
     text

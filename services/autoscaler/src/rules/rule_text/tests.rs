@@ -1,5 +1,4 @@
 use super::*;
-use crate::sources;
 
 const VALID: &str = "rules:
   - name: gateway
@@ -12,7 +11,7 @@ sources:
 ";
 
 fn update(text: &mut RuleText, content: &str) -> bool {
-    text.update(Ok(content.into()), None, &sources::catalog())
+    text.update(Ok(content.into()), None, &metric_sources::catalog())
 }
 
 fn names(text: &RuleText) -> Vec<&str> {
@@ -80,7 +79,7 @@ fn only_the_first_queries_of_a_tenant_are_checked() {
     let scope = TenantScope { namespace: "shop".into(), max_replicas: 20, shared_sources: BTreeMap::new() };
     let count_problems = |scope| {
         let mut text = RuleText::new("rules.yaml".into(), &BTreeMap::new());
-        text.update(Ok(rules.clone().into()), scope, &sources::catalog());
+        text.update(Ok(rules.clone().into()), scope, &metric_sources::catalog());
         text.problems.len()
     };
     assert_eq!((count_problems(None), count_problems(Some(&scope))), (100, 65));
@@ -95,7 +94,8 @@ fn the_rules_of_a_tenant_that_a_lower_limit_allows_stay_in_force() {
     metrics: [{strategy: target, source: metrics, query: up, target: 1}]
 ";
     let both = VALID.replace("rules:\n", small);
-    let (mut text, catalog) = (RuleText::new("shop/scaling/rules.yaml".into(), &BTreeMap::new()), sources::catalog());
+    let (mut text, catalog) =
+        (RuleText::new("shop/scaling/rules.yaml".into(), &BTreeMap::new()), metric_sources::catalog());
     let mut names_within = |max_replicas| {
         let scope = TenantScope { namespace: "shop".into(), max_replicas, shared_sources: BTreeMap::new() };
         text.update(Ok(both.clone().into()), Some(&scope), &catalog);

@@ -2,12 +2,12 @@
 
 use std::{pin::Pin, sync::Arc, time::Duration};
 
-use autoscaler::sources::keda::{
+use futures::{Stream, stream};
+use metric_sources::keda::{
     GetMetricSpecResponse, GetMetricsRequest, GetMetricsResponse, IsActiveResponse, MetricSpec, MetricValue,
     ScaledObjectRef,
     external_scaler_server::{ExternalScaler, ExternalScalerServer},
 };
-use futures::{Stream, stream};
 use scaling::{Measurement, MissingReason};
 use tokio::{sync::watch, time::timeout};
 use tonic::{Request, Response, Status, service::Routes};

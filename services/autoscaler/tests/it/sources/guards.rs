@@ -2,7 +2,6 @@
 
 use std::convert::Infallible;
 
-use autoscaler::sources::{Connections, SourceOwner};
 use axum::{
     Router,
     body::{Body, Bytes},
@@ -12,6 +11,7 @@ use axum::{
 use futures::stream;
 use k8s_openapi::api::core::v1::{Namespace, Secret};
 use kube::api::{Api, PostParams};
+use metric_sources::{Connections, SourceOwner};
 use scaling::Measurement;
 use serde_json::json;
 use testkit::Folder;

@@ -1,9 +1,9 @@
 //! Resource metrics and Secrets of a real API server. The metrics server needs running containers, so objects of a
 //! custom resource with the same API stand for its answers.
 
-use autoscaler::sources::SourceOwner;
 use jiff::{Timestamp, ToSpan};
 use kube::Client;
+use metric_sources::SourceOwner;
 use scaling::{Measurement, MissingReason};
 use serde_json::{Value, json};
 use testkit::{Kubernetes, KubernetesOptions, until};

@@ -1,7 +1,7 @@
 //! The source `elasticsearch` against a real OpenSearch. All cases share one server, because it starts slowly.
 
-use autoscaler::sources::Sources;
 use jiff::{SignedDuration, Timestamp};
+use metric_sources::Sources;
 use reqwest::Method;
 use scaling::{Measurement, MissingReason, Query};
 use serde_json::{Value, json};

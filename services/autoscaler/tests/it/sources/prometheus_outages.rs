@@ -9,8 +9,8 @@ use std::{
     time::Duration,
 };
 
-use autoscaler::sources::Sources;
 use axum::{Router, http::StatusCode, routing::get};
+use metric_sources::Sources;
 use scaling::{Measurement, MissingReason};
 use serde_json::{Value, json};
 use testkit::{Folder, Process, free_port, http, until};

@@ -10,8 +10,7 @@ use system_report::{
 
 use super::{
     chart::{LineKind, Times},
-    figures::{format_value, render_count, render_rate},
-    pipelines::render_service_figures,
+    figures::{format_value, render_count, render_rate, render_service_figures},
 };
 use crate::page::{Period, rule_path};
 

@@ -2,7 +2,7 @@
 
 use document::amounts::format_number;
 use maud::{Markup, html};
-use system_report::api::Flow;
+use system_report::api::{Flow, ServiceFlow};
 
 /// Formats a value with as many decimals as tell it from zero: `0`, `0.02`, `3.4`, `1,250`.
 pub fn format_value(value: f64) -> String {
@@ -39,4 +39,22 @@ pub fn render_p99(seconds: Option<f64>, work_per_second: Option<f64>) -> Markup 
 pub fn find_tone(flow: &Flow, part: &str) -> Option<&'static str> {
     let finding = flow.findings.iter().find(|finding| finding.part == part)?;
     Some(if finding.critical { "stopped" } else { "slow" })
+}
+
+/// Renders replicas, rate, errors and p99.
+pub fn render_service_figures(service: &ServiceFlow) -> Markup {
+    let has_errors = service.errors_per_second.is_some_and(|errors| errors > 0.0);
+    let unit = match service.queue {
+        Some(_) if service.name == "tally" => "batches",
+        Some(_) => "messages",
+        None => "requests",
+    };
+    html! {
+        dl {
+            dt { "replicas" } dd.replicas { (render_count(service.replicas)) }
+            dt { (unit) } dd.rate { (render_rate(service.work_per_second())) }
+            dt { "errors" } dd.bad[has_errors] { (render_rate(service.errors_per_second)) }
+            dt { "p99" } dd { (render_p99(service.p99_seconds, service.work_per_second())) }
+        }
+    }
 }

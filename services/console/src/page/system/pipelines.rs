@@ -8,7 +8,7 @@ use system_report::{
 
 use super::{
     charts::render_ballots,
-    figures::{find_tone, render_count, render_p99, render_rate},
+    figures::{find_tone, render_count, render_p99, render_rate, render_service_figures},
 };
 use crate::page::Period;
 
@@ -63,24 +63,6 @@ fn render_stage(flow: &Flow, stage: &Stage) -> Markup {
             p.job { (stage.job) }
             (render_service_figures(service))
             ul.uses { @for store in stores { li class=(find_store_tone(store)) { (store.title) } } }
-        }
-    }
-}
-
-/// Renders replicas, rate, errors and p99.
-pub fn render_service_figures(service: &ServiceFlow) -> Markup {
-    let has_errors = service.errors_per_second.is_some_and(|errors| errors > 0.0);
-    let unit = match service.queue {
-        Some(_) if service.name == "tally" => "batches",
-        Some(_) => "messages",
-        None => "requests",
-    };
-    html! {
-        dl {
-            dt { "replicas" } dd.replicas { (render_count(service.replicas)) }
-            dt { (unit) } dd.rate { (render_rate(service.work_per_second())) }
-            dt { "errors" } dd.bad[has_errors] { (render_rate(service.errors_per_second)) }
-            dt { "p99" } dd { (render_p99(service.p99_seconds, service.work_per_second())) }
         }
     }
 }

@@ -6,7 +6,7 @@ use cli_base::{connect::RETRY_TIME, failure::Failure};
 use client::Client;
 use serde_json::{Map, Value, json};
 
-use crate::contest::check_answer;
+use crate::requests::check_answer;
 
 /// Maximum number of ballots that the server returns at once.
 const MAX_PAGE: usize = 1_000;

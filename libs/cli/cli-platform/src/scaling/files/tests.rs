@@ -133,7 +133,7 @@ rules:
     metrics: [{strategy: target, source: marea-$(TASK_ID), json_path: $.requests, per_replica: true, target: 50}]
 ";
     let file = SourceFile { name: "rules.yaml".to_owned(), content: content.to_owned() };
-    let scope = create_tenant_scope("demo", 10, []);
+    let scope = TenantScope::new("demo", 10, []);
     assert_eq!(parse_file(&file, Some(&scope)).expect("valid rules").rules.len(), 1);
     let problems = parse_file(&file, None).expect_err("nothing replaces the text in an administrator's file");
     assert!(problems.iter().any(|problem| problem.code == "not_a_name"), "{problems:?}");

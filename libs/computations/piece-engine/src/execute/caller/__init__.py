@@ -44,6 +44,6 @@ class SourceImporter:
 if __name__ == "__main__":
     sys.meta_path.insert(0, SourceImporter())
     try:
-        __import__(f"{PACKAGE}.worker").worker.main()
+        __import__(f"{PACKAGE}.start").start.main()
     except KeyboardInterrupt:
         sys.exit(130)

@@ -7,18 +7,16 @@ from __future__ import annotations
 
 import json
 import os
-import sys
 import types
 
 from .binding import Binding
 from .conversion import decode_text
 from .errors import SetupError, describe_error, format_traceback
-from .loading import StandardImports, bypass_bytecode, find_function, load_module, read_source
+from .loading import StandardImports, find_function, load_module, read_source
 from .mistakes import MistakeFinder
-from .opened import count_opened_files
 from .replies import Replies, encode_text
 from .results import encode_map_output, encode_output, split_batch
-from .streams import print_log, redirect_stdin, take_pipes
+from .streams import redirect_stdin
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -117,27 +115,3 @@ class Worker:
                 self.event_loop = asyncio.new_event_loop()
                 asyncio.set_event_loop(self.event_loop)
         return self.event_loop.run_until_complete(coroutine)
-
-
-def main() -> None:
-    requests, descriptor = take_pipes()
-    replies = Replies(descriptor)
-    setup = json.loads(sys.argv[1])
-    bypass_bytecode()
-    server = None
-    if setup["concurrency"] > 1:
-        from .concurrency import ConcurrentServer
-
-        server = ConcurrentServer(setup["concurrency"], replies)
-    try:
-        worker = Worker(setup, server.log if server else print_log)
-    except SetupError as error:
-        replies.end_call(0, [(b"F", encode_text("\t".join(part.replace("\t", " ") for part in error.args)))])
-        sys.exit(1)
-    replies.send(0, [(b"R", b"1" if worker.takes_out else b"0")])
-    if not worker.shares_out:
-        count_opened_files()
-    if server:
-        server.serve_requests(worker, requests)
-    else:
-        worker.serve_requests(requests, replies)

@@ -15,7 +15,7 @@ use pieces::{
 
 use super::{
     OWN_RUN, OutdatedFile, Version,
-    staleness::{Remedy, Staleness},
+    staleness::{Remedy, Staleness, describe_unknown_origin},
     verdicts::Verdict,
 };
 use crate::observe::{ObservedFiles, examine::Viewer, hash_quickly, uses::ReadUses};
@@ -314,11 +314,4 @@ impl CarrierReader<'_> {
             self.files.add_file_note("killed", path, || describe_unknown_origin(path));
         }
     }
-}
-
-/// Returns the warning about a file that was written during a start that was killed.
-pub(in crate::observe) fn describe_unknown_origin(path: &RawText) -> String {
-    format!(
-        "warning: pieces have read {path}, which was written while a start was killed; if a piece has left it, it may be incomplete or outdated, so delete it, and start again"
-    )
 }

@@ -7,7 +7,7 @@ use pieces::{
     plan::{Cause, CauseKind},
 };
 
-use super::{OWN_RUN, Version, carriers::describe_unknown_origin, verdicts::choose_worst};
+use super::{OWN_RUN, Version};
 use crate::observe::{
     ObservedFiles,
     examine::{Finding, Viewer},
@@ -45,6 +45,11 @@ impl Staleness {
     pub fn needs_deletion(&self) -> bool {
         matches!(self.remedy, Remedy::Delete(_))
     }
+}
+
+/// Returns the first change that a start of a run would end, or else the first.
+pub(super) fn choose_worst<'s>(changes: impl Iterator<Item = &'s Staleness>) -> Option<Staleness> {
+    changes.min_by_key(|change| change.needs_deletion()).cloned()
 }
 
 /// A file that a piece has read, and that is outdated.
@@ -198,4 +203,11 @@ impl ObservedFiles {
         let place = folder.map(|folder| format!(" in {}", RawText::from(folder))).unwrap_or_default();
         Some(format!("several files{place} are outdated: {}{more}", names.join(", ")))
     }
+}
+
+/// Returns the warning about a file that was written during a start that was killed.
+pub(in crate::observe) fn describe_unknown_origin(path: &RawText) -> String {
+    format!(
+        "warning: pieces have read {path}, which was written while a start was killed; if a piece has left it, it may be incomplete or outdated, so delete it, and start again"
+    )
 }

@@ -13,7 +13,7 @@ use pieces::{
 
 use super::{
     OWN_RUN, OutdatedFile, Version,
-    staleness::{Remedy, Staleness},
+    staleness::{Remedy, Staleness, choose_worst},
 };
 use crate::observe::{
     ObservedFiles,
@@ -51,11 +51,6 @@ pub(in crate::observe) struct Verdicts {
     parts: HashMap<(usize, u64, usize), Arc<Verdict>>,
     /// True for the origins whose pieces their runs would reuse.
     pub(super) reusable: HashMap<(usize, u64), bool>,
-}
-
-/// Returns the first change that a start of a run would end, or else the first.
-pub(super) fn choose_worst<'s>(changes: impl Iterator<Item = &'s Staleness>) -> Option<Staleness> {
-    changes.min_by_key(|change| change.needs_deletion()).cloned()
 }
 
 fn describe_change(run: usize, cause: Cause) -> Staleness {

@@ -1,4 +1,4 @@
-//! Decides what a path is that a piece has written: an output, a log, or a program's own business.
+//! Classifies the paths that a piece has written as outputs, logs, or temporary files and caches of its programs.
 
 use std::fs;
 

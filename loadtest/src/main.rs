@@ -181,6 +181,10 @@ const DRILL_SECONDS: u32 = 420;
 #[tokio::main]
 async fn main() -> ExitCode {
     let cli = Cli::parse();
+    if !cfg!(target_os = "linux") {
+        eprintln!("error: the benchmarks need Linux, because they read CPU time and memory from /proc");
+        return ExitCode::FAILURE;
+    }
     bootstrap::install_tls();
     let mut rows = vec![];
     let mut failed = false;

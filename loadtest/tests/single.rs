@@ -88,6 +88,7 @@ async fn budgets_guard_pods(client: &Client) -> Result<(), String> {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "servers"]
 async fn everything_becomes_ready_on_an_empty_cluster() {
+    testkit::require_linux!("measuring CPU time");
     let Some(kubernetes) = Kubernetes::start(KubernetesOptions { nodes: 2, ..KubernetesOptions::default() }).await
     else {
         return;

@@ -2,7 +2,10 @@
 
 use std::{fs::File, process::Stdio};
 
-use testkit_base::user::{Ran, User, assert_reports, ok};
+use testkit_base::{
+    require_linux,
+    user::{Ran, User, assert_reports, ok},
+};
 
 use crate::PROGRAM;
 
@@ -41,6 +44,7 @@ fn bad_input_is_reported_once_and_leaves_nothing_behind() {
 
 #[test]
 fn a_full_disk_under_the_output_is_named_and_the_pieces_are_kept() {
+    require_linux!("/dev/full");
     let user = User::new(PROGRAM);
     let line = "run full --range 1..2 -- echo";
     let full = File::options().write(true).open("/dev/full").expect("Linux has it");

@@ -83,7 +83,7 @@ fn the_output_belongs_to_the_batch_in_tables_logs_and_later_steps() {
     let cells: Vec<String> = rows.iter().map(|row| format!("{} {}", row["value"], row["output"])).collect();
     assert_eq!(cells, [r#"["1","2"] "1 2""#, r#""3" "3""#]);
     assert!(ok(user.run("logs some --local --piece 2")).contains("1 2\n"));
-    assert_eq!(ok(user.run("run next --from some -- wc -w")), "2\n1\n");
+    assert_eq!(crate::read_counts(user.run("run next --from some -- wc -w")), "2\n1\n");
     assert_eq!(user.read_table("next")[0]["value"], "1 and 1 more");
     assert_reports(&user.run("run next --from some -- echo {name}"), 2, &["{name} has no single value"]);
     assert_eq!(ok(user.run("run some --range 1..3 --batch 3 -- echo")), "1 2 3\n");

@@ -57,7 +57,10 @@ fn each_chunk_is_a_whole_table_and_the_result_has_one_heading() {
     assert!(ok(user.run(&format!("run ids --chunks t.csv {CUT} -- python3 ids.py"))).matches("number").count() > 5);
 
     user.write("even.txt", format!("h\n{}", "row\n".repeat(30)));
-    assert_eq!(ok(user.run("run count --chunks even.txt --heading --chunk-size 40 -- wc -l")), "11\n11\n11\n");
+    assert_eq!(
+        crate::read_counts(user.run("run count --chunks even.txt --heading --chunk-size 40 -- wc -l")),
+        "11\n11\n11\n"
+    );
     ok(user.run("run copy --chunks even.txt --heading --chunk-size 40 -- cat"));
     assert_eq!(ok(user.run("run next --from copy -- uniq")), "h\nrow\nrow\nrow\n");
     assert_eq!(ok(user.run("run next --from copy --batch 2 -- uniq")), "h\nrow\nrow\n");
@@ -83,7 +86,10 @@ fn groups_of_lines_stay_together() {
     let user = User::new(PROGRAM);
     let reads = "@read\nACGT\n+\n\"I,\"\n".repeat(10);
     user.write("reads.fastq", &reads);
-    assert_eq!(ok(user.run("run reads --chunks reads.fastq --chunk-group 4 --chunk-size 85 -- wc -l")), "16\n16\n8\n");
+    assert_eq!(
+        crate::read_counts(user.run("run reads --chunks reads.fastq --chunk-group 4 --chunk-size 85 -- wc -l")),
+        "16\n16\n8\n"
+    );
     user.write("reads.fastq", reads + "@read\nAC");
     assert_reports(
         &user.run("run reads --chunks reads.fastq --chunk-group 4 -- wc -l"),
@@ -98,7 +104,7 @@ fn a_line_larger_than_a_chunk_stays_whole() {
     user.write("long.txt", format!("a\n{}\nb\n", "x".repeat(999_999)));
     let ran = user.run("run sizes --chunks long.txt --chunk-size 1K -- wc -c");
     assert_reports(&ran, 0, &["long.txt:2: this line is larger than the --chunk-size of 1 KiB"]);
-    assert_eq!(ran.out, "2\n1000000\n2\n");
+    assert_eq!(crate::read_counts(ran), "2\n1000000\n2\n");
 }
 
 #[test]
@@ -106,7 +112,7 @@ fn a_quote_that_is_never_closed_matters_only_in_a_table() {
     let user = User::new(PROGRAM);
     let text = format!("a\n\"b\n{}", "c\n".repeat(5));
     user.write("words.txt", &text);
-    assert_eq!(ok(user.run("run words --chunks words.txt --chunk-size 5 -- wc -l")), "2\n2\n2\n1\n");
+    assert_eq!(crate::read_counts(user.run("run words --chunks words.txt --chunk-size 5 -- wc -l")), "2\n2\n2\n1\n");
     user.write("words.csv", &text);
     assert_reports(&user.run("run words --chunks words.csv -- wc -l"), 2, &["words.csv:2: a quote opens a cell"]);
 }

@@ -1,6 +1,9 @@
 //! `--batch` and `--concurrency` with `--call`.
 
-use testkit_base::user::{User, assert_reports, ok};
+use testkit_base::{
+    require_linux,
+    user::{User, assert_reports, ok},
+};
 
 use crate::PROGRAM;
 
@@ -81,6 +84,7 @@ fn each_parameter_of_a_batch_gets_a_list_and_a_short_result_fails() {
 
 #[test]
 fn simultaneous_calls_keep_their_own_logs_files_and_inputs() {
+    require_linux!("observing");
     let user = create_user();
     (1..=4).for_each(|number| user.write(format!("{number}.txt"), format!("text {number}")));
     let words = "run r --range 1..4 --call work.py:meet --concurrency 4 -j 1";
@@ -96,6 +100,7 @@ fn simultaneous_calls_keep_their_own_logs_files_and_inputs() {
 
 #[test]
 fn the_file_of_one_piece_counts_for_the_simultaneous_pieces_that_read_it_too() {
+    require_linux!("observing");
     for call in ["compare_all --batch 3", "compare --concurrency 3"] {
         let user = create_user();
         user.write("names", "oak\ncontrol\nash\n");

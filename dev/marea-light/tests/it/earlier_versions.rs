@@ -56,7 +56,7 @@ fn check_plain_runs(version: &str) {
     let squares: String = (1..=20).map(|number| format!("{}\n", number * number)).collect();
     let read_all = |saved: &str| {
         assert_eq!(ok(run("result squares --local", &[])), squares);
-        assert_eq!(ok(run("result total --local", &[])), "15\n");
+        assert_eq!(crate::read_counts(run("result total --local", &[])), "15\n");
         assert!(ok(run("logs partly --local --piece 3", &[])).contains("note 3"));
         ok(run("result files --local --save", &[user.locate(saved).to_str().expect("UTF-8")]));
         assert_eq!(user.read(format!("{saved}/d2/n.txt")), "2\n");

@@ -3,7 +3,10 @@
 use std::process::Command;
 
 use serde_json::Value;
-use testkit_base::user::{User, assert_reports, ok};
+use testkit_base::{
+    require_linux,
+    user::{User, assert_reports, ok},
+};
 
 use crate::PROGRAM;
 
@@ -38,6 +41,7 @@ fn the_status_keeps_the_time_and_the_commit_of_the_results_when_a_start_reuses_t
 
 #[test]
 fn explain_lists_what_a_piece_has_read_and_written_and_what_has_changed() {
+    require_linux!("observing");
     let user = User::new(PROGRAM);
     user.write("job.sh", "[ -e local.yaml ] || cat settings > $1.txt; echo >> log");
     user.write("settings", "old");

@@ -2,7 +2,10 @@
 
 use std::{fs, os::unix::fs::PermissionsExt as _};
 
-use testkit_base::user::{Ran, User, assert_reports, ok};
+use testkit_base::{
+    require_linux,
+    user::{Ran, User, assert_reports, ok},
+};
 
 use crate::PROGRAM;
 
@@ -240,6 +243,7 @@ fn a_file_of_a_shared_folder_stays_an_input_after_edits_during_two_starts() {
 
 #[test]
 fn a_start_says_that_a_piece_has_changed_the_input_of_a_reused_one() {
+    require_linux!("observing");
     let notes = [
         ("", "2 pieces run again, because a has changed"),
         ("--no-observe", "a piece has changed b, which a reused piece names"),

@@ -1,6 +1,9 @@
 //! Sharing this computer and other people's servers: workers, GPUs, rates, exit codes and names.
 
-use testkit_base::user::{Ran, User, assert_reports, ok};
+use testkit_base::{
+    require_linux,
+    user::{Ran, User, assert_reports, ok},
+};
 
 use crate::{PROGRAM, obstacles::compile};
 
@@ -78,7 +81,8 @@ fn the_rate_covers_all_workers_and_retries() {
 #[test]
 fn retries_wait_for_growing_pauses() {
     let user = User::new(PROGRAM);
-    assert_eq!(user.run_shell("run flaky --range 1..1 --retries 3", "date +%s.%N >> times{}; false").code, 1);
+    let text = "python3 -c 'import time; print(time.time())' >> times{}; false";
+    assert_eq!(user.run_shell("run flaky --range 1..1 --retries 3", text).code, 1);
     assert!(measure_span(&user, "times1") >= 0.5 + 1.0 + 2.0, "{}", user.read("times1"));
 }
 
@@ -116,8 +120,8 @@ fn the_short_help_fits_on_one_screen_and_begins_with_examples_and_sources() {
 const NO_FLOCK: &str = "#include <errno.h>\nint flock(int file, int how) { errno = ENOSYS; return -1; }";
 
 #[test]
-#[cfg(target_os = "linux")]
 fn without_flock_a_run_works_and_still_belongs_to_one_process() {
+    require_linux!("LD_PRELOAD");
     let mut user = User::new(PROGRAM);
     compile(&user, "no-flock.so", NO_FLOCK, "-shared");
     user.variables.push(("LD_PRELOAD", user.locate("no-flock.so").display().to_string()));

@@ -41,7 +41,14 @@ mod tables;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_marea-light");
 
-/// Returns the number of lines on standard error, apart from the warning about outputs that end within a line.
+/// Returns the number of lines on standard error, apart from the warning about outputs that end within a line, and the
+/// note of systems that observe nothing.
 fn count_remarks(ran: &testkit_base::user::Ran) -> usize {
-    ran.err.lines().filter(|line| !line.contains("does not end with a line break")).count()
+    let is_usual = |line: &str| !cfg!(target_os = "linux") && line.contains("Marea has not observed all files");
+    ran.err.lines().filter(|line| !line.contains("does not end with a line break") && !is_usual(line)).count()
+}
+
+/// Returns the output of a run of `wc`, without the spaces that it puts before its numbers on macOS.
+fn read_counts(ran: testkit_base::user::Ran) -> String {
+    testkit_base::user::ok(ran).replace(' ', "")
 }

@@ -2,7 +2,10 @@
 
 use std::{fs, os::unix::fs::symlink, process::Command};
 
-use testkit_base::user::{Ran, User, assert_reports, ok};
+use testkit_base::{
+    require_linux,
+    user::{Ran, User, assert_reports, ok},
+};
 
 use crate::PROGRAM;
 
@@ -27,6 +30,7 @@ fn assert_all_reused(ran: &Ran) {
 
 #[test]
 fn whatever_a_script_reads_lists_or_misses_repeats_exactly_its_piece() {
+    require_linux!("observing");
     type Edit = fn(&User);
     let cases: [(&str, Edit, &str); 15] = [
         ("ln -s data/$1/x t$1; cat t$1; rm t$1", |user| user.write("data/a/x", "new"), "data/a/x has changed"),
@@ -96,6 +100,7 @@ fn whatever_a_script_reads_lists_or_misses_repeats_exactly_its_piece() {
 
 #[test]
 fn caches_locks_temporary_files_logs_and_a_move_repeat_nothing() {
+    require_linux!("observing");
     let script = r#"ls >/dev/null
         [ -f ~/.cache/tool/fonts ] || { mkdir -p ~/.cache/tool; date +%N > ~/.cache/tool/fonts; }; cat ~/.cache/tool/fonts >&2
         mkdir -p logs; echo $1 >> logs/$1.log; echo $1 > latest.log; flock lock true; date > ~/.tool_history
@@ -124,6 +129,7 @@ fn caches_locks_temporary_files_logs_and_a_move_repeat_nothing() {
 
 #[test]
 fn a_model_in_a_cache_counts_because_it_is_only_read() {
+    require_linux!("observing");
     let user = create_user("cat ~/.cache/models/weights");
     user.write("../home/.cache/models/weights", "old\n");
     ok(run_job(&user, ""));
@@ -133,6 +139,7 @@ fn a_model_in_a_cache_counts_because_it_is_only_read() {
 
 #[test]
 fn a_file_that_is_edited_in_place_is_an_output_and_an_undone_edit_writes_its_file_again() {
+    require_linux!("observing");
     let user = create_user("");
     user.write("in/a", "a");
     assert_reports(&user.run("run edit --each in -- sed -i s/$/x/"), 0, &["0 reused"]);
@@ -147,6 +154,7 @@ fn a_file_that_is_edited_in_place_is_an_output_and_an_undone_edit_writes_its_fil
 
 #[test]
 fn a_pattern_of_the_command_depends_only_on_the_names_that_match() {
+    require_linux!("observing");
     let user = create_user("");
     user.write("a.yaml", "old\n");
     let run = || user.run_shell("run r --grid x=a,b", "cat *.yaml; : {x}");
@@ -159,6 +167,7 @@ fn a_pattern_of_the_command_depends_only_on_the_names_that_match() {
 
 #[test]
 fn a_module_of_python_counts_for_the_pieces_that_import_it_or_look_for_it() {
+    require_linux!("observing");
     let user = create_user("");
     let script = "import sys\nif sys.argv[1] == 'a':\n    import helper\ntry:\n    import fast\nexcept ImportError:\n    print('slow')";
     user.write("job.py", script);
@@ -176,6 +185,7 @@ fn a_module_of_python_counts_for_the_pieces_that_import_it_or_look_for_it() {
 
 #[test]
 fn another_environment_repeats_the_pieces_even_if_only_a_script_starts_its_program() {
+    require_linux!("observing");
     let user = create_user("p=python; ${p}3 -c 'import solver'");
     let created = ["one", "two"].map(|name| {
         let folder = user.locate("..").canonicalize().expect("exists").join(name);
@@ -200,6 +210,7 @@ fn another_environment_repeats_the_pieces_even_if_only_a_script_starts_its_progr
 
 #[test]
 fn a_function_depends_on_what_its_process_may_have_kept_and_one_changed_input_repeats_one_piece() {
+    require_linux!("observing");
     let user = create_user("");
     let source = "import functools\n@functools.lru_cache(None)\ndef load(path): return open(path).read()\n\
                   def f(n, genome): return load('model_v1') + load(f'{genome}.table') + open(f'in/{n}_{genome}').read()";
@@ -216,6 +227,7 @@ fn a_function_depends_on_what_its_process_may_have_kept_and_one_changed_input_re
 
 #[test]
 fn a_database_or_a_log_that_a_function_keeps_open_repeats_nothing() {
+    require_linux!("observing");
     let user = create_user("");
     let source = "import sqlite3\nlog = open('run.log', 'w')\ndb = sqlite3.connect('seen.db', isolation_level=None)\n\
                   def f(n):\n    db.execute('create table if not exists t (n)')\n    db.execute('insert into t values (?)', [n])\n    \
@@ -232,6 +244,7 @@ fn a_database_or_a_log_that_a_function_keeps_open_repeats_nothing() {
 
 #[test]
 fn an_edit_during_a_start_is_named_and_repeats_the_pieces_that_have_read_the_old_file() {
+    require_linux!("observing");
     let user = create_user("cat settings; [ $1 = b ] || { echo > ready; until [ ! -p gate ]; do sleep 0.01; done; }");
     user.write("settings", "old\n");
     let prepare =
@@ -244,6 +257,7 @@ fn an_edit_during_a_start_is_named_and_repeats_the_pieces_that_have_read_the_old
 
 #[test]
 fn ignored_files_repeat_nothing_only_as_long_as_they_are_ignored() {
+    require_linux!("observing");
     let user = create_user("cat conf/deep/date.txt ~/clock");
     let edit = |text| ["conf/deep/date.txt", "../home/clock"].iter().for_each(|path| user.write(path, text));
     edit("old");
@@ -257,6 +271,7 @@ fn ignored_files_repeat_nothing_only_as_long_as_they_are_ignored() {
 
 #[test]
 fn keep_results_that_stays_in_a_script_warns_at_every_start() {
+    require_linux!("observing");
     let user = create_user("cat settings data/$1");
     ["settings", "data/a", "data/b"].iter().for_each(|path| user.write(path, "old"));
     ok(run_job(&user, "--keep-results"));
@@ -275,6 +290,7 @@ fn keep_results_that_stays_in_a_script_warns_at_every_start() {
 
 #[test]
 fn results_that_were_not_observed_stay_reusable_and_the_changed_files_are_named() {
+    require_linux!("observing");
     let user = create_user("cat settings");
     user.write("settings", "old");
     ok(run_job(&user, "--no-observe"));
@@ -291,6 +307,7 @@ fn results_that_were_not_observed_stay_reusable_and_the_changed_files_are_named(
 
 #[test]
 fn a_piece_that_only_reads_what_several_others_write_runs_again_when_that_is_built_anew() {
+    require_linux!("observing");
     let user = create_user("[ $1 = 3 ] || cp source index; cat index");
     user.write("source", "old\n");
     let run = || user.run("run r --range 1..3 --workers 1 -- sh job.sh");
@@ -303,6 +320,7 @@ fn a_piece_that_only_reads_what_several_others_write_runs_again_when_that_is_bui
 
 #[test]
 fn an_edit_of_a_file_that_several_pieces_read_and_write_gets_a_warning_at_every_start() {
+    require_linux!("observing");
     let user = create_user("head -n 1 notes; echo $1 >> notes");
     user.write("notes", "old\n");
     assert_reports(&run_job(&user, "--workers 1"), 0, &["several pieces read and write notes"]);
@@ -313,6 +331,7 @@ fn an_edit_of_a_file_that_several_pieces_read_and_write_gets_a_warning_at_every_
 
 #[test]
 fn keep_results_runs_the_batch_of_a_piece_whose_own_file_has_changed() {
+    require_linux!("observing");
     let user = create_user("");
     ["in/a", "in/b"].iter().for_each(|path| user.write(path, "old\n"));
     let run = || ok(user.run("run r --each in --batch 2 --keep-results -- cat"));
@@ -323,6 +342,7 @@ fn keep_results_runs_the_batch_of_a_piece_whose_own_file_has_changed() {
 
 #[test]
 fn a_secret_that_a_script_takes_for_a_path_is_not_stored() {
+    require_linux!("observing");
     let mut user = create_user("[ -f \"$KEY\" ] || [ -f other ] || :");
     user.variables.push(("KEY", "s3cr3t-value".to_owned()));
     ok(run_job(&user, "--secret KEY"));
@@ -332,6 +352,7 @@ fn a_secret_that_a_script_takes_for_a_path_is_not_stored() {
 
 #[test]
 fn a_piece_that_reads_the_sizes_of_very_many_files_depends_on_each() {
+    require_linux!("observing");
     let user = create_user("find data -size +1 -type f");
     (0..1_100).for_each(|number| user.write(format!("data/{number}"), "small"));
     ok(run_job(&user, ""));

@@ -11,7 +11,7 @@ use std::{
 };
 
 use testkit_base::{
-    until,
+    require_linux, until,
     user::{Ran, TIMEOUT, User, assert_reports, ok},
 };
 
@@ -30,6 +30,7 @@ const TRACES_CHILD: &str = "#include <stdio.h>\n#include <sys/ptrace.h>\n\
 
 #[test]
 fn a_piece_that_turns_out_to_trace_runs_again_at_no_retrys_cost_and_that_is_remembered() {
+    require_linux!("observing");
     let user = User::new(PROGRAM);
     compile(&user, "debugger", TRACES_CHILD, "-O0");
     let run = || user.run_shell("run r --range 1..3 --workers 1 --again", "echo {} >> started; ./debugger");
@@ -51,6 +52,7 @@ fn a_piece_that_turns_out_to_trace_runs_again_at_no_retrys_cost_and_that_is_reme
 
 #[test]
 fn a_program_with_a_sanitizer_runs_unobserved_from_the_start() {
+    require_linux!("observing");
     let user = User::new(PROGRAM);
     compile(&user, "checked", "#include <stdio.h>\nint main() { puts(\"clean\"); }", "-fsanitize=leak");
     let ran = user.run_shell("run r --range 1..1", "echo {} >> started; ./checked");
@@ -60,6 +62,7 @@ fn a_program_with_a_sanitizer_runs_unobserved_from_the_start() {
 
 #[test]
 fn a_setuid_program_keeps_its_privileges() {
+    require_linux!("observing");
     let user = User::new(PROGRAM);
     if fs::metadata(user.locate(".")).expect("exists").uid() != 0 {
         // Only root can make such a program, but the system has some. They would say that privileges are missing.
@@ -81,6 +84,7 @@ fn a_setuid_program_keeps_its_privileges() {
 
 #[test]
 fn marea_runs_within_marea_and_says_that_it_cannot_observe() {
+    require_linux!("observing");
     let user = User::new(PROGRAM);
     user.write("settings", "old\n");
     user.write("inner.sh", "cat settings");
@@ -94,6 +98,7 @@ fn marea_runs_within_marea_and_says_that_it_cannot_observe() {
 
 #[test]
 fn work_that_a_daemon_does_keeps_the_rules_for_named_files() {
+    require_linux!("observing");
     let user = User::new(PROGRAM);
     let _daemon = UnixListener::bind(user.locate("engine.sock")).expect("listens");
     user.write("client.py", "import socket\nsocket.socket(socket.AF_UNIX).connect('engine.sock')");
@@ -116,6 +121,7 @@ fn the_end_of_a_child_does_not_interrupt_a_wait() {
 
 #[tokio::test]
 async fn a_daemon_and_the_pieces_of_a_killed_run_can_still_open_files() {
+    require_linux!("observing");
     let user = User::new(PROGRAM);
     let later = "echo > ready-$1; until [ -e go ]; do sleep 0.01; done; cat job.sh > done-$1";
     user.write("job.sh", later);
@@ -137,6 +143,7 @@ async fn a_daemon_and_the_pieces_of_a_killed_run_can_still_open_files() {
 
 #[test]
 fn a_piece_whose_observer_is_killed_runs_again() {
+    require_linux!("observing");
     let user = User::new(PROGRAM);
     let text =
         "t=$(awk '/TracerPid/ { print $2 }' /proc/self/status); [ $t = 0 ] || { kill -9 $t; sleep 10; }; echo {}";

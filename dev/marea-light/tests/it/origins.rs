@@ -2,7 +2,11 @@
 
 use std::{fs, os::unix::fs::symlink, process::Command};
 
-use testkit_base::user::{Ran, User, assert_reports, ok, prepare_kill};
+use testkit_base::{
+    processes::has_process_in,
+    require_linux,
+    user::{Ran, User, assert_reports, ok, prepare_kill},
+};
 
 use crate::PROGRAM;
 
@@ -28,6 +32,7 @@ fn assert_quietly_reused(ran: &Ran) {
 
 #[test]
 fn an_outdated_cache_is_named_at_each_start_and_its_deletion_repeats_its_readers() {
+    require_linux!("observing");
     for cache in [".cache/table", "table", "../home/.cache/tool/table", "../home/.tool/table"] {
         let user =
             create_user(&format!("[ -e {cache} ] || {{ mkdir -p $(dirname {cache}); cp raw {cache}; }}; cat {cache}"));
@@ -47,6 +52,7 @@ fn an_outdated_cache_is_named_at_each_start_and_its_deletion_repeats_its_readers
 
 #[test]
 fn one_table_never_mixes_the_results_from_an_old_and_a_new_cache() {
+    require_linux!("observing");
     let make = "[ -e .cache/t ] || { mkdir .cache; cp raw .cache/t; }";
     let scripts = [
         // Every piece adds to the cache.
@@ -73,6 +79,7 @@ fn one_table_never_mixes_the_results_from_an_old_and_a_new_cache() {
 
 #[test]
 fn a_table_that_a_function_prepares_or_fills_is_named_after_a_change() {
+    require_linux!("observing");
     let sources = [
         (
             "import os, shutil\nif not os.path.exists('t'): shutil.copy('raw', 't')\nT = open('t').read()\ndef f(n): return T",
@@ -97,6 +104,7 @@ fn a_table_that_a_function_prepares_or_fills_is_named_after_a_change() {
 
 #[test]
 fn a_secret_in_the_name_of_a_cache_is_not_stored() {
+    require_linux!("observing");
     let mut user = create_user("mkdir -p .cache; echo > .cache/$KEY");
     user.variables.push(("KEY", "s3cr3t-value".to_owned()));
     user.variables.push(("XDG_STATE_HOME", user.locate("../kept").display().to_string()));
@@ -107,6 +115,7 @@ fn a_secret_in_the_name_of_a_cache_is_not_stored() {
 
 #[test]
 fn saved_files_and_long_chains_have_origins() {
+    require_linux!("observing");
     let user = create_user("");
     let chain = "if [ {} = 1 ]; then cp raw 1; else cp $(({} - 1)) {}; fi";
     ok(user.run_shell("run chain --range 1..100 --workers 1", chain));
@@ -123,6 +132,7 @@ fn saved_files_and_long_chains_have_origins() {
 
 #[test]
 fn the_files_that_a_later_run_has_packed_stay_pieces() {
+    require_linux!("observing");
     for each in ["mid/?", "mid"] {
         let user = create_user("mkdir -p mid; cat raw in/$1 > mid/$1");
         ["in/a", "in/b"].iter().for_each(|path| user.write(path, "1\n"));
@@ -140,6 +150,7 @@ fn the_files_that_a_later_run_has_packed_stay_pieces() {
 
 #[test]
 fn an_edit_by_an_earlier_step_repeats_the_later_ones() {
+    require_linux!("observing");
     let user = create_user("");
     user.write("store", "a\nb\n");
     let start = || {
@@ -155,6 +166,7 @@ fn an_edit_by_an_earlier_step_repeats_the_later_ones() {
 
 #[test]
 fn a_file_carries_only_what_was_read_before_it_was_closed() {
+    require_linux!("observing");
     let scripts = [
         ("[ -e .cache/t ] || { mkdir .cache; cp raw .cache/t; }; cat in/$1 .cache/t", " 1 reused"),
         // The second file adds nothing to the cache now, but it could.
@@ -171,6 +183,7 @@ fn a_file_carries_only_what_was_read_before_it_was_closed() {
 
 #[test]
 fn a_cache_of_a_tool_gets_no_warning_after_an_edit_of_the_script() {
+    require_linux!("observing");
     let script = "[ -e ~/.cache/fonts ] || { mkdir ~/.cache; echo list > ~/.cache/fonts; }; cat ~/.cache/fonts";
     let user = create_user(script);
     ok(run_job(&user));
@@ -183,6 +196,7 @@ fn a_cache_of_a_tool_gets_no_warning_after_an_edit_of_the_script() {
 
 #[test]
 fn a_cache_of_a_tool_does_not_pass_on_the_input_of_its_writer() {
+    require_linux!("observing");
     let user = create_user(
         "cat in/$1; [ -e ~/.cache/fonts ] || { mkdir ~/.cache; cp raw ~/.cache/fonts; }; cat ~/.cache/fonts",
     );
@@ -195,6 +209,7 @@ fn a_cache_of_a_tool_does_not_pass_on_the_input_of_its_writer() {
 
 #[test]
 fn bytecode_that_python_takes_for_current_is_named() {
+    require_linux!("observing");
     let user = create_user("unset PYTHONDONTWRITEBYTECODE; python3 -c 'import helper'");
     user.write("helper.py", "print('old')");
     let modified = fs::metadata(user.locate("helper.py")).and_then(|about| about.modified()).expect("exists");
@@ -211,6 +226,7 @@ fn bytecode_that_python_takes_for_current_is_named() {
 
 #[test]
 fn a_result_from_an_outdated_checkpoint_is_not_reused() {
+    require_linux!("observing");
     let user =
         create_user("[ -e state.$1 ] || { cp raw state.$1; [ ! -e crash ] || exit 1; }; cat state.$1; rm state.$1");
     user.write("crash", "");
@@ -224,6 +240,7 @@ fn a_result_from_an_outdated_checkpoint_is_not_reused() {
 
 #[tokio::test]
 async fn a_result_from_the_checkpoint_of_a_killed_start_is_not_reused() {
+    require_linux!("observing");
     let user = create_user(
         "[ -e state ] || { cp raw state; while [ -e gate ]; do sleep 0.02; done; }; cat state; [ -e keep ] || rm state",
     );
@@ -236,12 +253,8 @@ async fn a_result_from_the_checkpoint_of_a_killed_start_is_not_reused() {
     child.wait().expect("ended");
     // The piece ends at its first output.
     fs::remove_file(user.locate("gate")).expect("removed");
-    let has_read =
-        |process: &fs::DirEntry| fs::read_link(process.path().join("cwd")).ok() == user.locate(".").canonicalize().ok();
-    let has_ended = || {
-        let piece = fs::read_dir("/proc").into_iter().flatten().flatten().find(has_read);
-        std::future::ready(piece.map_or(Ok(()), |_| Err("the piece runs")))
-    };
+    let has_ended =
+        || std::future::ready(if has_process_in(&user.locate(".")) { Err("the piece runs") } else { Ok(()) });
     testkit_base::until("the piece has ended", testkit_base::user::TIMEOUT, has_ended).await.expect("in time");
     fs::remove_file(user.locate("keep")).expect("removed");
     assert_reports(&user.run(line), 0, &["state, which was written while a start was killed"]);
@@ -251,6 +264,7 @@ async fn a_result_from_the_checkpoint_of_a_killed_start_is_not_reused() {
 
 #[test]
 fn a_run_names_the_earlier_run_that_has_to_make_its_input_again() {
+    require_linux!("observing");
     let user = create_user("");
     let first = |options: &str| user.run_shell(&format!("run first --once {options}"), "head -c 3 raw > mid");
     let second = || user.run_shell("run second --once", "cat mid > out");
@@ -273,6 +287,7 @@ fn a_run_names_the_earlier_run_that_has_to_make_its_input_again() {
 
 #[test]
 fn what_a_later_run_has_edited_packed_or_removed_repeats_nothing() {
+    require_linux!("observing");
     let later = [
         "sed -i s/^/x/ mid/a mid/b",
         "gzip mid/a mid/b",
@@ -297,6 +312,7 @@ fn what_a_later_run_has_edited_packed_or_removed_repeats_nothing() {
 
 #[test]
 fn two_steps_that_edit_in_place_apply_each_edit_once() {
+    require_linux!("observing");
     let user = create_user("");
     user.write("texts/a", "body\n");
     let start = |user: &User, footer: &str| {
@@ -312,6 +328,7 @@ fn two_steps_that_edit_in_place_apply_each_edit_once() {
 
 #[test]
 fn runs_that_use_each_others_files_in_a_circle_end() {
+    require_linux!("observing");
     let user = create_user("");
     ["x", "y"].iter().for_each(|path| user.write(path, "1\n"));
     for texts in [["cat y > x", "cat x > y"], ["echo 1 > x; sed -i s/1/2/ y", "echo 1 > y; sed -i s/1/2/ x"]] {
@@ -326,6 +343,7 @@ fn runs_that_use_each_others_files_in_a_circle_end() {
 
 #[test]
 fn a_run_that_only_reads_a_file_runs_again_when_another_has_corrected_it() {
+    require_linux!("observing");
     let user = create_user("");
     ok(user.run_shell("run make --once", "cp raw text"));
     for path in ["raw", "text"] {
@@ -338,6 +356,7 @@ fn a_run_that_only_reads_a_file_runs_again_when_another_has_corrected_it() {
 
 #[test]
 fn a_piece_that_runs_again_is_told_about_the_files_of_its_earlier_run() {
+    require_linux!("observing");
     let cases = [
         ("[ -e $1.out ] && exit; cp raw $1.out", "read a.out, which is outdated"),
         ("cat raw >> table.csv", "appended to table.csv, which still has its earlier lines"),
@@ -353,6 +372,7 @@ fn a_piece_that_runs_again_is_told_about_the_files_of_its_earlier_run() {
 
 #[test]
 fn a_table_to_which_the_pieces_have_appended_is_missed() {
+    require_linux!("observing");
     let user = create_user("echo $1 >> table.csv");
     let pack = || user.run_with("run packing --range 1..2 --join", &["gzip -f table.csv; echo", "--", "sh", "job.sh"]);
     ok(pack());
@@ -364,6 +384,7 @@ fn a_table_to_which_the_pieces_have_appended_is_missed() {
 
 #[test]
 fn pieces_that_have_shared_a_scratch_file_run_again() {
+    require_linux!("observing");
     let script =
         "echo $1 > scratch; : > ready.$1; until [ -e ready.a ] && [ -e ready.b ]; do sleep 0.02; done; cat scratch";
     let user = create_user(script);
@@ -374,6 +395,7 @@ fn pieces_that_have_shared_a_scratch_file_run_again() {
 
 #[test]
 fn every_link_on_a_path_counts() {
+    require_linux!("observing");
     for script in ["cat current/bin/../model", "cd current/bin && cat ../model", "dirname $(realpath current/same)"] {
         let user = create_user(script);
         for name in ["old", "new"] {
@@ -390,6 +412,7 @@ fn every_link_on_a_path_counts() {
 
 #[test]
 fn a_list_that_is_opened_to_append_and_only_read_is_an_input() {
+    require_linux!("observing");
     let user = create_user("python3 -c 'file = open(\"names\", \"a+\"); file.seek(0); print(file.read())'");
     ok(run_job(&user));
     assert_quietly_reused(&run_job(&user));
@@ -399,6 +422,7 @@ fn a_list_that_is_opened_to_append_and_only_read_is_an_input() {
 
 #[test]
 fn an_exported_function_counts_and_is_named_where_it_cannot_be_called() {
+    require_linux!("observing");
     let user = create_user("");
     let run = |word: &str, options: &str| {
         let marea = user.prepare("", &[]);
@@ -420,6 +444,7 @@ fn an_exported_function_counts_and_is_named_where_it_cannot_be_called() {
 
 #[test]
 fn a_search_path_for_libraries_counts_only_if_it_leads_to_another_library() {
+    require_linux!("observing");
     let mut user = create_user("./app");
     let build = "for v in old new; do mkdir $v; echo \"char *text(void) { return \\\"$v\\\"; }\" | cc -shared -fPIC -xc -o $v/libt.so -; done
         echo 'char *text(void); int puts(const char *); int main(void) { puts(text()); }' | cc -xc - -Lold -lt -Wl,--enable-new-dtags,-rpath,$PWD/old -o app";
@@ -433,6 +458,7 @@ fn a_search_path_for_libraries_counts_only_if_it_leads_to_another_library() {
 
 #[test]
 fn a_function_that_keeps_the_file_of_the_year_before_depends_on_it() {
+    require_linux!("observing");
     let user = create_user("");
     let source = "kept = {}\ndef load(year):\n    if year not in kept: kept[year] = int(open(f'sales/{year}.txt').read())\n    \
                   return kept[year]\ndef growth(year: int): return load(year) - load(year - 1)";
@@ -446,6 +472,7 @@ fn a_function_that_keeps_the_file_of_the_year_before_depends_on_it() {
 
 #[test]
 fn a_program_that_makes_many_calls_keeps_all_its_cores() {
+    require_linux!("observing");
     let source = "import os, subprocess, threading\nown = os.sched_getaffinity(0)\ndef check(): assert os.sched_getaffinity(0) == own\n\
                   def in_thread():\n    found = []\n    thread = threading.Thread(target=lambda: found.append(os.sched_getaffinity(0)))\n    \
                   thread.start(); thread.join(); assert found == [own]\n\

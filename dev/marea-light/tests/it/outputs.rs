@@ -2,7 +2,10 @@
 
 use std::{fs, os::unix::fs::PermissionsExt as _};
 
-use testkit_base::user::{User, assert_reports, ok};
+use testkit_base::{
+    require_linux,
+    user::{User, assert_reports, ok},
+};
 
 use crate::PROGRAM;
 
@@ -46,6 +49,7 @@ fn going_back_to_a_command_restores_the_outputs_that_another_has_replaced() {
 
 #[test]
 fn a_file_that_many_pieces_write_repeats_nothing() {
+    require_linux!("observing");
     let texts = ["echo {} >> run.log", "echo {} | tee -a run.log", "sh log.sh {} --log=run.log", "echo {} > run.log"];
     for (text, exists) in texts.into_iter().flat_map(|text| [(text, false), (text, true)]) {
         let user = create_user();

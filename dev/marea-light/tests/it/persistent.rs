@@ -1,6 +1,9 @@
 //! `--persistent`: one process per worker, a line in and a line out.
 
-use testkit_base::user::{User, assert_reports, ok};
+use testkit_base::{
+    require_linux,
+    user::{User, assert_reports, ok},
+};
 
 use crate::PROGRAM;
 
@@ -40,12 +43,14 @@ fn an_exit_or_a_time_limit_fails_one_piece_and_the_command_starts_again() {
 
 #[test]
 fn a_command_that_ends_after_each_answer_loses_no_piece() {
+    require_linux!("seeing how far a command has read its input");
     let ran = User::new(PROGRAM).run_shell("run once --range 11..15 --persistent --workers 1", "read x; echo out$x");
     assert_eq!(ok(ran), "out11\nout12\nout13\nout14\nout15\n");
 }
 
 #[test]
 fn a_second_line_fails_its_piece_and_is_never_taken_for_the_next_answer() {
+    require_linux!("seeing how far a command has read its input");
     for (second, bad) in [("echo more", 2), ("sleep 0.3; echo more", 2), ("sleep 0.3; echo more", 3)] {
         let user = User::new(PROGRAM);
         let text = format!("while read x; do echo out$x; if [ $x = {bad} ]; then {second}; fi; done");
@@ -57,6 +62,7 @@ fn a_second_line_fails_its_piece_and_is_never_taken_for_the_next_answer() {
 
 #[test]
 fn a_late_second_line_is_also_found_while_the_next_piece_waits_for_its_turn() {
+    require_linux!("seeing how far a command has read its input");
     let user = User::new(PROGRAM);
     let text = "while read x; do echo out$x; if [ $x = 1 ]; then sleep 0.1; echo more; fi; done";
     let ran = user.run_shell("run paced --range 1..3 --persistent --workers 1 --rate 3/s", text);
@@ -93,12 +99,14 @@ fn a_column_cannot_hide_the_value() {
 
 #[test]
 fn a_line_before_the_first_piece_is_no_answer() {
+    require_linux!("seeing how far a command has read its input");
     let ran = User::new(PROGRAM).run_shell("run banner --range 1..1 --persistent", "echo loading; cat");
     assert_reports(&ran, 1, &["it printed a line before it read a piece, `loading`"]);
 }
 
 #[test]
 fn a_command_that_buffers_or_never_answers_gets_a_hint() {
+    require_linux!("seeing how far a command has read its input");
     let user = User::new(PROGRAM);
     assert_reports(
         &user.run("run buffers --range 1..9 --persistent -- sed s/1/x/"),

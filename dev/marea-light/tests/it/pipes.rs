@@ -1,6 +1,9 @@
 //! Programs that fail within a pipe.
 
-use testkit_base::user::{User, assert_reports, ok};
+use testkit_base::{
+    require_linux,
+    user::{User, assert_reports, ok},
+};
 
 use crate::PROGRAM;
 
@@ -13,6 +16,7 @@ fn create_user() -> User {
 
 #[test]
 fn a_killed_program_fails_its_piece() {
+    require_linux!("observing");
     let user = create_user();
     let texts = [
         "./dies {} | sort",
@@ -44,6 +48,7 @@ fn a_killed_program_fails_its_piece() {
 
 #[test]
 fn pipes_that_end_early_or_find_nothing_and_expected_signals_succeed_even_with_pipefail() {
+    require_linux!("observing");
     let user = create_user();
     let texts = [
         "yes {} | head -n 1",
@@ -64,6 +69,7 @@ fn pipes_that_end_early_or_find_nothing_and_expected_signals_succeed_even_with_p
 
 #[test]
 fn an_error_with_a_message_is_named_also_when_reused_and_fails_with_pipefail() {
+    require_linux!("observing");
     let user = create_user();
     for (text, program, message) in
         [("./complains {} | sort", "complains", "bad input"), ("cat no{} | sort", "cat", "no1")]
@@ -79,6 +85,7 @@ fn an_error_with_a_message_is_named_also_when_reused_and_fails_with_pipefail() {
 
 #[test]
 fn the_message_of_a_program_with_a_filter_of_its_own_is_seen_within_a_pipe() {
+    require_linux!("observing");
     let source = r#"#include <linux/filter.h>
 #include <linux/seccomp.h>
 #include <sys/prctl.h>

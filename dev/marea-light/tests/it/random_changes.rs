@@ -9,7 +9,11 @@ use std::{
 };
 
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng, seq::IndexedRandom as _};
-use testkit_base::user::{User, assert_reports, ok, prepare_kill};
+use testkit_base::{
+    processes::has_process_in,
+    require_linux,
+    user::{User, assert_reports, ok, prepare_kill},
+};
 
 use crate::PROGRAM;
 
@@ -121,19 +125,8 @@ impl Project {
         prepare_kill().args([signal, &child.id().to_string()]).status().expect("sent");
         child.wait().expect("ended");
         // The pieces outlive `kill -9`. Their working folder shows them.
-        let folder = fs::canonicalize(self.user.locate(".")).expect("exists");
-        let is_piece =
-            |process: &fs::DirEntry| fs::read_link(process.path().join("cwd")).is_ok_and(|own| own == folder);
-        let has_ended = || {
-            std::future::ready(
-                fs::read_dir("/proc")
-                    .into_iter()
-                    .flatten()
-                    .flatten()
-                    .find(is_piece)
-                    .map_or(Ok(()), |_| Err("a piece runs")),
-            )
-        };
+        let folder = self.user.locate(".");
+        let has_ended = || std::future::ready(if has_process_in(&folder) { Err("a piece runs") } else { Ok(()) });
         testkit_base::until("the pieces have ended", testkit_base::user::TIMEOUT, has_ended).await.expect("in time");
     }
 
@@ -176,6 +169,7 @@ async fn the_same_holds_for_named_files_without_observing() {
 }
 
 async fn change_at_random(line: &'static str, text: &'static str) {
+    require_linux!("finding the pieces of a killed run");
     let chosen = std::env::var("TESTKIT_SEED").ok().map(|seed| seed.parse().expect("a number"));
     for seed in chosen.map_or(0..=1, |seed| seed..=seed) {
         println!("TESTKIT_SEED={seed}");

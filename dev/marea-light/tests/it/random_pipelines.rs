@@ -4,7 +4,10 @@
 use std::{fs, os::unix::fs::symlink, process::Command};
 
 use rand::{RngExt as _, SeedableRng as _, rngs::StdRng, seq::IndexedRandom as _};
-use testkit_base::user::{Ran, User, assert_reports};
+use testkit_base::{
+    require_linux,
+    user::{Ran, User, assert_reports},
+};
 
 use crate::PROGRAM;
 
@@ -131,6 +134,7 @@ impl Pipeline {
 
 #[test]
 fn after_any_changes_a_pipeline_has_the_result_of_a_fresh_folder_or_a_warning_leads_there() {
+    require_linux!("observing");
     let chosen = std::env::var("TESTKIT_SEED").ok().map(|seed| seed.parse().expect("a number"));
     // The bits of a seed choose the later steps.
     for seed in chosen.map_or(vec![4, 7, 9, 15], |seed: u64| vec![seed]) {

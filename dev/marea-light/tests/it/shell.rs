@@ -2,7 +2,10 @@
 
 use std::process::{Command, Stdio};
 
-use testkit_base::user::{Ran, User, assert_reports, ok};
+use testkit_base::{
+    require_linux,
+    user::{Ran, User, assert_reports, ok},
+};
 
 use crate::PROGRAM;
 
@@ -39,6 +42,7 @@ fn a_value_with_code_fails_in_hidden_arithmetic_and_is_text_elsewhere() {
 
 #[test]
 fn a_piece_fails_if_a_process_that_it_left_running_is_killed() {
+    require_linux!("finding the processes of a piece");
     let user = User::new(PROGRAM);
     let ran = user.run_shell("run r --range 1..1", "sleep 60 > {out}/{} 2>&1 &");
     assert_reports(&ran, 1, &["it left `sleep` running in the background", "`wait`"]);
@@ -99,6 +103,7 @@ fn a_closed_pipe_neither_ends_a_run_nor_hides_its_failure() {
 
 #[test]
 fn the_memory_of_a_piece_is_that_of_all_its_processes() {
+    require_linux!("finding the processes of a piece");
     let text = "mkfifo gate; for i in 1 2 3; do python3 -c 'x = b\"x\" * (60 << 20); open(\"ready'$i'\", \"w\"); open(\"gate\").read()' {} & done; \
                 until [ -e ready1 -a -e ready2 -a -e ready3 ]; do sleep 0.1; done; sleep 2 > gate; wait";
     let status: serde_json::Value =

@@ -9,6 +9,7 @@ use std::{
 
 use serde_json::Value;
 use testkit_base::{
+    processes::{is_alive, is_paused},
     until,
     user::{TIMEOUT, User, assert_reports, ok, prepare_kill},
 };
@@ -72,12 +73,6 @@ impl Drop for HeldRun {
     }
 }
 
-/// Returns false also for a process that has ended and that its parent has not collected.
-fn is_running(pid: &str) -> bool {
-    let stat = fs::read_to_string(format!("/proc/{pid}/stat"));
-    stat.is_ok_and(|stat| stat.rsplit_once(") ").is_some_and(|(_, rest)| !rest.starts_with(['Z', 'X'])))
-}
-
 /// Asserts that the run counts as interrupted, and that the same command completes it.
 fn assert_resumes(user: &User) {
     let status: Value = serde_json::from_str(&ok(user.run("status held --local -o json"))).expect("JSON");
@@ -95,10 +90,10 @@ fn assert_resumes(user: &User) {
 async fn ctrl_c_ends_children_and_grandchildren_and_the_run_can_continue() {
     let user = User::new(PROGRAM);
     let mut run = HeldRun::start(&user).await;
-    assert!(run.pids.iter().all(|pid| is_running(pid)), "{:?}", run.pids);
+    assert!(run.pids.iter().all(is_alive), "{:?}", run.pids);
     assert_eq!(run.stop("-INT"), Some(2), "a shell leaves its script only if the program ends by the signal");
     // A killed process needs a moment to end.
-    let find_survivor = || ready(run.pids.iter().find(|pid| is_running(pid)).map_or(Ok(()), Err));
+    let find_survivor = || ready(run.pids.iter().find(|pid| is_alive(pid)).map_or(Ok(()), Err));
     until("all processes have ended", TIMEOUT, find_survivor).await.expect("in time");
     assert_resumes(&user);
 }
@@ -110,10 +105,6 @@ async fn ctrl_z_pauses_all_processes_until_the_run_continues() {
     let pids = [&run.pids[..], &[run.child.id().to_string()]].concat();
     for (signal, should_pause) in [("-TSTP", true), ("-CONT", false)] {
         run.send(signal);
-        let is_paused = |pid: &&String| {
-            fs::read_to_string(format!("/proc/{pid}/stat"))
-                .is_ok_and(|stat| stat.contains(") T") || stat.contains(") t"))
-        };
         let find_other = || ready(pids.iter().find(|pid| is_paused(pid) != should_pause).map_or(Ok(()), Err));
         until(signal, TIMEOUT, find_other).await.expect("in time");
     }

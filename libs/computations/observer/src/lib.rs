@@ -8,7 +8,7 @@
 //! This crate reports what happened. `piece-engine` decides what counts for reuse.
 
 #![cfg_attr(
-    not(all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64"))),
+    not(any(test, all(target_os = "linux", any(target_arch = "x86_64", target_arch = "aarch64")))),
     expect(dead_code, reason = "only Linux produces events")
 )]
 

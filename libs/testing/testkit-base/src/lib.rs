@@ -2,6 +2,7 @@
 
 mod corpus;
 pub mod held_run;
+pub mod processes;
 pub mod programs;
 pub mod released;
 mod speed;

@@ -85,7 +85,7 @@ impl Process {
     pub fn pause(&self) {
         self.signal(Signal::STOP);
         let started = Instant::now();
-        while self.pid().is_some_and(is_group_running) {
+        while self.pid().is_some_and(crate::processes::is_group_running) {
             assert!(started.elapsed() < STOP_TIMEOUT, "{} does not stop at SIGSTOP", self.name);
             std::thread::sleep(Duration::from_millis(1));
         }
@@ -180,27 +180,4 @@ fn signal_group(group: u32, signal: Signal) {
     let group = i32::try_from(group).ok().and_then(Pid::from_raw).expect("a child's id is a positive i32");
     // An error means that the group has just ended.
     let _ = kill_process_group(group, signal);
-}
-
-/// Returns true if any thread of the group is neither stopped nor dead. Always false without `/proc`.
-fn is_group_running(group: u32) -> bool {
-    numbered_folders(Path::new("/proc"))
-        .filter(|process| read_stat(process).is_some_and(|(_, its_group)| its_group == group))
-        .flat_map(|process| numbered_folders(&process.join("task")).collect::<Vec<_>>())
-        .any(|thread| read_stat(&thread).is_some_and(|(state, _)| !"TtZX".contains(state)))
-}
-
-/// Returns the folders in `parent` whose names are numbers.
-fn numbered_folders(parent: &Path) -> impl Iterator<Item = PathBuf> {
-    let entries = std::fs::read_dir(parent).into_iter().flatten().flatten().map(|entry| entry.path());
-    entries.filter(|path| path.file_name().is_some_and(|n| n.as_encoded_bytes().iter().all(u8::is_ascii_digit)))
-}
-
-/// Returns state and group of a process or thread: the third and fifth field of `stat` (proc(5)), after a name in
-/// parentheses.
-fn read_stat(folder: &Path) -> Option<(char, u32)> {
-    let text = std::fs::read_to_string(folder.join("stat")).ok()?;
-    let mut fields = text.rsplit_once(')')?.1.split_whitespace();
-    let state = fields.next()?.chars().next()?;
-    Some((state, fields.nth(1)?.parse().ok()?))
 }

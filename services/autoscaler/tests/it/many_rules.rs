@@ -69,14 +69,13 @@ fn read_usage(pid: u32) -> Usage {
     // After the name in parentheses, utime and stime are the 12th and 13th field, in hundredths of a second.
     let fields: Vec<&str> = stat.rsplit_once(')').unwrap().1.split_whitespace().collect();
     let ticks = fields[11].parse::<f64>().unwrap() + fields[12].parse::<f64>().unwrap();
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
-    let memory = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
-    Usage { cpu_seconds: ticks / 100.0, memory_kib: memory.trim().trim_end_matches(" kB").parse().unwrap() }
+    Usage { cpu_seconds: ticks / 100.0, memory_kib: testkit::processes::read_memory(pid, "VmRSS") }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "long"]
 async fn a_thousand_rules_need_a_tenth_of_a_core_and_100_mb() {
+    testkit::require_linux!("measuring memory");
     let Some(cluster) = Kubernetes::start(KubernetesOptions::api_server_only()).await else { return };
     create_deployments(&cluster).await;
     let (metrics, folder) = (MetricServer::start().await, Folder::new("many-rules"));

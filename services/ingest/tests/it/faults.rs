@@ -134,13 +134,6 @@ async fn no_ballot_is_lost_when_a_node_dies_or_the_quorum_is_lost() {
     .await;
 }
 
-/// Returns the resident memory of a process in KiB.
-fn read_resident_memory(pid: u32) -> u64 {
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
-    line.trim().trim_end_matches(" kB").parse().unwrap()
-}
-
 /// Number of responses by result.
 #[derive(Default)]
 struct ResponseCounts {
@@ -175,6 +168,7 @@ async fn cast_on_connection(address: String, is_over: Arc<AtomicBool>, counts: A
 
 /// Stops and restarts a broker under the load of 10,000 clients.
 async fn stop_under_load(stop: fn(&testkit::RabbitMq), restart: fn(&testkit::RabbitMq)) {
+    testkit::require_linux!("measuring memory");
     let Some(broker) = testkit::RabbitMq::start(1).await else { return };
     let Some(redis) = testkit::RedisCluster::shared().await else { return };
     let blobs = tempfile::tempdir().unwrap();
@@ -207,11 +201,11 @@ async fn stop_under_load(stop: fn(&testkit::RabbitMq), restart: fn(&testkit::Rab
     stop(&broker);
     wait_for_more("votes are refused", &counts.refused, 15_000).await;
     let pid = service.process().pid().unwrap();
-    let (before, accepted) = (read_resident_memory(pid), counts.accepted.load(Ordering::SeqCst));
+    let (before, accepted) = (testkit::processes::read_memory(pid, "VmRSS"), counts.accepted.load(Ordering::SeqCst));
     let files = std::fs::read_dir(format!("/proc/{pid}/fd")).unwrap().count();
     assert!(files < 10_100, "{files} files are open for 10,000 clients");
     wait_for_more("votes are refused", &counts.refused, 30_000).await;
-    let after = read_resident_memory(pid);
+    let after = testkit::processes::read_memory(pid, "VmRSS");
     println!("resident with 10,000 clients: {before} KiB, later {after} KiB");
     assert!(after < before + 64 * 1024, "memory grew from {before} to {after} KiB");
     assert_eq!(counts.accepted.load(Ordering::SeqCst), accepted, "nothing is accepted without a broker");

@@ -1,5 +1,7 @@
 //! Ballots over gRPC.
 
+use std::time::Instant;
+
 use futures::StreamExt;
 use ingest::proto::{self, CastRequest, ingest_client::IngestClient, value::Value as Sent};
 use tonic::{Code, transport::Channel};
@@ -60,14 +62,32 @@ async fn valid_ballots_are_accepted_and_invalid_ones_reported(environment: Envir
 
 async fn a_stream_is_acknowledged_message_by_message(environment: Environment) {
     let (harness, mut client) = start_client(environment).await;
-    let messages = (0..50).map(|n| {
-        let message = request((0..1_000).map(|i| ballot("a", 1 + i64::from((i + n) % 5))).collect());
-        // The contest and fields of the first message apply to the following ones.
-        if n == 0 { message } else { CastRequest { contest: String::new(), fields: vec![], ..message } }
-    });
-    let messages: Vec<_> = messages.collect();
-    let replies = client.cast_stream(futures::stream::iter(messages)).await.unwrap().into_inner();
-    let replies: Vec<_> = replies.map(Result::unwrap).collect().await;
+    let mut replies = vec![];
+    let mut stream_length = 50;
+    let began = Instant::now();
+    while replies.len() < 50 {
+        let first = replies.len();
+        let messages = (first..50).take(stream_length).map(move |n| {
+            let message = request((n..n + 1_000).map(|i| ballot("a", 1 + i as i64 % 5)).collect());
+            // The contest and fields of the first message apply to the following ones.
+            if n == first { message } else { CastRequest { contest: String::new(), fields: vec![], ..message } }
+        });
+        let messages: Vec<_> = messages.collect();
+        let sent = messages.len();
+        let mut stream = client.cast_stream(futures::stream::iter(messages)).await.unwrap().into_inner();
+        loop {
+            match stream.message().await {
+                Ok(Some(reply)) => replies.push(reply),
+                Ok(None) => break assert_eq!(replies.len(), first + sent),
+                // A machine that is too busy to confirm within a second ends the stream. Clients then send the rest.
+                Err(status) => {
+                    let is_overload = [Code::Unavailable, Code::DeadlineExceeded].contains(&status.code());
+                    assert!(is_overload && began.elapsed() < testkit::HANG_TIMEOUT, "{status}");
+                    break stream_length = (stream_length / 2).max(2);
+                }
+            }
+        }
+    }
     assert_eq!(replies.len(), 50);
     assert!(replies.iter().all(|reply| reply.accepted == 1_000));
     let ids: Vec<String> = replies

@@ -362,7 +362,7 @@ Examples:
 
 const COMPLETION: &str = "\
 Examples:
-  source <(marea completion bash)
+  eval \"$(marea completion bash)\"
   marea completion zsh > ~/.zfunc/_marea
   marea completion fish > ~/.config/fish/completions/marea.fish";
 

@@ -12,7 +12,7 @@ use tempfile::TempDir;
 use testkit::{http, until};
 
 use crate::{
-    killed::{READY, Up},
+    killed::{STOP_TIMEOUT, Up},
     program::{Ran, command, ok},
 };
 
@@ -83,7 +83,7 @@ impl Site {
     /// Stops the process cleanly, and returns the content of its data folder.
     async fn stop_and_read_files(&self) -> String {
         self.up.process.terminate();
-        assert_eq!(self.up.process.await_end(READY).await, Ok(Some(0)), "{}", self.up.process.tail());
+        assert_eq!(self.up.process.await_end(STOP_TIMEOUT).await, Ok(Some(0)), "{}", self.up.process.tail());
         stores::read_files(&self.folder.path().join("data")).into_values().collect()
     }
 }

@@ -8,8 +8,8 @@ use tokio::time::sleep;
 
 use crate::program::command;
 
-/// Time limit for becoming ready: a debug build on busy cores.
-pub const READY: Duration = Duration::from_secs(30);
+/// Time limit for a clean stop: a debug build on busy cores.
+pub const STOP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// `marea up` at a fixed address, across restarts.
 pub struct Up {
@@ -33,7 +33,7 @@ impl Up {
     pub async fn ready(&self) {
         let (http, url) = (http(), format!("{}/readyz", self.url));
         let look = || async { http.get(&url).send().await?.error_for_status().map(drop) };
-        self.process.await_ready(READY, look).await;
+        self.process.await_ready(testkit::HANG_TIMEOUT, look).await;
     }
 
     pub async fn kill_at_random(&self, kills: usize, mut random: StdRng) {

@@ -97,7 +97,7 @@ fn bash_completes_the_names_of_tasks() {
     ok(up.run(&["delete", "shop-old", "--wait"]));
     let complete = |words: &str, last: &str| {
         let script = format!(
-            "source <(\"$MAREA\" completion bash); COMP_WORDS=(\"$MAREA\" {words}); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1)); \
+            "eval \"$(\"$MAREA\" completion bash)\"; COMP_WORDS=(\"$MAREA\" {words}); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1)); \
              _marea_with_tasks \"$MAREA\" {last} \"${{COMP_WORDS[COMP_CWORD - 1]}}\"; echo \"${{COMPREPLY[@]}}\""
         );
         let mut shell = Command::new("bash");

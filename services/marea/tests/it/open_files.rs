@@ -32,9 +32,7 @@ fn read_limits(process: &Process) -> Option<(String, String, String)> {
 
 #[tokio::test]
 async fn programs_raise_their_limit_of_open_files() {
-    if !Path::new("/proc/self/limits").exists() {
-        return testkit::report_unsuitable("the limits of a process are read from /proc of Linux");
-    }
+    testkit::require_linux!("reading the limits of a process");
     let folder = tempfile::tempdir().expect("a folder");
     let up = &["up", "--ephemeral", "--listen", "127.0.0.1:0"][..];
     let console = &["--listen", "127.0.0.1:0", "--server", "http://127.0.0.1:1"][..];

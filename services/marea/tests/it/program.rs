@@ -104,7 +104,7 @@ impl Up {
     /// several times as many. Returns `None`, and reports a skipped test, on systems other than Linux.
     pub fn read_memory(&self) -> Option<u64> {
         if !cfg!(target_os = "linux") {
-            testkit::report_unsuitable("the memory of a process is read from /proc of Linux");
+            testkit::report_unsuitable("needs Linux for measuring memory");
             return None;
         }
         let maps = std::fs::read_to_string(format!("/proc/{}/smaps", self.pid())).expect("the process runs");

@@ -65,7 +65,8 @@ async fn votes_add_replicas_to_the_worker_of_the_demo() {
     let up = Up::start(&dir.path().join("marea"), &["--ephemeral"]);
     let sample = |name| testkit::workspace().join("docs/samples").join(name).display().to_string();
     ok(up.run(&["apply", "--name", "demo", "-f", &sample("swj"), "-f", &sample("scaling.yaml")]));
-    let ballots = vec![json!({"name": "Luna", "album": "Mar", "year": 1990, "rank": 3}); 100];
+    // The rule needs more than 600 per second, even if a busy machine answers only one request in that time.
+    let ballots = vec![json!({"name": "Luna", "album": "Mar", "year": 1990, "rank": 3}); 1_000];
     let vote_and_read = || async {
         http().post(format!("{}/votes/bands", up.server)).json(&ballots).send().await.expect("an answer");
         let flow = http().get(format!("{}/system/flow?history=false", up.server)).send().await.expect("an answer");

@@ -160,7 +160,7 @@ async fn the_demo_completes_its_task_and_counts_its_ballots() {
         let output = up.read_output();
         if output.contains("DONE                 6 of 6 objects healthy") { Ok(()) } else { Err(output) }
     };
-    testkit::until("the demo's task to be done", TIMEOUT, done).await.unwrap_or_else(|e| panic!("{e}"));
+    testkit::until("the demo's task to be done", testkit::HANG_TIMEOUT, done).await.unwrap_or_else(|e| panic!("{e}"));
     let output = up.read_output();
     assert!(output.contains("--server http://127.0.0.1:"), "what is printed reaches this server: {output}");
     for (contest, noun) in [("bands", " votes"), ("olympics", " scores")] {
@@ -188,7 +188,7 @@ async fn hints_of_the_demo_name_no_files_outside_a_checkout() {
         let printed = up.read_output();
         if printed.contains("Ctrl-C stops") { Ok(()) } else { Err(printed) }
     };
-    testkit::until("the demo's hints", TIMEOUT, has_hints).await.unwrap_or_else(|e| panic!("{e}"));
+    testkit::until("the demo's hints", testkit::HANG_TIMEOUT, has_hints).await.unwrap_or_else(|e| panic!("{e}"));
     let printed = up.read_output();
     assert!(printed.contains(" get swj-demo") && printed.contains(" --help"), "{printed}");
     assert!(!printed.contains("docs/samples") && !printed.contains("README"), "{printed}");

@@ -70,13 +70,6 @@ fn observe(place: usize) -> ObservedEnvironment {
     observed
 }
 
-/// Returns the resident memory of this process in bytes.
-fn read_memory() -> usize {
-    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    line.and_then(|line| line.trim().trim_end_matches(" kB").parse::<usize>().ok()).unwrap_or_default() << 10
-}
-
 fn compute(
     tenant: &TenantName,
     services: &BTreeMap<Name, KnownHistory>,
@@ -91,6 +84,8 @@ fn compute(
 
 #[test]
 fn a_large_board_is_computed_fast_in_little_memory() {
+    testkit::require_linux!("measuring memory");
+    let read_memory = || testkit::processes::read_memory(std::process::id(), "VmRSS") << 10;
     let before = read_memory();
     let services = (0..SERVICES).map(|n| (format!("service-{n}").parse().unwrap(), history(n))).collect();
     let environments: Vec<_> = (0..ENVIRONMENTS).map(|place| (environment(place), Some(observe(place)))).collect();

@@ -66,13 +66,12 @@ async fn measure_page(service: &Service, page: &Service, number: usize) -> (Dura
 
 /// Returns the highest memory of a process so far, in KiB.
 fn read_peak_memory(service: &Service) -> u64 {
-    let status = std::fs::read_to_string(format!("/proc/{}/status", service.process().pid().unwrap())).unwrap();
-    let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
-    peak.trim().trim_end_matches(" kB").parse().unwrap()
+    testkit::processes::read_memory(service.process().pid().unwrap(), "VmHWM")
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_board_of_500_services_in_five_environments_needs_50_ms_and_100_mb() {
+    testkit::require_linux!("measuring memory");
     let folder = Folder::new("large-board");
     let service = start_versions(&folder).await;
     let page = Service::start("console", &[("MAREA_SERVER", service.url())]).await;

@@ -32,6 +32,9 @@ fn search(root: &Path, pattern: &str) -> (BTreeSet<String>, BTreeSet<String>) {
 
 #[test]
 fn a_pattern_matches_what_bash_matches() {
+    if !Command::new("bash").args(["-c", "shopt -s globstar"]).output().expect("bash runs").status.success() {
+        return testkit_base::programs::report_skipped("needs bash 4 or later");
+    }
     let root = create_tree();
     let patterns = "e/*.txt e/?.txt e/.*.txt e/*/.*.txt e/.*/* */*/*.txt e/[ab].txt e/[!a].txt e/[^a].txt e/[[:upper:]]* \
                     e/[[:digit:]a]*.txt e/[x* e/\\[* e/a[-_]b.* e/{a,B}.txt e/{01..01}.txt e/{1..3}*.txt e/*/ \

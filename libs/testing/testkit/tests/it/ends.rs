@@ -5,6 +5,7 @@ use std::path::Path;
 use std::process::{Command, Stdio};
 use std::time::Duration;
 
+use testkit::processes::is_alive;
 use testkit::{Folder, Process, until};
 
 const SOON: Duration = Duration::from_secs(20);
@@ -22,16 +23,6 @@ async fn read_grandchild_id(process: &Process) -> String {
         text.lines().next().map(str::to_owned).ok_or("nothing yet")
     });
     line.await.expect("the shell says it at once")
-}
-
-/// Returns true if a process is alive and not a zombie.
-fn is_alive(pid: &str) -> bool {
-    if cfg!(target_os = "linux") {
-        return std::fs::read_to_string(format!("/proc/{pid}/stat")).is_ok_and(|stat| !stat.contains(") Z "));
-    }
-    let state = Command::new("ps").args(["-o", "stat=", "-p", pid]).output().expect("other systems have ps").stdout;
-    let state = String::from_utf8_lossy(&state).trim().to_owned();
-    !state.is_empty() && !state.starts_with('Z')
 }
 
 async fn await_end(pid: &str) {

@@ -339,12 +339,14 @@ services:
     image: rancher/k3s:v1.34.1-k3s1
     restart: unless-stopped
     privileged: true
+    # k3s keeps its node only if its name, its address and its password in /etc/rancher/node stay the same.
+    hostname: kubernetes
     command: [server, --disable=traefik, --disable=servicelb, --write-kubeconfig=/kubeconfig/admin.yaml,
       # Readable for cluster-applier, which does not run as root.
       --write-kubeconfig-mode=644]
     tmpfs: [/run, /var/run]
-    volumes: ["kubernetes:/var/lib/rancher/k3s", "kubeconfig:/kubeconfig"]
-    networks: {default: {aliases: [cluster-applier, autoscaler, versions]}}
+    volumes: ["kubernetes:/var/lib/rancher/k3s", "kubernetes-node:/etc/rancher/node", "kubeconfig:/kubeconfig"]
+    networks: {default: {ipv4_address: 172.31.240.24, aliases: [cluster-applier, autoscaler, versions]}}
     healthcheck:
       test: [CMD, kubectl, --kubeconfig=/kubeconfig/admin.yaml, get, --raw=/readyz]
       interval: 5s
@@ -473,7 +475,8 @@ services:
       redis-5: {condition: service_healthy}
       redis-6: {condition: service_healthy}
 
-# Fixed addresses, because nodes of a Redis Cluster store each other's address, and tasks get those of their servers.
+# Fixed addresses, because nodes of a Redis Cluster store each other's address, k3s stores its own, and tasks get those
+# of their servers.
 networks:
   default:
     ipam:
@@ -498,6 +501,7 @@ volumes:
   s3:
   mongo:
   kubernetes:
+  kubernetes-node:
   kubeconfig:
   prometheus:
   grafana:

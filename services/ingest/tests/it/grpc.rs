@@ -1,6 +1,6 @@
 //! Ballots over gRPC.
 
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use futures::StreamExt;
 use ingest::proto::{self, CastRequest, ingest_client::IngestClient, value::Value as Sent};
@@ -74,15 +74,18 @@ async fn a_stream_is_acknowledged_message_by_message(environment: Environment) {
         });
         let messages: Vec<_> = messages.collect();
         let sent = messages.len();
+        let opened = Instant::now();
         let mut stream = client.cast_stream(futures::stream::iter(messages)).await.unwrap().into_inner();
         loop {
             match stream.message().await {
                 Ok(Some(reply)) => replies.push(reply),
                 Ok(None) => break assert_eq!(replies.len(), first + sent),
-                // A machine that is too busy to confirm within a second ends the stream. Clients then send the rest.
+                // A machine that is too busy to confirm within a second ends the stream, and refuses new ones for a while.
+                // Clients then send the rest.
                 Err(status) => {
                     let is_overload = [Code::Unavailable, Code::DeadlineExceeded].contains(&status.code());
-                    assert!(is_overload && began.elapsed() < testkit::HANG_TIMEOUT, "{status}");
+                    let was_late = opened.elapsed() >= Duration::from_secs(1) || replies.len() == first;
+                    assert!(is_overload && was_late && began.elapsed() < testkit::HANG_TIMEOUT, "{status}");
                     break stream_length = (stream_length / 2).max(2);
                 }
             }

@@ -60,7 +60,8 @@ fn check_collections(database: &str, collections: &[Document]) -> Result<(), Str
         if key.len() != 1 || key.get("_id") != Some(&Bson::from("hashed")) {
             return Err(format!(
                 "`{namespace}` is sharded by {key}, so ballots could count twice; stop tally and run \
-                 db.adminCommand({{ reshardCollection: \"{namespace}\", key: {{ _id: \"hashed\" }} }})"
+                 db.adminCommand({{ reshardCollection: \"{namespace}\", key: {{ _id: \"hashed\" }} }}); if MongoDB \
+                 reports too little cardinality, the collection is small, so add `numInitialChunks: 1`"
             ));
         }
     }

@@ -67,7 +67,9 @@ async fn other_shard_keys_are_refused_with_the_command_that_changes_them() {
     };
     let reason = refusal().await;
     assert!(reason.contains(r#"reshardCollection: "other.ballots", key: { _id: "hashed" }"#), "{reason}");
-    run_command(cluster, doc! { "reshardCollection": "other.ballots", "key": { "_id": "hashed" } }).await;
+    assert!(reason.contains("the collection is small, so add `numInitialChunks: 1`"), "{reason}");
+    let reshard = doc! { "reshardCollection": "other.ballots", "key": { "_id": "hashed" }, "numInitialChunks": 1 };
+    run_command(cluster, reshard).await;
     let reason = refusal().await;
     assert!(reason.contains(r#"unshardCollection: "other.claims""#), "{reason}");
     run_command(cluster, doc! { "unshardCollection": "other.claims" }).await;

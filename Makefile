@@ -5,7 +5,7 @@ CARGO ?= cargo
 .DEFAULT_GOAL := help
 export PACKAGE
 
-.PHONY: help up build test test-servers test-long histories test-all test-quick e2e servers delivery lint fmt clippy doc unused light alone bench bench-limits load picture clean
+.PHONY: help up build test test-servers test-long histories test-all test-quick test-vm e2e servers delivery lint fmt clippy doc unused light macos alone bench bench-limits load picture clean
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -48,6 +48,9 @@ test-all: ## Run test, test-servers, test-long, bench-limits and e2e, and check 
 test-quick: ## Run only the unit tests of make test
 	$(CARGO) test --workspace --lib --quiet -- $(TESTS)
 
+test-vm: ## Run tests in qemu, with cgroups v2 and Yama, for amd64 and arm64; needs root (ARGS="--help" lists the parts)
+	@.ci/vm $(ARGS)
+
 e2e: ## Install Marea on a real node with k8s/install, and use it; needs root (ARGS="--short" takes minutes)
 	@.ci/e2e $(ARGS)
 
@@ -70,6 +73,9 @@ doc: ## Build the documentation of the code; a warning is an error
 
 light: ## Run clippy on the light marea, which is built without the default features
 	$(CARGO) clippy --locked --quiet --bins --package marea --no-default-features -- -D warnings
+
+macos: ## Run clippy for macOS on arm64, on any system
+	@CARGO="$(CARGO)" .ci/macos
 
 alone: ## Check that the programs build without the features that only tests enable
 	@CARGO="$(CARGO)" docker/build --check

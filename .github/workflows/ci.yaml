@@ -19,8 +19,6 @@ permissions:
 
 env:
   CARGO_TERM_COLOR: always
-  CARGO_INCREMENTAL: "0"
-  CARGO_PROFILE_DEV_DEBUG: "0"
 
 jobs:
   # Lints and tests, on the oldest supported broker: Debian 12 has RabbitMQ 3.10.
@@ -69,6 +67,7 @@ jobs:
         with: {micromamba-binary-path: /usr/local/bin/micromamba, init-shell: none}
       # In the container, the checkout belongs to another user.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: .github/scripts/nest-cgroups
       - run: .ci/run
       - name: Run the long tests
         if: github.event_name == 'schedule'

@@ -2,8 +2,8 @@
 # Downloads and unpacks Debian's packages without installing them, for images and virtual machines. Works in the current
 # folder, and needs Debian.
 
-# prepare_apt RELEASE [ARCHITECTURE]: points `apt_get` at lists of its own, in which nothing is installed. It then
-# downloads every dependency.
+# prepare_apt RELEASE [ARCHITECTURE [security]]: points `apt_get` at lists of its own, in which nothing is installed. It
+# then downloads every dependency. With `security`, it takes the security updates, too.
 prepare_apt() {
   local mirror architecture=${2:-$(dpkg --print-architecture)}
   # shellcheck disable=SC2016 # apt-get replaces the name
@@ -12,6 +12,8 @@ prepare_apt() {
   mkdir -p apt/lists/partial apt/empty
   touch apt/status
   echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $1 main" >apt/sources.list
+  [[ -z ${3:-} ]] ||
+    echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] ${mirror%/}-security $1-security main" >>apt/sources.list
   apt_settings=$PWD/apt/apt.conf
   cat >"$apt_settings" <<END
 Dir::State "$PWD/apt";

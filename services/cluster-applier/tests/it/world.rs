@@ -17,6 +17,7 @@ use messaging::{
 use parking_lot::Mutex;
 use sandbox::Sandbox;
 use serde_json::{Value, json};
+pub use task_model::annotations::NEEDS;
 use task_model::annotations::SPEC_HASH;
 use task_model::{
     Action, Command, Fact, FactBody, Health, Options, Outcome, Problem, Rendered, Revision, State, TaskId, TaskKey,
@@ -340,8 +341,5 @@ pub fn job(name: &str, run_for: &str) -> Value {
 pub fn deadline(seconds: u32) -> Options {
     Options { ready_deadline_seconds: seconds, ..Options::default() }
 }
-
-/// Annotation with the servers that an object asks for.
-pub const NEEDS: &str = "marea.dev/needs";
 
 pub const HEALTHY: Health = Health::Healthy;

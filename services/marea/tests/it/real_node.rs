@@ -135,6 +135,20 @@ fn pieces_beyond_a_limit_fail_soon_with_their_cause() {
     });
 }
 
+/// Short enough for the emulated machine of `make test-vm`, which has cgroups v2.
+#[test]
+#[ignore = "long"]
+fn a_piece_that_exceeds_its_memory_fails_alone() {
+    in_own_network(async || {
+        let installation = NodeInstallation::start().await?;
+        let words = format!("run greedy --range 1..3 --image {} --workers 1 --memory 128Mi", testkit::BUSYBOX_IMAGE);
+        let ran = User::new(&installation).run(&words, &["--shell", "[ {} != 2 ] || tail /dev/zero"]).await;
+        assert_says(&ran.err, "failed: 2: out of memory: it exceeded 128Mi; raise --memory");
+        assert_says(&ran.err, "2 of 3 pieces done");
+        Some(())
+    });
+}
+
 #[test]
 #[ignore = "long"]
 fn a_run_outlives_the_loss_of_a_node() {

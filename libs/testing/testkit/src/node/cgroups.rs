@@ -44,6 +44,13 @@ impl Cgroups {
                 fs::write(hierarchy.join(&name).join(file), all).expect("root may change its cgroup");
             }
         }
+        // With v2, the kubelet would otherwise end with a message about its cgroup root.
+        if let Ok(controllers) = fs::read_to_string(Path::new(ROOT).join(&name).join("cgroup.controllers")) {
+            let has_all = ["cpu", "cpuset", "memory", "pids"]
+                .iter()
+                .all(|name| controllers.split_whitespace().any(|own| own == *name));
+            assert!(has_all, "{ROOT} passes on only `{}`; run .github/scripts/nest-cgroups", controllers.trim());
+        }
         Self { name }
     }
 

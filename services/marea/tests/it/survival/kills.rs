@@ -36,7 +36,7 @@ async fn every_task_ends_correctly_while_the_process_is_killed_20_times() {
     let stored = StoredData::begin(&data);
     up.process.restart();
 
-    let client = Client::new(&up.url, None).expect("a URL").retry_for(Duration::from_secs(60));
+    let client = Client::new(&up.url, None).expect("a URL").retry_for(testkit::HANG_TIMEOUT);
     let plans = Script::draw_all(TASKS, 10, &mut random);
     let paced = plans.iter().zip(0..).map(async |(plan, number)| {
         sleep(POST_INTERVAL * number).await;

@@ -67,15 +67,7 @@ impl RuleFile {
         FileReader::new(catalog, None).read(text)
     }
 
-    /// Parses the rules of a tenant, which may use only what `scope` allows.
-    ///
-    /// # Errors
-    /// All problems, each with the rule's name, line, column and path.
-    pub fn parse_for_tenant(text: &str, catalog: &Catalog, scope: &TenantScope) -> Result<Self, Vec<Problem>> {
-        FileReader::new(catalog, Some(scope)).read(text)
-    }
-
-    /// Parses the rules of a tenant within its scope, or those of an administrator.
+    /// Parses the rules of a tenant, which may use only what `scope` allows. Without a scope, parses an administrator's.
     ///
     /// # Errors
     /// All problems, each with the rule's name, line, column and path.

@@ -29,10 +29,7 @@ rules:
   metrics: [{{strategy: target, source: source, target: 1, {query}}}]
 "
     );
-    let parsed = match scope {
-        Some(scope) => RuleFile::parse_for_tenant(&text, &catalog(), scope),
-        None => RuleFile::parse(&text, &catalog()),
-    };
+    let parsed = RuleFile::parse_in_scope(&text, &catalog(), scope);
     let problems = parsed.err().unwrap_or_default();
     assert!(problems.iter().all(|problem| problem.line > 0), "{problems:?}");
     problems.iter().map(|problem| format!("{}: {}", problem.field, problem.message)).collect()

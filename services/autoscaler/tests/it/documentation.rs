@@ -66,7 +66,7 @@ fn every_rule_of_the_manual_is_valid() {
             if example.starts_with("# Rules of the tenant") {
                 let shared_sources = BTreeMap::from([("metrics-of-demo".to_owned(), "prometheus".to_owned())]);
                 let scope = TenantScope { namespace: "demo".to_owned(), max_replicas: 50, shared_sources };
-                RuleFile::parse_for_tenant(&example, &catalog(), &scope).unwrap();
+                RuleFile::parse_in_scope(&example, &catalog(), Some(&scope)).unwrap();
             } else {
                 assert_valid(&complete(&example), page);
             }

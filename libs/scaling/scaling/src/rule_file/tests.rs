@@ -188,7 +188,7 @@ fn credentials_in_the_file_are_refused() {
 fn a_url_can_be_in_a_secret() {
     let parse = |reference: &str, scope: &TenantScope| {
         let text = file(METRIC).replace("'http://prometheus:9090'", reference);
-        RuleFile::parse_for_tenant(&text, &catalog(), scope)
+        RuleFile::parse_in_scope(&text, &catalog(), Some(scope))
     };
     let scope = TenantScope { namespace: "shop".into(), max_replicas: 50, shared_sources: BTreeMap::new() };
     let source = parse("{secret: {name: services, key: URL}}", &scope).expect("sound").sources.remove(0);
@@ -211,7 +211,7 @@ fn a_credential_among_the_headers_is_refused_for_tenants_and_warned_about_elsewh
     assert_eq!((warnings.len(), warnings[0].field.as_str()), (1, "sources.metrics.headers.authorization"));
     assert!(!warnings[0].is_error() && !warnings[0].message.contains("hunter2"), "{warnings:?}");
     let scope = TenantScope { namespace: "shop".into(), max_replicas: 50, shared_sources: BTreeMap::new() };
-    let problems = RuleFile::parse_for_tenant(&text, &catalog(), &scope).expect_err("refused");
+    let problems = RuleFile::parse_in_scope(&text, &catalog(), Some(&scope)).expect_err("refused");
     assert!(problems[0].is_error() && problems[0].code == "credential_in_file", "{problems:?}");
 }
 
@@ -227,7 +227,7 @@ fn the_value_of_a_header_is_a_text() {
 fn a_tenant_scales_only_its_own_namespace_within_its_limits() {
     let shared_sources = BTreeMap::from([("shared".to_owned(), "prometheus".to_owned())]);
     let scope = TenantScope { namespace: "shop".into(), max_replicas: 10, shared_sources };
-    let parse = |text: &str| RuleFile::parse_for_tenant(text, &catalog(), &scope);
+    let parse = |text: &str| RuleFile::parse_in_scope(text, &catalog(), Some(&scope));
     let own = "rules:\n- name: a\n  workload: {name: web}\n  replicas: {max: 10}\n  metrics: [{strategy: target, source: shared, query: a, target: 1}]\n";
     assert_eq!(parse(own).expect("sound").rules[0].workload.namespace, "shop");
     let text = own.replace("name: web", "name: web, namespace: other").replace("max: 10", "max: 11");
@@ -246,7 +246,7 @@ fn an_administrator_shares_a_source_with_tenants() {
     let sources = RuleFile::parse(&text, &catalog()).expect("sound").sources;
     assert_eq!(sources[0].shared_with, ["shop", "games"]);
     let scope = TenantScope { namespace: "shop".into(), max_replicas: 50, shared_sources: BTreeMap::new() };
-    let problems = summarize_problems(RuleFile::parse_for_tenant(&text, &catalog(), &scope));
+    let problems = summarize_problems(RuleFile::parse_in_scope(&text, &catalog(), Some(&scope)));
     assert!(problems[0].contains("`share_with` is not a setting here"), "{problems:?}");
 }
 

@@ -12,6 +12,7 @@ mod storage;
 
 use std::{collections::BTreeSet, fs};
 
+use bootstrap::telemetry::RENAMED_CRATES;
 use testkit::{Otlp, Span, manual::check_names};
 
 pub use self::grpc::list_declarations;
@@ -46,7 +47,7 @@ async fn stored_and_sent_names_keep_working() {
     check_names(&format!("{INTERFACES}/stored-names.txt"), &names);
 }
 
-/// Adds the crates, by which users filter logs.
+/// Adds the crates, by which users filter logs, also under the old names that filters accept.
 fn collect_log_targets(names: &mut BTreeSet<String>) {
     let groups = fs::read_dir(testkit::workspace().join("libs")).expect("a folder of groups");
     for folder in groups.map(|group| group.expect("a group").path()).chain([testkit::workspace().join("services")]) {
@@ -55,7 +56,9 @@ fn collect_log_targets(names: &mut BTreeSet<String>) {
             let Ok(manifest) = fs::read_to_string(manifest) else { continue };
             let package = manifest.lines().find_map(|line| line.strip_prefix("name = ")).expect("a package");
             let target = package.trim_matches('"').replace('-', "_");
-            if !target.starts_with("testkit") && !["all_features", "marea_light"].contains(&target.as_str()) {
+            if !target.starts_with("testkit") {
+                let old_names = RENAMED_CRATES.iter().filter(|(_, current)| *current == target);
+                names.extend(old_names.map(|(old, _)| format!("log target {old}")));
                 names.insert(format!("log target {target}"));
             }
         }

@@ -9,7 +9,7 @@ use crate::config::ConfigError;
 const DEFAULTS: &str = "lapin::channel=off,lapin::io_loop=off";
 
 /// Names of crates that users' filters may still contain, each with the crate's current name.
-const RENAMED_CRATES: [(&str, &str); 7] = [
+pub const RENAMED_CRATES: [(&str, &str); 7] = [
     ("cluster", "apply_engine"),
     ("domain", "task_model"),
     ("flow", "system_report"),

@@ -2,10 +2,9 @@
 
 use std::{collections::HashSet, pin::pin};
 
-use apply_engine::ON_DELETE_ANNOTATION;
 use blobs::Error;
 use futures::TryStreamExt as _;
-use manifests::annotations::ROLLOUT;
+use manifests::annotations::{ON_DELETE, ROLLOUT};
 use serde_json::{Value, json};
 use task_history::History;
 use task_model::{Rendered, Revision, record::RenderedObject};
@@ -46,7 +45,7 @@ fn reduce_manifest(manifest: &Value) -> Value {
         "kind": manifest["kind"],
         "metadata": {"namespace": metadata["namespace"], "name": metadata["name"]},
     });
-    for key in [ON_DELETE_ANNOTATION, ROLLOUT] {
+    for key in [ON_DELETE, ROLLOUT] {
         if let Some(value) = metadata["annotations"].get(key) {
             reduced["metadata"]["annotations"][key] = value.clone();
         }

@@ -3,7 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use manifests::{
-    REDACTED, annotations::parse_dependencies, find_keep_annotation, is_never_updated, rollouts::is_check,
+    REDACTED,
+    annotations::{DEPENDS_ON, REPLACE, TASK, parse_dependencies},
+    find_keep_annotation, is_never_updated,
+    rollouts::is_check,
 };
 use schema::kinds::{self, AllowedKind, Kind};
 use serde_json::{Value, json};
@@ -11,13 +14,7 @@ use sha2::{Digest as _, Sha256};
 use task_model::annotations::SPEC_HASH;
 use task_model::{ExtraKind, ObjectRef, Problem, Rendered, record::RenderedObject};
 
-use crate::{
-    fields,
-    scaled_workloads::list_scaled_workloads,
-    secrets,
-    task::{DEPENDS_ON_ANNOTATION, REPLACE_ANNOTATION, TASK_LABEL, Task},
-    view,
-};
+use crate::{fields, scaled_workloads::list_scaled_workloads, secrets, task::Task, view};
 
 /// Object to apply.
 #[derive(Debug, Clone)]
@@ -161,7 +158,7 @@ impl DesiredObject {
 
     /// Returns true if a `kind: Job` may be replaced even if it is running or may have run.
     pub(crate) fn may_be_replaced(&self) -> bool {
-        view::annotation(&self.manifest, REPLACE_ANNOTATION) == "true"
+        view::annotation(&self.manifest, REPLACE) == "true"
     }
 
     pub(crate) fn is_secret(&self) -> bool {
@@ -176,7 +173,7 @@ impl DesiredObject {
     /// other managers, which stay theirs unless the task takes the setting over.
     pub(crate) fn keep_values(&mut self, existing: Option<&Value>, task: &Task) {
         let Some(existing) = existing.filter(|_| is_never_updated(&self.manifest)) else { return };
-        let is_own = view::label(existing, TASK_LABEL) == task.key.id.to_string();
+        let is_own = view::label(existing, TASK) == task.key.id.to_string();
         for map in VALUE_MAPS {
             self.manifest.as_object_mut().map(|fields| fields.remove(map));
             for (key, value) in existing[map].as_object().into_iter().flatten() {
@@ -212,7 +209,7 @@ impl DesiredObject {
 
     /// Returns the kinds and names of the objects that must be healthy or complete before this one is applied.
     pub(crate) fn dependencies(&self) -> Vec<(&str, &str)> {
-        parse_dependencies(view::annotation(&self.manifest, DEPENDS_ON_ANNOTATION)).unwrap_or_default()
+        parse_dependencies(view::annotation(&self.manifest, DEPENDS_ON)).unwrap_or_default()
     }
 
     /// Returns a hash of the spec that does not depend on the order of fields. For kinds without a spec, the hash

@@ -6,7 +6,7 @@
 use manifests::{find_keep_annotation, is_never_updated};
 use schema::kinds::Kind;
 use serde_json::Value;
-use task_model::{ObjectRef, Rendered};
+use task_model::{ObjectRef, Rendered, annotations};
 
 use crate::{
     StepError,
@@ -15,7 +15,6 @@ use crate::{
     prune::dropped_objects,
     references::find_needed_objects,
     setting_references::list_references,
-    task::DEPENDS_ON_ANNOTATION,
     task_api::TaskApi,
     view,
 };
@@ -31,7 +30,7 @@ pub(crate) fn list_emptied_settings(current: &Rendered, earlier: &[Rendered]) ->
     for DesiredObject { manifest, .. } in &mut dropped {
         manifest.as_object_mut().map(|fields| [fields.remove("data"), fields.remove("binaryData")]);
         if let Some(Value::Object(annotations)) = manifest.pointer_mut("/metadata/annotations") {
-            annotations.remove(DEPENDS_ON_ANNOTATION);
+            annotations.remove(annotations::DEPENDS_ON);
         }
     }
     dropped

@@ -6,7 +6,7 @@ use futures::future::BoxFuture;
 use manifests::is_hook;
 use schema::kinds::Kind;
 use serde_json::Value;
-use task_model::{ObjectRef, Problem, TaskKey, trial::COPY_LABEL};
+use task_model::{ObjectRef, Problem, TaskKey, annotations, trial::COPY_LABEL};
 
 use crate::{
     StepError,
@@ -15,7 +15,7 @@ use crate::{
     ownership::{Owner, find_owner},
     parent,
     problems::TAKE_OVER_OPTION,
-    task::{NAME_ANNOTATION, TASK_LABEL, TENANT_LABEL, read_task_key},
+    task::{NAME_ANNOTATION, read_task_key},
     task_api::TaskApi,
     view,
 };
@@ -52,7 +52,8 @@ impl OwnerCheck {
                 let obstacle = self.find_obstacle(desired, live).await?;
                 desired.takeable_uid = obstacle.is_none().then(|| view::text(live, "/metadata/uid").to_owned());
                 let unasked = || format!("already exists, and no live task has it: take it with {TAKE_OVER_OPTION}");
-                let code = if view::label(live, TASK_LABEL).is_empty() { "already_exists" } else { "owned_by_task" };
+                let code =
+                    if view::label(live, annotations::TASK).is_empty() { "already_exists" } else { "owned_by_task" };
                 let text = obstacle.or_else(|| (!self.take_over).then(unasked));
                 foreign.extend(text.map(|text| desired.locate_problem(Problem::error(code, text))));
             }
@@ -70,7 +71,7 @@ impl OwnerCheck {
     /// Returns why the task may not take an object, and the way out.
     async fn find_obstacle(&self, desired: &DesiredObject, live: &Value) -> Result<Option<String>, StepError> {
         let refuse = |owner: &str| Ok(Some(format!("belongs to {owner}: give this object another name")));
-        if !["", self.cluster.task.key.tenant.as_str()].contains(&view::label(live, TENANT_LABEL)) {
+        if !["", self.cluster.task.key.tenant.as_str()].contains(&view::label(live, annotations::TENANT)) {
             return refuse("another tenant");
         }
         if let Some(controller) = view::controller(live) {
@@ -122,7 +123,7 @@ impl OwnerCheck {
 fn is_leftover_hook(desired: &DesiredObject, live: &Value) -> bool {
     let has_owner = view::controller(live).is_some()
         || view::label(live, "app.kubernetes.io/part-of") == "marea"
-        || [TASK_LABEL, TENANT_LABEL].iter().any(|label| !view::label(live, label).is_empty());
+        || [annotations::TASK, annotations::TENANT].iter().any(|label| !view::label(live, label).is_empty());
     desired.is_job() && !has_owner && is_hook(&desired.manifest) && is_hook(live) && view::job_result(live).is_some()
 }
 

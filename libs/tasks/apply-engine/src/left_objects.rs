@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use schema::kinds::{AllowedKind, find_allowed_kind, intern_extra_kind};
 use task_model::{
-    ObjectRef,
+    ObjectRef, annotations,
     api::{KeptObjects, LeftObject, LeftState},
 };
 
 use crate::{
-    Engine, StepError, TENANT_LABEL,
+    Engine, StepError,
     api::{Accept, Call, SendDeadline, object_path},
     task_api::propagation_policy,
     view,
@@ -43,7 +43,7 @@ impl Engine {
                 Err(error) => return Err(error.into()),
             };
             // The claims of a StatefulSet may lack the label.
-            if !["", kept.tenant.as_str()].contains(&view::label(&live, TENANT_LABEL)) {
+            if !["", kept.tenant.as_str()].contains(&view::label(&live, annotations::TENANT)) {
                 continue;
             }
             add(if kept.is_handed_over { LeftState::HandedOver } else { LeftState::Kept });

@@ -92,9 +92,6 @@ pub use scaled_workloads::{drops_autoscaler, read_scaled_workload, to_api_resour
 pub use session::Session;
 pub use step_error::StepError;
 pub use succession::has_late_restarts;
-pub use task::{
-    DEPENDS_ON_ANNOTATION, NAME_ANNOTATION, ON_DELETE_ANNOTATION, REPLACE_ANNOTATION, TASK_LABEL, TENANT_LABEL, Task,
-    WAIT_ANNOTATION,
-};
+pub use task::{NAME_ANNOTATION, Task};
 pub use trial::{CheckRun, PodReadiness, RemainingCopies, Trial, find_trial_namespaces, summarize_plan};
 pub use write_rules::WriteRules;

@@ -1,11 +1,9 @@
 //! Determines the owner of an object from its metadata. Pure.
 
 use serde_json::Value;
+use task_model::annotations;
 
-use crate::{
-    task::{TASK_LABEL, Task},
-    view,
-};
+use crate::{task::Task, view};
 
 /// Owner of a live object.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,7 +23,7 @@ pub(crate) enum Owner {
 /// Finds the owner by the task label.
 pub(crate) fn find_owner(live: Option<&Value>, task: &Task) -> Owner {
     let Some(live) = live else { return Owner::Absent };
-    match view::label(live, TASK_LABEL) {
+    match view::label(live, annotations::TASK) {
         "" => Owner::Foreign,
         id if id != task.key.id.to_string() => Owner::OtherTask(id.to_owned()),
         _ if view::is_terminating(live) => Owner::Terminating,

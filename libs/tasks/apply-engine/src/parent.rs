@@ -4,13 +4,14 @@
 
 use schema::kinds::{AllowedKind, Kind};
 use serde_json::{Value, json};
+use task_model::annotations;
 
 use crate::{
     StepError,
     api::{Accept, ApiResponse, Call, Conflicts, Error, WriteMode, object_path},
     desired::DesiredObject,
     records::{ApplyRecords, DATA_KEY, INTENTS_KEY, Intents, JobRecord},
-    task::{NAME_ANNOTATION, PARENT_LABEL, TASK_LABEL, TENANT_LABEL},
+    task::{NAME_ANNOTATION, PARENT_LABEL},
     task_api::TaskApi,
     view,
 };
@@ -57,7 +58,7 @@ impl Parents {
             "metadata": {
                 "name": name, "namespace": namespace,
                 "labels": {
-                    TASK_LABEL: self.cluster.task.key.id, TENANT_LABEL: self.cluster.task.key.tenant,
+                    annotations::TASK: self.cluster.task.key.id, annotations::TENANT: self.cluster.task.key.tenant,
                     PARENT_LABEL: "true",
                 },
                 "annotations": {NAME_ANNOTATION: self.cluster.task.name},

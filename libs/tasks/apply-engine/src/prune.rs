@@ -7,7 +7,7 @@ use futures::future::join_all;
 use manifests::find_keep_annotation;
 use schema::kinds::Kind;
 use serde_json::{Value, json};
-use task_model::{ObjectRef, Options, Problem, Rendered, record::RenderedObject};
+use task_model::{ObjectRef, Options, Problem, Rendered, annotations, record::RenderedObject};
 
 use crate::{
     StepError,
@@ -18,7 +18,6 @@ use crate::{
     ownership::{Owner, find_owner},
     references::find_needed_objects,
     step_error::object_error,
-    task::ON_DELETE_ANNOTATION,
     task_api::{TaskApi, propagation_policy},
     view,
 };
@@ -68,7 +67,7 @@ pub fn revision_of_kept_objects(kept: &[ObjectRef]) -> Rendered {
             "metadata": {"name": object.name, "namespace": object.namespace},
         });
         if Kind::named(&object.kind) != Kind::PersistentVolumeClaim {
-            manifest["metadata"]["annotations"] = json!({ON_DELETE_ANNOTATION: "keep"});
+            manifest["metadata"]["annotations"] = json!({annotations::ON_DELETE: "keep"});
         }
         RenderedObject { manifest, file: String::new(), document: 0, line: 0 }
     };

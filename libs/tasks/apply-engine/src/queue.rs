@@ -5,7 +5,10 @@ mod tests;
 
 use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
 
-use manifests::{annotations::QUEUE_GATE, read_reserved};
+use manifests::{
+    annotations::{QUEUE_GATE, TENANT},
+    read_reserved,
+};
 use serde_json::Value;
 use task_model::{
     TaskId, Tenant,
@@ -17,7 +20,7 @@ use crate::{
     api::{Accept, Api, Call, SendDeadline},
     fair_share::{has_coordinator, is_queued_job, read_priority},
     problems::shorten,
-    task::{TENANT_LABEL, read_task_key},
+    task::read_task_key,
     view,
 };
 
@@ -42,7 +45,7 @@ impl Engine {
         let process = self.api.for_session(None, SendDeadline::unlimited(), Duration::ZERO);
         let run_as = manifests::impersonated_user(tenant);
         let account = self.api.for_session(run_as.as_deref(), SendDeadline::unlimited(), Duration::ZERO);
-        let selector = format!("{TENANT_LABEL}={}", tenant.name);
+        let selector = format!("{TENANT}={}", tenant.name);
         let own = [("labelSelector", selector.as_str())];
         let may_list_all =
             tenant.every_namespace && list_items(&process, "/api/v1/pods", &[("limit", "1")]).await?.is_some();

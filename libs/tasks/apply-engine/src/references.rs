@@ -6,7 +6,7 @@ use futures::future::try_join_all;
 use manifests::is_never_updated;
 use schema::kinds::Kind;
 use serde_json::Value;
-use task_model::{ObjectRef, Problem, Rendered, credentials_secret_name, trial::COPY_LABEL};
+use task_model::{ObjectRef, Problem, Rendered, annotations, credentials_secret_name, trial::COPY_LABEL};
 
 use crate::{
     StepError,
@@ -14,7 +14,6 @@ use crate::{
     desired::{DesiredObject, VALUE_MAPS, desired_objects, desired_objects_and_checks},
     fields::is_foreign_key,
     setting_references::{find_pod_spec, list_references, refer_to_neighbour},
-    task::{TASK_LABEL, TENANT_LABEL},
     task_api::TaskApi,
     view,
 };
@@ -72,7 +71,7 @@ fn has_key(setting: &Value, key: &str) -> bool {
 
 /// Names an object, and says if it is not the task's.
 fn describe_user(cluster: &TaskApi, user: &Value) -> String {
-    let owner = match view::label(user, TASK_LABEL) {
+    let owner = match view::label(user, annotations::TASK) {
         "" => ", which is in no task,",
         id if id == cluster.task.key.id.to_string() => "",
         _ => " of another task",
@@ -92,7 +91,7 @@ async fn list_users(cluster: &TaskApi, targets: &[ObjectRef]) -> Result<Vec<Valu
     });
     let mut users = try_join_all(lists).await?.concat();
     users.retain(|user| {
-        ["", cluster.task.key.tenant.as_str()].contains(&view::label(user, TENANT_LABEL))
+        ["", cluster.task.key.tenant.as_str()].contains(&view::label(user, annotations::TENANT))
             && view::label(user, COPY_LABEL).is_empty()
             && !view::is_terminating(user)
     });
@@ -205,7 +204,7 @@ async fn find_dropped_keys(
     for user in list_users(cluster, &targets)
         .await?
         .iter()
-        .filter(|user| view::label(user, TASK_LABEL) != cluster.task.key.id.to_string())
+        .filter(|user| view::label(user, annotations::TASK) != cluster.task.key.id.to_string())
     {
         for Need { target, keys, .. } in list_needs(user) {
             let Some(key) = keys.into_iter().find(|key| dropped.contains(&(target.clone(), key.clone()))) else {

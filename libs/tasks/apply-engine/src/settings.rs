@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use manifests::annotations::RESTART;
+use manifests::annotations::{RESTART, TASK};
 use serde_json::Value;
 use task_model::ObjectRef;
 use task_model::annotations::SETTINGS_CHANGE;
@@ -15,7 +15,6 @@ use crate::{
     desired::{ChangeNumbers, DesiredObject, ObjectPair, VALUE_MAPS},
     fields::is_foreign_key,
     setting_references::{SettingReference, list_references},
-    task::TASK_LABEL,
     view,
 };
 
@@ -157,7 +156,7 @@ fn read_value(desired: &DesiredObject, object: &Value, map: &str, key: &str) -> 
 
 fn list_changed_keys(desired: &DesiredObject, live: &Value, manager: &str) -> BTreeSet<String> {
     let mut changed = BTreeSet::new();
-    let is_own = view::label(live, TASK_LABEL) == view::label(&desired.manifest, TASK_LABEL);
+    let is_own = view::label(live, TASK) == view::label(&desired.manifest, TASK);
     for map in VALUE_MAPS {
         let keys = [&desired.manifest, live].into_iter().filter_map(|object| object[map].as_object()).flatten();
         let is_changed = |key: &&String| match read_value(desired, &desired.manifest, map, key) {

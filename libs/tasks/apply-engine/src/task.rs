@@ -6,10 +6,6 @@ use task_model::{TaskKey, TaskName};
 
 use crate::view;
 
-/// Label on every object of a task: the id of the task.
-pub const TASK_LABEL: &str = annotations::TASK;
-/// Label on every object of a task: the tenant.
-pub const TENANT_LABEL: &str = annotations::TENANT;
 /// Label of the parent, by which the watches skip it.
 pub(crate) const PARENT_LABEL: &str = "marea.dev/parent";
 /// Selects the objects of all tasks, without their parents.
@@ -18,14 +14,6 @@ pub(crate) const WATCHED_OBJECTS: &str = "marea.dev/task,!marea.dev/parent";
 pub(crate) const OTHER_OBJECTS: [&str; 2] = ["!marea.dev/task", "marea.dev/task,marea.dev/parent"];
 /// Annotation on the parent: the task's name, for errors of other tasks that contain the same object.
 pub const NAME_ANNOTATION: &str = "marea.dev/task-name";
-/// Annotation of an object that outlives its task.
-pub const ON_DELETE_ANNOTATION: &str = annotations::ON_DELETE;
-/// Annotation of a `kind: Job` that may be replaced while it is running.
-pub const REPLACE_ANNOTATION: &str = annotations::REPLACE;
-/// Annotation of a `kind: Job` that counts as healthy once it has started, or of a Pod that has to end first.
-pub const WAIT_ANNOTATION: &str = annotations::WAIT;
-/// Annotation that lists what an object waits for: objects in its namespace, for example `Job/splitter, Deployment/db`.
-pub const DEPENDS_ON_ANNOTATION: &str = annotations::DEPENDS_ON;
 
 /// Annotation of a `kind: Job` in a trial that reads values which the originals of its settings do not have yet.
 pub(crate) const NEW_SETTINGS_ANNOTATION: &str = "marea.dev/new-settings";
@@ -59,12 +47,12 @@ impl Task {
 
     /// Returns the label selector of the task's objects.
     pub(crate) fn selector(&self) -> String {
-        format!("{TASK_LABEL}={}", self.key.id)
+        format!("{}={}", annotations::TASK, self.key.id)
     }
 }
 
 /// Returns the task that the labels of an object name. `None` if they name none; another writer may have changed them.
 pub(crate) fn read_task_key(object: &Value) -> Option<TaskKey> {
-    let tenant = view::label(object, TENANT_LABEL).parse().ok()?;
-    Some(TaskKey { tenant, id: view::label(object, TASK_LABEL).parse().ok()? })
+    let tenant = view::label(object, annotations::TENANT).parse().ok()?;
+    Some(TaskKey { tenant, id: view::label(object, annotations::TASK).parse().ok()? })
 }

@@ -1,5 +1,5 @@
 use serde_json::{Value, json};
-use task_model::annotations::SPEC_HASH;
+use task_model::annotations::{ON_DELETE, SPEC_HASH, TASK};
 use task_model::{ExtraKind, Rendered, TaskId, TaskKey, record::RenderedObject};
 
 use crate::{
@@ -14,7 +14,6 @@ use crate::{
     records::{AppliedVersion, ApplyRecords},
     replicas::{self, Replicas},
     scaled_workloads::drops_autoscaler,
-    task::{ON_DELETE_ANNOTATION, TASK_LABEL},
 };
 
 fn revision_of(manifests: impl IntoIterator<Item = Value>) -> Rendered {
@@ -34,7 +33,7 @@ fn task() -> Task {
 #[test]
 fn only_the_label_of_an_object_decides_whose_it_is() {
     let task = task();
-    let live = |id: &str| json!({"metadata": {"uid": "u", "labels": {TASK_LABEL: id}}});
+    let live = |id: &str| json!({"metadata": {"uid": "u", "labels": {TASK: id}}});
     let ours = live(&task.key.id.to_string());
     assert_eq!(find_owner(None, &task), Owner::Absent);
     assert_eq!(find_owner(Some(&ours), &task), Owner::ThisTask { uid: "u".to_owned() });
@@ -83,11 +82,11 @@ fn a_job_that_ran_is_never_applied_again() {
 fn a_finished_job_is_written_only_if_its_annotation_on_delete_changes() {
     let plain = desired_from(job("a:1"), &[]);
     let mut manifest = job("a:1");
-    manifest["metadata"]["annotations"] = json!({ON_DELETE_ANNOTATION: "keep"});
+    manifest["metadata"]["annotations"] = json!({ON_DELETE: "keep"});
     let kept = desired_from(manifest, &[]);
     let live_plain = live_job(&plain, "Complete");
     let mut live_kept = live_plain.clone();
-    live_kept["metadata"]["annotations"][ON_DELETE_ANNOTATION] = json!("keep");
+    live_kept["metadata"]["annotations"][ON_DELETE] = json!("keep");
     for (desired, live, step) in [
         (&kept, &live_plain, JobAction::Apply),
         (&kept, &live_kept, JobAction::Keep),

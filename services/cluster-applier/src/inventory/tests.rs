@@ -4,7 +4,7 @@ use blobs::embedded::EmbeddedBlobs;
 use embedded::Database;
 use serde_json::json;
 use task_history::History;
-use task_model::{Rendered, TaskId, TaskKey, record::RenderedObject};
+use task_model::{Rendered, TaskId, TaskKey, annotations, record::RenderedObject};
 use task_records::Records;
 
 use super::read_inventory;
@@ -19,7 +19,7 @@ async fn an_inventory_of_many_revisions_contains_each_object_once_and_without_it
         let manifests = [
             json!({"apiVersion": "v1", "kind": "ConfigMap", "data": {"key": revision.to_string()},
                 "metadata": {"namespace": "a", "name": "settings", "annotations": {
-                    apply_engine::ON_DELETE_ANNOTATION: "keep", "revision": revision.to_string()}}}),
+                    annotations::ON_DELETE: "keep", "revision": revision.to_string()}}}),
             json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"namespace": "a", "name": "db"},
                 "spec": {"replicas": revision, "volumeClaimTemplates": [
                     {"metadata": {"name": template}, "spec": {"accessModes": ["ReadWriteOnce"]}}]}}),
@@ -32,7 +32,7 @@ async fn an_inventory_of_many_revisions_contains_each_object_once_and_without_it
     let inventory = read_inventory(&history, &history.accepted_below(41)).await.expect("read");
     let manifests: Vec<_> = inventory.objects.into_iter().map(|object| object.manifest).collect();
     let settings = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {
-        "namespace": "a", "name": "settings", "annotations": {apply_engine::ON_DELETE_ANNOTATION: "keep"}}});
+        "namespace": "a", "name": "settings", "annotations": {annotations::ON_DELETE: "keep"}}});
     // The task may have claims of both templates.
     let database = |template: &str| {
         json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"namespace": "a", "name": "db"},

@@ -1,12 +1,12 @@
 //! Objects that wait for others with `marea.dev/depends-on`.
 
 use serde_json::{Value, json};
-use task_model::{State, TaskStatus, record::Ending};
+use task_model::{State, TaskStatus, annotations, record::Ending};
 
 use crate::world::{World, codes, config_map, deadline, deployment, job};
 
 fn waiting_for(names: &str, mut manifest: Value) -> Value {
-    manifest["metadata"]["annotations"] = json!({apply_engine::DEPENDS_ON_ANNOTATION: names});
+    manifest["metadata"]["annotations"] = json!({annotations::DEPENDS_ON: names});
     manifest
 }
 

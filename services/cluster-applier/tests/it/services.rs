@@ -11,7 +11,7 @@ use bootstrap::Access;
 use http::{Method, StatusCode};
 use parking_lot::Mutex;
 use serde_json::{Value, json};
-use task_model::{OnFailure, Options, State, Tenant, credentials_secret_name, record::Ending};
+use task_model::{OnFailure, Options, State, Tenant, annotations, credentials_secret_name, record::Ending};
 use task_services::{RabbitMqSettings, Settings, TaskServers};
 use tokio::net::TcpListener;
 
@@ -123,7 +123,7 @@ async fn a_repair_does_not_need_the_servers() {
     world.start_replica();
     let joiner = {
         let mut manifest = config_map("late", "1");
-        manifest["metadata"]["annotations"] = json!({apply_engine::DEPENDS_ON_ANNOTATION: "Deployment/web"});
+        manifest["metadata"]["annotations"] = json!({annotations::DEPENDS_ON: "Deployment/web"});
         manifest
     };
     world.submit_revision(1, deadline(60), &[with_needs(&world, "rabbitmq"), joiner]).await;

@@ -18,7 +18,7 @@ use parking_lot::Mutex;
 use sandbox::Sandbox;
 use serde_json::{Value, json};
 pub use task_model::annotations::NEEDS;
-use task_model::annotations::SPEC_HASH;
+use task_model::annotations::{SPEC_HASH, TASK, TENANT};
 use task_model::{
     Action, Command, Fact, FactBody, Health, Options, Outcome, Problem, Rendered, Revision, State, TaskId, TaskKey,
     TaskStatus, Tenant, fact::CommandKind, record::RenderedObject,
@@ -220,7 +220,7 @@ impl World {
     pub fn with_labels(&self, manifest: &Value) -> Value {
         let mut manifest = manifest.clone();
         manifest["metadata"]["namespace"] = json!("default");
-        let labels = json!({apply_engine::TASK_LABEL: self.key.id, apply_engine::TENANT_LABEL: "local"});
+        let labels = json!({TASK: self.key.id, TENANT: "local"});
         manifest["metadata"]["labels"] = labels.clone();
         if let Some(template) = manifest.pointer_mut("/spec/template/metadata/labels").and_then(Value::as_object_mut) {
             template.extend(labels.as_object().unwrap().clone());

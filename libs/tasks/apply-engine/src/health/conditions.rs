@@ -3,12 +3,10 @@
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
+use task_model::annotations;
 
 use super::assessment::{Assessment, MISSING, Phase, WAITING};
-use crate::{
-    task::WAIT_ANNOTATION,
-    view::{annotation, condition, int, is_true, text},
-};
+use crate::view::{annotation, condition, int, is_true, text};
 
 #[cfg(test)]
 mod tests;
@@ -56,7 +54,7 @@ fn assess_argo_rollout(live: &Value) -> Assessment {
 /// Assesses an object that neither failed nor is complete.
 fn assess_unfinished(live: &Value, now: Timestamp) -> Assessment {
     let has_status = live["status"].as_object().is_some_and(|status| !status.is_empty());
-    let wait = annotation(live, WAIT_ANNOTATION);
+    let wait = annotation(live, annotations::WAIT);
     if wait == "started" && has_status {
         return Assessment::current("Started", "started");
     }

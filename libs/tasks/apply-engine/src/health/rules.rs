@@ -3,16 +3,14 @@
 use jiff::Timestamp;
 use schema::kinds::Kind;
 use serde_json::Value;
+use task_model::annotations;
 
 use super::{
     assessment::{Assessment, Phase},
     conditions::assess_conditions,
     status::{failure_reason, last_spec_change},
 };
-use crate::{
-    task::WAIT_ANNOTATION,
-    view::{annotation, condition, int, is_terminating, is_true, job_result, kind, text, time},
-};
+use crate::view::{annotation, condition, int, is_terminating, is_true, job_result, kind, text, time};
 
 type Rule = fn(&Value) -> Assessment;
 
@@ -207,7 +205,7 @@ fn stateful_set(live: &Value) -> Assessment {
 }
 
 fn pod(live: &Value) -> Assessment {
-    let has_to_end = annotation(live, WAIT_ANNOTATION) == "complete" && text(live, "/spec/restartPolicy") != "Always";
+    let has_to_end = annotation(live, annotations::WAIT) == "complete" && text(live, "/spec/restartPolicy") != "Always";
     match text(live, "/status/phase") {
         "Succeeded" => Assessment::current("Completed", "complete"),
         "Failed" => Assessment::failed(failure_reason(live), "failed"),
@@ -232,7 +230,7 @@ fn job(live: &Value) -> Assessment {
     if live["spec"]["suspend"] == true {
         return Assessment::new(Phase::Unbounded, "Suspended", "suspended");
     }
-    if active + done > 0 && annotation(live, WAIT_ANNOTATION) == "started" {
+    if active + done > 0 && annotation(live, annotations::WAIT) == "started" {
         return Assessment::current("Started", "started");
     }
     match (active, done) {

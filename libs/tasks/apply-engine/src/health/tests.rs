@@ -2,7 +2,7 @@ mod real_pods;
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
-use task_model::ObjectRef;
+use task_model::{ObjectRef, annotations};
 
 use super::{Phase, assess};
 
@@ -87,7 +87,7 @@ fn pods_that_keep_an_earlier_template_on_purpose_only_have_to_be_ready() {
 #[test]
 fn a_started_job_is_healthy_if_its_annotation_says_so() {
     let mut job = merged("Job", &json!({"status": {"active": 1}}));
-    job["metadata"]["annotations"] = json!({crate::WAIT_ANNOTATION: "started"});
+    job["metadata"]["annotations"] = json!({annotations::WAIT: "started"});
     assert_eq!(assess(&job, &[]).phase, Phase::Current);
 }
 

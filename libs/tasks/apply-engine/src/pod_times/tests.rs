@@ -1,15 +1,14 @@
 use serde_json::json;
-use task_model::TaskId;
+use task_model::{TaskId, annotations};
 
 use super::*;
-use crate::{TASK_LABEL, TENANT_LABEL};
 
 fn at(second: i64) -> Timestamp {
     Timestamp::from_second(1_800_000_000 + second).expect("in range")
 }
 
 fn describe_pod(uid: &str, finished: Option<i64>) -> Value {
-    let labels = json!({TASK_LABEL: TaskId::new(), TENANT_LABEL: "team"});
+    let labels = json!({annotations::TASK: TaskId::new(), annotations::TENANT: "team"});
     let status = match finished {
         None => json!({"phase": "Running", "startTime": at(0)}),
         Some(end) => {

@@ -1,10 +1,10 @@
 use serde_json::json;
+use task_model::annotations;
 
 use super::*;
-use crate::TASK_LABEL;
 
 fn describe_pod(task: TaskId, uid: &str, minute: u32, class: &str, spec: &Value) -> Value {
-    let labels = json!({TASK_LABEL: task, TENANT_LABEL: "team", "kueue.x-k8s.io/priority-class": class});
+    let labels = json!({annotations::TASK: task, annotations::TENANT: "team", "kueue.x-k8s.io/priority-class": class});
     let created = format!("2027-01-01T00:{minute:02}:00Z");
     json!({"metadata": {"uid": uid, "labels": labels, "creationTimestamp": created}, "spec": spec})
 }

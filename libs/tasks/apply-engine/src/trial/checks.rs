@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 use manifests::{
-    annotations::{PRIORITY, ROLE},
+    annotations::{DEPENDS_ON, PRIORITY, REPLACE, ROLE},
     rollouts::{depends_on, find_checked_workload, is_check, selects_workload},
 };
 use serde_json::{Value, json};
@@ -12,10 +12,7 @@ use super::{
     copies::{add_object, build_metadata, list_manifests},
     state::Trial,
 };
-use crate::{
-    task::{CHECKED_ANNOTATION, DEPENDS_ON_ANNOTATION, REPLACE_ANNOTATION},
-    view,
-};
+use crate::{task::CHECKED_ANNOTATION, view};
 
 /// Annotation of a check's pods: the time of the command that they test.
 const SUBMITTED_ANNOTATION: &str = "marea.dev/submitted-at";
@@ -66,12 +63,11 @@ impl CheckRun {
         let metadata = &mut job.manifest["metadata"];
         metadata["labels"].as_object_mut().map(|labels| labels.remove(ROLE));
         if let Some(annotations) = metadata["annotations"].as_object_mut() {
-            annotations.retain(|key, _| {
-                !key.starts_with("marea.dev/") || [PRIORITY, DEPENDS_ON_ANNOTATION].contains(&key.as_str())
-            });
+            annotations
+                .retain(|key, _| !key.starts_with("marea.dev/") || [PRIORITY, DEPENDS_ON].contains(&key.as_str()));
         }
         metadata["annotations"][CHECKED_ANNOTATION] = self.revision.to_string().into();
-        metadata["annotations"][REPLACE_ANNOTATION] = "true".into();
+        metadata["annotations"][REPLACE] = "true".into();
         if let Some(spec) = job.manifest["spec"].as_object_mut() {
             // The result must not disappear before it is read.
             spec.remove("ttlSecondsAfterFinished");

@@ -10,11 +10,10 @@ use manifests::{
 use schema::kinds::Kind;
 use serde_json::{Value, json};
 use sha2::{Digest as _, Sha256};
-use task_model::{ObjectRef, Rendered, record::RenderedObject, trial::COPY_LABEL};
+use task_model::{ObjectRef, Rendered, annotations, record::RenderedObject, trial::COPY_LABEL};
 
 use crate::{
     setting_references::{refer_to_neighbour, visit_references},
-    task::{TASK_LABEL, TENANT_LABEL},
     view,
 };
 
@@ -42,7 +41,7 @@ pub(super) fn build_metadata(original: &Value, name: &str) -> Value {
     let own = &original["metadata"];
     let short = format!("{:.MAX_NAME_LENGTH$}", view::text(own, "/name"));
     let labels = json!({
-        TASK_LABEL: own["labels"][TASK_LABEL], TENANT_LABEL: own["labels"][TENANT_LABEL],
+        annotations::TASK: own["labels"][annotations::TASK], annotations::TENANT: own["labels"][annotations::TENANT],
         COPY_LABEL: short.trim_end_matches(['-', '.']),
     });
     json!({"name": name_copy(name), "namespace": own["namespace"], "labels": labels})

@@ -1,6 +1,6 @@
 //! Derives the objects of a trial's step from the revision. Pure.
 
-use manifests::annotations::{OVERLAP_FOR, PRIORITY, SERVES};
+use manifests::annotations::{DEPENDS_ON, OVERLAP_FOR, PRIORITY, SERVES};
 use schema::kinds::Kind;
 use serde_json::{Value, json};
 use task_model::annotations::SPEC_HASH;
@@ -19,11 +19,7 @@ use super::{
     lost_labels::replace_labels,
     state::{PlannedCopy, ServiceRouting, Trial},
 };
-use crate::{
-    desired::DesiredObject,
-    task::{DEPENDS_ON_ANNOTATION, NEW_SETTINGS_ANNOTATION},
-    view,
-};
+use crate::{desired::DesiredObject, task::NEW_SETTINGS_ANNOTATION, view};
 
 impl Trial {
     /// Returns the objects that the current step applies.
@@ -146,7 +142,7 @@ impl Trial {
             }
         }
         if !names.is_empty() {
-            manifest["metadata"]["annotations"][DEPENDS_ON_ANNOTATION] = names.join(", ").into();
+            manifest["metadata"]["annotations"][DEPENDS_ON] = names.join(", ").into();
         }
     }
 }

@@ -12,7 +12,7 @@ use kube::{Client, client::Body};
 use parking_lot::Mutex;
 use schema::kinds;
 use serde_json::{Value, json};
-use task_model::TaskId;
+use task_model::{TaskId, annotations};
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use tower::BoxError;
@@ -26,7 +26,7 @@ fn index() -> HealthIndex {
 
 fn deployment(id: TaskId, uid: &str, ready: u32) -> Value {
     json!({"metadata": {"uid": uid, "resourceVersion": ready.to_string(),
-            "labels": {crate::TASK_LABEL: id, crate::TENANT_LABEL: "local"}},
+            "labels": {annotations::TASK: id, annotations::TENANT: "local"}},
         "status": {"readyReplicas": ready}})
 }
 
@@ -70,7 +70,7 @@ fn the_first_list_reports_tasks_with_unhealthy_objects() {
 #[test]
 fn objects_without_a_valid_task_label_are_ignored() {
     let mut odd = deployment(TaskId::new(), "a", 1);
-    odd["metadata"]["labels"][crate::TASK_LABEL] = json!("nonsense");
+    odd["metadata"]["labels"][annotations::TASK] = json!("nonsense");
     assert_eq!(index().set_object(&odd), None);
 }
 

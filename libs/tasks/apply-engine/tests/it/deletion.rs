@@ -6,7 +6,7 @@ use apply_engine::{Deletion, Engine, Limits, SendDeadline, Session};
 use http::{Method, Request};
 use kube::{Client, client::Body};
 use serde_json::{Value, json};
-use task_model::{ObjectRef, Rendered};
+use task_model::{ObjectRef, Rendered, annotations};
 
 use crate::harness::{Harness, SOON, claim, config_map, deployment, job, service, task};
 
@@ -35,9 +35,8 @@ pub async fn all_objects_are_deleted_and_the_parent_last(harness: Harness) {
         assert!(harness.get(root, rest).await.is_none(), "{rest}");
     }
     assert!(harness.get("/api/v1", &format!("configmaps/{}", harness.task.manager())).await.is_none());
-    let pods = harness
-        .get("/api/v1", &format!("pods?labelSelector={}%3D{}", apply_engine::TASK_LABEL, harness.task.key.id))
-        .await;
+    let pods =
+        harness.get("/api/v1", &format!("pods?labelSelector={}%3D{}", annotations::TASK, harness.task.key.id)).await;
     assert_eq!(pods.unwrap()["items"], json!([]));
     // A second deletion changes nothing.
     assert_eq!(delete_task(&harness, &[rendered]).await, vec![]);
@@ -67,7 +66,7 @@ pub async fn claims_that_another_task_uses_are_not_listed(harness: Harness) {
 
 pub async fn kept_objects_and_claims_are_listed(harness: Harness) {
     let mut kept = config_map("kept", "1");
-    kept["metadata"]["annotations"] = json!({apply_engine::ON_DELETE_ANNOTATION: "keep"});
+    kept["metadata"]["annotations"] = json!({annotations::ON_DELETE: "keep"});
     let rendered = harness.rendered([kept, database()]);
     harness.session().apply(&rendered).await.unwrap();
     await_claim(&harness).await;
@@ -99,7 +98,7 @@ pub async fn an_object_that_was_annotated_in_the_cluster_outlives_its_task(harne
     let rendered = harness.rendered([claim("disk")]);
     harness.session().apply(&rendered).await.unwrap();
     let (disk, parent) = ("persistentvolumeclaims/disk", format!("configmaps/{}", harness.task.manager()));
-    let patch = json!({"metadata": {"annotations": {apply_engine::ON_DELETE_ANNOTATION: "keep"}}});
+    let patch = json!({"metadata": {"annotations": {annotations::ON_DELETE: "keep"}}});
     harness.send(Method::PATCH, &harness.path("/api/v1", disk), &patch).await;
     session_without_patches(&harness).delete_task(std::slice::from_ref(&rendered)).await.unwrap_err();
     assert!(harness.get("/api/v1", &parent).await.is_some(), "the claim still refers to its parent");

@@ -1,13 +1,13 @@
 //! Objects that wait for others with `marea.dev/depends-on`.
 
-use apply_engine::{DEPENDS_ON_ANNOTATION, Verdict, WAITING};
+use apply_engine::{Verdict, WAITING};
 use serde_json::{Value, json};
-use task_model::Health;
+use task_model::{Health, annotations};
 
 use crate::harness::{Harness, config_map, job, service};
 
 fn waiting_for(names: &str, mut manifest: Value) -> Value {
-    manifest["metadata"]["annotations"] = json!({DEPENDS_ON_ANNOTATION: names});
+    manifest["metadata"]["annotations"] = json!({annotations::DEPENDS_ON: names});
     manifest
 }
 

@@ -15,7 +15,7 @@ use sandbox::{
     faults::{FaultLayer, Faults},
 };
 use serde_json::json;
-use task_model::{Rendered, record::RenderedObject};
+use task_model::{Rendered, annotations, record::RenderedObject};
 
 use crate::harness::{config_map, task};
 
@@ -23,8 +23,7 @@ fn rendered(task: &apply_engine::Task, n: usize) -> Rendered {
     let object = |i: usize| {
         let mut manifest = config_map(&format!("map-{i}"), "1");
         manifest["metadata"]["namespace"] = json!("default");
-        manifest["metadata"]["labels"] =
-            json!({apply_engine::TASK_LABEL: task.key.id, apply_engine::TENANT_LABEL: "local"});
+        manifest["metadata"]["labels"] = json!({annotations::TASK: task.key.id, annotations::TENANT: "local"});
         RenderedObject { manifest, file: String::new(), document: 0, line: 0 }
     };
     Rendered { objects: (0..n).map(object).collect(), ..Rendered::default() }

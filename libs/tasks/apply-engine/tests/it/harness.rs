@@ -12,7 +12,7 @@ use apply_engine::{ApplyResult, Engine, Limits, Observation, SendDeadline, Sessi
 use http::{Method, Request};
 use kube::{Client, client::Body};
 use serde_json::{Value, json};
-use task_model::{Problem, Rendered, TaskId, TaskKey, record::RenderedObject};
+use task_model::{Problem, Rendered, TaskId, TaskKey, annotations, record::RenderedObject};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
 /// Namespace, task and client of a test case.
@@ -219,8 +219,8 @@ pub fn task(name: &str) -> Task {
 }
 
 fn label(object: &mut Value, task: &Task) {
-    object["metadata"]["labels"][apply_engine::TASK_LABEL] = json!(task.key.id);
-    object["metadata"]["labels"][apply_engine::TENANT_LABEL] = json!(task.key.tenant);
+    object["metadata"]["labels"][annotations::TASK] = json!(task.key.id);
+    object["metadata"]["labels"][annotations::TENANT] = json!(task.key.tenant);
 }
 
 pub fn config_map(name: &str, value: &str) -> Value {

@@ -3,6 +3,7 @@
 use apply_engine::{HealthyObjects, StepError, Verdict};
 use http::Method;
 use serde_json::{Value, json};
+use task_model::annotations;
 
 use crate::{
     deletion::delete_task,
@@ -40,7 +41,7 @@ pub async fn a_finished_job_can_still_be_marked_as_kept(harness: Harness) {
     harness.await_healthy(&first).await;
     let before = job_uid(&harness).await;
     let mut kept = job("once", "example/a:1");
-    kept["metadata"]["annotations"] = json!({apply_engine::ON_DELETE_ANNOTATION: "keep"});
+    kept["metadata"]["annotations"] = json!({annotations::ON_DELETE: "keep"});
     let second = harness.rendered([kept]);
     assert_eq!(harness.session().apply(&second).await.unwrap().observation.verdict, Verdict::Healthy);
     let live = harness.get("/apis/batch/v1", "jobs/once").await.unwrap();
@@ -144,7 +145,7 @@ pub async fn a_changed_job_that_is_running_is_refused_unless_it_may_be_replaced(
     assert_eq!(problems[0].code, "job_running");
     assert_eq!(harness.counts().1, written);
     let mut replacing = waiting_job("once", "example/a:2");
-    replacing["metadata"]["annotations"] = json!({apply_engine::REPLACE_ANNOTATION: "true"});
+    replacing["metadata"]["annotations"] = json!({annotations::REPLACE: "true"});
     harness.apply([replacing]).await;
     assert_ne!(job_uid(&harness).await, before);
 }
@@ -225,7 +226,7 @@ pub async fn a_job_that_was_not_created_because_of_a_crash_is_created(harness: H
     assert!(harness.get("/apis/batch/v1", "jobs/for-good").await.is_some(), "without a TTL it would still exist");
     let mut replacing = with_ttl(1);
     replacing["metadata"]["name"] = json!("soon");
-    replacing["metadata"]["annotations"] = json!({apply_engine::REPLACE_ANNOTATION: "true"});
+    replacing["metadata"]["annotations"] = json!({annotations::REPLACE: "true"});
     let rendered = harness.rendered([replacing]);
     harness.session_that_crashes(false).apply(&rendered).await.unwrap_err();
     harness.session().apply(&rendered).await.unwrap();

@@ -3,7 +3,7 @@
 use apply_engine::Verdict;
 use http::Method;
 use serde_json::{Value, json};
-use task_model::{ObjectRef, Options, Problem, Rendered};
+use task_model::{ObjectRef, Options, Problem, Rendered, annotations};
 
 use crate::{
     deletion::delete_task,
@@ -54,7 +54,7 @@ pub async fn a_job_that_was_deleted_after_its_end_still_counts(harness: Harness)
 
 pub async fn volumes_and_kept_objects_stay(harness: Harness) {
     let mut kept = config_map("kept", "1");
-    kept["metadata"]["annotations"] = json!({apply_engine::ON_DELETE_ANNOTATION: "keep"});
+    kept["metadata"]["annotations"] = json!({annotations::ON_DELETE: "keep"});
     let before = harness.rendered([config_map("a", "1"), claim("disk"), kept]);
     let seen = harness.session().apply(&before).await.unwrap().observation;
     let after = harness.rendered([config_map("a", "1")]);

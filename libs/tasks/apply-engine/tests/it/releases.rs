@@ -3,7 +3,7 @@
 use apply_engine::{StepError, WriteRules};
 use http::Method;
 use serde_json::{Value, json};
-use task_model::{Health, Options, api::ChangeKind};
+use task_model::{Health, Options, annotations, api::ChangeKind};
 
 use crate::harness::{Harness, config_map, deployment, secret, service};
 
@@ -111,7 +111,7 @@ pub async fn only_permitted_objects_of_other_tools_are_shown_and_taken(harness: 
     let policy = json!({"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": "deny"},
         "spec": {"podSelector": {}}});
     let mut theirs = config_map("theirs", "1");
-    theirs["metadata"]["labels"] = json!({apply_engine::TENANT_LABEL: "neighbours"});
+    theirs["metadata"]["labels"] = json!({annotations::TENANT: "neighbours"});
     harness.create("/apis/networking.k8s.io/v1", "networkpolicies", policy.clone()).await;
     harness.create("/api/v1", "configmaps", theirs).await;
     harness.create("/api/v1", "configmaps", config_map("a", "1")).await;

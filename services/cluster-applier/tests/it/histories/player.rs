@@ -14,7 +14,7 @@ use messaging::{Delivery, topology::YAML_MANAGER};
 use serde_json::{Value, json};
 use task_history::History;
 use task_model::{
-    Action, Command, OnFailure, Options, Outcome, Problem, Revision, SourceFile, TaskId, TaskKey, Tenant,
+    Action, Command, OnFailure, Options, Outcome, Problem, Revision, SourceFile, TaskId, TaskKey, Tenant, annotations,
     record::Ending,
     status::compute_status,
     trial::{APPROVAL_NOTE, TRIAL_NOTE, TrialStep},
@@ -128,8 +128,7 @@ impl Player {
         }
         self.pass_time(PAUSE).await;
         let model = self.backend.model.lock();
-        let own =
-            model.objects.values().filter(|object| object["metadata"]["labels"][apply_engine::TASK_LABEL].is_string());
+        let own = model.objects.values().filter(|object| object["metadata"]["labels"][annotations::TASK].is_string());
         let lasting = own.filter(|object| !["Pod", "ReplicaSet", "Job"].contains(&text(&object["kind"])));
         let names = lasting.map(|object| name_object(object)).filter(|name| !name.contains("/marea-"));
         self.trace.lines.push(names.collect::<Vec<_>>().join(" "));

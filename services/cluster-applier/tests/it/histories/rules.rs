@@ -6,7 +6,7 @@ use std::{
 };
 
 use serde_json::Value;
-use task_model::{Problem, Rendered};
+use task_model::{Problem, Rendered, annotations};
 
 use super::objects::{
     Objects, PodView, count_ready_pods, extract_content, has_condition, is_terminating, name_object, needs, of_kind,
@@ -216,7 +216,7 @@ impl Model {
         }
         for (name, live) in &self.objects {
             let metadata = &live["metadata"];
-            let is_own = metadata["labels"][apply_engine::TASK_LABEL].is_string()
+            let is_own = metadata["labels"][annotations::TASK].is_string()
                 && metadata["labels"]["marea.dev/parent"].is_null()
                 && metadata["ownerReferences"][0]["controller"] != true;
             let is_known = files.contains_key(name) || rendered.left_out.iter().any(|hook| hook.to_string() == *name);

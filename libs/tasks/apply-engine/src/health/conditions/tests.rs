@@ -1,5 +1,6 @@
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use task_model::annotations;
 
 use super::{Phase, assess_conditions};
 
@@ -8,7 +9,7 @@ const CREATED: &str = "2026-01-01T00:00:00Z";
 /// Assesses an object of generation 2 at a number of seconds after its creation.
 fn assess(kind: &str, wait: &str, status: &Value, seconds: i64) -> (Phase, String) {
     let mut live = json!({"kind": kind, "metadata": {"generation": 2, "creationTimestamp": CREATED}});
-    live["metadata"]["annotations"] = json!({crate::WAIT_ANNOTATION: wait});
+    live["metadata"]["annotations"] = json!({annotations::WAIT: wait});
     if !status.is_null() {
         live["status"] = status.clone();
     }

@@ -195,8 +195,8 @@ pub struct RunOptions {
     pub set: Vec<(String, String)>,
     /// Names of further variables, whose values are in the part `secrets`. Without that, the task keeps its values.
     #[arg(long, value_name = "NAME", help_heading = WORK)]
-    #[arg(help = "Pass this variable of your environment as a secret; may be repeated. It is masked in logs, and a \
-        new value repeats nothing")]
+    #[arg(help = "Pass this variable of your environment as a secret; may be repeated. It is masked in logs. \
+        Results are reused even if its value changes")]
     #[serde(default, with = "json::set", skip_serializing_if = "is_default")]
     #[cfg_attr(feature = "openapi", schema(value_type = std::collections::BTreeSet<String>))]
     pub secret: Vec<String>,

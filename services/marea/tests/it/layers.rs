@@ -78,6 +78,15 @@ fn the_light_program_is_built_without_schemas_and_servers() {
 }
 
 #[test]
+fn a_program_that_is_built_alone_can_use_https() {
+    let programs = std::fs::read_to_string(testkit::workspace().join("docker/programs")).expect("a list");
+    for program in programs.lines().chain(["primes"]) {
+        let client = list_crates(&format!("--package={program} --edges=normal --invert=reqwest --depth=0"));
+        assert!(client.iter().any(|line| line.contains("rustls")), "{program} has {client:?}");
+    }
+}
+
+#[test]
 fn the_tests_of_one_package_share_the_build_of_the_workspace() {
     let others = &list_crates("--package=all-features") - &list_crates("--workspace");
     assert!(others.is_empty(), "add the features that these crates lack to dev/all-features: {others:#?}");

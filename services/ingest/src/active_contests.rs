@@ -181,7 +181,7 @@ impl ActiveContests {
     pub fn check_ready(&self) -> Result<(), String> {
         let problems = self.problems.lock();
         let problem = problems.iter().next().map(|(file, problem)| format!("{file}: {problem}"));
-        if !self.is_loaded() {
+        if !self.is_loaded() || !self.gates.has_completed_attempt() {
             return Err(problem.unwrap_or_else(|| "the contests are still loading".to_owned()));
         }
         if self.are_gate_reads_overdue() {

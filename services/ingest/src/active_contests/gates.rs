@@ -34,12 +34,19 @@ pub(super) struct GateReads {
     created: Instant,
     /// Start of the last completed attempt, in milliseconds since `created`. Every vote compares it with the clock.
     began: AtomicU64,
+    /// True once an attempt has completed.
+    has_completed: AtomicBool,
     outages: OutageLog,
 }
 
 impl Default for GateReads {
     fn default() -> Self {
-        Self { created: Instant::now(), began: AtomicU64::default(), outages: OutageLog::default() }
+        Self {
+            created: Instant::now(),
+            began: AtomicU64::default(),
+            has_completed: AtomicBool::new(false),
+            outages: OutageLog::default(),
+        }
     }
 }
 
@@ -53,6 +60,13 @@ impl GateReads {
     fn record_attempt(&self, began: Instant) {
         let millis = began.duration_since(self.created).as_millis();
         self.began.store(u64::try_from(millis).unwrap_or(u64::MAX), Ordering::Relaxed);
+        self.has_completed.store(true, Ordering::Release);
+    }
+
+    /// Returns true once an attempt has completed. Before, the time of a slow start counts as the age of the gates, so
+    /// they can become overdue at any moment.
+    pub(super) fn has_completed_attempt(&self) -> bool {
+        self.has_completed.load(Ordering::Acquire)
     }
 }
 
@@ -73,7 +87,9 @@ impl ActiveContests {
             let began = Instant::now();
             if began.duration_since(last_began) >= MAX_ATTEMPT_AGE {
                 resumed_at = Some(Timestamp::now());
-                tracing::warn!("gates not read for {MAX_ATTEMPT_AGE:?}; refusing ballots until all are read again");
+                if self.gates.has_completed_attempt() {
+                    tracing::warn!("gates not read for {MAX_ATTEMPT_AGE:?}; refusing ballots until all are read again");
+                }
             }
             last_began = began;
             let failure = self.read_gates().await;

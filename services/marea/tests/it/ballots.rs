@@ -147,11 +147,13 @@ async fn a_drawn_outcome_stays_the_same_after_a_kill() {
     }).collect();
     let body = Value::Array(scores).to_string();
     let up = Up::start(&data, &[]);
-    assert_eq!(post_json(&up, "/scores", &body).await.0, 202);
+    let (status, answer) = post_json(&up, "/scores", &body).await;
+    assert_eq!(status, 202, "{answer}");
     let first = counted(&up, "olympics", 40);
     up.kill();
     let up = Up::start(&data, &[]);
-    assert_eq!(post_json(&up, "/scores", &body).await.0, 202);
+    let (status, answer) = post_json(&up, "/scores", &body).await;
+    assert_eq!(status, 202, "{answer}");
     let again =
         wait_for_output(&up, &["contest", "standings", "olympics"], |output| output["totals"]["duplicate"] == 40);
     assert_eq!((&again["tallies"], &again["totals"]["conflicting"]), (&first["tallies"], &json!(0)));

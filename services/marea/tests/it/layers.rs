@@ -79,8 +79,8 @@ fn the_light_program_is_built_without_schemas_and_servers() {
 
 #[test]
 fn a_program_that_is_built_alone_can_use_https() {
-    let programs = std::fs::read_to_string(testkit::workspace().join("docker/programs")).expect("a list");
-    for program in programs.lines().chain(["primes"]) {
+    // All other programs use `bootstrap` or `client`.
+    for program in ["runner", "swj", "primes", "bootstrap", "client"] {
         let client = list_crates(&format!("--package={program} --edges=normal --invert=reqwest --depth=0"));
         assert!(client.iter().any(|line| line.contains("rustls")), "{program} has {client:?}");
     }

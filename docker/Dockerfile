@@ -1,7 +1,7 @@
-# syntax=docker/dockerfile:1
 # Builds the image of any program in the workspace; BIN selects it:
 #   docker build -f docker/Dockerfile --build-arg BIN=ingest -t localhost/marea/ingest .
-# One cargo call builds all programs, so the images share all layers except the last.
+# One cargo call builds all programs, so the images share all layers except the last. docker/README.md explains the
+# arguments PROGRAMS, JOBS and LTO.
 # An image contains the program, glibc and certificates, but no shell and no package manager.
 # checkov:skip=CKV_DOCKER_2:the image has no program that could call /livez; Kubernetes and Compose check it from outside
 
@@ -19,7 +19,7 @@ ENV CARGO_PROFILE_RELEASE_CODEGEN_UNITS=1 \
     CARGO_PROFILE_RELEASE_STRIP=symbols \
     CARGO_INCREMENTAL=0 \
     CARGO_TERM_COLOR=never
-ARG LTO=fat
+ARG LTO=off
 ENV CARGO_PROFILE_RELEASE_LTO=${LTO}
 
 # The workspace with empty source files. It changes only when a dependency changes, so the next stage stays cached.
@@ -29,13 +29,17 @@ RUN docker/skeleton /plan
 
 FROM toolchain AS dependencies
 COPY --from=plan /plan .
+ARG PROGRAMS
+ARG JOBS
 RUN docker/build \
  && cargo clean --release --workspace --quiet
 
 FROM dependencies AS build
 COPY . .
+ARG PROGRAMS
+ARG JOBS
 ARG REVISION
-RUN SOURCE_COMMIT="${REVISION:-}" docker/build && docker/collect target/release /out
+RUN SOURCE_COMMIT="${REVISION:-}" docker/build && docker/collect target/release /out "${PROGRAMS:-}"
 COPY --from=uv /uv /out/tools/runner/uv
 
 # Locust with 100,000 ballots: --target locust.

@@ -32,8 +32,12 @@ pub async fn check_upgrades(user: &User, old_programs: &Path, new_programs: &Pat
         let (ran, calls) = install_with_stand_ins(user, "kind-lab", "").await;
         assert_says(&ran.err, "the stores keep the public passwords");
         ran.expect_success();
+        let compiled = programs.join(" ");
         for name in &programs {
-            assert_says(&calls, &format!("--build-arg BIN={name} --tag localhost/marea/{name}:build"));
+            assert_says(
+                &calls,
+                &format!("PROGRAMS={compiled} --build-arg BIN={name} --tag localhost/marea/{name}:build"),
+            );
             assert_says(&calls, &format!("kind load docker-image --name lab localhost/marea/{name}:{NEW_TAG}\n"));
         }
     };

@@ -44,14 +44,14 @@ check_import() {
   fi
 }
 
-# build_image PROGRAM NAME: builds and loads an image, and sets `built`, its tag. The tag follows from the content, so
-# Kubernetes replaces only the pods whose program has changed.
+# build_image PROGRAM NAME PROGRAMS: builds and loads an image, and sets `built`, its tag. The tag follows from the content,
+# so Kubernetes replaces only the pods whose program has changed. The first call compiles all PROGRAMS.
 build_image() {
   local id
   say "Building the image of $1"
   # An attestation contains the time, so each build would have another id.
   BUILDX_NO_DEFAULT_ATTESTATIONS=1 docker build --platform "$platform" --file "$here/../docker/Dockerfile" \
-    --build-arg "BIN=$1" --tag "$2:build" "$here/.." >&2
+    --build-arg "JOBS=${JOBS:-}" --build-arg "PROGRAMS=$3" --build-arg "BIN=$1" --tag "$2:build" "$here/.." >&2
   id=$(docker image inspect --format '{{.Id}}' "$2:build")
   id=${id#sha256:}
   built=${id:0:12}
@@ -69,10 +69,10 @@ build_image() {
 provide_images() {
   local program name programs
   [[ -n $tag ]] || { select_loader; select_platform; }
-  programs=$(grep -Evx 'marea|swj' "$here/../docker/programs")
+  programs=$(grep -Evx 'marea|swj' "$here/../docker/programs" | xargs)
   for program in $programs; do
     name=${registry:-$LOCAL_REGISTRY}/$program built=$tag
-    [[ -n $tag ]] || build_image "$program" "$name"
+    [[ -n $tag ]] || build_image "$program" "$name" "$programs"
     echo "  - {name: marea/$program, newName: \"$name\", newTag: \"$built\"}"
   done
 }

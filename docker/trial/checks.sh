@@ -152,16 +152,18 @@ http.server.HTTPServer((sys.argv[1], 9999), Webhook).serve_forever()' "$address"
   step 'a stopped tally was reported at the webhook'
 }
 
+# RabbitMQ 4.1.3 may print a list of nodes as one text, so the checks count the names.
 check_clusters() {
   expect 'RabbitMQ nodes' 3 "$(compose exec --no-TTY --user rabbitmq rabbitmq rabbitmqctl cluster_status --formatter json |
-    jq '.running_nodes | length')"
+    jq '.running_nodes | tostring | indices("@") | length')"
   expect 'Redis nodes' 6 "$(compose exec --no-TTY redis-1 valkey-cli cluster nodes | grep -cw connected)"
 }
 
 # Queues from before the cluster get their replicas one by one.
 queues_are_replicated() {
   compose exec --no-TTY --user rabbitmq rabbitmq rabbitmqctl list_queues type members --formatter json |
-    jq --exit-status '[.[] | select(.type == "quorum") | .members | length] | unique | debug == [3]' &&
+    jq --exit-status '[.[] | select(.type == "quorum") | .members | tostring | indices("@") | length]
+      | unique | debug == [3]' &&
     compose exec --no-TTY --user rabbitmq rabbitmq rabbitmq-queues check_if_node_is_quorum_critical
 }
 

@@ -147,6 +147,8 @@ async fn each_refusal_has_its_status_code(environment: Environment) {
 async fn reflection_and_health_are_served(environment: Environment) {
     use tonic_health::pb::{HealthCheckRequest, health_client::HealthClient};
     let (harness, _client) = start_client(environment).await;
+    let is_ready = async || harness.http.get(format!("{}/readyz", harness.url)).send().await?.error_for_status();
+    testkit::until("the service is ready", testkit::HANG_TIMEOUT, is_ready).await.unwrap();
     let channel = Channel::from_shared(harness.url.clone()).unwrap().connect().await.unwrap();
     let mut health = HealthClient::new(channel.clone());
     let check_request = |service: &str| HealthCheckRequest { service: service.to_owned() };

@@ -326,7 +326,8 @@ fn an_edit_of_a_file_that_several_pieces_read_and_write_gets_a_warning_at_every_
     assert_reports(&run_job(&user, "--workers 1"), 0, &["several pieces read and write notes"]);
     assert_all_reused(&run_job(&user, ""));
     user.write("notes", "new\n");
-    (0..2).for_each(|_| assert_reports(&run_job(&user, ""), 0, &["warning: notes has changed, but repeats nothing"]));
+    (0..2)
+        .for_each(|_| assert_reports(&run_job(&user, ""), 0, &["warning: notes has changed, but no piece runs again"]));
 }
 
 #[test]

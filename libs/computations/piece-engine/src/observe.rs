@@ -147,7 +147,7 @@ impl ObservedFiles {
         let edited = files.writes.lock().find_edited_log(|path| files.states.read_path(path));
         if let Some(path) = edited {
             files.add_file_note("edited log", &path, || {
-                format!("warning: {path} has changed, but repeats nothing, because several pieces read and write it; if their results depend on the change, use --again")
+                format!("warning: {path} has changed, but no piece runs again, because several pieces read and write it; if their results depend on the change, use --again")
             });
         }
         Ok(files)

@@ -91,7 +91,7 @@ impl ObservedFiles {
     fn add_remark(&self, finding: Finding) {
         match finding {
             Finding::SystemUpdate(path) => self.add_note("system", || {
-                format!("libraries or settings of the system, such as {path}, have changed since reused results were computed; that repeats nothing, unless you add --again")
+                format!("libraries or settings of the system, such as {path}, have changed since reused results were computed; add --again to compute them again")
             }),
             Finding::Outdated(file) => self.note_outdated(&file),
             Finding::Remark(topic, note) => self.add_note(topic, || note),
@@ -117,7 +117,7 @@ impl ObservedFiles {
             Finding::NewModule(path) => {
                 self.would_import(&path, piece, observation, memory).then(|| format!("{path} is new"))
             }
-            Finding::SystemUpdate(path) => Some(format!("{path} was updated, which repeats nothing")),
+            Finding::SystemUpdate(path) => Some(format!("{path} was updated, but updates of the system are ignored")),
             Finding::Outdated(file) => {
                 Some(format!("{} is outdated, because {}", file.path, file.staleness.cause.describe(false)))
             }

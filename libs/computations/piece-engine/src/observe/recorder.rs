@@ -171,7 +171,7 @@ impl<'f> Recorder<'f> {
                 *state = PathState::Log;
                 self.files.writes.lock().note_log(path, false);
                 self.files.add_note("unclaimed output", || {
-                    format!("warning: any of the simultaneous pieces may have written {path}, so its loss repeats nothing; put a value of the piece into its name, or write it to `out`")
+                    format!("warning: any of the simultaneous pieces may have written {path}, so none runs again if it is lost; put a value of the piece into its name, or write it to `out`")
                 });
             }
         }

@@ -200,7 +200,7 @@ impl Writers {
         });
         let guessed = self.guessed.iter().map(|path| {
             format!(
-                "the pieces seem to write {path}, so that repeats nothing; if you changed it meanwhile, use --again"
+                "the pieces seem to write {path}, so its changes are ignored; if you changed it yourself, use --again"
             )
         });
         unexplained.into_iter().chain(guessed).collect()

@@ -138,13 +138,8 @@ fn what_cannot_be_followed_is_named_at_every_start() {
     user.write("data/a.txt", "");
     let text = "ls huge . >/dev/null; sort \"data/$(echo a).txt\"; : {}";
     for reused in [", 0 reused", ", 2 reused"] {
-        let notes = [
-            "`huge` repeat nothing",
-            "more than 20,000",
-            "`.` repeat nothing",
-            "$(echo a).txt\"` repeat nothing",
-            reused,
-        ];
+        let notes =
+            ["`huge` are ignored", "more than 20,000", "`.` are ignored", "$(echo a).txt\"` are ignored", reused];
         assert_reports(&run_text(&user, "--no-observe", text), 0, &notes);
     }
 }

@@ -45,7 +45,7 @@ pub enum FileRole {
     Requirements,
     /// Needed by the pieces that name it, in a value or with a filled placeholder. If it changes, only they run again.
     Named,
-    /// Needed by all calls of `marea.Pool`. The values of the pieces have its hash, so the file itself repeats nothing.
+    /// Needed by all calls of `marea.Pool`. The values of the pieces have its hash, so reuse ignores the file itself.
     Attached,
 }
 

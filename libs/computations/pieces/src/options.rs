@@ -314,7 +314,7 @@ pub struct RunOptions {
     #[arg(long, conflicts_with = "pipefail", help_heading = FAILURES)]
     #[serde(default, skip_serializing_if = "is_default")]
     pub no_observe: bool,
-    /// How the run was started, for `marea status`. It repeats nothing.
+    /// How the run was started, for `marea status`. Reuse ignores it.
     #[arg(skip)]
     #[serde(default, skip_serializing_if = "is_default")]
     pub origin: Option<Origin>,

@@ -23,7 +23,7 @@ const MAX_DEPTH: usize = 8;
 
 /// Packages, in the format of pip.
 pub struct Requirements {
-    /// Without comments, so that a changed comment repeats nothing.
+    /// Without comments, so that a changed comment makes no piece run again.
     pub text: String,
     /// The script whose metadata names them.
     pub script: Option<RawText>,

@@ -120,7 +120,7 @@ impl<'r> PathReader<'r> {
         let unfollowed = self.unfollowed.lock();
         let notes = unfollowed.iter().take(MAX_NOTES).map(|(name, reason)| {
             format!(
-                "changes of `{name}` repeat nothing, because {reason}; name what matters with --input, or use --again"
+                "changes of `{name}` are ignored, because {reason}; name the files that matter with --input, or use --again"
             )
         });
         notes.chain((unfollowed.len() > MAX_NOTES).then(|| "the same holds for further paths".to_owned())).collect()

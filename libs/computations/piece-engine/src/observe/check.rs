@@ -18,7 +18,7 @@ use super::{
     value_paths::ValueTexts,
 };
 
-/// What has happened to a set and its parents.
+/// Changes of a set and its parents.
 #[derive(Clone)]
 struct SetVerdict {
     findings: Arc<[Finding]>,
@@ -26,7 +26,7 @@ struct SetVerdict {
     renewed: SetId,
 }
 
-/// What is known about the sets.
+/// Results of the checks of sets so far.
 #[derive(Default)]
 pub(super) struct CheckMemory {
     verdicts: HashMap<SetId, SetVerdict>,
@@ -87,7 +87,7 @@ impl ObservedFiles {
         Ok(ObservationCheck { renewed: is_renewed.then(renew), kept })
     }
 
-    /// Notes a finding that repeats nothing.
+    /// Notes a finding that makes no piece run again.
     fn add_remark(&self, finding: Finding) {
         match finding {
             Finding::SystemUpdate(path) => self.add_note("system", || {
@@ -106,7 +106,7 @@ impl ObservedFiles {
             && !piece.0.iter().any(|value| is_named(&value.to_string()))
     }
 
-    /// Returns each path of a piece, and what has happened to it.
+    /// Returns each path of a piece, with its changes.
     pub fn explain(&self, piece: &Piece, observation: &Observation) -> Vec<(ObservedPath, Vec<String>)> {
         let mut paths = vec![];
         let mut known = HashSet::new();

@@ -43,7 +43,7 @@ pub(super) enum Finding {
     SystemUpdate(RawText),
     /// The file is unchanged, but its origin is not.
     Outdated(OutdatedFile),
-    /// Something that repeats nothing, with its topic.
+    /// A finding that makes no piece run again, with its topic.
     Remark(&'static str, String),
 }
 

@@ -75,7 +75,7 @@ impl Writers {
         Self { written_words, logs, ..Self::default() }
     }
 
-    /// Returns true for a path that many pieces write. It repeats nothing.
+    /// Returns true for a path that many pieces write. Reuse ignores it.
     pub fn is_log(&self, seen: &SeenPath) -> bool {
         !matches!(seen.usage, Usage::Input | Usage::SharedFolder) && self.logs.contains(&seen.path)
     }

@@ -56,7 +56,7 @@ impl ObservedFiles {
         }
     }
 
-    /// Returns true if a removed input repeats nothing: a piece that is still listed has made it, or it was packed.
+    /// Returns true if a removed input is ignored: a piece that is still listed has made it, or it was packed.
     fn accepts_removal(&self, path: &RawText, removal: &Version, findings: &mut Vec<Finding>) -> bool {
         let origins = self.origins();
         let is_made = origins.list_versions(path).iter().any(|version| version.file().kind.state().is_some());

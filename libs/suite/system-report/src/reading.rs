@@ -42,7 +42,7 @@ pub enum Measure {
     Accepted,
     /// Rate of counted ballots.
     Counted,
-    /// Rate of published batches of ballots.
+    /// Rate of published batches. Includes copies and beats, because the depth of a queue includes them too.
     Batches,
     /// Rate of the ballots in these batches.
     BatchedBallots,

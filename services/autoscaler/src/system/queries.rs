@@ -98,7 +98,7 @@ fn list_ballot_queries() -> Vec<(Measure, &'static str, String)> {
         (Measure::Accepted, BALLOTS, sum("ingest_ballots_total", r#"outcome="accepted""#, "ingest")),
         (Measure::Counted, BALLOTS, sum("tally_finished_ballots_total", r#"outcome="counted""#, "tally")),
         // `irate` covers only the last two scrapes. A minute would mix the sizes of waiting and of counted batches.
-        (Measure::Batches, BALLOTS, format!("sum(irate({}))", select_window("ingest_batch_size_count", ""))),
+        (Measure::Batches, BALLOTS, format!("sum(irate({}))", select_window("ingest_batch_messages_total", ""))),
         (Measure::BatchedBallots, BALLOTS, format!("sum(irate({}))", select_window("ingest_batch_size_sum", ""))),
         (Measure::Depth, DEAD_LETTERS, dead_letters.to_owned()),
     ]

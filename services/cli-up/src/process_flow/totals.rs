@@ -105,7 +105,7 @@ impl Totals {
             }
             ("ingest_ballots_total", "accepted") => add(Measure::Accepted, BALLOTS),
             ("tally_finished_ballots_total", "counted") => add(Measure::Counted, BALLOTS),
-            ("ingest_batch_size_count", _) => add(Measure::Batches, BALLOTS),
+            ("ingest_batch_messages_total", _) => add(Measure::Batches, BALLOTS),
             ("ingest_batch_size_sum", _) => add(Measure::BatchedBallots, BALLOTS),
             (name, _) => add(Measure::Calls, find_store(name.strip_suffix("_count")?)?),
         }

@@ -8,6 +8,8 @@ pub struct Meters {
     pub(super) unknown: Counter,
     pub(super) not_accepted: Counter,
     pub(super) republished: Counter,
+    /// Messages that batches add to the queues. An attempt after an error replaces the failed one.
+    pub(super) messages: Counter,
     pub(super) confirm_seconds: Histogram,
     batch_sizes: Histogram,
     batch_bytes: Counter,
@@ -23,6 +25,7 @@ impl Default for Meters {
             unknown: ballots("unknown"),
             not_accepted: ballots("not_accepted"),
             republished: metrics::counter!("ingest_batches_republished_total"),
+            messages: metrics::counter!("ingest_batch_messages_total"),
             confirm_seconds: metrics::histogram!("ingest_confirm_seconds"),
             batch_sizes: metrics::histogram!("ingest_batch_size"),
             batch_bytes: metrics::counter!("ingest_batch_bytes_total"),

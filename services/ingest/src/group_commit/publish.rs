@@ -82,6 +82,7 @@ impl GroupCommit {
         let queues = self.queue_count(batch.group);
         let mut attempts = FuturesUnordered::new();
         let mut backoff = RETRY_BACKOFF;
+        self.meters.messages.increment(1);
         for turn in turn.. {
             let QueueChoice { index, has_alternative, probe } =
                 self.circuit_breaker.choose_queue(group.name, queues, turn);
@@ -98,6 +99,7 @@ impl GroupCommit {
             self.meters.republished.increment(1);
             let Some(error) = failed else {
                 self.circuit_breaker.record_silence(group.name, index);
+                self.meters.messages.increment(1);
                 continue;
             };
             if backoff.is_at_start() {
@@ -124,6 +126,7 @@ impl GroupCommit {
         let group = batch.group;
         let route = batch.route_to(index);
         let message = batch.message.clone();
+        self.meters.messages.increment(1);
         self.spawn_tracked(async move {
             if bus.publish(&route, message).await.is_ok() {
                 circuit_breaker.record_confirm(group.name, index);

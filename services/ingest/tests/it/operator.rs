@@ -242,6 +242,14 @@ async fn the_api_is_documented_and_has_metrics(environment: Environment) {
     for name in ["ingest_ballots_total", "ingest_batch_size", "ingest_confirm_seconds", "http_requests_total"] {
         assert!(metrics.contains(name), "{name}");
     }
+    testkit::until("the beat after the vote counts as a message", TIMEOUT, async || {
+        let metrics = get("/metrics").await;
+        let read = |name| metrics.lines().find_map(|line| line.strip_prefix(name)?.parse::<u64>().ok()).unwrap();
+        let messages = read("ingest_batch_messages_total ");
+        if messages > read("ingest_batch_size_count ") { Ok(()) } else { Err(messages) }
+    })
+    .await
+    .unwrap();
     // Every refusal is counted with a reason, for single ballots and whole requests.
     harness.cast("/votes", &serde_json::json!({"name": true})).await;
     harness.cast("/votes/nobody", &vote("x")).await;

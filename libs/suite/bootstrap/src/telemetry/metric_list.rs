@@ -83,6 +83,12 @@ pub const METRICS: &[Metric] = {
              not confirmed in time)",
         ),
         metric("ingest_batch_bytes_total", Counter, &[], "Bytes of published batches"),
+        metric(
+            "ingest_batch_messages_total",
+            Counter,
+            &[],
+            "Messages sent to the ballot queues: batches, their copies for other queues, and beats",
+        ),
         metric("ingest_batch_size", Histogram, &[], "Ballots per published batch"),
         metric(
             "ingest_batches_republished_total",

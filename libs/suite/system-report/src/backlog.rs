@@ -15,9 +15,9 @@ const SIGNIFICANT_DIGITS: i32 = 3;
 /// Estimates the ballots that wait at the time of the last reading. Expects the oldest reading first.
 ///
 /// Queues keep their order, so the waiting batches are those that were published last. Each counts with the mean size
-/// of its period. Batches from before the first reading count with the mean size of the others. Returns `None` if no
-/// reading has seen a batch. The difference between accepted and counted ballots would not do: each restart of a
-/// replica would change it for good.
+/// of its period. Markers, and batches from before the first reading, count with the mean size of the others.
+/// Returns `None` if no reading has seen ballots. The difference between accepted and counted ballots would
+/// not do: each restart of a replica would change it for good.
 pub fn estimate_waiting_ballots(readings: &[Reading]) -> Option<u64> {
     let depth = readings.last()?.get(Measure::Depth, "tally")?;
     if depth <= 0.0 {
@@ -26,7 +26,13 @@ pub fn estimate_waiting_ballots(readings: &[Reading]) -> Option<u64> {
     let mut batches = 0.0;
     let mut ballots = 0.0;
     let mut covered_since = None::<Timestamp>;
+    let mut was_empty = false;
     for reading in readings.iter().rev() {
+        was_empty |= reading.get(Measure::Depth, "tally") == Some(0.0);
+        // Older batches are counted. Depths are measured later than rates, so this takes a pause of the ballots, too.
+        if was_empty && ballots > 0.0 && reading.get(Measure::BatchedBallots, BALLOTS) == Some(0.0) {
+            break;
+        }
         if covered_since.is_some_and(|since| reading.at.duration_since(since) > MAX_OVERLAP) {
             continue;
         }
@@ -37,7 +43,8 @@ pub fn estimate_waiting_ballots(readings: &[Reading]) -> Option<u64> {
         batches += taken;
         ballots += taken * ballot_rate / batch_rate;
     }
-    (batches > 0.0).then(|| round_estimate(ballots / batches * depth))
+    // Beats say nothing about the size of older batches.
+    (ballots > 0.0 || batches.round() >= depth).then(|| round_estimate(ballots / batches * depth))
 }
 
 fn round_estimate(value: f64) -> u64 {

@@ -35,3 +35,25 @@ fn an_empty_queue_has_no_ballots_and_an_unknown_one_is_unknown() {
     assert_eq!(estimate_waiting_ballots(&[publish(10, 0.0, 0.0, 0.0)]), Some(0));
     assert_eq!(estimate_waiting_ballots(&[publish(10, 5.0, 5.0, f64::NAN)]), None);
 }
+
+#[test]
+fn a_beat_has_no_ballots_and_does_not_hide_older_batches() {
+    assert_eq!(estimate_waiting_ballots(&[publish(10, 1.0, 0.0, 1.0)]), Some(0));
+    assert_eq!(estimate_waiting_ballots(&[publish(10, 1.0, 0.0, 500.0)]), None);
+    let readings = [publish(10, 500.0, 200.0, 0.0), publish(20, 120.0, 100.0, 120.0), publish(30, 4.0, 0.0, 124.0)];
+    assert_eq!(estimate_waiting_ballots(&readings), Some(12_000));
+}
+
+#[test]
+fn markers_are_not_taken_for_batches_from_before_the_queue_was_empty() {
+    let mut readings = [
+        publish(10, 500.0, 5_000.0, 500.0),
+        publish(20, 0.0, 0.0, 100.0),
+        publish(30, 120.0, 100.0, 0.0),
+        publish(40, 0.0, 0.0, 0.0),
+        publish(50, 0.0, 0.0, 123.0),
+    ];
+    assert_eq!(estimate_waiting_ballots(&readings), Some(12_300));
+    readings[2..4].iter_mut().for_each(|reading| reading.set(Measure::Depth, "tally", 3.0));
+    assert_eq!(estimate_waiting_ballots(&readings), Some(27_000));
+}

@@ -1,7 +1,5 @@
 //! Ballots over gRPC.
 
-use std::time::{Duration, Instant};
-
 use futures::StreamExt;
 use ingest::proto::{self, CastRequest, ingest_client::IngestClient, value::Value as Sent};
 use tonic::{Code, transport::Channel};
@@ -62,45 +60,27 @@ async fn valid_ballots_are_accepted_and_invalid_ones_reported(environment: Envir
 
 async fn a_stream_is_acknowledged_message_by_message(environment: Environment) {
     let (harness, mut client) = start_client(environment).await;
-    let mut replies = vec![];
-    let mut stream_length = 50;
-    let began = Instant::now();
-    while replies.len() < 50 {
-        let first = replies.len();
-        let messages = (first..50).take(stream_length).map(move |n| {
-            let message = request((n..n + 1_000).map(|i| ballot("a", 1 + i as i64 % 5)).collect());
+    // A large message waits for the previous reply. A busy machine cannot confirm all 50 within ingest's one second.
+    for (size, unanswered) in [(10, 50), (1_000, 1)] {
+        let mut messages = (0..50).map(|n| {
+            let message = request((0..size).map(|i| ballot("a", 1 + i64::from((i + n) % 5))).collect());
             // The contest and fields of the first message apply to the following ones.
-            if n == first { message } else { CastRequest { contest: String::new(), fields: vec![], ..message } }
+            if n == 0 { message } else { CastRequest { contest: String::new(), fields: vec![], ..message } }
         });
-        let messages: Vec<_> = messages.collect();
-        let sent = messages.len();
-        let opened = Instant::now();
-        let mut stream = client.cast_stream(futures::stream::iter(messages)).await.unwrap().into_inner();
-        loop {
-            match stream.message().await {
-                Ok(Some(reply)) => replies.push(reply),
-                Ok(None) => break assert_eq!(replies.len(), first + sent),
-                // A machine that is too busy to confirm within a second ends the stream, and refuses new ones for a while.
-                // Clients then send the rest.
-                Err(status) => {
-                    let is_overload = [Code::Unavailable, Code::DeadlineExceeded].contains(&status.code());
-                    let was_late = opened.elapsed() >= Duration::from_secs(1) || replies.len() == first;
-                    assert!(is_overload && was_late && began.elapsed() < testkit::HANG_TIMEOUT, "{status}");
-                    break stream_length = (stream_length / 2).max(2);
-                }
-            }
-        }
+        let (sender, sent) = futures::channel::mpsc::unbounded();
+        let mut send_next = || match messages.next() {
+            Some(message) => sender.unbounded_send(message).unwrap(),
+            None => sender.close_channel(),
+        };
+        (0..unanswered).for_each(|_| send_next());
+        let replies = client.cast_stream(sent).await.unwrap().into_inner();
+        let replies: Vec<_> = replies.map(Result::unwrap).inspect(|_| send_next()).collect().await;
+        assert_eq!(replies.len(), 50);
+        assert!(replies.iter().all(|reply| reply.accepted == size));
+        let requests = replies.iter().map(|reply| reply.first_id.strip_suffix(".0").unwrap());
+        let ids: Vec<_> = requests.flat_map(|request| (0..size).map(move |n| format!("{request}.{n}"))).collect();
+        harness.received.expect_ballots(&ids).await;
     }
-    assert_eq!(replies.len(), 50);
-    assert!(replies.iter().all(|reply| reply.accepted == 1_000));
-    let ids: Vec<String> = replies
-        .iter()
-        .flat_map(|reply| {
-            let request = reply.first_id.strip_suffix(".0").unwrap();
-            (0..1_000).map(move |n| format!("{request}.{n}"))
-        })
-        .collect();
-    harness.received.expect_ballots(&ids).await;
 }
 
 async fn closing_a_contest_ends_streams_and_refuses_calls(environment: Environment) {

@@ -110,8 +110,11 @@ fn work_that_a_daemon_does_keeps_the_rules_for_named_files() {
 }
 
 #[test]
-#[cfg(target_arch = "x86_64")]
 fn the_end_of_a_child_does_not_interrupt_a_wait() {
+    require_linux!("epoll");
+    if !cfg!(target_arch = "x86_64") {
+        return testkit_base::programs::report_unsuitable("needs amd64, where an interrupted call is restarted");
+    }
     let user = User::new(PROGRAM);
     let source = "#include <stdio.h>\n#include <unistd.h>\n#include <sys/epoll.h>\nint main() { struct epoll_event event;\n\
                   if (!fork()) return usleep(50000); printf(\"%d\\n\", epoll_wait(epoll_create1(0), &event, 1, 300)); }";

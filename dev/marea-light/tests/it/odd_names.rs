@@ -8,7 +8,9 @@ use crate::PROGRAM;
 
 /// Names of files, in sorted order.
 const NAMES: [&[u8]; 8] =
-    [b"$(touch run)", b"*", b"-n", b"a  b", b"it's; touch run", b"line\nbreak", b"say \"hi\"", b"\xff\xfe"];
+    [b"$(touch run)", b"*", b"-n", b"a  b", b"it's; touch run", b"line\nbreak", b"say \"hi\"", LAST_NAME];
+/// The file system of macOS refuses names that are not UTF-8.
+const LAST_NAME: &[u8] = if cfg!(target_os = "macos") { "ω".as_bytes() } else { b"\xff\xfe" };
 
 /// Creates the files in the working folder. Each contains its position.
 fn create_user() -> User {

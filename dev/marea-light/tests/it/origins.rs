@@ -360,7 +360,7 @@ fn a_piece_that_runs_again_is_told_about_the_files_of_its_earlier_run() {
     let cases = [
         ("[ -e $1.out ] && exit; cp raw $1.out", "read a.out, which is outdated"),
         ("cat raw >> table.csv", "appended to table.csv, which still has its earlier lines"),
-        ("grep -q old raw || [ -e $1.done ] || : > $1.done", "written a.done, which it had looked for in vain"),
+        ("grep -q old raw || [ -e $1.done ] || : > $1.done", "written a.done, which it had looked for and not found"),
     ];
     for (script, note) in cases {
         let user = create_user(script);

@@ -68,7 +68,7 @@ impl ObservedFiles {
 
     fn note_sought(&self, path: &RawText) {
         self.add_file_note("sought", path, || {
-            format!("a piece that ran again has written {path}, which it had looked for in vain; if it skips work while that file exists, delete the file after a change")
+            format!("a piece that ran again has written {path}, which it had looked for and not found; if it skips work while that file exists, delete the file after a change")
         });
     }
 

@@ -78,7 +78,10 @@ macos: ## Run clippy for macOS on arm64, on any system
 	@CARGO="$(CARGO)" .ci/macos
 
 alone: ## Check that the programs build without the features that only tests enable
-	@CARGO="$(CARGO)" docker/build --check
+	@# All images, those of k8s/install, and the programs that a release or a guide builds alone.
+	@for programs in '' "$$(grep -Evx 'marea|swj' docker/programs | xargs)" marea runner swj; do \
+	  CARGO="$(CARGO)" PROGRAMS="$$programs" docker/build --check || exit; \
+	done
 
 unused: ## Find unused dependencies
 	@# If CARGO is set, cargo-machete expects to be called as a subcommand of cargo.

@@ -23,6 +23,9 @@ x-build: &build
   context: ..
   dockerfile: docker/Dockerfile
 
+x-build-args: &build-args
+  JOBS: ${JOBS:-}
+
 x-logs: &logs
   MAREA_LOG: ${MAREA_LOG:-info}
   MAREA_LOG_FORMAT: json
@@ -115,7 +118,7 @@ services:
   entrypoint:
     <<: *service
     image: localhost/marea/entrypoint
-    build: {<<: *build, args: {BIN: entrypoint}}
+    build: {<<: *build, args: {<<: *build-args, BIN: entrypoint}}
     environment:
       <<: *platform
       MAREA_RUNNER_IMAGE: ${MAREA_RUNNER_IMAGE:-localhost/marea/runner:dev}
@@ -125,7 +128,7 @@ services:
   yaml-manager:
     <<: *service
     image: localhost/marea/yaml-manager
-    build: {<<: *build, args: {BIN: yaml-manager}}
+    build: {<<: *build, args: {<<: *build-args, BIN: yaml-manager}}
     environment: *platform
     depends_on: *stores
 
@@ -133,7 +136,7 @@ services:
   cluster-applier:
     <<: *service
     image: localhost/marea/cluster-applier
-    build: {<<: *build, args: {BIN: cluster-applier}}
+    build: {<<: *build, args: {<<: *build-args, BIN: cluster-applier}}
     environment:
       <<: *platform
       MAREA_KUBECONFIG: /kubeconfig/admin.yaml
@@ -153,7 +156,7 @@ services:
   autoscaler:
     <<: *service
     image: localhost/marea/autoscaler
-    build: {<<: *build, args: {BIN: autoscaler}}
+    build: {<<: *build, args: {<<: *build-args, BIN: autoscaler}}
     environment:
       <<: *platform
       MAREA_KUBECONFIG: /kubeconfig/admin.yaml
@@ -171,7 +174,7 @@ services:
   versions:
     <<: *service
     image: localhost/marea/versions
-    build: {<<: *build, args: {BIN: versions}}
+    build: {<<: *build, args: {<<: *build-args, BIN: versions}}
     environment:
       <<: *platform
       MAREA_KUBECONFIG: /kubeconfig/admin.yaml
@@ -185,14 +188,14 @@ services:
   status-worker:
     <<: *service
     image: localhost/marea/status-worker
-    build: {<<: *build, args: {BIN: status-worker}}
+    build: {<<: *build, args: {<<: *build-args, BIN: status-worker}}
     environment: *platform
     depends_on: *stores
 
   ingest:
     <<: *service
     image: localhost/marea/ingest
-    build: {<<: *build, args: {BIN: ingest}}
+    build: {<<: *build, args: {<<: *build-args, BIN: ingest}}
     environment:
       <<: *platform
       MAREA_CONTESTS: /contests
@@ -206,7 +209,7 @@ services:
   tally:
     <<: *service
     image: localhost/marea/tally
-    build: {<<: *build, args: {BIN: tally}}
+    build: {<<: *build, args: {<<: *build-args, BIN: tally}}
     environment:
       <<: *platform
       # Makes glibc return memory to the system after a rebuild.
@@ -220,7 +223,7 @@ services:
   console:
     <<: *service
     image: localhost/marea/console
-    build: {<<: *build, args: {BIN: console}}
+    build: {<<: *build, args: {<<: *build-args, BIN: console}}
     environment:
       <<: *logs
       MAREA_SERVER: http://gateway:8080
@@ -233,7 +236,7 @@ services:
     restart: "no"
     profiles: [cli]
     image: localhost/marea/marea
-    build: {<<: *build, args: {BIN: marea}}
+    build: {<<: *build, args: {<<: *build-args, BIN: marea}}
     environment:
       MAREA_SERVER: http://gateway:8080
       MAREA_TOKEN: ${MAREA_TOKEN:-${MAREA_ADMIN_TOKEN}}
@@ -245,7 +248,7 @@ services:
     restart: "no"
     profiles: [runner]
     image: localhost/marea/runner:dev
-    build: {<<: *build, args: {BIN: runner}}
+    build: {<<: *build, args: {<<: *build-args, BIN: runner}}
     command: [--version]
 
   # --- the servers -----------------------------------------------------------------------------

@@ -73,7 +73,7 @@ pub struct UpOptions {
     /// Allow web pages of this origin to read contests and to cast ballots; may be repeated.
     #[arg(long, value_name = "ORIGIN", env = "MAREA_CORS_ORIGIN", value_delimiter = ',')]
     pub cors_origin: Vec<String>,
-    /// Log filter for stderr, for example info or info,apply_engine=debug [default: warn].
+    /// Log filter for stderr, for example info or warn,cluster_applier=debug [default: warn].
     #[arg(long, value_name = "FILTER", env = "MAREA_LOG")]
     pub log: Option<String>,
     /// Log format: json, pretty or auto [default: auto].

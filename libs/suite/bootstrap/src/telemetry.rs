@@ -105,6 +105,7 @@ pub fn install(service: &'static str, version: &'static str, platform: &Platform
     let installed = tracing_subscriber::registry().with(logs).with(counted).with(traces).try_init();
     installed.map_err(|e| ConfigError(format!("telemetry is installed already: {e}")))?;
     count_panics();
+    log_filter::warn_about_unknown_level(&platform.log);
     for warning in warnings {
         tracing::warn!("{warning}");
     }

@@ -92,7 +92,7 @@ pub fn examples_for(name: &str) -> &'static str {
 const PROGRAM: &str = "\
 Examples:
   marea run sums --each photos -- sha256sum {}
-  marea up --demo                          run everything, with a computation, two tasks and two contests
+  marea up --demo                          run everything, with a computation, two tasks and three contests
   marea apply -f k8s/ --wait               apply a folder, and wait until it is healthy
   marea status my-app                      show a task
   marea delete my-app                      delete a task and every object it created

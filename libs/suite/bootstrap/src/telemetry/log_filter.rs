@@ -1,6 +1,6 @@
 //! Parses the setting `log`.
 
-use tracing_subscriber::EnvFilter;
+use tracing_subscriber::{EnvFilter, filter::LevelFilter};
 
 use crate::config::ConfigError;
 
@@ -23,15 +23,29 @@ pub const RENAMED_CRATES: [(&str, &str); 7] = [
 pub(super) fn parse_filter(filter: &str) -> Result<EnvFilter, ConfigError> {
     // The old name stays, because a target is a prefix: `cluster` also selects `cluster_applier`.
     let renamed = filter.split(',').filter_map(rename_target).map(|directive| directive + ",");
-    // Of two directives for one target, the later one applies.
-    EnvFilter::try_new(format!("{DEFAULTS},{}{filter}", renamed.collect::<String>()))
+    // Of two directives for one target, the later one applies. No filter hides the warning about itself.
+    EnvFilter::try_new(format!("{DEFAULTS},{}=warn,{}{filter}", module_path!(), renamed.collect::<String>()))
         .map_err(|e| ConfigError(format!("the setting `log`: {e}")))
 }
 
-/// Returns a directive with the current name of its crate, if it has an old one.
+/// Warns if the filter is one word that is no level. A misspelled level counts as a crate, and so turns all logs off.
+pub(super) fn warn_about_unknown_level(filter: &str) {
+    if filter.chars().all(char::is_alphabetic) && filter.parse::<LevelFilter>().is_err() {
+        tracing::warn!(
+            filter,
+            "the setting `log` names no level, so it selects only a crate of that name; the levels are error, warn, \
+             info, debug and trace"
+        );
+    }
+}
+
+/// Returns a directive with the name that its crate has in logs, if it has an old name or one with hyphens.
 fn rename_target(directive: &str) -> Option<String> {
     let directive = directive.trim();
     let (name, rest) = directive.split_at(directive.find([':', '[', '=']).unwrap_or(directive.len()));
+    if name.contains('-') {
+        return Some(name.replace('-', "_") + rest);
+    }
     let (_, current) = RENAMED_CRATES.iter().find(|(old, _)| *old == name)?;
     Some(format!("{current}{rest}"))
 }
@@ -62,5 +76,23 @@ mod tests {
         assert_eq!(list_debug_targets("cluster::apply=debug,records"), [true, false, false, true]);
         assert_eq!(list_debug_targets("debug,records=warn"), [true, true, true, false]);
         assert_eq!(list_debug_targets("apply_engine=warn,cluster=debug"), [false, false, true, false]);
+    }
+
+    #[test]
+    fn the_name_of_a_crate_may_have_hyphens() {
+        assert_eq!(list_debug_targets("apply-engine::prune=debug,task-records"), [false, true, false, true]);
+    }
+
+    #[test]
+    fn a_misspelled_level_gets_a_warning() {
+        let warns = |filter| {
+            let (mut lines, writer) = std::io::pipe().expect("a pipe");
+            let logs = tracing_subscriber::fmt::layer().with_writer(std::sync::Arc::new(writer));
+            let subscriber = tracing_subscriber::registry().with(logs).with(parse_filter(filter).expect("a filter"));
+            tracing::subscriber::with_default(subscriber, || warn_about_unknown_level(filter));
+            std::io::read_to_string(&mut lines).expect("text").contains("names no level")
+        };
+        assert_eq!(["warning", "degub"].map(warns), [true; 2]);
+        assert_eq!(["", "off", "WARN", "ingest=debug", "warn,ingest"].map(warns), [false; 5]);
     }
 }

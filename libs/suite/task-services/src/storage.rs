@@ -29,6 +29,8 @@ const SECRET_KEY: &str = "AWS_SECRET_ACCESS_KEY";
 pub(crate) const UPLOADS_FOLDER: &str = "marea-uploads";
 /// Time for which a request about uploads or outputs is repeated. The callers of Marea repeat theirs, too.
 const RETRY_TIME: Duration = Duration::from_secs(5);
+/// Shorter than [`RETRY_TIME`], so that a lost packet, such as an answer of DNS, leaves time for another attempt.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Object storage for tasks.
 pub(crate) struct Storage {
@@ -152,5 +154,6 @@ fn open_folder(location: &Location, credentials: &Credentials) -> std::io::Resul
     if let Some(endpoint) = &location.endpoint {
         builder = builder.with_endpoint(endpoint);
     }
-    StoreFolder::open_s3(builder, ClientOptions::new(), &location.prefix, RETRY_TIME)
+    let client = ClientOptions::new().with_connect_timeout(CONNECT_TIMEOUT);
+    StoreFolder::open_s3(builder, client, &location.prefix, RETRY_TIME)
 }

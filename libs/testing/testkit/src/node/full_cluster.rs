@@ -147,6 +147,8 @@ fn describe_dns() -> [Value; 4] {
     let ports = ["UDP", "TCP"].map(|name| json!({"name": name.to_lowercase(), "protocol": name, "port": 53}));
     let container = json!({
         "name": "dns", "image": DNS_IMAGE, "args": ["-conf", "/settings/Corefile"],
+        // Without a request, it gets no CPU for seconds while other pods start.
+        "resources": {"requests": {"cpu": "20m"}},
         "securityContext": {"runAsUser": 0}, "volumeMounts": [{"name": "settings", "mountPath": "/settings"}],
     });
     let volumes = json!([{"name": "settings", "configMap": {"name": "dns"}}]);

@@ -61,6 +61,8 @@ impl<'a> FaultSource<'a> {
     async fn set_limit(&mut self, broker: &BrokerOperator, name: &str, values: &[u64]) -> Result<(), String> {
         broker.set_limit(name, *values.choose(&mut self.random).expect("some")).await?;
         self.sleep_between(1_000, MAX_PAUSE_MILLIS).await;
+        // As the runbook says. If the limit of a full queue is only removed, RabbitMQ 3.10 holds its delayed messages.
+        broker.set_limit(name, 1_000_000).await?;
         broker.clear_limit().await
     }
 

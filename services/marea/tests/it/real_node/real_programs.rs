@@ -158,7 +158,8 @@ pub async fn everything_works_together(user: &mut User<'_>, index: &PackageIndex
     }
     texts.push(user.kubectl("get all,configmaps,events --output json"));
     assert_eq!(texts.iter().find(|text| text.contains(SECRET)), None);
-    assert!(!ok(user.run("status tags -o wide", &[]).await).contains("warning"));
+    let status = ok(user.run("status tags -o wide", &[]).await);
+    assert!(!status.contains("warning"), "{status}");
     for folder in
         [installation.folder(), installation.s3.data(), installation.rabbit.folder(), s3.data(), user.folder.path()]
     {

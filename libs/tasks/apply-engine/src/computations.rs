@@ -24,7 +24,7 @@ pub(crate) fn is_worker(desired: &DesiredObject) -> bool {
 }
 
 /// Returns true for the workers of a computation that Marea's runner executes.
-pub(crate) fn is_runner(desired: &DesiredObject) -> bool {
+fn is_runner(desired: &DesiredObject) -> bool {
     is_worker(desired) && view::annotation(&desired.manifest, COMPUTATION) == "command"
 }
 

@@ -5,7 +5,7 @@ use task_model::Problem;
 use task_model::annotations::SCALED_BY;
 
 use crate::{
-    computations::is_runner,
+    computations::is_worker,
     desired::{Autoscaler, DesiredObject},
     task::TRIAL_MANAGER_SUFFIX,
     view,
@@ -118,8 +118,8 @@ impl Replicas {
                 Problem::warning("replicas_reset", text)
             }
             (Self::Omit(_) | Self::KeepLive(_), _) if !rule.is_empty() => {
-                // Marea writes both the manifest and the rule of a runner, so its user has nothing to correct.
-                if now == Some(sent) || is_runner(desired) {
+                // Marea writes both the manifest and the rule of workers, so their user has nothing to correct.
+                if now == Some(sent) || is_worker(desired) {
                     return None;
                 }
                 let text = format!(

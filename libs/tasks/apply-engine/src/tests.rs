@@ -178,9 +178,11 @@ fn the_task_leaves_replicas_to_a_scaling_rule() {
     let left = decide(&by_rule);
     assert_eq!(left, Replicas::Omit("marea-autoscaler".to_owned()));
     assert_eq!(left.warning(&counted, Some(&by_rule)).map(|problem| problem.code), Some("replicas_left".to_owned()));
-    let mut runner = counted.clone();
-    runner.manifest["metadata"]["annotations"] = json!({manifests::annotations::COMPUTATION: "command"});
-    assert!(left.warning(&runner, Some(&by_rule)).is_none());
+    for kind in ["command", "programs"] {
+        let mut workers = counted.clone();
+        workers.manifest["metadata"]["annotations"] = json!({manifests::annotations::COMPUTATION: kind});
+        assert!(left.warning(&workers, Some(&by_rule)).is_none(), "{kind}");
+    }
     assert_eq!(decide(&claimed(&["kubectl"])), left, "a person set the number next to a rule");
     assert_eq!(decide(&claimed(&["us"])), Replicas::KeepLive(4));
     let after_rule = scaled_by(&["marea-autoscaler"]);

@@ -41,13 +41,7 @@ pub async fn run(client: &Client, options: ComputationOptions, ui: &mut Ui) -> C
         return wait::print_accepted(&accepted, ui);
     }
     let objects = progress::find_known_objects(&files, &Tenant::local());
-    // The scaling rule of an earlier revision may have set another number of workers.
-    let expected_warning = "replicas_left";
-    let what = wait::Wait {
-        objects,
-        expected_warning,
-        ..wait::Wait::new(&accepted, options.timeout.unwrap_or(DEFAULT_TIMEOUT))
-    };
+    let what = wait::Wait { objects, ..wait::Wait::new(&accepted, options.timeout.unwrap_or(DEFAULT_TIMEOUT)) };
     wait::run_until_interrupt(&retrying, &what, ui).await?;
     if matches!(ui.format, OutputFormat::Table | OutputFormat::Wide) && !client.is_simulated() {
         // Only advice, so it is not worth a wait for a server that does not answer.

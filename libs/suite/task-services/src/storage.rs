@@ -31,6 +31,7 @@ pub(crate) const UPLOADS_FOLDER: &str = "marea-uploads";
 const RETRY_TIME: Duration = Duration::from_secs(5);
 /// Shorter than [`RETRY_TIME`], so that a lost packet, such as an answer of DNS, leaves time for another attempt.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+const _: () = assert!(2 * CONNECT_TIMEOUT.as_millis() < RETRY_TIME.as_millis(), "a second attempt must fit");
 
 /// Object storage for tasks.
 pub(crate) struct Storage {

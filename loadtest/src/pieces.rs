@@ -31,7 +31,7 @@ const MAX_UNOBSERVED_RATIO: f64 = 1.1;
 /// Interval at which the peak memory is read. The value disappears with the process.
 const MEMORY_INTERVAL: Duration = Duration::from_millis(50);
 
-/// What one `marea run` needed and printed.
+/// Resource usage and output of one `marea run`.
 struct RunUsage {
     seconds: f64,
     /// Peak resident memory of Marea without its pieces, in MB.

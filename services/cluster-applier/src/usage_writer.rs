@@ -36,7 +36,7 @@ struct UsageWriter<'a> {
     engine: &'a Engine,
     /// Pods that no round has put into a page yet, by uid.
     waiting: HashMap<String, PodTime>,
-    /// What is known about running pods, by uid; `None` for those of no task of this installation.
+    /// Usage of running pods, by uid; `None` for pods that belong to no task of this installation.
     running: HashMap<String, Option<PodUsage>>,
     pages: UsagePages,
 }

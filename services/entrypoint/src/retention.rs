@@ -60,7 +60,7 @@ impl Config {
     }
 }
 
-/// Removes what is beyond the limits, and finishes interrupted purges. Continues after a task that fails.
+/// Removes data that exceeds the retention limits, and finishes interrupted purges. Continues after a task that fails.
 pub async fn remove_old_data(context: &Context, config: &Config, report: &SweepReport) -> Result<(), HttpError> {
     let now = Timestamp::now();
     let mut result = Ok(());

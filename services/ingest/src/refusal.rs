@@ -30,7 +30,7 @@ impl IdRange {
     }
 }
 
-/// What is known about the ballots of a request that ended with an error. Some may have been accepted.
+/// Known results for the ballots of a request that ended with an error. Some may have been accepted.
 #[derive(Debug, Default)]
 pub struct PartialResult {
     /// Ids of the valid ballots, if there are any.

@@ -1,6 +1,6 @@
 //! Removes the data of deleted contests from all stores.
 //!
-//! One change of the catalog deletes a contest. Everything here only collects what is left of earlier
+//! One change of the catalog deletes a contest. Everything here only removes the data of earlier
 //! [editions](contests::edition), so any process may repeat any step, and none can harm a later contest of that name.
 
 use std::{

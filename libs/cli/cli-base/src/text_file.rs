@@ -43,7 +43,7 @@ pub struct TextFile {
 
 impl TextFile {
     /// Reads the whole file. `encoding` applies to a file without a byte-order mark; the default is UTF-8.
-    /// `participle` says in messages what was not done with the file, such as `cast`.
+    /// `participle` names the failed action in messages, such as `cast`.
     ///
     /// # Errors
     /// Fails if the file cannot be read, or has bytes that are invalid in its encoding.

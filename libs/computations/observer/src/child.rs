@@ -21,7 +21,7 @@ pub struct Child {
     pub stderr: Option<ChildStderr>,
 }
 
-/// How a child has ended, and what it and the children that it waited for have used.
+/// Exit status and resource usage of a child, including the children that it waited for.
 #[derive(Debug, Clone, Copy)]
 pub struct ChildUsage {
     /// Exit code or signal.

@@ -178,7 +178,7 @@ impl Tracer {
         }
     }
 
-    /// Returns what has happened since the last call. The tracer notes a call before it lets the process continue, so
+    /// Returns the trace since the last call. The tracer notes a call before it lets the process continue, so
     /// this includes everything before the last output of the command.
     pub fn take_trace(&self) -> Trace {
         let reader = &mut *self.events.borrow_mut();

@@ -227,7 +227,7 @@ impl Planner {
         self.end_list().into_iter().try_for_each(|(listed, decision)| visit(listed, decision))
     }
 
-    /// Returns what is known about writers before any piece is decided.
+    /// Returns the known writers before any piece is decided.
     pub fn open_writers(&self) -> Writers {
         self.history.open_writers(self.edition)
     }
@@ -242,7 +242,7 @@ impl Planner {
         &self.history
     }
 
-    /// Returns what is known about writers, and why pieces run.
+    /// Returns the known writers, and the reasons why pieces run.
     pub fn finish(self, uses_index: bool) -> (Writers, Vec<String>) {
         let mut notes: Vec<String> = self.opening.into_iter().collect();
         notes.extend(self.kept.map(|(count, cause)| {

@@ -55,7 +55,7 @@ pub trait MemoryLimit: Sync {
     fn take_excess(&self) -> Option<String>;
 }
 
-/// What has become of a piece or a batch.
+/// Result of running a piece or a batch.
 #[derive(Debug)]
 pub enum Outcome {
     /// The record of each piece, without its start and edition. The outputs are in the bundle.
@@ -148,7 +148,7 @@ impl PieceWorker {
         self.mask_findings(context, fault, remark)
     }
 
-    /// Keeps the remark about a resident process, and returns its fault. Both may quote what it has printed.
+    /// Keeps the remark about a resident process, and returns its fault. Both may quote its output.
     fn mask_findings(
         &mut self,
         context: WorkContext<'_>,

@@ -74,7 +74,7 @@ fn describe_cause(cause: &io::Error) -> String {
     if is_disk_full(cause) { "the disk is full".to_owned() } else { cause.to_string() }
 }
 
-/// Adds to an error of the system what was being done.
+/// Adds the failed action to an I/O error.
 pub trait IoContext<T> {
     /// Names the action, such as `write the output`.
     fn during(self, action: &str) -> Result<T>;

@@ -33,7 +33,7 @@ impl Journal {
         Ok(Self { file: index.file.try_clone()?, length: index.length, buffer: vec![] })
     }
 
-    /// Appends records. After an error, the next call replaces what was written.
+    /// Appends records. After an error, the next call overwrites the incomplete records.
     pub fn append<'r>(&mut self, records: impl IntoIterator<Item = &'r Record>) -> io::Result<()> {
         self.buffer.clear();
         records.into_iter().for_each(|record| append_frame(&mut self.buffer, record));

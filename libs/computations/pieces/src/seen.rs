@@ -27,7 +27,7 @@ pub struct Fingerprint {
 }
 
 impl Fingerprint {
-    /// Returns what has to stay the same for reuse.
+    /// Returns the fields that must stay the same for reuse.
     pub fn identify(self) -> (u64, u64) {
         (self.content, self.modified)
     }

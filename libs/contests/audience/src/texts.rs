@@ -8,7 +8,7 @@ use serde::Deserialize;
 #[cfg(test)]
 mod tests;
 
-/// Language for browsers that want none of ours.
+/// Language for browsers that accept none of the supported ones.
 const DEFAULT_LANGUAGE: &str = "en";
 
 static LANGUAGES: LazyLock<Vec<Texts>> = LazyLock::new(|| {

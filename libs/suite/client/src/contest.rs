@@ -186,7 +186,7 @@ impl Client {
         self.get_json(self.build_url(&["contests", name, "codes"], &[("from", &from), ("count", &count)])?).await
     }
 
-    /// Returns what is wrong with the server's contest files, by the name of the file or the contest.
+    /// Returns the problems of the server's contest files, by the name of the file or the contest.
     pub async fn list_file_problems(&self) -> Result<BTreeMap<String, String>, Error> {
         Ok(self.get_json::<ContestFiles>(self.build_url(&["contest-files"], &[])?).await?.problems)
     }

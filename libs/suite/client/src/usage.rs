@@ -1,4 +1,4 @@
-//! Requests about what tenants use of the cluster, and what they wait for.
+//! Requests for the tenants' usage of the cluster, and for their waiting tasks.
 
 use reqwest::Url;
 use serde::Deserialize;

@@ -32,7 +32,7 @@ pub struct PodTime {
     pub namespace: String,
     /// Name of its node.
     pub node: String,
-    /// What it reserves.
+    /// Resources that the pod reserves.
     pub reserved: Reserved,
     /// Its creation.
     pub created: Timestamp,

@@ -20,7 +20,7 @@ use crate::{
 
 /// Code of the warning about an object that names something which does not exist.
 const MISSING_REFERENCE: &str = "missing_reference";
-/// Kinds that keep needing what they name.
+/// Kinds that need the objects they refer to for as long as they exist.
 const USER_KINDS: [Kind; 4] = [Kind::Deployment, Kind::StatefulSet, Kind::CronJob, Kind::Ingress];
 
 /// Service or setting that an object cannot work without.
@@ -168,7 +168,8 @@ async fn read_target(cluster: &TaskApi, target: &ObjectRef) -> Result<Option<Opt
     }
 }
 
-/// Says what is missing once the revision is applied. `manifest` is the revision's version of the target.
+/// Describes the part of the target that the revision would leave missing.
+/// `manifest` is the revision's version of the target.
 fn describe_gap(need: &Need, manifest: Option<&Value>, live: Option<&Value>, manager: &str) -> Option<String> {
     let target = &need.target;
     let will_have = |key: &str| match (manifest, live) {

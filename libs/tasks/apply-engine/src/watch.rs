@@ -109,7 +109,7 @@ impl HealthWatch {
             };
             if let Some(pods) = &self.pods {
                 pods.mark_blind(Timestamp::now());
-                // After a list, the clock of running pods goes on even if nothing changes.
+                // After a list, the clock of running pods continues even if nothing changes.
                 self.objects.list_again();
             }
             if backoff.is_at_start() {

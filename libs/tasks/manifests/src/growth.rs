@@ -14,7 +14,7 @@ use crate::{
 
 /// Fields by which an object of an extra kind shows that its operator starts pods.
 const POD_FIELDS: [&str; 6] = ["containers", "image", "instances", "parallelism", "replicas", "resources"];
-/// Ends of the names of such an object's fields with numbers of pods, or with what they reserve.
+/// Suffixes of such an object's fields that hold numbers of pods or amounts of resources.
 const AMOUNT_FIELDS: [&str; 8] =
     ["completions", "cores", "instances", "limits", "memory", "parallelism", "replicas", "requests"];
 /// Replicas that KEDA allows without `maxReplicaCount`.

@@ -54,7 +54,7 @@ pub struct PodUsage {
     pub revision: Revision,
     /// Sender of that revision.
     pub person: String,
-    /// What it reserves.
+    /// Resources that the pod reserves.
     pub reserved: Reserved,
     /// True if its node is a spot node.
     pub is_spot: bool,

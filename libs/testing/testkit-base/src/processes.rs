@@ -2,7 +2,7 @@
 
 use std::{fmt::Display, fs, path::Path, process::Command};
 
-/// Returns from a test on systems other than Linux, and reports it as skipped. The argument names what it needs.
+/// Returns from a test on systems other than Linux, and reports it as skipped. The argument names the feature.
 #[macro_export]
 macro_rules! require_linux {
     ($feature:literal) => {

@@ -16,7 +16,7 @@ use crate::{
 /// Name of the note with the volume claims that existed when the deletion began.
 const CLAIMS_NOTE: &str = "claims";
 
-/// Deletes what is left of a task.
+/// Deletes the remaining objects of a task.
 pub(super) async fn continue_deletion(
     task: &RevisionApplier<'_>,
     is_first_step: bool,

@@ -1,4 +1,4 @@
-//! The work of each phase: the requests to the cluster and to the records, and what they have shown.
+//! The work of each phase: the requests to the cluster and to the records, and the resulting observations.
 
 use std::{collections::BTreeMap, sync::Arc};
 

@@ -34,7 +34,7 @@ pub struct ContestList {
     pub listed: Vec<ListedContest>,
     /// Place of the page in the whole list.
     pub page: TablePage,
-    /// What is wrong with contest files, by name.
+    /// Problems of contest files, by name.
     pub file_problems: BTreeMap<String, String>,
 }
 

@@ -136,7 +136,7 @@ impl EntrypointService {
         bootstrap::read_answer(self.applier.post(path, kept).await?).await
     }
 
-    /// Closes the contests of a deleted tenant, and records what it has left. May be repeated.
+    /// Closes the contests of a deleted tenant, and records its remaining data. May be repeated.
     pub(super) async fn retire_tenant(&self, name: &TenantName) -> Result<(), HttpError> {
         let records = &self.context.records;
         let catalog = self.catalog.read().await?;

@@ -180,7 +180,7 @@ fn read_array(reader: impl io::Read) -> io::Result<Vec<Box<RawValue>>> {
     read.map_err(|e| io::Error::other(format!("expected JSON: {e}{}", name_cause(&bytes, &e))))
 }
 
-/// Names what stands at the place of a syntax error, if people often take it for JSON.
+/// Names the cause of a syntax error if it is a common mistake in JSON.
 fn name_cause(json: &[u8], error: &serde_json::Error) -> String {
     let line = json.split(|byte| *byte == b'\n').nth(error.line().saturating_sub(1)).unwrap_or_default();
     let rest = line.get(error.column().saturating_sub(1)..).unwrap_or_default();

@@ -1,4 +1,4 @@
-//! `tenant delete`: deletes a tenant, says what it leaves, and purges that on request.
+//! `tenant delete`: deletes a tenant, lists its remaining data, and purges that on request.
 
 use std::time::{Duration, Instant};
 

@@ -111,7 +111,7 @@ impl Relatives {
             if killed.is_empty() {
                 return;
             }
-            // Their children are ours afterwards.
+            // This process then adopts their children.
             for pid in killed {
                 let _ = waitpid(Some(pid), WaitOptions::empty());
             }

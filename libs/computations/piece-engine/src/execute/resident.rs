@@ -60,7 +60,7 @@ pub(crate) struct Resident {
     sent: Option<u8>,
     /// Number of pieces that it has answered.
     answers: u64,
-    /// What it did when it had read its first byte.
+    /// Its activity right after it had read its first byte.
     idle_activity: Activity,
     /// Remark about its end after an answer.
     pub remark: Option<String>,
@@ -215,7 +215,7 @@ impl Resident {
         Ok(Some((finished, output)))
     }
 
-    /// Waits for the end of the process, and kills it after `patience`. Returns what it has printed since its last answer.
+    /// Waits for the end of the process, and kills it after `patience`. Returns its output since the last answer.
     fn end(&mut self, job: ResidentJob<'_>, patience: Duration) -> Result<Option<Answer>> {
         let Some(mut pipes) = self.pipes.take() else {
             return Ok(Some((Finished::without_process("its process has ended".to_owned()), vec![])));

@@ -1,4 +1,4 @@
-//! Decides which commands run observed, and applies what was seen to their attempts: obstacles, pipes and `--collect`.
+//! Decides which commands run observed, and applies each trace to its attempt: obstacles, pipes and `--collect`.
 
 use std::{
     cell::RefCell,

@@ -139,7 +139,7 @@ impl FolderListing {
         lost
     }
 
-    /// Takes over what was written while the pieces of a start ran. Returns an input that has changed meanwhile.
+    /// Records the files that were written while the pieces ran. Returns an input that has changed meanwhile.
     pub(super) fn settle(
         &mut self,
         folder: &Path,

@@ -31,7 +31,7 @@ const REST_FACTOR: u32 = 20;
 const MAX_REMEMBERED: usize = 10_000;
 /// A file of this size is remembered even if it seems to belong to one piece, because a column may name it for many.
 const REMEMBERED_BYTES: u64 = 64 << 10;
-/// Maximum number of remarks about what is not followed.
+/// Maximum number of notes about paths that are not followed.
 const MAX_NOTES: usize = 5;
 
 /// A path to look at.
@@ -69,7 +69,7 @@ impl Sight {
         (!is_covered).then_some(Self { seen, target: Target::File })
     }
 
-    /// Returns what sights are sorted by. Of several with one path, the first counts.
+    /// Returns the sort key. If several entries have the same path, the first counts.
     pub fn rank(&self) -> (&RawText, Usage, bool) {
         (&self.seen.path, self.seen.usage, !matches!(self.target, Target::Pattern))
     }

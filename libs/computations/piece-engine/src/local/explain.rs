@@ -1,4 +1,5 @@
-//! Says what the pieces of a stored run have used, and what has changed since. Needs neither its command nor its lock.
+//! Lists the files that the pieces of a stored run have used, and their changes since. Needs neither the run's command
+//! nor its lock.
 
 use std::{
     collections::HashSet,
@@ -58,7 +59,7 @@ pub struct ExplainedPath {
     pub usage: PathUse,
     /// The path, or the name of a program or a variable.
     pub path: RawText,
-    /// What has happened to it since.
+    /// Changes to the path since the piece ran.
     pub changes: Vec<String>,
 }
 

@@ -37,7 +37,7 @@ impl<'f> StartFiles<'f> {
         self.relies_on_names.load(Ordering::Relaxed)
     }
 
-    /// Returns remarks about what is not followed, and about changes during this start.
+    /// Returns notes about paths that are not followed, and about changes during this start.
     pub fn list_notes(&self) -> Vec<String> {
         let named = if self.has_unobserved() { self.named.list_notes() } else { vec![] };
         [self.observed.list_notes(), named].concat()

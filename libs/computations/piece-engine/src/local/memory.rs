@@ -28,7 +28,7 @@ pub(super) struct Memory {
     pub last_start: StartSettings,
 }
 
-/// What is needed to check the results of a start without its command line.
+/// Data for checking the results of a start without its command line.
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default)]
 pub(super) struct StartSettings {

@@ -347,7 +347,7 @@ impl LocalRun {
         Ok(())
     }
 
-    /// Notes what has happened to the files while the pieces ran.
+    /// Records how the files changed while the pieces ran.
     fn note_changes(&self, pool: &Pool<'_>, data: &LocalData) -> Result<()> {
         let notes = pool.files.named.settle_folders(&mut pool.memory.lock().shared, data, pool.start)?;
         pool.add_notes(notes.into_iter().filter(|_| pool.files.has_unobserved()));

@@ -33,7 +33,7 @@ const DEPTH_PER_THREAD: u16 = 32;
 /// A state that never changes, because no file has this stamp. It replaces one that `--keep-results` has passed over.
 const NOTHING: PathState = PathState::Replaced(0);
 
-/// What has happened to a path.
+/// Result of comparing a path with its recorded state.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(super) enum Finding {
     Change(Cause),
@@ -88,7 +88,7 @@ fn change(kind: CauseKind, path: &RawText) -> Finding {
 }
 
 impl ObservedFiles {
-    /// Adds what has happened to a path. Returns its state of now, if a record that still counts should have that.
+    /// Adds the findings for a path. Returns its current state if a reused record must be updated to that state.
     pub(super) fn examine(&self, path: &ObservedPath, findings: &mut Vec<Finding>) -> Option<PathState> {
         self.examine_as(Viewer::OWN, path, findings)
     }
@@ -257,7 +257,7 @@ impl ObservedFiles {
         let writes = self.writes.lock();
         let has_other_content = is_file && matches!(state, PathState::Read(_) | PathState::Inspected(_));
         let is_excused = match writes.find_log(path) {
-            // A piece that has only read a log depends on what anybody else writes there.
+            // A piece that has only read a log depends on the lines that others add to it.
             Some(Some(left)) if is_file && !state.is_write() => {
                 read(Some(left), MAX_COMPARED_BYTES).map(Fingerprint::identify) == Some(left.identify())
             }

@@ -1,4 +1,4 @@
-//! Decides what each path of a trace is for its piece: an input, an output, a log or nothing.
+//! Classifies each path in the trace of a piece as an input, an output, a log or irrelevant.
 
 mod carriers;
 mod found;
@@ -47,7 +47,7 @@ const MAX_SURVEYED_FILES: usize = 1_000;
 pub(super) enum TraceOwner {
     /// Processes that have ended.
     Command,
-    /// A resident process before its first piece. What it writes belongs to no piece.
+    /// A resident process before its first piece. Its writes belong to no piece.
     Opening,
     /// A resident process during a piece.
     Resident,

@@ -1,4 +1,4 @@
-//! Knows which files the pieces write and which they read: what is a log, and what has changed between two pieces.
+//! Tracks which files the pieces write and read, to recognize logs and changes between two pieces.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -213,7 +213,7 @@ impl Writes {
         memory.logs.retain(|path, state| {
             let Some(users) = users.get(&identify(path)) else { return true };
             if users.is_written && users.has_reused_reader {
-                // What they have read is gone for good, so the state of the pieces must not excuse them.
+                // The content that they read is gone, so the state of the pieces must not excuse them.
                 *state = Some(Fingerprint::default());
             } else if users.is_written || state.is_none() {
                 *state = Some(read(path.as_path()).unwrap_or_default());

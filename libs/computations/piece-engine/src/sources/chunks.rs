@@ -29,7 +29,7 @@ const MAX_RECORD_BYTES: usize = 64 << 20;
 const BLOCK_BYTES: usize = 256 << 10;
 /// Number of line ends at which a jump is tried. After that, each quote is looked at.
 const MAX_SKIP_ATTEMPTS: usize = 16;
-/// Beginnings of files that have no lines to cut at, and what they are.
+/// First bytes and descriptions of formats that cannot be cut into lines.
 const OTHER_FORMATS: [(&[u8], &str); 10] = [
     (b"\x1f\x8b", "compressed with gzip"),
     (b"\x28\xb5\x2f\xfd", "compressed with zstd"),

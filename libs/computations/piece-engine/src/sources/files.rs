@@ -202,7 +202,7 @@ impl FileSearch<'_> {
             has_skipped.set(has_skipped.get() || is_skipped);
             is_skipped
         };
-        // `**` also matches what is in a folder that it has matched.
+        // `**` also matches the contents of a folder that it has matched.
         let mut folders: HashSet<PathBuf> = HashSet::new();
         visit_matches(pattern.as_os_str().as_bytes(), &is_skipped, &mut |matched| {
             let (PatternMatch::Found(path) | PatternMatch::LeftOut(path) | PatternMatch::Missing(path)) = &matched;

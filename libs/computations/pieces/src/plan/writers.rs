@@ -25,7 +25,7 @@ impl Rounds {
     }
 }
 
-/// What has happened to the paths of one word of the command during this start.
+/// Activity on the paths of one word of the command during this start.
 #[derive(Default)]
 struct WordActivity {
     pieces: u32,
@@ -42,7 +42,7 @@ impl WordActivity {
     }
 }
 
-/// What has happened to a path that was written during some piece.
+/// Activity on a path that was written during some piece.
 #[derive(Default)]
 struct PathActivity {
     /// Part of the id of the first such piece.

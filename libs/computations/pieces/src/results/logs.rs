@@ -67,7 +67,7 @@ pub fn find_piece(data: &dyn RunData, wanted: &str) -> Result<LoggedStep> {
     })
 }
 
-/// Returns the end of the log of a step: from its record, or else what it has printed while it ran.
+/// Returns the end of the log of a step: from its record, or else from its live output.
 pub fn read_tail(data: &dyn RunData, step: &LoggedStep) -> Result<PieceTail> {
     let index = if let LoggedStep::Piece(state) = step { state.listed.index } else { 0 };
     let Some(record) = step.record() else {

@@ -173,7 +173,7 @@ struct Collector<'e> {
     names: Names,
     environment: Environment<'e>,
     scope: Scope,
-    /// The placeholders `{out}` and `{results}`. What is below them is Marea's.
+    /// The placeholders `{out}` and `{results}`. Paths below them belong to Marea.
     own_folders: Vec<Atom>,
     nesting: u32,
 }

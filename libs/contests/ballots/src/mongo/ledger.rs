@@ -132,7 +132,7 @@ pub(super) fn write_entries<'a>(
 }
 
 /// Registers contests, slots and producers before their first entry is written, because sums over a contest include
-/// only what is registered.
+/// only registered ones.
 async fn register_sources(store: &Store, memory: &DatabaseMemory, entries: &[LedgerEntry]) -> Result<(), Error> {
     register_producers(store, memory, entries).await?;
     let mut unknown: BTreeMap<&str, Vec<u16>> = BTreeMap::new();

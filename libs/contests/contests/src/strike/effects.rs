@@ -36,7 +36,7 @@ const RULINGS_PER_MILLISECOND: i64 = 1_024;
 /// A ruling in a batch.
 #[derive(Debug, Clone, Copy)]
 pub struct BatchRuling<'b> {
-    /// What it does.
+    /// Effect on the ballots.
     pub ruling: Ruling,
     /// Which ballots it concerns, of those that were accepted before it.
     pub target: StrikeTarget<'b>,

@@ -1,4 +1,4 @@
-//! What an assessment knows about pods, and what it demands of them.
+//! The pods that an assessment sees, and the requirements that they must meet.
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;

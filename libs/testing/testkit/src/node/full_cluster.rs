@@ -147,7 +147,7 @@ fn describe_dns() -> [Value; 4] {
     let ports = ["UDP", "TCP"].map(|name| json!({"name": name.to_lowercase(), "protocol": name, "port": 53}));
     let container = json!({
         "name": "dns", "image": DNS_IMAGE, "args": ["-conf", "/settings/Corefile"],
-        // Without a request, it gets no CPU for seconds while other pods start.
+        // A pod without a request has the lowest share of the CPU, and all other pods depend on this one.
         "resources": {"requests": {"cpu": "20m"}},
         "securityContext": {"runAsUser": 0}, "volumeMounts": [{"name": "settings", "mountPath": "/settings"}],
     });

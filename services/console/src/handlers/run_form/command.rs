@@ -159,7 +159,7 @@ fn keep_other_fields(form: CommandRun, last: CommandRun, has_files: bool) -> Com
         run.chunk_group = None;
         run.heading = false;
     }
-    // An unchanged command stays what it was, or all pieces would run again.
+    // An unchanged command keeps its stored form, or all pieces would run again.
     if form.shell != Some(last_command) {
         run.shell = form.shell;
         run.command = vec![];

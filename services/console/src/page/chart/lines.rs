@@ -112,7 +112,7 @@ impl LineChart<'_> {
         render_area(if axis.has_long_labels() { "plot wide" } else { "plot" }, self.summary, &content)
     }
 
-    /// Renders the name of each line beside a piece of it.
+    /// Renders the name of each line next to a sample of it.
     pub fn render_legend(&self) -> Markup {
         html! {
             ul.legend role="list" {

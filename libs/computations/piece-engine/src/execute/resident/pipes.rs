@@ -65,7 +65,7 @@ pub(super) struct Pipes {
     pub child: Child,
     pub pid: Pid,
     pub input: Option<ChildStdin>,
-    /// What it has printed since its last answer.
+    /// Output since the last answer.
     pub stdout: Vec<u8>,
     pub stderr: ErrorLog,
     /// Requests that the pipe has not taken yet.

@@ -17,7 +17,7 @@ use crate::observe::{
     modules::list_modules,
 };
 
-/// What has happened to a listed folder.
+/// Result of comparing a listed folder with its recorded state.
 #[derive(Clone)]
 pub(in crate::observe) struct FolderVerdict {
     findings: Vec<Finding>,

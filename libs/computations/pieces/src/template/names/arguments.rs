@@ -1,4 +1,4 @@
-//! Guesses what each word of a command is, from the programs among them.
+//! Guesses the role of each word of a command from the programs that the command starts.
 
 use std::path::Path;
 

@@ -271,7 +271,8 @@ impl AppliedVersion {
     /// caused the new version. The time alone is not enough, because it has whole seconds.
     pub(crate) fn was_overwritten(&self, live: &Value, manager: &str) -> bool {
         let now = Self::from_live(live, manager);
-        if now.uid != self.uid || now.version == self.version {
+        // A deletion raises the generation, and no manager records that.
+        if now.uid != self.uid || now.version == self.version || view::is_terminating(live) {
             return false;
         }
         now.time != self.time || is_only_writer(live, manager)

@@ -207,6 +207,9 @@ fn a_stale_write_under_our_manager_is_distinguished_from_writes_of_others() {
     assert!(!before.was_overwritten(&written("6", 3, "t1", &scale), "us"), "an autoscaler changed the generation");
     assert!(before.was_overwritten(&written("6", 3, "t2", &scale), "us"), "our manager wrote in another second");
     assert!(before.was_overwritten(&written("6", 3, "t1", &status), "us"), "no other manager can have caused it");
+    let mut deleted = written("6", 3, "t1", &status);
+    deleted["metadata"]["deletionTimestamp"] = "2030-01-01T00:00:00Z".into();
+    assert!(!before.was_overwritten(&deleted, "us"), "a deletion changed the generation");
     let plain = read_version(&written("5", 0, "t1", &[]));
     assert!(plain.was_overwritten(&written("6", 0, "t1", &[]), "us"));
     assert!(!plain.was_overwritten(&written("6", 0, "t1", &status), "us"), "a status changes the resourceVersion");

@@ -193,7 +193,8 @@ impl StepHandler {
             let session =
                 session.finding_edits().with_rules(WriteRules { keep_claim_sizes: true, ..WriteRules::default() });
             let mut observation = session.check(rendered).await?;
-            if has_stale_write(&observation) {
+            let needs_repair = has_stale_write(&observation);
+            if needs_repair {
                 let context = &self.context;
                 let servers = &self.servers;
                 let history = &history;
@@ -204,6 +205,10 @@ impl StepHandler {
                     Err(StepError::Failed(_)) => {}
                     applied => observation = applied?.observation,
                 }
+            }
+            // A repair or a stale writer may have created the workers of a complete computation again.
+            if needs_repair || prune_mode == PruneMode::Prune {
+                Box::pin(session.dismiss_runners(rendered)).await?;
             }
             save_log_excerpts(&self.context.records, &session, command, &observation).await;
             if prune_mode == PruneMode::Prune {

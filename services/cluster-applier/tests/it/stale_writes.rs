@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use serde_json::Value;
-use task_model::{Options, State};
+use serde_json::{Value, json};
+use task_model::{Options, State, annotations::COMPUTATION};
 
-use crate::world::{SOON, World, config_map};
+use crate::world::{SOON, World, config_map, deployment, job};
 
 const A: &str = "/api/v1/namespaces/default/configmaps/a";
 const B: &str = "/api/v1/namespaces/default/configmaps/b";
@@ -38,6 +38,34 @@ async fn writes_of_a_paused_process_after_done_are_repaired() {
         if a == "2" && b.is_none() { Ok(()) } else { Err(format!("{a} {b:?}")) }
     };
     testkit::until("the repair", SOON, repaired).await.unwrap();
+}
+
+#[tokio::test]
+async fn the_workers_of_a_complete_run_stay_deleted_after_a_repair() {
+    const WORKERS: &str = "/apis/apps/v1/namespaces/default/deployments/workers";
+    let world = World::start().await;
+    let mut workers = deployment("workers", "");
+    workers["metadata"]["annotations"] = json!({COMPUTATION: "command"});
+    world.submit_revision(1, Options::default(), &[config_map("a", "1")]).await;
+    world.wait_for_state(1, State::Done).await;
+    // Another process may still be writing, so a last check follows.
+    let paused = world.context.states.acquire_lease(&world.key, "paused", Duration::from_secs(1)).await.unwrap();
+    assert!(paused.is_some());
+    world.submit_revision(2, Options::default(), &[config_map("a", "2"), job("run", "1s"), workers]).await;
+    world.wait_for_state(2, State::Done).await;
+    world.write_stale(A, &config_map("a", "1")).await;
+    let is_repaired = || async {
+        let value = world.get(A).await.unwrap()["data"]["key"].clone();
+        if value == "2" { Ok(()) } else { Err(value.to_string()) }
+    };
+    testkit::until("the repair", SOON, is_repaired).await.unwrap();
+    let is_free = || async {
+        let lease = world.context.states.acquire_lease(&world.key, "test", SOON).await.unwrap();
+        lease.map(drop).ok_or_else(|| "the lease is held".to_owned())
+    };
+    testkit::until("the end of the repair", SOON, is_free).await.unwrap();
+    let workers = world.get(WORKERS).await;
+    assert!(workers.iter().all(|live| live["metadata"]["deletionTimestamp"].is_string()), "{workers:?}");
 }
 
 #[tokio::test]

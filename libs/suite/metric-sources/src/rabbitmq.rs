@@ -134,7 +134,7 @@ impl RabbitMq {
             return Ok(list.queues.clone());
         }
         let url = self.http.build_url(&["api", "queues", vhost], queues::parameters(with_rates));
-        let queues: Arc<[Queue]> = self.http.get(url).await?.json::<Vec<Queue>>()?.into();
+        let queues: Arc<[Queue]> = queues::parse_list(&self.http.get(url).await?)?.into();
         lists.insert(key, QueueList { read_at: Instant::now(), queues: queues.clone() });
         Ok(queues)
     }

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::Value;
 
-use crate::SourceError;
+use crate::{SourceError, http_source::HttpAnswer};
 
 /// Accepted values of `measure`.
 pub(super) const MEASURES: &[&str] =
@@ -46,6 +46,11 @@ pub(super) fn parameters(with_rates: bool) -> &'static [(&'static str, &'static 
         ("enable_queue_totals", "true"),
         ("columns", "name,type,messages_ready,messages_unacknowledged"),
     ]
+}
+
+/// Parses a list of queues. RabbitMQ 4.1 repeats the key `type` of a quorum queue, which only a [`Value`] accepts.
+pub(super) fn parse_list(answer: &HttpAnswer) -> Result<Vec<Queue>, SourceError> {
+    serde_json::from_value(answer.json()?).map_err(|error| SourceError::UnexpectedAnswer(error.to_string()))
 }
 
 impl Queue {

@@ -13,8 +13,9 @@ use super::{find_error, find_reason, measure, mock::Mock, open, query};
 const VHOST: &str = "autoscaler-sources";
 
 /// Declares a queue with messages.
-async fn declare_queue(management: &str, name: &str, messages: usize) {
-    let queue = http().put(format!("{management}/api/queues/{VHOST}/{name}")).json(&json!({"durable": true}));
+async fn declare_queue(management: &str, name: &str, queue_type: &str, messages: usize) {
+    let settings = json!({"durable": true, "arguments": {"x-queue-type": queue_type}});
+    let queue = http().put(format!("{management}/api/queues/{VHOST}/{name}")).json(&settings);
     queue.send().await.unwrap().error_for_status().unwrap();
     let message = json!({"properties": {}, "routing_key": name, "payload": "x", "payload_encoding": "string"});
     for _ in 0..messages {
@@ -29,12 +30,10 @@ async fn messages_of_one_or_several_queues_are_added_up() {
     let Some(broker) = RabbitMq::shared().await else { return };
     broker.create_vhost(VHOST).await;
     let management = broker.management(0);
-    for (name, messages) in [("votes.0", 3), ("votes.1", 2), ("empty", 0)] {
-        declare_queue(management, name, messages).await;
-    }
-    let stream = json!({"durable": true, "arguments": {"x-queue-type": "stream"}});
-    let declared = http().put(format!("{management}/api/queues/{VHOST}/votes.log")).json(&stream).send().await;
-    declared.unwrap().error_for_status().unwrap();
+    declare_queue(management, "votes.0", "quorum", 3).await;
+    declare_queue(management, "votes.1", "classic", 2).await;
+    declare_queue(management, "empty", "classic", 0).await;
+    declare_queue(management, "votes.log", "stream", 0).await;
     let folder = Folder::new("password");
     let mut url = url::Url::parse(management).unwrap();
     let password = folder.write("password", url.password().unwrap());

@@ -26,11 +26,7 @@ async fn hand_over_first_step(
     request: impl AsyncFnOnce(&World),
     stop: CancellationToken,
 ) -> JoinHandle<()> {
-    let acquire = || async {
-        let lease = world.context.states.acquire_lease(&world.key, "another", Duration::from_secs(300)).await.unwrap();
-        lease.ok_or("a replica holds it")
-    };
-    let lease = testkit::until("the lease", SOON, acquire).await.unwrap();
+    let lease = world.take_lease(Duration::from_secs(300)).await;
     request(&*world).await;
     wait_for_checks(world, revision, published_checks(world, revision).len() + 1).await;
     world.bus.newest_consumer.lock().cancel();

@@ -205,11 +205,7 @@ async fn a_change_of_health_during_another_lease_is_reported_afterwards() {
     let world = World::start().await;
     world.submit_revision(1, Options::default(), &[deployment("web", "")]).await;
     world.wait_for_state(1, State::Done).await;
-    let held = || async {
-        let lease = world.context.states.acquire_lease(&world.key, "another", Duration::from_secs(3)).await.unwrap();
-        lease.ok_or("another holds it")
-    };
-    testkit::until("the lease", SOON, held).await.unwrap();
+    world.take_lease(Duration::from_secs(3)).await;
     world.patch(DEPLOYMENT, &broken_patch()).await;
     world.wait_for_status(|s| s.health == Health::Degraded).await;
 }

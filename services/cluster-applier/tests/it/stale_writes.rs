@@ -59,11 +59,8 @@ async fn the_workers_of_a_complete_run_stay_deleted_after_a_repair() {
         if value == "2" { Ok(()) } else { Err(value.to_string()) }
     };
     testkit::until("the repair", SOON, is_repaired).await.unwrap();
-    let is_free = || async {
-        let lease = world.context.states.acquire_lease(&world.key, "test", SOON).await.unwrap();
-        lease.map(drop).ok_or_else(|| "the lease is held".to_owned())
-    };
-    testkit::until("the end of the repair", SOON, is_free).await.unwrap();
+    // The repair holds the lease until it has ended.
+    world.take_lease(SOON).await;
     let workers = world.get(WORKERS).await;
     assert!(workers.iter().all(|live| live["metadata"]["deletionTimestamp"].is_string()), "{workers:?}");
 }

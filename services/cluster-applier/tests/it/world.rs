@@ -24,7 +24,7 @@ use task_model::{
     TaskStatus, Tenant, fact::CommandKind, record::RenderedObject,
 };
 use task_services::TaskServers;
-use task_states::embedded::EmbeddedStateStore;
+use task_states::{Lease, embedded::EmbeddedStateStore};
 use testkit_bus::RecordingBus;
 use tokio::task::JoinHandle;
 use tokio_util::sync::{CancellationToken, DropGuard};
@@ -288,6 +288,15 @@ impl World {
     pub async fn patch(&self, path: &str, patch: &Value) {
         let request = http::Request::patch(path).header("content-type", "application/merge-patch+json");
         let _: Value = self.client.request(request.body(patch.to_string().into_bytes()).unwrap()).await.unwrap();
+    }
+
+    /// Waits until the lease of the task is free, and takes it for this time, as another process would.
+    pub async fn take_lease(&self, time: Duration) -> Lease {
+        let acquire = || async {
+            let lease = self.context.states.acquire_lease(&self.key, "another", time).await.unwrap();
+            lease.ok_or("a replica holds it")
+        };
+        testkit::until("the lease", SOON, acquire).await.unwrap()
     }
 
     /// Waits until no message of cluster-applier is queued or in progress.

@@ -85,15 +85,26 @@ impl Redis {
     /// the repair of others.
     pub async fn repair_users(&self) -> Result<(), Error> {
         let nodes = self.admin.list_nodes().await?;
-        let listed = join_all(nodes.iter().map(users::list_users)).await;
-        // Read after the lists, so that a user that was just created is not taken for an unknown one.
         let register = Register::new(&self.admin, &nodes);
-        let mut entries = register.read().await?;
-        register.restore_lost(&mut entries, &listed).await?;
-        let entries = &entries;
-        let repairs = nodes.iter().zip(listed);
-        let repairs = repairs.map(|(node, listed)| async move { repair_node(node, &listed?, entries).await });
-        join_all(repairs).await.into_iter().collect()
+        loop {
+            let listed = join_all(nodes.iter().map(users::list_users)).await;
+            // Read after the lists, so that a user that was just created is not taken for an unknown one.
+            let mut entries = register.read().await?;
+            register.restore_lost(&mut entries, &listed).await?;
+            let entries = &entries;
+            let repairs = nodes.iter().zip(listed);
+            let repairs = repairs.map(|(node, listed)| async move { repair_node(node, &listed?, entries).await });
+            let repairs = join_all(repairs).await;
+            // The repair may have undone a creation or removal that ran meanwhile. Both write the register first.
+            let repaired: Vec<&TaskId> = repairs.iter().flatten().flatten().collect();
+            if !repaired.is_empty() {
+                let current = register.read().await?;
+                if repaired.iter().any(|task| current.get(task) != entries.get(task)) {
+                    continue;
+                }
+            }
+            return repairs.into_iter().try_for_each(|repair| repair.map(drop));
+        }
     }
 
     /// Fails if one of the servers is part of `state_incarnation`. Logs once if everybody can log in.
@@ -138,23 +149,25 @@ async fn create_user(node: &ClusterNode, task: TaskId, hash: &str) -> Result<(),
     users::set_user(node, task, hash, &rules).await
 }
 
-/// Changes the `listed` users of a node to those of the register.
+/// Changes the `listed` users of a node to those of the register. Returns the tasks whose users it changed.
 async fn repair_node(
     node: &ClusterNode,
     listed: &UserList,
     entries: &BTreeMap<TaskId, UserEntry>,
-) -> Result<(), Error> {
+) -> Result<Vec<TaskId>, Error> {
     let rules = CommandRules::read(node).await?;
     let fingerprint = rules.fingerprint();
     let is_current = |user: &ListedUser, hash: &str| user.hash == hash && user.fingerprint == fingerprint;
+    let mut repaired = Vec::new();
     for (task, entry) in entries {
         match entry {
             UserEntry::Active(hash) if !listed.get(task).is_some_and(|user| is_current(user, hash)) => {
                 users::set_user(node, *task, hash, &rules).await?;
             }
             UserEntry::Deleted(_) if listed.contains_key(task) => users::delete_user(node, *task).await?,
-            _ => {}
+            _ => continue,
         }
+        repaired.push(*task);
     }
-    Ok(())
+    Ok(repaired)
 }

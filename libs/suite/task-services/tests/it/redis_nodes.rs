@@ -1,4 +1,5 @@
-//! Nodes that replicate, return or are replaced.
+//! Nodes that replicate, return or are replaced. A repair changes the users of all tasks, so each test has its own
+//! cluster.
 
 use std::time::Duration;
 
@@ -44,21 +45,21 @@ async fn replicas_and_later_nodes_have_the_user() {
 #[tokio::test]
 #[ignore = "servers"]
 async fn a_node_that_returns_with_the_user_of_a_removed_task_loses_it() {
-    let Some(cluster) = RedisCluster::shared().await else { return };
-    let services = redis_services(cluster);
+    let Some(cluster) = RedisCluster::start().await else { return };
+    let services = redis_services(&cluster);
     let task = Task::create(&services, TaskServer::Redis).await;
     services.remove(task.id).await.unwrap();
     let hash = format!("#{}", "0".repeat(64));
     cluster.ask(REPLICA, &["ACL", "SETUSER", task.get("REDIS_USERNAME"), "on", &hash]).await.unwrap();
     services.repair_redis_users().await.unwrap();
-    assert_eq!(has_user(cluster, REPLICA, &task).await, Ok(false));
+    assert_eq!(has_user(&cluster, REPLICA, &task).await, Ok(false));
 }
 
 #[tokio::test]
 #[ignore = "servers"]
 async fn a_node_that_returns_after_the_deletion_was_forgotten_loses_the_user_too() {
-    let Some(cluster) = RedisCluster::shared().await else { return };
-    let services = redis_services(cluster);
+    let Some(cluster) = RedisCluster::start().await else { return };
+    let services = redis_services(&cluster);
     let task = Task::create(&services, TaskServer::Redis).await;
     services.remove(task.id).await.unwrap();
     let master = cluster.master_of("marea-task-users").await.unwrap();
@@ -68,7 +69,7 @@ async fn a_node_that_returns_after_the_deletion_was_forgotten_loses_the_user_too
     cluster.ask(REPLICA, &["ACL", "SETUSER", task.get("REDIS_USERNAME"), "on", &hash]).await.unwrap();
     services.repair_redis_users().await.unwrap();
     for node in 0..6 {
-        assert_eq!(has_user(cluster, node, &task).await, Ok(false), "node {node}");
+        assert_eq!(has_user(&cluster, node, &task).await, Ok(false), "node {node}");
     }
 }
 
@@ -84,5 +85,23 @@ async fn users_survive_the_loss_of_the_register() {
     services.repair_redis_users().await.unwrap();
     for node in 0..6 {
         assert_eq!(has_user(&cluster, node, &task).await, Ok(true), "node {node}");
+    }
+}
+
+#[tokio::test]
+#[ignore = "servers"]
+async fn a_repair_does_not_bring_back_a_user_that_is_removed_meanwhile() {
+    let Some(cluster) = RedisCluster::start().await else { return };
+    let services = redis_services(&cluster);
+    for round in 0..40 {
+        let task = Task::create(&services, TaskServer::Redis).await;
+        cluster.ask(REPLICA, &["ACL", "DELUSER", task.get("REDIS_USERNAME")]).await.unwrap();
+        // In each round, the removal begins at another point of the repair.
+        let removal = async {
+            tokio::time::sleep(Duration::from_millis(round / 2)).await;
+            services.remove(task.id).await
+        };
+        tokio::try_join!(services.repair_redis_users(), removal).unwrap();
+        assert_eq!(has_user(&cluster, REPLICA, &task).await, Ok(false), "round {round}");
     }
 }

@@ -82,7 +82,8 @@ impl Helper {
     }
 }
 
-/// The file in memory to which the tracer appends. Its position tells the tracer how much has been read.
+/// Reads the file in memory to which the tracer appends events. Both share the file's offset, so the tracer sees how
+/// far the reader has come.
 struct EventReader {
     file: File,
     /// The beginning of an event that was not complete.

@@ -11,7 +11,7 @@ pub enum Error {
     /// The user's input is wrong.
     #[error("{message}")]
     Invalid {
-        /// What is wrong.
+        /// Description of the mistake.
         message: String,
         /// What to do; may be empty.
         hint: String,

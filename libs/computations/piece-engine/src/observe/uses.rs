@@ -84,7 +84,7 @@ pub(super) struct UseReader<'r, 'f> {
 struct Neighbors<'t> {
     /// Folders with anything in them that the piece has found or written.
     parents: HashSet<&'t [u8]>,
-    /// Folders above the working folder, or beside it, that were named from there.
+    /// Folders that the piece has reached by a relative path, such as `../data`. Paths in them count as relative, too.
     relative_folders: Vec<&'t Path>,
     created_folders: HashSet<&'t Path>,
     /// The sources of Python that the piece has opened.

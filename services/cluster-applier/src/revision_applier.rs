@@ -156,3 +156,8 @@ impl RevisionApplier<'_> {
 fn list_annotations<'r>(rendered: &'r Rendered, key: &'static str) -> impl Iterator<Item = &'r str> {
     rendered.objects.iter().filter_map(move |object| object.manifest["metadata"]["annotations"][key].as_str())
 }
+
+/// Logs that the workers of a complete computation could not be deleted. The next check of the task tries again.
+pub(crate) fn warn_of_remaining_workers(task: TaskId, error: &StepError) {
+    tracing::warn!(task.id = %task, ?error, "could not delete the workers of a complete computation");
+}

@@ -109,7 +109,9 @@ async fn delete_workers(
                 cluster.patch_live(pod, "stop", &hand_over(keeper)).await?;
             }
         }
-        cluster.delete_live(desired.kind, live).await?;
+        if !view::is_terminating(live) {
+            cluster.delete_live(desired.kind, live).await?;
+        }
     }
     Ok(())
 }

@@ -268,7 +268,8 @@ impl AppliedVersion {
     }
 
     /// Returns true if the manager wrote again: the time of its last change differs, or no other manager can have
-    /// caused the new version. The time alone is not enough, because it has whole seconds.
+    /// caused the new version. The time alone is not enough, because it has whole seconds. An object that is being
+    /// deleted never counts.
     pub(crate) fn was_overwritten(&self, live: &Value, manager: &str) -> bool {
         let now = Self::from_live(live, manager);
         // A deletion raises the generation, and no manager records that.

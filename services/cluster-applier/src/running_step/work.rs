@@ -17,6 +17,7 @@ use super::{RunningStep, WorkError, delete::continue_deletion, supervise::superv
 use crate::{
     lifecycle::{Check, Event, Failure, Observed, Phase, Reaction},
     log_excerpts::save_log_excerpts,
+    revision_applier::warn_of_remaining_workers,
     unpruned::read_unpruned,
 };
 
@@ -216,9 +217,6 @@ impl RunningStep<'_> {
             observation.warnings.extend(Box::pin(self.session.find_missing_references(self.rendered, &earlier)).await?);
             observation.warnings.extend(self.trial.iter().flat_map(Trial::list_warnings));
             observation.warnings.extend(self.step.warnings.clone());
-            if let Err(error) = Box::pin(self.session.dismiss_runners(self.rendered)).await {
-                tracing::warn!(task.id = %self.command.task, ?error, "could not delete the workers of a complete computation");
-            }
         }
         Ok(event)
     }
@@ -257,7 +255,8 @@ impl RunningStep<'_> {
         Ok(self.prune_to(&live, &unpruned, &options, observation).await?)
     }
 
-    /// Prunes, and sets the replicas of workloads whose autoscaler has just been pruned.
+    /// Prunes, sets the replicas of workloads whose autoscaler has just been pruned, and deletes the workers of a
+    /// complete computation.
     async fn prune_to(
         &mut self,
         rendered: &Rendered,
@@ -266,13 +265,19 @@ impl RunningStep<'_> {
         observation: &Observation,
     ) -> Result<Event, StepError> {
         let pruned = self.session.prune(rendered, earlier, options, observation).await?;
-        if !apply_engine::drops_autoscaler(rendered, earlier) {
-            return Ok(Event::Pruned(pruned, observation.clone()));
+        let mut observation = observation.clone();
+        if apply_engine::drops_autoscaler(rendered, earlier) {
+            let applied = self.applier().apply_with_servers(rendered, earlier).await?;
+            // Replaces the warning that an autoscaler controls the replicas.
+            observation = self.keep_warnings(applied).observation;
+            if observation.verdict != Verdict::Healthy {
+                return Ok(Event::Unsettled);
+            }
         }
-        let applied = self.applier().apply_with_servers(rendered, earlier).await?;
-        // Replaces the warning that an autoscaler controls the replicas.
-        let observation = self.keep_warnings(applied).observation;
-        Ok(if observation.verdict == Verdict::Healthy { Event::Pruned(pruned, observation) } else { Event::Unsettled })
+        if let Err(error) = Box::pin(self.session.dismiss_runners(rendered)).await {
+            warn_of_remaining_workers(self.command.task, &error);
+        }
+        Ok(Event::Pruned(pruned, observation))
     }
 
     /// Applies a revision. If it is not ready, also reads its pods, which may say why.

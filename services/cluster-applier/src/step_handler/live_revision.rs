@@ -15,7 +15,7 @@ use crate::{
     inventory::read_inventory,
     log_excerpts::save_log_excerpts,
     publish::publish_traced,
-    revision_applier::RevisionApplier,
+    revision_applier::{RevisionApplier, warn_of_remaining_workers},
     step_action::StepAction,
     task_servers::remove_from_servers,
     task_step::{TaskStep, hash_health},
@@ -193,8 +193,7 @@ impl StepHandler {
             let session =
                 session.finding_edits().with_rules(WriteRules { keep_claim_sizes: true, ..WriteRules::default() });
             let mut observation = session.check(rendered).await?;
-            let needs_repair = has_stale_write(&observation);
-            if needs_repair {
+            if has_stale_write(&observation) {
                 let context = &self.context;
                 let servers = &self.servers;
                 let history = &history;
@@ -206,9 +205,11 @@ impl StepHandler {
                     applied => observation = applied?.observation,
                 }
             }
-            // A repair or a stale writer may have created the workers of a complete computation again.
-            if needs_repair || prune_mode == PruneMode::Prune {
-                Box::pin(session.dismiss_runners(rendered)).await?;
+            // A stale writer, or a repair in this or an earlier check, may have created the workers of a complete
+            // computation again.
+            match Box::pin(session.dismiss_runners(rendered)).await {
+                Err(error @ StepError::Failed(_)) => warn_of_remaining_workers(key.id, &error),
+                dismissed => dismissed?,
             }
             save_log_excerpts(&self.context.records, &session, command, &observation).await;
             if prune_mode == PruneMode::Prune {

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use task_model::{Options, State, annotations::COMPUTATION};
+use task_model::{OnFailure, Options, State, annotations::COMPUTATION, record::Ending};
 
-use crate::world::{SOON, World, config_map, deployment, job};
+use crate::world::{SOON, World, config_map, deadline, deployment, job};
 
 const A: &str = "/api/v1/namespaces/default/configmaps/a";
 const B: &str = "/api/v1/namespaces/default/configmaps/b";
@@ -17,6 +17,17 @@ fn count_last_checks(world: &World) -> usize {
     checks.filter(|m| m.decode_data::<Value>().unwrap()["stage"]["stage"] == "settle").count()
 }
 
+fn workers() -> Value {
+    let mut workers = deployment("workers", "");
+    workers["metadata"]["annotations"] = json!({COMPUTATION: "command"});
+    workers
+}
+
+async fn assert_workers_are_deleted(world: &World) {
+    let workers = world.get("/apis/apps/v1/namespaces/default/deployments/workers").await;
+    assert!(workers.iter().all(|live| live["metadata"]["deletionTimestamp"].is_string()), "{workers:?}");
+}
+
 #[tokio::test]
 async fn writes_of_a_paused_process_after_done_are_repaired() {
     let world = World::start().await;
@@ -26,8 +37,7 @@ async fn writes_of_a_paused_process_after_done_are_repaired() {
     assert_eq!(count_last_checks(&world), 0, "no other process had the lease");
     let parent = format!("/api/v1/namespaces/default/configmaps/marea-{}", world.key.id);
     assert!(world.get(&parent).await.unwrap()["data"].is_null(), "no revision can overwrite the first one");
-    let paused = world.context.states.acquire_lease(&world.key, "paused", Duration::from_secs(1)).await.unwrap();
-    assert!(paused.is_some());
+    world.take_lease(Duration::from_secs(1)).await;
     world.submit_revision(2, Options::default(), &[config_map("a", "2")]).await;
     world.wait_for_state(2, State::Done).await;
     // The paused process continues and applies revision 1.
@@ -42,16 +52,12 @@ async fn writes_of_a_paused_process_after_done_are_repaired() {
 
 #[tokio::test]
 async fn the_workers_of_a_complete_run_stay_deleted_after_a_repair() {
-    const WORKERS: &str = "/apis/apps/v1/namespaces/default/deployments/workers";
     let world = World::start().await;
-    let mut workers = deployment("workers", "");
-    workers["metadata"]["annotations"] = json!({COMPUTATION: "command"});
     world.submit_revision(1, Options::default(), &[config_map("a", "1")]).await;
     world.wait_for_state(1, State::Done).await;
     // Another process may still be writing, so a last check follows.
-    let paused = world.context.states.acquire_lease(&world.key, "paused", Duration::from_secs(1)).await.unwrap();
-    assert!(paused.is_some());
-    world.submit_revision(2, Options::default(), &[config_map("a", "2"), job("run", "1s"), workers]).await;
+    world.take_lease(Duration::from_secs(1)).await;
+    world.submit_revision(2, Options::default(), &[config_map("a", "2"), job("run", "1s"), workers()]).await;
     world.wait_for_state(2, State::Done).await;
     world.write_stale(A, &config_map("a", "1")).await;
     let is_repaired = || async {
@@ -61,8 +67,19 @@ async fn the_workers_of_a_complete_run_stay_deleted_after_a_repair() {
     testkit::until("the repair", SOON, is_repaired).await.unwrap();
     // The repair holds the lease until it has ended.
     world.take_lease(SOON).await;
-    let workers = world.get(WORKERS).await;
-    assert!(workers.iter().all(|live| live["metadata"]["deletionTimestamp"].is_string()), "{workers:?}");
+    assert_workers_are_deleted(&world).await;
+}
+
+#[tokio::test]
+async fn the_workers_of_a_complete_run_stay_deleted_after_a_revert_to_it() {
+    let world = World::start().await;
+    let run = [job("run", "1s"), workers()];
+    world.submit_revision(1, Options::default(), &run).await;
+    world.wait_for_state(1, State::Done).await;
+    let broken = [run[0].clone(), workers(), deployment("web", "ImagePullBackOff")];
+    world.submit_revision(2, Options { on_failure: OnFailure::Revert, ..deadline(2) }, &broken).await;
+    assert_eq!(world.wait_for_outcome(2).await.ending, Ending::Reverted);
+    assert_workers_are_deleted(&world).await;
 }
 
 #[tokio::test]
@@ -72,8 +89,7 @@ async fn a_delayed_last_check_deletes_nothing_of_a_later_revision() {
     world.submit_revision(1, Options::default(), &both).await;
     world.wait_for_state(1, State::Done).await;
     // Another process may still be writing, so a last check follows.
-    let paused = world.context.states.acquire_lease(&world.key, "paused", Duration::from_secs(1)).await.unwrap();
-    assert!(paused.is_some());
+    world.take_lease(Duration::from_secs(1)).await;
     world.submit_revision(2, Options::default(), &both[..1]).await;
     world.wait_for_state(2, State::Done).await;
     let (reached, open) = world.blobs.pause_next_read("000002/rendered");

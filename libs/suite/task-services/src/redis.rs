@@ -82,7 +82,7 @@ impl Redis {
     }
 
     /// Creates missing users, updates outdated ones and deletes those of deleted tasks. A node that fails does not stop
-    /// the repair of others.
+    /// the repair of others. Repeats if one of the repaired users was created or removed meanwhile.
     pub async fn repair_users(&self) -> Result<(), Error> {
         let nodes = self.admin.list_nodes().await?;
         let register = Register::new(&self.admin, &nodes);
@@ -93,17 +93,20 @@ impl Redis {
             register.restore_lost(&mut entries, &listed).await?;
             let entries = &entries;
             let repairs = nodes.iter().zip(listed);
-            let repairs = repairs.map(|(node, listed)| async move { repair_node(node, &listed?, entries).await });
-            let repairs = join_all(repairs).await;
+            let repairs = repairs.map(|(node, listed)| async move {
+                let mut repaired = Vec::new();
+                (repair_node(node, listed, entries, &mut repaired).await, repaired)
+            });
+            let (results, repaired): (Vec<_>, Vec<_>) = join_all(repairs).await.into_iter().unzip();
+            let repaired = repaired.concat();
             // The repair may have undone a creation or removal that ran meanwhile. Both write the register first.
-            let repaired: Vec<&TaskId> = repairs.iter().flatten().flatten().collect();
             if !repaired.is_empty() {
                 let current = register.read().await?;
                 if repaired.iter().any(|task| current.get(task) != entries.get(task)) {
                     continue;
                 }
             }
-            return repairs.into_iter().try_for_each(|repair| repair.map(drop));
+            return results.into_iter().collect();
         }
     }
 
@@ -149,25 +152,30 @@ async fn create_user(node: &ClusterNode, task: TaskId, hash: &str) -> Result<(),
     users::set_user(node, task, hash, &rules).await
 }
 
-/// Changes the `listed` users of a node to those of the register. Returns the tasks whose users it changed.
+/// Changes the `listed` users of a node to those of the register. Adds a task to `repaired` before it changes its user,
+/// because a command may take effect although its answer is lost.
 async fn repair_node(
     node: &ClusterNode,
-    listed: &UserList,
+    listed: Result<UserList, Error>,
     entries: &BTreeMap<TaskId, UserEntry>,
-) -> Result<Vec<TaskId>, Error> {
+    repaired: &mut Vec<TaskId>,
+) -> Result<(), Error> {
+    let listed = listed?;
     let rules = CommandRules::read(node).await?;
     let fingerprint = rules.fingerprint();
     let is_current = |user: &ListedUser, hash: &str| user.hash == hash && user.fingerprint == fingerprint;
-    let mut repaired = Vec::new();
     for (task, entry) in entries {
         match entry {
             UserEntry::Active(hash) if !listed.get(task).is_some_and(|user| is_current(user, hash)) => {
+                repaired.push(*task);
                 users::set_user(node, *task, hash, &rules).await?;
             }
-            UserEntry::Deleted(_) if listed.contains_key(task) => users::delete_user(node, *task).await?,
-            _ => continue,
+            UserEntry::Deleted(_) if listed.contains_key(task) => {
+                repaired.push(*task);
+                users::delete_user(node, *task).await?;
+            }
+            _ => {}
         }
-        repaired.push(*task);
     }
-    Ok(repaired)
+    Ok(())
 }

@@ -1,7 +1,7 @@
 //! Nodes that replicate, return or are replaced. A repair changes the users of all tasks, so each test has its own
 //! cluster.
 
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use task_model::TaskServer;
 use testkit::{RedisCluster, until};
@@ -93,12 +93,15 @@ async fn users_survive_the_loss_of_the_register() {
 async fn a_repair_does_not_bring_back_a_user_that_is_removed_meanwhile() {
     let Some(cluster) = RedisCluster::start().await else { return };
     let services = redis_services(&cluster);
+    let began = Instant::now();
+    services.repair_redis_users().await.unwrap();
+    let repair_time = began.elapsed();
     for round in 0..40 {
         let task = Task::create(&services, TaskServer::Redis).await;
         cluster.ask(REPLICA, &["ACL", "DELUSER", task.get("REDIS_USERNAME")]).await.unwrap();
         // In each round, the removal begins at another point of the repair.
         let removal = async {
-            tokio::time::sleep(Duration::from_millis(round / 2)).await;
+            tokio::time::sleep(repair_time * round / 40).await;
             services.remove(task.id).await
         };
         tokio::try_join!(services.repair_redis_users(), removal).unwrap();

@@ -38,6 +38,8 @@ const QUICK_SEEDS: Range<u64> = 0..40;
 const QUICK_TIME: Duration = Duration::from_secs(20);
 const LONG_SEEDS: Range<u64> = 0..20_000;
 const REPLAYED_HISTORIES: usize = 10;
+/// Real time after which a history counts as hanging. It needs seconds, even on a busy machine.
+const HISTORY_TIMEOUT: Duration = Duration::from_secs(300);
 /// Each attempt plays a history.
 const MAX_SHRINK_ATTEMPTS: u32 = 60;
 
@@ -50,7 +52,7 @@ fn create_runner(seed: u64) -> TestRunner {
 async fn simulate(script: &Script) -> Result<Trace, Violation> {
     let trace = play(script, Backend::simulated()).await?;
     if trace.crashes > 0 {
-        let calm = play(&script.without_crashes(), Backend::simulated()).await?;
+        let calm = play(&script.without_crashes(&trace.ended_early), Backend::simulated()).await?;
         trace.compare(&calm).map_err(|difference| Rule::CrashChangesNothing.broken(difference))?;
     }
     Ok(trace)
@@ -72,7 +74,10 @@ fn check_histories(seeds: Range<u64>, time: Duration) {
         while let Ok(seed) = next.fetch_update(Ordering::Relaxed, Ordering::Relaxed, take_seed) {
             let mut runner = create_runner(seed);
             let tree = script::generate().new_tree(&mut runner).unwrap();
-            let Err(Violation { rule, detail }) = runtime.block_on(simulate(&tree.current())) else { continue };
+            let script = tree.current();
+            let played = runtime.block_on(async { tokio::time::timeout(HISTORY_TIMEOUT, simulate(&script)).await });
+            let played = played.unwrap_or_else(|_| panic!("seed {seed} hangs:\n{script}"));
+            let Err(Violation { rule, detail }) = played else { continue };
             println!("seed {seed}: {rule:?}: {detail:.200}");
             let count = failures.lock().entry(rule).and_modify(|known| known.0 += 1).or_insert((1, String::new())).0;
             if count > 1 {
@@ -106,9 +111,11 @@ fn generated_histories_keep_the_rules() {
 }
 
 /// In the first, a new workload lost the copy of a Secret. In the second, a hook of a superseded trial was rewritten.
+/// In the third, a crash lets a revert end before the next command interrupts it. In the fourth, a crash is due at
+/// the approval of a canary.
 #[test]
 fn histories_that_only_the_long_run_has_found_keep_the_rules() {
-    for seed in [3638, 5481] {
+    for seed in [3638, 5481, 11202, 16964] {
         check_histories(seed..seed + 1, Duration::MAX);
     }
 }

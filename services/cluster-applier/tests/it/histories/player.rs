@@ -46,6 +46,9 @@ pub struct Trace {
     /// The ending of each command, and then the objects and the runs of Jobs.
     lines: Vec<String>,
     pub crashes: u32,
+    /// Steps without a trial that were to be interrupted, but ended first after a crash. The repeated delivery finds
+    /// the work of the crashed one done, so it gets further than a single delivery.
+    pub ended_early: Vec<usize>,
 }
 
 impl Trace {
@@ -109,13 +112,18 @@ pub async fn play(script: &Script, backend: Backend) -> Result<Trace, Violation>
 impl Player {
     async fn play_steps(&mut self, steps: &[Step]) -> Result<(), Violation> {
         self.prepare_cluster().await;
-        for step in steps {
+        for (index, step) in steps.iter().enumerate() {
             self.pass_time(PAUSE).await;
             self.stores.effects_left.store(0, Ordering::Relaxed);
             let continues = self.act(step.act).await?;
             if continues && self.is_in_progress() {
                 self.stores.effects_left.store(step.crash_after.unwrap_or_default(), Ordering::Relaxed);
+                let crashes_before = self.trace.crashes;
                 self.handle_messages(step.until).await?;
+                let has_ended_after_crash = self.trace.crashes > crashes_before && !self.is_in_progress();
+                if step.until.is_some() && has_ended_after_crash && self.read_trial_step().await.is_none() {
+                    self.trace.ended_early.push(index);
+                }
             }
             // No command follows a deletion.
             if self.sent.last().is_some_and(|last| last.manifests.is_empty()) {
@@ -296,6 +304,8 @@ impl Player {
 
     async fn approve(&self) {
         if self.read_trial_step().await == Some(TrialStep::Canary) {
+            // A crash at this effect is dropped, because it would stop the player itself.
+            let _ = self.stores.effects_left.compare_exchange(1, 0, Ordering::Relaxed, Ordering::Relaxed);
             self.context.records.put_note(&self.key, self.latest(), APPROVAL_NOTE, &"local").await.unwrap();
         }
     }

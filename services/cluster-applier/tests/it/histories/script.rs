@@ -98,8 +98,12 @@ pub fn generate() -> impl Strategy<Value = Script> {
 }
 
 impl Script {
-    pub fn without_crashes(&self) -> Self {
-        let steps = self.steps.iter().map(|step| Step { crash_after: None, ..*step }).collect();
+    /// Returns the same history without crashes, in which the steps `ended_early` are not interrupted.
+    pub fn without_crashes(&self, ended_early: &[usize]) -> Self {
+        let mut steps: Vec<_> = self.steps.iter().map(|step| Step { crash_after: None, ..*step }).collect();
+        for index in ended_early {
+            steps[*index].until = None;
+        }
         Self { application: self.application, steps }
     }
 

@@ -9,6 +9,7 @@ use axum::{
     routing::get,
 };
 use bootstrap::{Context, http::public_app};
+use cli_base::failure::Failure;
 use contests::api::SharedAddress;
 use ingest::{FrontService, Ingest};
 use messaging::{Bus, topology::ballot_groups};
@@ -39,6 +40,16 @@ impl Contests {
         tally.add_readiness_checks();
         let ingest = Ingest::start(context, &settings.ingest).await;
         Self { ingest, tally, counting: settings.tally.clone(), bus: context.bus.clone() }
+    }
+
+    /// Fails if every contest file has an error, because ingest would not become ready.
+    pub fn check_files(&self) -> Result<(), Failure> {
+        let problems = self.ingest.list_blocking_problems();
+        if problems.is_empty() {
+            return Ok(());
+        }
+        Err(Failure::failed(format!("no contest is valid: {}", problems.join("; ")))
+            .hint("correct the file; `{marea} contest check FILE` shows each problem in its line"))
     }
 
     /// Returns the routes of both services.

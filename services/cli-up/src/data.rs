@@ -119,7 +119,7 @@ fn folder_failure(folder: &Path, error: io::Error) -> Failure {
 fn database_failure(error: Error) -> Failure {
     match error {
         Error::InUse { pid } => Failure::failed(format!("the data folder is in use by process {pid}"))
-            .hint("stop that process, or choose another folder: --data DIR"),
+            .hint("stop that process, or choose another folder and port: --data DIR --listen 127.0.0.1:8081"),
         error => Failure::failed(error),
     }
 }

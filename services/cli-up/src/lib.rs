@@ -163,6 +163,10 @@ async fn start(
     let task_servers = cluster.connect_task_servers(&mut context, settings).await?;
     Arc::make_mut(&mut context.platform).public_url.clone_from(&settings.platform.public_url);
     let contests = Contests::start(&context, settings, stores).await;
+    // With servers, the start waits for every part, and so also for a corrected file.
+    if !settings.uses_servers() {
+        contests.check_files()?;
+    }
     shared_address.into_iter().for_each(|address| contests.share_at(address));
     let public_contests = contests.list_public_names();
     let environments = cluster.list_environments(&settings.versions).map_err(|e| Failure::usage(format!("{e:#}")))?;

@@ -172,6 +172,11 @@ impl ActiveContests {
         self.problems.lock().clone()
     }
 
+    /// Returns the errors if everything was read and no contest is in force, else nothing.
+    pub fn list_blocking_problems(&self) -> BTreeMap<String, String> {
+        if self.is_loaded() && self.contests.load().is_empty() { self.list_problems() } else { BTreeMap::new() }
+    }
+
     /// Fails until everything was read. After that, fails only while this process refuses all ballots:
     ///
     /// - The process was paused, and has not read all gates again.

@@ -88,6 +88,12 @@ impl Ingest {
         ingest
     }
 
+    /// Returns the error of each contest file if they leave no contest in force, so that the service is not ready.
+    pub fn list_blocking_problems(&self) -> Vec<String> {
+        let problems = self.0.contests.list_blocking_problems();
+        problems.iter().map(|(file, problem)| format!("{file}: {problem}")).collect()
+    }
+
     /// Makes addresses for phones follow that of `marea up --share`.
     pub fn share_at(&self, address: watch::Receiver<SharedAddress>) {
         self.0.shared_address.get_or_init(|| address);

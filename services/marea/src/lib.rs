@@ -103,8 +103,8 @@ fn report_usage_error(error: &clap::Error) -> ExitCode {
         let message = text.split("\n\n").next().unwrap_or_default().trim_start_matches("error: ");
         print_usage_document(&failure::Failure::usage(message).hint("see `{marea} --help`"));
     }
-    let is_run = error.get(ContextKind::Usage).is_some_and(|usage| usage.to_string().contains(" run "));
-    if is_run && error.kind() == ErrorKind::UnknownArgument {
+    let is_command = |name: &str| error.get(ContextKind::Usage).is_some_and(|usage| usage.to_string().contains(name));
+    if is_command(" run ") && error.kind() == ErrorKind::UnknownArgument {
         report!("\n  tip: the command and its options come after `--`, as in `--each photos -- wc -c {{}}`");
     } else if let (ErrorKind::UnknownArgument, Some(ContextValue::String(word))) =
         (error.kind(), error.get(ContextKind::InvalidArg))
@@ -112,6 +112,9 @@ fn report_usage_error(error: &clap::Error) -> ExitCode {
     {
         // Users of kubectl expect `-f`, but often forget it.
         report!("\n  tip: give files and folders with -f: `-f {}`", quote_path(Path::new(word)));
+    }
+    if is_command(" up ") && error.get(ContextKind::InvalidArg).is_some_and(|word| word.to_string() == "--port") {
+        report!("\n  tip: give the address and the port together: `--listen 127.0.0.1:9000`");
     }
     if let (ErrorKind::MissingRequiredArgument, Some(ContextValue::Strings(missing))) =
         (error.kind(), error.get(ContextKind::InvalidArg))

@@ -12,7 +12,7 @@ use document::find_nearest;
 use pieces::local::RunFolder;
 use task_model::{RunName, State, TaskId, TaskStatus, id::is_distinct_suffix};
 
-use crate::runs::find_local_run;
+use crate::runs::{find_local_run, suggest_local_run};
 
 /// Maximum number of tasks that a request for a list asks for. Longer lists take several requests.
 pub const MAX_TASKS_PER_REQUEST: usize = 100;
@@ -45,7 +45,10 @@ pub async fn find_task_or_run(name: &str, is_local: bool, global: &GlobalOptions
         }
         (Err(error), Ok(folder)) if matches!(error.status(), None | Some(404 | 502..=504)) => Ok(Found::Local(folder)),
         (Err(error), _) if error.status() == Some(404) => Err(missing_task(&client, name).await),
-        (Err(error), _) => Err(error.into()),
+        (Err(error), _) => Err(match error.status().is_none().then(|| suggest_local_run(name)).flatten() {
+            Some(hint) => Failure::from(error).hint(hint),
+            None => error.into(),
+        }),
     }
 }
 
@@ -100,7 +103,9 @@ async fn missing_task(client: &Client, text: &str) -> Failure {
     match names.len() {
         0 => match find_similar_name(client, text).await {
             Some(name) => failure.hint(format!("did you mean `{name}`? List tasks with `{{marea}} list`")),
-            None => failure.hint("list tasks with `{marea} list`"),
+            None => {
+                failure.hint(suggest_local_run(text).unwrap_or_else(|| "list tasks with `{marea} list`".to_owned()))
+            }
         },
         n if n > MAX_CANDIDATES => failure.hint(format!(
             "use the full name; {} and others contain this text: `{{marea}} list {text}`",

@@ -28,6 +28,7 @@ pub use self::{
     report::describe_run,
 };
 pub(crate) use self::{
+    local::suggest_local_run,
     progress::{RunProgress, StatusLine},
     terminal::TerminalText,
 };

@@ -2,7 +2,7 @@
 
 use std::process::{Command, Stdio};
 
-use crate::program::{CONFIG, Up, folder, ok};
+use crate::program::{CONFIG, Ran, Up, command, folder, ok};
 
 fn up() -> (tempfile::TempDir, Up) {
     let dir = tempfile::tempdir().expect("a folder");
@@ -120,4 +120,19 @@ fn a_folder_can_be_applied_again_whatever_its_name() {
     assert!(shortened.err.contains("the task of `2026-shop` is named `shop`"), "{}", shortened.err);
     let named = up.run(&["apply", "-f", &path, "--name", "shop", "--wait"]);
     assert!(named.code == 0 && !named.err.contains("is named"), "{}", named.err);
+}
+
+#[test]
+fn a_mistyped_name_of_a_local_run_gets_a_suggestion() {
+    let (dir, up) = up();
+    let run = |server: &str, arguments: &[&str]| -> Ran {
+        let mut marea = command(server);
+        marea.env("XDG_STATE_HOME", dir.path().join("state")).current_dir(dir.path());
+        marea.args(arguments).output().expect("started").into()
+    };
+    ok(run(&up.server, &["run", "words", "--grid", "n=1", "--", "echo", "{n}"]));
+    for server in [&up.server, "http://127.0.0.1:1"] {
+        let mistyped = run(server, &["result", "wrods"]);
+        assert!(mistyped.code != 0 && mistyped.err.contains("did you mean the run `words`"), "{}", mistyped.err);
+    }
 }

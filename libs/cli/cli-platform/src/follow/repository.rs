@@ -102,8 +102,18 @@ impl<'a> Repository<'a> {
             login if !login.is_empty() && failure.message().contains(login) => {
                 Failure::failed(failure.message().replace(login, ""))
             }
+            _ if self.is_plain_folder() => {
+                Failure::failed(format!("{} is not the top folder of a Git repository", self.describe()))
+                    .hint("name the top folder, or apply files without Git: `{marea} apply -f FILE`")
+            }
             _ => failure,
         })
+    }
+
+    /// Returns true for a folder that is neither a clone nor a bare repository.
+    fn is_plain_folder(&self) -> bool {
+        let folder = Path::new(self.address);
+        folder.is_dir() && [".git", "HEAD"].iter().all(|name| !folder.join(name).exists())
     }
 }
 

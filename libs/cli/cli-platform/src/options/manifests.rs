@@ -143,6 +143,9 @@ pub struct CheckOptions {
     /// Files, folders, a chart, overlays, or `-` for stdin.
     #[arg(required = true, value_name = "FILE|DIR|-")]
     pub files: Vec<PathBuf>,
+    /// Has no effect. Lets `check` take the arguments of `apply`, which requires -f before each file.
+    #[arg(short = 'f', hide = true, action = clap::ArgAction::Count)]
+    pub file_flags: u8,
     /// Include subfolders.
     #[arg(long, short = 'R')]
     pub recursive: bool,

@@ -57,6 +57,16 @@ pub fn find_local_run(name: &str) -> Result<RunFolder, Failure> {
     })
 }
 
+/// Returns a hint that names a run of this working folder whose name differs from `name` only by a typing error.
+pub(crate) fn suggest_local_run(name: &str) -> Option<String> {
+    let here = read_working_folder().ok()?;
+    let runs = open_local_runs().ok()?.list().ok()?;
+    let own = runs.iter().filter(|run| run.read_working_folder().is_ok_and(|folder| folder.as_path() == here));
+    let names: Vec<String> = own.filter_map(|run| Some(run.read_status().ok()?.name)).collect();
+    let nearest = document::find_nearest(name, names.iter().map(String::as_str))?;
+    Some(format!("did you mean the run `{nearest}` in this folder?"))
+}
+
 /// Lists the runs of all folders, newest first. Only names are those of this folder, because other commands take them.
 pub fn list_local_runs(options: &ListOptions, ui: &mut Ui) -> CommandResult {
     let here = read_working_folder()?;

@@ -88,7 +88,7 @@ fn change(kind: CauseKind, path: &RawText) -> Finding {
 }
 
 impl ObservedFiles {
-    /// Adds the findings for a path. Returns its current state if a reused record must be updated to that state.
+    /// Adds the findings for a path. Returns the state to store in a reused record; `None` keeps the recorded one.
     pub(super) fn examine(&self, path: &ObservedPath, findings: &mut Vec<Finding>) -> Option<PathState> {
         self.examine_as(Viewer::OWN, path, findings)
     }

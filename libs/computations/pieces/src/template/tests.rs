@@ -275,6 +275,9 @@ fn text_that_only_looks_like_a_placeholder_gets_a_warning() {
     };
     assert!(warn(&["echo", "{2}"], table()).contains("as in {Max Depth}"));
     assert!(warn(&["python3", "-c", "name = 1; print(f'{name}')", "{}"], PieceKind::Files).contains("{{name}}"));
+    assert!(warn(&["cp", "{}", "{output}/{name}"], PieceKind::Files).contains("is {out}"));
+    assert!(warn(&["wc", "{file}"], PieceKind::Files).starts_with("{file} is no placeholder"));
+    assert_eq!(warn(&["echo", "{{file}}", "{}"], PieceKind::Files), "");
     assert!(warn(&["{}"], PieceKind::Lines).contains("--commands"));
     assert_eq!(warn(&["grep", "a{1}", "{out}/{name}", "print(f'{{name}}', '{}')"], PieceKind::Files), "");
 }

@@ -11,6 +11,11 @@ use crate::{PieceKind, RawText};
 const OPERATORS: [&str; 7] = ["|", "&&", "||", ">", ">>", "<", "2>&1"];
 /// Placeholders that are also common names of variables.
 const NAMES: [&str; 4] = ["name", "stem", "index", "out"];
+/// Names that people guess for a placeholder, each with its advice.
+const GUESSES: [(&[&str], &str); 2] = [
+    (&["{output}", "{outdir}", "{out_dir}", "{OUT}"], "the folder for the files of a piece is {out}"),
+    (&["{input}", "{in}", "{file}", "{filename}", "{path}"], "the value of the piece is {}, and its file name {name}"),
+];
 
 impl Template {
     /// Returns the warnings about the command of the pieces.
@@ -33,6 +38,7 @@ impl Template {
                 .to_owned()
         });
         let foreign = words.iter().find_map(|word| self.find_foreign_placeholder(word));
+        let guessed = words.iter().find_map(|word| find_guessed_placeholder(word));
         let variable = words.iter().find_map(|word| find_replaced_variable(word));
         let reads_arguments =
             |text: &[u8]| [b"\"$1", b"\"$@"].iter().any(|mark| memchr::memmem::find(text, *mark).is_some());
@@ -48,7 +54,7 @@ impl Template {
         let unread = (self.names_inner_shell() && self.list_swallowed_values().any(reads_only_first)).then(|| {
             "the text of `sh -c` reads only $1, which is the first piece of a batch; all are in \"$@\"".to_owned()
         });
-        [operator, listed, foreign, variable, swallowed, unread].into_iter().flatten().collect()
+        [operator, listed, foreign, guessed, variable, swallowed, unread].into_iter().flatten().collect()
     }
 
     /// Returns the warning about a loop over the pieces of a batch that continues after a failure.
@@ -104,4 +110,13 @@ fn find_replaced_variable(word: &Word) -> Option<String> {
     };
     let name = NAMES.into_iter().find(|name| is_code && has_format && is_variable(name) && is_replaced(name))?;
     Some(format!("Marea replaces {{{name}}} in the code; for the variable of that name, write {{{{{name}}}}}"))
+}
+
+/// Finds an argument that begins with a guessed placeholder, such as `{output}/a.txt`.
+fn find_guessed_placeholder(word: &Word) -> Option<String> {
+    let text = memchr::memmem::find(&word.source, b"{{").is_none().then(|| word.text())?;
+    GUESSES.iter().find_map(|(guesses, advice)| {
+        let guess = guesses.iter().find(|guess| text.starts_with(guess.as_bytes()))?;
+        Some(format!("{guess} is no placeholder, and is passed as text; {advice}"))
+    })
 }

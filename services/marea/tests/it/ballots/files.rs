@@ -5,7 +5,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::{counted, run_json, write};
-use crate::program::{Up, ok};
+use crate::program::{Up, marea, ok};
 
 const STARS: &str = "
 name: feria
@@ -94,4 +94,13 @@ fn an_exported_table_counts_the_same_in_another_contest() {
     assert_eq!((cast.code, cast.out.as_str()), (0, "accepted 10, rejected 0\n"), "{}", cast.err);
     assert_eq!(counted(&up, "copy", 10)["tallies"], standings["tallies"]);
     assert_eq!(up.interrupt(), 0);
+}
+
+#[test]
+fn a_folder_without_a_valid_contest_is_refused_at_the_start() {
+    let dir = tempfile::tempdir().expect("a folder");
+    write(dir.path(), "feria.yaml", &STARS.replace("tallies:", "talies:"));
+    let folder = dir.path().display().to_string();
+    let ran = marea(&["up", "--ephemeral", "--listen", "127.0.0.1:0", "--contests", &folder]);
+    assert!(ran.code == 1 && ran.err.contains("no contest is valid: feria.yaml: "), "{} {}", ran.code, ran.err);
 }

@@ -54,6 +54,10 @@ async fn each_commit_that_changes_objects_is_applied_once_and_no_fault_deletes_a
     team.commit("Link to a file of this computer");
     assert_says(&team.run(FOLLOW).err, &["the link shop/link.yaml leads to no file of the repository"]);
     assert_says(&team.run(&FOLLOW.replace("follow .", "follow missing")).err, &["git cannot read missing"]);
+    assert_says(
+        &team.run(&FOLLOW.replace("follow .", "follow shop")).err,
+        &["is not the top folder of a Git repository"],
+    );
     receiver.await_events("/all", &["shop commit.refused null"; 2], PATIENCE).await;
     assert_eq!((count_revisions(), receiver.list_requests("/all").len()), (4.into(), 2));
     // The page leaves out what a busy server does not send in time.

@@ -45,10 +45,11 @@ pub async fn find_task_or_run(name: &str, is_local: bool, global: &GlobalOptions
         }
         (Err(error), Ok(folder)) if matches!(error.status(), None | Some(404 | 502..=504)) => Ok(Found::Local(folder)),
         (Err(error), _) if error.status() == Some(404) => Err(missing_task(&client, name).await),
-        (Err(error), _) => Err(match error.status().is_none().then(|| suggest_local_run(name)).flatten() {
-            Some(hint) => Failure::from(error).hint(hint),
-            None => error.into(),
-        }),
+        (Err(error), _) if error.status().is_none() => match suggest_local_run(name) {
+            Some(hint) => Err(Failure::from(error).hint(hint)),
+            None => Err(error.into()),
+        },
+        (Err(error), _) => Err(error.into()),
     }
 }
 

@@ -10,6 +10,7 @@ mod player;
 mod rules;
 mod script;
 mod services;
+mod trace;
 
 use std::{
     collections::BTreeMap,
@@ -28,9 +29,10 @@ use proptest::{
 
 use self::{
     backend::Backend,
-    player::{Trace, play},
+    player::play,
     rules::{Rule, Violation},
     script::Script,
+    trace::Trace,
 };
 
 /// Seeds of `make test`, and the time after which it starts no further history.

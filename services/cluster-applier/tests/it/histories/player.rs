@@ -33,29 +33,13 @@ use super::{
     rules::{Expectation, Rule, Violation},
     script::{Act, Edit, Script, Step},
     services::{SERVERS, Stores},
+    trace::Trace,
 };
 
 /// Far more than any command needs.
 const MAX_MESSAGES: usize = 300;
 /// Time between two acts, and between a crash and the next delivery.
 const PAUSE: Duration = Duration::from_secs(2);
-
-/// What a history has led to.
-#[derive(Debug, Default)]
-pub struct Trace {
-    /// The ending of each command, and then the objects and the runs of Jobs.
-    lines: Vec<String>,
-    pub crashes: u32,
-    /// Steps without a trial that were to be interrupted, but ended first after a crash. The repeated delivery finds
-    /// the work of the crashed one done, so it gets further than a single delivery.
-    pub ended_early: Vec<usize>,
-}
-
-impl Trace {
-    pub fn compare(&self, other: &Self) -> Result<(), String> {
-        if self.lines == other.lines { Ok(()) } else { Err(format!("{:#?} instead of {:#?}", self.lines, other.lines)) }
-    }
-}
 
 /// Command as the model knows it.
 struct Sent {

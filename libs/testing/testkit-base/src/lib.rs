@@ -11,4 +11,4 @@ pub mod wait;
 
 pub use corpus::{corpus, workspace};
 pub use speed::compare_speed;
-pub use wait::until;
+pub use wait::{HANG_TIMEOUT, TIMED_OUT, assert_in_time, await_within, until};

@@ -62,4 +62,4 @@ pub use service::{Service, binary};
 pub use testkit_base::{compare_speed, corpus, processes, require_linux, workspace};
 use testkit_base::{programs, wait};
 pub use tls_files::TlsFiles;
-pub use wait::{HANG_TIMEOUT, TIMED_OUT, until};
+pub use wait::{HANG_TIMEOUT, TIMED_OUT, assert_in_time, await_within, until};

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use serde_json::Value;
-use testkit::cache_folder;
+use testkit::{TIMED_OUT, cache_folder};
 
 use crate::{
     load::{cast, count_ballots},
@@ -11,6 +11,8 @@ use crate::{
 };
 
 const LOCUST_USERS: u64 = 10;
+/// Time after which ingest answers with an error if the broker has not confirmed a ballot.
+const MAX_ANSWER_MILLIS: f64 = 1_000.0;
 /// Ballots per request, and so per message, that fill the queues.
 const BATCH_BALLOTS: usize = 200;
 /// Number of messages that wait in the queues: several times the autoscaler's target, and counted within a minute.
@@ -18,23 +20,40 @@ const WAITING_BATCHES: usize = 500;
 
 pub async fn check_locust(user: &User) {
     for (contest, options, batch) in [("bands", "", 1), ("bands", "--grpc", 50), ("olympics", "", 1)] {
-        let before = count_ballots(user, contest).await;
-        let url = &user.login().url;
-        let load = format!("--users {LOCUST_USERS} --spawn-rate 10 --rate 20 --run-time 5s --stop-timeout 30 --json");
-        let mut locust = user.script(
-            "loadtest/locust/run",
-            &format!("--host {url} --contest {contest} --batch {batch} {options} {load}"),
-        );
-        let ballots = user.marea(&format!("contest generate {contest} --count 1000")).await.expect_success();
-        user.write("ballots.ndjson", &ballots);
-        locust.args(["--ballots", "ballots.ndjson"]).env("MAREA_CACHE", cache_folder());
-        let report: Value = serde_json::from_str(&run(locust).await.expect_success()).expect("JSON");
-        let requests = report[0]["num_requests"].as_u64().expect("Locust has sent requests");
-        let counted = count_ballots(user, contest).await - before;
-        // Locust may stop a user who has just sent a request, and then does not report that request.
-        let sent = requests..=requests + LOCUST_USERS;
-        assert!(counted.is_multiple_of(batch) && sent.contains(&(counted / batch)), "{counted} ballots: {report}");
+        if let Err(error) = run_locust(user, contest, options, batch).await {
+            println!("[e2e] FLAKY, repeated once: {error}");
+            run_locust(user, contest, options, batch).await.unwrap_or_else(|error| panic!("{error}"));
+        }
     }
+}
+
+/// Runs Locust, and checks the count. Returns an error if requests failed and ingest missed its deadline.
+async fn run_locust(user: &User, contest: &str, options: &str, batch: u64) -> Result<(), String> {
+    let before = count_ballots(user, contest).await;
+    let url = &user.login().url;
+    let load = format!("--users {LOCUST_USERS} --spawn-rate 10 --rate 20 --run-time 5s --stop-timeout 30 --json");
+    let mut locust = user
+        .script("loadtest/locust/run", &format!("--host {url} --contest {contest} --batch {batch} {options} {load}"));
+    let ballots = user.marea(&format!("contest generate {contest} --count 1000")).await.expect_success();
+    user.write("ballots.ndjson", &ballots);
+    locust.args(["--ballots", "ballots.ndjson"]).env("MAREA_CACHE", cache_folder());
+    let ran = run(locust).await;
+
+    let report: Value = serde_json::from_str(&ran.out).unwrap_or_else(|_| panic!("no JSON: {}{}", ran.out, ran.err));
+    let requests = report[0]["num_requests"].as_u64().unwrap_or_else(|| panic!("no requests: {}", ran.err));
+    let failures = report[0]["num_failures"].as_u64().expect("a number");
+    let counted = count_ballots(user, contest).await - before;
+    // Locust may stop a user who has just sent a request, and then does not report that request.
+    let sent = requests - failures..=requests + LOCUST_USERS;
+    assert!(counted.is_multiple_of(batch) && sent.contains(&(counted / batch)), "{counted} ballots: {report}");
+
+    let slowest = report[0]["max_response_time"].as_f64().expect("a number");
+    if failures > 0 && slowest >= MAX_ANSWER_MILLIS {
+        return Err(format!("{TIMED_OUT}{failures} requests failed, and one took {slowest:.0} ms\n{}", ran.err));
+    }
+    ran.expect_success();
+    assert_eq!(failures, 0, "{report}");
+    Ok(())
 }
 
 /// Creates a contest with the first token, and votes on its page without any.

@@ -27,7 +27,8 @@ from marea._program import find_program
 # Absolute, because each test changes the working folder.
 PROGRAM = find_program()
 PACKAGES = str(Path(marea.__file__).absolute().parent.parent)
-TIMEOUT_SECONDS = 30
+# Only ends a test that hangs. Pieces that a test must stop sleep for twice as long.
+TIMEOUT_SECONDS = 300
 
 
 class FolderTest(unittest.TestCase):
@@ -102,7 +103,7 @@ class RunTest(FolderTest):
     def test_ctrl_c_stops_the_pieces(self) -> None:
         # A shell starts its background jobs, which may include these tests, with the signal ignored.
         script = "import marea, signal; signal.signal(signal.SIGINT, signal.default_int_handler); "
-        script += "marea.run('echo $$ > {}.new; mv {}.new pid; exec sleep 60', name='slow', range='1..1')"
+        script += "marea.run('echo $$ > {}.new; mv {}.new pid; exec sleep 600', name='slow', range='1..1')"
         with subprocess.Popen([sys.executable, "-c", script], stderr=subprocess.PIPE, text=True) as process:
             deadline = time.monotonic() + TIMEOUT_SECONDS
             while not Path("pid").exists() and process.poll() is None and time.monotonic() < deadline:

@@ -72,7 +72,7 @@ fn files_folders_and_programs_of_all_pieces_repeat_everything() {
     }
     let texts = [
         "echo {} | tool",
-        if cfg!(target_os = "linux") { "nice timeout 9 tool {}" } else { "nice tool {}" },
+        if cfg!(target_os = "linux") { "nice timeout 600 tool {}" } else { "nice tool {}" },
         "X=1 env Y=2 tool {}",
         "echo {} | xargs tool",
         "~/bin/tool {}",

@@ -11,7 +11,7 @@ use std::{
 };
 
 use testkit_base::{
-    require_linux, until,
+    TIMED_OUT, require_linux, until,
     user::{Ran, TIMEOUT, User, assert_reports, ok},
 };
 
@@ -116,10 +116,15 @@ fn the_end_of_a_child_does_not_interrupt_a_wait() {
         return testkit_base::programs::report_unsuitable("needs amd64, where an interrupted call is restarted");
     }
     let user = User::new(PROGRAM);
-    let source = "#include <stdio.h>\n#include <unistd.h>\n#include <sys/epoll.h>\nint main() { struct epoll_event event;\n\
-                  if (!fork()) return usleep(50000); printf(\"%d\\n\", epoll_wait(epoll_create1(0), &event, 1, 300)); }";
+    let source = "#include <stdio.h>\n#include <time.h>\n#include <unistd.h>\n#include <sys/epoll.h>\n\
+                  int main() { struct epoll_event event; time_t began = time(0);\n\
+                  if (!fork()) return usleep(50000); int result = epoll_wait(epoll_create1(0), &event, 1, 300);\n\
+                  if (result < 0 && time(0) - began >= 2) puts(\"paused\"); else printf(\"%d\\n\", result); }";
     compile(&user, "waits", source, "-O0");
-    assert_eq!(ok(user.run("run r --range 1..1 -- ./waits")), "0\n");
+    let output = ok(user.run("run r --range 1..1 -- ./waits"));
+    // SIGSTOP interrupts this call without Marea, too.
+    assert!(output != "paused\n", "{TIMED_OUT}the program was paused during its wait");
+    assert_eq!(output, "0\n");
 }
 
 #[tokio::test]

@@ -36,7 +36,7 @@ fn a_row_comes_as_a_json_object_and_a_long_line_comes_whole() {
 fn an_exit_or_a_time_limit_fails_one_piece_and_the_command_starts_again() {
     let user = User::new(PROGRAM);
     let text = "while read x; do case $x in 2) echo boom >&2; exit 7;; 4) sleep 100;; esac; echo out$x; done";
-    let ran = user.run_shell("run some --range 1..5 --persistent --workers 1 --piece-time-limit 3s", text);
+    let ran = user.run_shell("run some --range 1..5 --persistent --workers 1 --piece-time-limit 5s", text);
     assert_reports(&ran, 1, &["failed: 2: exit code 7\n    boom\n", "failed: 4: stopped at its time limit"]);
     assert_eq!(user.run("result some --local").out, "out1\nout3\nout5\n");
 }

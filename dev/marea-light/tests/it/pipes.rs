@@ -20,7 +20,7 @@ fn a_killed_program_fails_its_piece() {
     let user = create_user();
     let texts = [
         "./dies {} | sort",
-        "timeout 9 ./dies {} | sort",
+        "timeout 600 ./dies {} | sort",
         "(./dies {}; echo more) | sort",
         "echo {} | ./dies; true",
         "sort <(./dies {})",

@@ -1,13 +1,19 @@
 //! Text for a shell, and failures that its exit code hides.
 
-use std::process::{Command, Stdio};
+use std::{
+    process::{Command, Stdio},
+    time::{Duration, Instant},
+};
 
 use testkit_base::{
-    require_linux,
+    assert_in_time, require_linux,
     user::{Ran, User, assert_reports, ok},
 };
 
 use crate::PROGRAM;
+
+/// Time for which Marea waits for the processes that a piece has left running.
+const LINGER_TIME: Duration = Duration::from_secs(2);
 
 #[test]
 fn the_syntax_of_bash_is_run_by_bash_or_refused_without_it() {
@@ -46,7 +52,13 @@ fn a_piece_fails_if_a_process_that_it_left_running_is_killed() {
     let user = User::new(PROGRAM);
     let ran = user.run_shell("run r --range 1..1", "sleep 60 > {out}/{} 2>&1 &");
     assert_reports(&ran, 1, &["it left `sleep` running in the background", "`wait`"]);
-    ok(user.run_shell("run r --range 1..1 --save saved", "(sleep 0.3; echo {}) > {out}/late 2>&1 &"));
+
+    let began = Instant::now();
+    let ran = user.run_shell("run r --range 1..1 --save saved", "(sleep 0.3; echo {}) > {out}/late 2>&1 &");
+    if ran.err.contains("which Marea has killed") {
+        assert_in_time("the process in the background", began.elapsed(), LINGER_TIME);
+    }
+    ok(ran);
     assert_eq!(user.read("saved/late"), "1\n");
 }
 
@@ -104,8 +116,9 @@ fn a_closed_pipe_neither_ends_a_run_nor_hides_its_failure() {
 #[test]
 fn the_memory_of_a_piece_is_that_of_all_its_processes() {
     require_linux!("finding the processes of a piece");
+    // Marea measures once per second. The gate stays open for two measurements and a stall.
     let text = "mkfifo gate; for i in 1 2 3; do python3 -c 'x = b\"x\" * (60 << 20); open(\"ready'$i'\", \"w\"); open(\"gate\").read()' {} & done; \
-                until [ -e ready1 -a -e ready2 -a -e ready3 ]; do sleep 0.1; done; sleep 2 > gate; wait";
+                until [ -e ready1 -a -e ready2 -a -e ready3 ]; do sleep 0.1; done; sleep 4 > gate; wait";
     let status: serde_json::Value =
         serde_json::from_str(&ok(User::new(PROGRAM).run_shell("run r --range 1..1 -o json", text))).expect("JSON");
     assert!(status["memory_bytes"].as_u64() >= Some(180 << 20), "{status}");

@@ -3,12 +3,10 @@
 use std::{
     path::{Path, PathBuf},
     process::Command,
-    time::Duration,
 };
 
-use testkit::{Folder, Process, RabbitMq, S3};
+use testkit::{Folder, HANG_TIMEOUT, Process, RabbitMq, S3};
 
-const WITHIN: Duration = Duration::from_secs(90);
 const RESULT: &str = "2262 primes below 20000\n";
 
 fn sample() -> PathBuf {
@@ -32,12 +30,12 @@ async fn check_result(name: &str, command: impl Fn(&str) -> Command) {
     let worker = start("work");
     for program in ["split", "join"] {
         let process = start(program);
-        assert_eq!(process.await_end(WITHIN).await, Ok(Some(0)), "{}\n{}", process.tail(), worker.tail());
+        assert_eq!(process.await_end(HANG_TIMEOUT).await, Ok(Some(0)), "{}\n{}", process.tail(), worker.tail());
     }
     let result = std::fs::read_to_string(s3.data().join(&vhost).join("team/task/result.txt"));
     assert_eq!(result.expect("the joiner stored it"), RESULT);
     worker.terminate();
-    assert_eq!(worker.await_end(WITHIN).await, Ok(Some(0)), "{}", worker.tail());
+    assert_eq!(worker.await_end(HANG_TIMEOUT).await, Ok(Some(0)), "{}", worker.tail());
     broker.delete_vhost(&vhost).await;
 }
 

@@ -26,7 +26,8 @@ impl Run<'_> {
     }
 
     async fn ends_well(&self, process: &Process) {
-        assert_eq!(process.await_end(WITHIN).await, Ok(Some(0)), "{}", process.tail());
+        let code = process.await_end(WITHIN).await.unwrap_or_else(|error| panic!("{error}\n{}", process.tail()));
+        assert_eq!(code, Some(0), "{}", process.tail());
     }
 
     fn count_results(&self) -> usize {

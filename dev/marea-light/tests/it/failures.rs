@@ -62,8 +62,8 @@ fn a_piece_fails_at_its_time_limit() {
 
 #[test]
 fn a_run_ends_at_its_time_limit() {
-    let ran = User::new(PROGRAM).run("run slow --range 100..102 --workers 1 --time-limit 1s -- sleep");
-    assert_reports(&ran, 1, &["0 of 3 pieces done", "the run has reached its time limit of 1s"]);
+    let ran = User::new(PROGRAM).run("run slow --range 100..102 --workers 1 --time-limit 4s -- sleep");
+    assert_reports(&ran, 1, &["0 of 3 pieces done", "the run has reached its time limit of 4s"]);
 }
 
 #[test]

@@ -15,6 +15,7 @@ use axum::{
 };
 use serde_json::{Value, json};
 use task_model::access::Scope;
+use testkit_base::{HANG_TIMEOUT, await_within};
 
 use crate::{Client, Error, LogSelection, RevisionOptions, TaskFilter, TokenRequest, Upload};
 
@@ -40,7 +41,7 @@ async fn a_write_is_retried_after_503_with_the_same_key() {
         }
     };
     let server = serve(Router::new().route("/yaml", post(handler))).await;
-    let client = Client::new(&server, None).expect("an address").retry_for(Duration::from_secs(5));
+    let client = Client::new(&server, None).expect("an address").retry_for(HANG_TIMEOUT);
     let accepted = client.submit_task(&Upload::default()).await.expect("taken at the second try");
     assert_eq!(accepted.name.as_str(), "a");
     let keys = keys.lock().expect("alone");
@@ -68,7 +69,7 @@ async fn an_error_response_without_an_end_is_reported() {
     };
     let server = serve(Router::new().fallback(endless)).await;
     let client = Client::new(&server, None).expect("an address");
-    let answer = tokio::time::timeout(Duration::from_secs(10), client.get_status("a")).await.expect("in time");
+    let answer = await_within("the error", Duration::from_secs(10), client.get_status("a")).await;
     assert_eq!(answer.expect_err("refused").to_string(), "the server returned 502 Bad Gateway for /status/a");
 }
 
@@ -138,7 +139,7 @@ async fn a_large_event_in_many_small_parts_is_read_within_seconds() {
     let server = serve(Router::new().route("/contests/{name}/standings", get(body))).await;
     let client = Client::new(&server, None).expect("an address");
     let mut lines = client.standings_stream("songs", &[]).await.expect("answered");
-    let line = tokio::time::timeout(Duration::from_secs(10), lines.next()).await.expect("in time").expect("read");
+    let line = await_within("the large event", Duration::from_secs(10), lines.next()).await.expect("read");
     assert_eq!(line.map(|line| line.len()), Some(16 << 20));
 }
 

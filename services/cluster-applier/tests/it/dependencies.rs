@@ -31,7 +31,7 @@ async fn objects_of_the_last_revision_stay_until_the_new_ones_are_applied() {
     world.submit_revision(1, deadline(30), &[config_map("old", "1"), config_map("same", "1")]).await;
     assert_eq!(world.wait_for_outcome(1).await.ending, Ending::Applied);
     let new = waiting_for("Job/migrate", config_map("new", "1"));
-    world.submit_revision(2, deadline(30), &[config_map("same", "1"), job("migrate", "3s"), new]).await;
+    world.submit_revision(2, deadline(30), &[config_map("same", "1"), job("migrate", "9s"), new]).await;
     world.wait_for_status(|status| find_message(status, "new").as_deref() == Some("waits for Job/migrate")).await;
     assert!(world.get("/api/v1/namespaces/default/configmaps/old").await.is_some());
     assert_eq!(world.wait_for_outcome(2).await.ending, Ending::Applied);

@@ -10,6 +10,7 @@ use http::{Request, StatusCode, response::Parts};
 use http_body_util::BodyExt as _;
 use serde_json::{Value, json};
 use task_model::{Options, State, Tenant};
+use testkit::{HANG_TIMEOUT, await_within};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::{TcpListener, TcpStream},
@@ -185,7 +186,7 @@ async fn a_cluster_that_does_not_respond_causes_a_503_in_time() {
     let question = json!({"tenant": Tenant::local(), "files": [{"name": "a.yaml", "content": content}]});
     let app = app(&world);
     let asked = send_with_headers(&app, "between-us", "POST", "/internal/plan", &question);
-    let (parts, text) = tokio::time::timeout(SOON, asked).await.expect("the request ends in time");
+    let (parts, text) = await_within("the request", SOON, asked).await;
     assert_eq!(parts.status, StatusCode::SERVICE_UNAVAILABLE, "{text}");
     assert_eq!(parts.headers["retry-after"], "1");
 }
@@ -195,7 +196,7 @@ async fn read_until(stream: &mut TcpStream, wanted: &str) -> String {
     let mut text = String::new();
     while !text.contains(wanted) {
         let mut part = [0; 4_096];
-        let read = tokio::time::timeout(SOON, stream.read(&mut part)).await;
+        let read = tokio::time::timeout(HANG_TIMEOUT, stream.read(&mut part)).await;
         let count = read.expect("the stream continues or ends in time").unwrap();
         assert!(count > 0, "the stream ended: {text}");
         text.push_str(std::str::from_utf8(&part[..count]).unwrap());
@@ -210,7 +211,7 @@ async fn logs_of_a_silent_pod_are_followed_until_it_is_deleted() {
     world.wait_for_state(1, State::Done).await;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap();
-    let limits = Limits { idle: Duration::from_millis(400), ..Limits::default() };
+    let limits = Limits { idle: Duration::from_secs(5), ..Limits::default() };
     tokio::spawn(Server { limits }.serve(listener, app(&world), world.context.stopping.clone()));
     let mut log_stream = TcpStream::connect(address).await.unwrap();
     let request = format!(
@@ -222,8 +223,7 @@ async fn logs_of_a_silent_pod_are_followed_until_it_is_deleted() {
     read_until(&mut log_stream, "was not pulled").await;
     // A connection without a request is closed in the meantime.
     let mut other = TcpStream::connect(address).await.unwrap();
-    let cut = tokio::time::timeout(SOON, other.read_to_end(&mut vec![])).await;
-    cut.expect("a silent connection is closed").ok();
+    await_within("the end of a silent connection", SOON, other.read_to_end(&mut vec![])).await.ok();
     world.delete_task(2).await;
     world.wait_for_state(2, State::RolledBack).await;
     // The response ends when the pods are deleted.

@@ -9,7 +9,7 @@ use task_model::{Health, OnFailure, Options, State, TaskStatus, Tenant, record::
 
 use crate::{
     races::store_rejected_revision,
-    world::{HEALTHY, SOON, World, codes, config_map, deadline, deployment, job},
+    world::{HEALTHY, SOON, World, codes, config_map, deadline, deployment, job, short_deadline},
 };
 
 const DEPLOYMENT: &str = "/apis/apps/v1/namespaces/default/deployments/web";
@@ -47,7 +47,7 @@ async fn a_task_with_workloads_reports_progress_until_it_is_done() {
 #[tokio::test]
 async fn a_revision_that_is_not_ready_in_time_fails_and_is_kept() {
     let world = World::start().await;
-    world.submit_revision(1, deadline(1), &[deployment("web", "ImagePullBackOff")]).await;
+    world.submit_revision(1, short_deadline(), &[deployment("web", "ImagePullBackOff")]).await;
     let status = world.wait_for_state(1, State::Failed).await;
     assert_eq!(codes(&status.revisions[0].problems), ["not_ready_in_time"]);
     assert!(status.revisions[0].problems[0].message.contains("ImagePullBackOff"));
@@ -68,7 +68,7 @@ async fn a_deployment_without_pods_says_why_long_before_its_deadline() {
 #[tokio::test]
 async fn a_running_job_has_no_deadline() {
     let world = World::start().await;
-    world.submit_revision(1, deadline(1), &[job("long", "4s")]).await;
+    world.submit_revision(1, short_deadline(), &[job("long", "12s")]).await;
     world.wait_for_state(1, State::Done).await;
 }
 
@@ -111,7 +111,7 @@ async fn a_revision_that_fails_is_reverted_to_the_live_one() {
     let world = World::start().await;
     world.submit_revision(1, Options::default(), &[deployment("web", ""), config_map("a", "1")]).await;
     world.wait_for_state(1, State::Done).await;
-    let reverting = Options { on_failure: OnFailure::Revert, ..deadline(1) };
+    let reverting = Options { on_failure: OnFailure::Revert, ..short_deadline() };
     let broken = [deployment("web", "ImagePullBackOff"), config_map("a", "2"), config_map("new", "1")];
     world.submit_revision(2, reverting, &broken).await;
     let status = world.wait_for_status(|s| s.revisions[0].transitions.iter().any(|t| t.event == "task.reverted")).await;

@@ -12,7 +12,7 @@ use http::{Request, Response, StatusCode};
 use kube::{Client, client::Body};
 use task_model::State;
 
-use crate::world::{World, deadline, job};
+use crate::world::{World, job, short_deadline};
 
 /// Replaces the cluster by one that answers 503 while the returned flag is set.
 fn make_cluster_unreliable(world: &mut World) -> Arc<AtomicBool> {
@@ -38,10 +38,10 @@ async fn an_outage_does_not_fail_a_job_that_runs_longer_than_the_deadline() {
     let mut world = World::without_service().await;
     let away = make_cluster_unreliable(&mut world);
     world.start_replica();
-    world.submit_revision(1, deadline(2), &[job("long", "24s")]).await;
+    world.submit_revision(1, short_deadline(), &[job("long", "24s")]).await;
     world.wait_for_status(|status| status.objects.iter().any(|object| object.message.ends_with("running"))).await;
     away.store(true, Relaxed);
-    // The outage lasts longer than the deadline (2 s), and longer than a step retries (12 s).
+    // The outage lasts longer than the deadline (5 s), and longer than a step retries (12 s).
     tokio::time::sleep(Duration::from_secs(14)).await;
     away.store(false, Relaxed);
     world.wait_for_state(1, State::Done).await;

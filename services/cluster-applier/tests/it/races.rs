@@ -72,7 +72,7 @@ pub async fn store_rejected_revision(world: &World, n: task_model::Revision, liv
 #[tokio::test]
 async fn a_rejected_revision_does_not_stop_the_current_one() {
     let world = World::start().await;
-    world.submit_revision(1, Options::default(), &[job("long", "3s"), config_map("a", "1")]).await;
+    world.submit_revision(1, Options::default(), &[job("long", "9s"), config_map("a", "1")]).await;
     world.wait_for_state(1, State::ApplyingInCluster).await;
     store_rejected_revision(&world, 2, None).await;
     let status = world.wait_for_status(|s| s.live_revision == Some(1)).await;

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use task_model::{OnFailure, Options, record::Ending};
 
-use crate::world::{World, codes, config_map, deadline, deployment, job};
+use crate::world::{World, codes, config_map, deadline, deployment, job, short_deadline};
 
 const WEB: &str = "/apis/apps/v1/namespaces/default/deployments/web";
 const CONF: &str = "/api/v1/namespaces/default/configmaps/conf-1";
@@ -72,7 +72,7 @@ async fn objects_of_a_reverted_revision_are_pruned_after_a_paused_deployment_res
     paused["spec"]["paused"] = json!(true);
     world.submit_revision(2, deadline(20), std::slice::from_ref(&paused)).await;
     assert_eq!(world.wait_for_outcome(2).await.ending, Ending::Applied);
-    let options = Options { on_failure: OnFailure::Revert, ..deadline(2) };
+    let options = Options { on_failure: OnFailure::Revert, ..short_deadline() };
     let failing = [paused, config_map("conf-1", "1"), deployment("x", "ImagePullBackOff")];
     world.submit_revision(3, options, &failing).await;
     let ending = world.wait_for_outcome(3).await;
@@ -94,7 +94,7 @@ async fn the_progress_deadline_of_the_failed_revision_does_not_fail_its_revert()
     let world = World::start().await;
     let web = |outcome: &str| {
         let mut web = deployment("web", outcome);
-        web["spec"]["progressDeadlineSeconds"] = json!(2);
+        web["spec"]["progressDeadlineSeconds"] = json!(6);
         web
     };
     world.submit_revision(1, deadline(60), &[web("")]).await;

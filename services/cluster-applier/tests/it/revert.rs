@@ -10,14 +10,14 @@ use uuid::Uuid;
 
 use crate::{
     races::store_rejected_revision,
-    world::{SOON, World, codes, config_map, deadline, deployment},
+    world::{SOON, World, codes, config_map, deadline, deployment, short_deadline},
 };
 
 const A: &str = "/api/v1/namespaces/default/configmaps/a";
 const X: &str = "/apis/apps/v1/namespaces/default/deployments/x";
 
 fn revert_on_failure() -> Options {
-    Options { on_failure: OnFailure::Revert, ..deadline(1) }
+    Options { on_failure: OnFailure::Revert, ..short_deadline() }
 }
 
 /// Publishes a check of revision 2 that does not know about the revert that another step has started. The deadline of

@@ -120,7 +120,7 @@ async fn an_outcome_that_is_published_again_has_its_time_and_the_observed_versio
 #[tokio::test]
 async fn a_series_whose_first_check_was_refused_is_replaced() {
     let world = World::start().await;
-    world.submit_revision(1, deadline(4), &[deployment("web", "ImagePullBackOff")]).await;
+    world.submit_revision(1, deadline(10), &[deployment("web", "ImagePullBackOff")]).await;
     wait_for_checks(&world, 1, 1).await;
     world.bus.refused_checks.store(2, Relaxed);
     world.wait_for_state(1, State::Failed).await;

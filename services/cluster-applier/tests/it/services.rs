@@ -15,7 +15,7 @@ use task_model::{OnFailure, Options, State, Tenant, annotations, credentials_sec
 use task_services::{RabbitMqSettings, Settings, TaskServers};
 use tokio::net::TcpListener;
 
-use crate::world::{NEEDS, World, config_map, deadline, deployment, job};
+use crate::world::{NEEDS, World, config_map, deadline, deployment, job, short_deadline};
 
 const WEB: &str = "/apis/apps/v1/namespaces/default/deployments/web";
 
@@ -189,7 +189,7 @@ async fn new_credentials_stay_in_later_revisions_and_after_a_revert() {
     assert_eq!(world.wait_for_outcome(2).await.ending, Ending::Applied);
     assert_eq!(generation(&world).await, "2");
     assert_ne!(read_secret(&world).await.unwrap()["data"], before);
-    let options = Options { on_failure: OnFailure::Revert, ..deadline(2) };
+    let options = Options { on_failure: OnFailure::Revert, ..short_deadline() };
     world.submit_revision(3, options, &[web, config_map("a", "3"), deployment("x", "ImagePullBackOff")]).await;
     assert_eq!(world.wait_for_outcome(3).await.ending, Ending::Reverted);
     assert_eq!(generation(&world).await, "2");

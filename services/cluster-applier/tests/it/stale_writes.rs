@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use task_model::{OnFailure, Options, State, annotations::COMPUTATION, record::Ending};
+use testkit::HANG_TIMEOUT;
 
-use crate::world::{SOON, World, config_map, deadline, deployment, job};
+use crate::world::{SOON, World, config_map, deployment, job, short_deadline};
 
 const A: &str = "/api/v1/namespaces/default/configmaps/a";
 const B: &str = "/api/v1/namespaces/default/configmaps/b";
@@ -77,7 +78,7 @@ async fn the_workers_of_a_complete_run_stay_deleted_after_a_revert_to_it() {
     world.submit_revision(1, Options::default(), &run).await;
     world.wait_for_state(1, State::Done).await;
     let broken = [run[0].clone(), workers(), deployment("web", "ImagePullBackOff")];
-    world.submit_revision(2, Options { on_failure: OnFailure::Revert, ..deadline(2) }, &broken).await;
+    world.submit_revision(2, Options { on_failure: OnFailure::Revert, ..short_deadline() }, &broken).await;
     assert_eq!(world.wait_for_outcome(2).await.ending, Ending::Reverted);
     assert_workers_are_deleted(&world).await;
 }
@@ -93,7 +94,7 @@ async fn a_delayed_last_check_deletes_nothing_of_a_later_revision() {
     world.submit_revision(2, Options::default(), &both[..1]).await;
     world.wait_for_state(2, State::Done).await;
     let (reached, open) = world.blobs.pause_next_read("000002/rendered");
-    tokio::time::timeout(SOON, reached).await.unwrap().unwrap();
+    tokio::time::timeout(HANG_TIMEOUT, reached).await.unwrap().unwrap();
     world.submit_revision(3, Options::default(), &both).await;
     world.wait_for_state(3, State::Done).await;
     open.send(()).unwrap();

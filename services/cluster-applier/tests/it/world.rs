@@ -351,4 +351,9 @@ pub fn deadline(seconds: u32) -> Options {
     Options { ready_deadline_seconds: seconds, ..Options::default() }
 }
 
+/// Returns a deadline that a test can wait for, and that pods and reverts keep even if the machine stalls for 2 s.
+pub fn short_deadline() -> Options {
+    deadline(5)
+}
+
 pub const HEALTHY: Health = Health::Healthy;

@@ -2,6 +2,7 @@ use std::time::Duration;
 
 use bootstrap::http::BodyLimits;
 use reqwest::multipart::{Form, Part};
+use testkit_base::{assert_in_time, await_within};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,
@@ -137,7 +138,7 @@ async fn send_raw(harness: &Harness, request: &str) -> (TcpStream, String) {
     let mut stream = TcpStream::connect(harness.address).await.expect("connected");
     stream.write_all(request.as_bytes()).await.expect("written");
     let mut answer = vec![0; 4096];
-    let read = tokio::time::timeout(Duration::from_secs(10), stream.read(&mut answer)).await.expect("answered in time");
+    let read = await_within("the answer", Duration::from_secs(10), stream.read(&mut answer)).await;
     let text = String::from_utf8_lossy(&answer[..read.expect("read")]).into_owned();
     (stream, text)
 }
@@ -163,7 +164,7 @@ async fn a_body_with_a_content_length_above_the_limit_is_rejected_at_once() {
         let began = std::time::Instant::now();
         let (mut stream, text) = send_raw(&harness, &format!("{head}{more}")).await;
         assert!(text.starts_with("HTTP/1.1 413 ") && text.contains("urn:marea:problem:too-large"), "{text}");
-        assert!(began.elapsed() < Duration::from_secs(5), "{:?}", began.elapsed());
+        assert_in_time("the refusal", began.elapsed(), Duration::from_secs(5));
         // The server still reads data that was already on its way.
         let _ = stream.write_all(&[b'#'; 1 << 16]).await;
     }

@@ -9,6 +9,7 @@ use reqwest::RequestBuilder;
 use serde_json::{Value, json};
 use task_model::{Command, TaskId, TaskKey, access::Scope, record::Ending};
 use task_records::{ABANDONED_AFTER, CLAIM_TAKEOVER_AGE};
+use testkit_base::{HANG_TIMEOUT, assert_in_time};
 use tokio::{net::TcpListener, sync::Barrier};
 use tokio_util::sync::CancellationToken;
 
@@ -21,7 +22,7 @@ async fn without_a_broker_confirmation_the_outcome_is_unknown_and_the_same_key_r
     let began = Instant::now();
     let request = || harness.post("?name=demo", CONFIG_MAP).header("idempotency-key", "k");
     let response = request().send().await.expect("answered");
-    assert!(began.elapsed() < Duration::from_secs(4));
+    let answer_time = began.elapsed();
     assert_eq!((response.status().as_u16(), response.headers().contains_key("retry-after")), (503, true));
     let body: Value = response.json().await.expect("json");
     assert_eq!(body["type"], "urn:marea:problem:outcome-unknown");
@@ -33,6 +34,7 @@ async fn without_a_broker_confirmation_the_outcome_is_unknown_and_the_same_key_r
     assert_eq!((status, &body["id"]), (202, &id));
     assert_eq!(crate::harness::next_fact(&mut facts).await.task.to_string(), id.as_str().expect("text"));
     assert_eq!(harness.count_tasks().await, 1);
+    assert_in_time("the answer without a confirmation", answer_time, Duration::from_secs(4));
 }
 
 async fn start_applier() -> String {
@@ -125,7 +127,7 @@ async fn an_interrupted_sweep_leaves_no_state_of_a_deleted_task() {
     };
     tokio::select! {
         ended = sweeping => panic!("the service ended: {ended:?}"),
-        removed = tokio::time::timeout(Duration::from_secs(10), removed) => removed.expect("the state was deleted"),
+        removed = tokio::time::timeout(HANG_TIMEOUT, removed) => removed.expect("the state was deleted"),
     }
     assert_eq!(harness.count_tasks().await, 0);
 }
@@ -178,7 +180,7 @@ async fn a_task_with_an_invalid_record_keeps_its_state_when_a_sweep_deletes_its_
     };
     tokio::select! {
         ended = sweeping => panic!("the service ended: {ended:?}"),
-        recomputed = tokio::time::timeout(Duration::from_secs(10), recomputed) => recomputed.expect("in time"),
+        recomputed = tokio::time::timeout(HANG_TIMEOUT, recomputed) => recomputed.expect("in time"),
     }
     assert_eq!(desired_revision(0).await, Some(2));
 }

@@ -5,7 +5,7 @@ use std::{
         Arc,
         atomic::{AtomicUsize, Ordering},
     },
-    time::Duration,
+    time::Instant,
 };
 
 use async_trait::async_trait;
@@ -18,13 +18,18 @@ use bootstrap::{
 use bytes::Bytes;
 use embedded::Database;
 use jiff::SignedDuration;
-use messaging::{Bus as _, Delivery, Handler, HandlerError, embedded::EmbeddedBus, topology::STATUS_WORKER};
+use messaging::{
+    Bus as _, Delivery, Handler, HandlerError,
+    embedded::EmbeddedBus,
+    topology::{CONFIRM_TIMEOUT, STATUS_WORKER},
+};
 use parking_lot::Mutex;
 use reqwest::{Client, RequestBuilder, Response};
 use serde_json::Value;
 use task_model::{Fact, Tenant, TenantName, access::Scope};
 use task_records::Records;
 use task_states::embedded::EmbeddedStateStore;
+use testkit_base::{HANG_TIMEOUT, assert_in_time};
 use testkit_bus::RecordingBus;
 use tokio::{
     net::TcpListener,
@@ -218,12 +223,17 @@ impl Handler for FactListener {
 }
 
 pub async fn next_fact(facts: &mut mpsc::UnboundedReceiver<Fact>) -> Fact {
-    tokio::time::timeout(Duration::from_secs(10), facts.recv()).await.expect("published in time").expect("a fact")
+    tokio::time::timeout(HANG_TIMEOUT, facts.recv()).await.expect("published in time").expect("a fact")
 }
 
 /// Sends a request. Returns the status and the body, as text if the body is not JSON.
 pub async fn send(request: RequestBuilder) -> (u16, Value) {
-    read_response(request.send().await.expect("answered")).await
+    let began = Instant::now();
+    let (status, body) = read_response(request.send().await.expect("answered")).await;
+    if body["type"] == "urn:marea:problem:outcome-unknown" {
+        assert_in_time("the confirmation of the bus", began.elapsed(), CONFIRM_TIMEOUT);
+    }
+    (status, body)
 }
 
 pub async fn read_response(response: Response) -> (u16, Value) {

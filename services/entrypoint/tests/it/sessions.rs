@@ -5,6 +5,7 @@ use std::time::Duration;
 use reqwest::Url;
 use serde_json::{Value, json};
 use task_model::access::Scope;
+use testkit_base::await_within;
 
 use crate::{
     harness::{CONFIG_MAP, Harness, HarnessOptions, send},
@@ -55,7 +56,7 @@ async fn await_status(harness: &Harness, token: &str, expected: u16) {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(30), wait).await.unwrap_or_else(|_| panic!("never {expected}"));
+    await_within(&format!("status {expected}"), Duration::from_secs(30), wait).await;
 }
 
 #[tokio::test]
@@ -170,7 +171,7 @@ async fn await_logins(harness: &Harness, expected: usize) {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(30), wait).await.unwrap_or_else(|_| panic!("never {expected} logins"));
+    await_within(&format!("{expected} logins"), Duration::from_secs(30), wait).await;
 }
 
 /// Waits until the provider has confirmed the only login again.
@@ -181,13 +182,13 @@ async fn await_renewal(harness: &Harness) {
             tokio::time::sleep(Duration::from_millis(100)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(30), wait).await.expect("renewed");
+    await_within("the renewal", Duration::from_secs(30), wait).await;
 }
 
 #[tokio::test]
 async fn only_a_rule_for_platform_makes_administrators_of_all_tenants() {
     let (harness, provider) =
-        start_with(json!({"oidc_groups": ["leads=acme:admin", "/operators=platform:admin"], "oidc_check_seconds": 4}))
+        start_with(json!({"oidc_groups": ["leads=acme:admin", "/operators=platform:admin"], "oidc_check_seconds": 12}))
             .await;
     harness.create_tenant("platform", &[]).await;
     provider.0.lock().claims = json!({"groups": ["leads", "/physics/operators"]});

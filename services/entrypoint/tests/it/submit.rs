@@ -1,5 +1,9 @@
+use std::time::Instant;
+
+use messaging::topology::CONFIRM_TIMEOUT;
 use reqwest::multipart::{Form, Part};
 use task_model::{Action, FactBody, OnFailure, TaskKey};
+use testkit_base::assert_in_time;
 
 use crate::harness::{CONFIG_MAP, Harness, next_fact, send};
 
@@ -7,8 +11,12 @@ use crate::harness::{CONFIG_MAP, Harness, next_fact, send};
 async fn a_raw_body_is_stored_published_and_accepted() {
     let harness = Harness::new().await;
     let mut facts = harness.subscribe_to_facts().await;
+    let began = Instant::now();
     let response =
         harness.post("?name=demo&on_failure=revert&ready_deadline=90s", CONFIG_MAP).send().await.expect("sent");
+    if response.status() == 503 {
+        assert_in_time("the confirmation of the bus", began.elapsed(), CONFIRM_TIMEOUT);
+    }
     assert_eq!(response.status(), 202);
     let location = response.headers()["location"].to_str().expect("text").to_owned();
     let body: serde_json::Value = response.json().await.expect("json");

@@ -1,4 +1,4 @@
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use axum::body::Bytes;
@@ -14,6 +14,7 @@ use task_model::{
 };
 use task_records::Records;
 use task_states::embedded::EmbeddedStateStore;
+use testkit_base::HANG_TIMEOUT;
 
 use super::{StatusService, restore_lost_states};
 use crate::Config;
@@ -169,6 +170,6 @@ async fn the_search_ends_while_new_tasks_arrive() {
     let service = new_service_with_blobs(|blobs| Arc::new(GrowingBlobs(blobs))).await;
     // Without a record, the tenant would not be searched.
     store_applied_task(&service.context.records).await;
-    let restored = tokio::time::timeout(Duration::from_secs(30), restore_lost_states(&service)).await;
+    let restored = tokio::time::timeout(HANG_TIMEOUT, restore_lost_states(&service)).await;
     restored.expect("the search ends").expect("restored");
 }

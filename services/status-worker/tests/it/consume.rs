@@ -1,5 +1,6 @@
 use messaging::{Route, topology::STATUS_WORKER};
 use task_model::{FactBody, TaskKey};
+use testkit_base::await_within;
 
 use crate::harness::{Harness, applied, apply_action, fact, new_command, new_key, send, submitted, wait_for_state};
 
@@ -55,6 +56,6 @@ async fn an_invalid_message_becomes_a_dead_letter() {
             tokio::task::yield_now().await;
         }
     };
-    let letter = tokio::time::timeout(std::time::Duration::from_secs(10), given_up).await.expect("in time");
+    let letter = await_within("the dead letter", std::time::Duration::from_secs(10), given_up).await;
     assert_eq!(letter.id, message.id);
 }

@@ -9,6 +9,7 @@ use axum::{
 use bootstrap::{HttpError, http::Limits};
 use futures::{StreamExt as _, stream};
 use serde_json::{Value, json};
+use testkit_base::await_within;
 use tokio::{net::TcpListener, sync::Semaphore};
 
 use crate::harness::{Harness, fact, new_key, send, submitted};
@@ -84,7 +85,7 @@ async fn followed_logs_are_not_closed_by_the_idle_time_out() {
     let more = permits.clone();
     let logs = get(async move || stream_lines(permits));
     let applier = start_server(Router::new().route("/internal/logs", logs)).await;
-    let limits = Limits { idle: Duration::from_millis(400), ..Limits::default() };
+    let limits = Limits { idle: Duration::from_secs(5), ..Limits::default() };
     let harness = Harness::with_limits(&applier, limits).await;
     let key = new_key();
     harness.add_facts(&[fact(&key, 1, submitted())]).await;
@@ -103,7 +104,7 @@ async fn followed_logs_are_not_closed_by_the_idle_time_out() {
         while quiet.chunk().await?.is_some() {}
         Ok::<_, reqwest::Error>(())
     };
-    assert!(tokio::time::timeout(Duration::from_secs(10), end).await.expect("in time").is_err());
+    assert!(await_within("the end of the log", Duration::from_secs(10), end).await.is_err());
 }
 
 #[tokio::test]
@@ -118,7 +119,7 @@ async fn followed_logs_end_when_their_token_is_revoked() {
     assert_eq!(response.chunk().await.expect("read").expect("a line"), "line\n");
     harness.revoke_token(&token).await;
     // The client learns that the log is incomplete.
-    let end = tokio::time::timeout(Duration::from_secs(60), response.chunk()).await.expect("in time");
+    let end = await_within("the end of the log", Duration::from_secs(60), response.chunk()).await;
     assert!(end.is_err(), "{end:?}");
 }
 

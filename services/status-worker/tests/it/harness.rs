@@ -21,6 +21,7 @@ use task_model::{
 };
 use task_records::Records;
 use task_states::embedded::EmbeddedStateStore;
+use testkit_base::{HANG_TIMEOUT, await_within};
 use tokio::{net::TcpListener, sync::Semaphore};
 use tokio_util::sync::CancellationToken;
 
@@ -105,7 +106,7 @@ impl Harness {
 
     /// Waits for the next request to arrive.
     pub async fn wait_for_request(&self) {
-        let arrived = tokio::time::timeout(Duration::from_secs(60), self.arrived.acquire()).await;
+        let arrived = tokio::time::timeout(HANG_TIMEOUT, self.arrived.acquire()).await;
         arrived.expect("a request arrives").expect("never closed").forget();
     }
 
@@ -190,5 +191,5 @@ pub async fn wait_for_state(harness: &Harness, path: &str, state: &str) -> Value
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(60), state_reached).await.expect("in time")
+    await_within("the state", Duration::from_secs(60), state_reached).await
 }

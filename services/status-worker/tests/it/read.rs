@@ -2,6 +2,7 @@ use std::time::{Duration, Instant};
 
 use futures::StreamExt;
 use task_model::{FactBody, State};
+use testkit_base::{assert_in_time, await_within};
 
 use crate::harness::{Harness, applied, apply_action, fact, new_command, new_key, send, submitted};
 
@@ -55,7 +56,7 @@ async fn a_long_poll_responds_after_a_change() {
         harness.add_facts(&[fact(&key, 1, applied())]).await;
     });
     assert_eq!(polled.1["state"], "DONE");
-    assert!(began.elapsed() < Duration::from_secs(10));
+    assert_in_time("the long poll", began.elapsed(), Duration::from_secs(10));
     let (_, body) = send(harness.get(&format!("/status/{}?wait=1s", key.id))).await;
     assert_eq!(body["version"], 2);
 }
@@ -73,11 +74,11 @@ async fn long_polls_end_when_the_process_stops() {
         harness.stop.cancel();
     });
     assert_eq!((polled.0, &polled.1["state"]), (200, &"PENDING".into()));
-    assert!(began.elapsed() < Duration::from_secs(10));
+    assert_in_time("the long poll", began.elapsed(), Duration::from_secs(10));
 }
 
 async fn next_event(body: &mut (impl StreamExt<Item = reqwest::Result<axum::body::Bytes>> + Unpin)) -> String {
-    let next = tokio::time::timeout(Duration::from_secs(10), body.next()).await.expect("in time");
+    let next = await_within("the next event", Duration::from_secs(10), body.next()).await;
     String::from_utf8_lossy(&next.expect("an event").expect("read")).into_owned()
 }
 
@@ -113,7 +114,7 @@ async fn a_stream_sends_nothing_after_its_token_is_revoked() {
     assert!(next_event(&mut body).await.contains("\"PENDING\""));
     harness.revoke_token(&token).await;
     harness.add_facts(&[fact(&key, 1, FactBody::ApplyStarted { objects: 1 })]).await;
-    let end = tokio::time::timeout(Duration::from_secs(10), body.next()).await.expect("in time");
+    let end = await_within("the end of the stream", Duration::from_secs(10), body.next()).await;
     assert!(end.is_none(), "{end:?}");
 }
 

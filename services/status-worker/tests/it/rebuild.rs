@@ -8,6 +8,7 @@ use task_model::{
     Action, Fact, Outcome, Problem, Rendered, Revision, TaskKey,
     record::{Ending, ValidationReport},
 };
+use testkit_base::await_within;
 use tokio::sync::watch;
 
 use crate::harness::{Harness, apply_action, config, fact, new_command, new_key, send, submitted, wait_for_state};
@@ -94,7 +95,7 @@ async fn lost_states_are_restored_without_a_request() {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(10), found).await.expect("in time");
+    await_within("the restored state", Duration::from_secs(10), found).await;
     wait_for_state(&harness, &format!("/status/{}", key.id), "PENDING").await;
 }
 
@@ -156,7 +157,6 @@ async fn a_list_checks_the_records_of_several_abandoned_tasks_at_the_same_time()
         Harness::with_blobs(|inner| Arc::new(PairingBlobs { inner, requested: watch::Sender::default() })).await;
     let time = Timestamp::now() - SignedDuration::from_hours(8 * 24);
     harness.add_facts(&[new_key(), new_key()].map(|key| Fact { time, ..fact(&key, 1, submitted()) })).await;
-    let listed = tokio::time::timeout(Duration::from_secs(10), send(harness.get("/status"))).await;
-    let (_, page) = listed.expect("in time");
+    let (_, page) = await_within("the list", Duration::from_secs(10), send(harness.get("/status"))).await;
     assert_eq!(page["tasks"].as_array().map(Vec::len), Some(0), "{page}");
 }

@@ -15,6 +15,7 @@ use task_model::{
     fact::CommandKind, record::Ending,
 };
 use task_records::Records;
+use testkit_base::await_within;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 use yaml_manager::Config;
@@ -107,7 +108,7 @@ impl Harness {
     /// Returns the next fact from yaml-manager.
     async fn next_fact(&mut self) -> (Fact, Message) {
         loop {
-            let next = tokio::time::timeout(Duration::from_secs(10), self.facts.recv()).await.expect("in time");
+            let next = await_within("the next fact", Duration::from_secs(10), self.facts.recv()).await;
             let message = next.expect("a message");
             let fact: Fact = message.decode_data().expect("a fact");
             if !matches!(fact.body, FactBody::Submitted { .. }) {
@@ -310,5 +311,5 @@ async fn a_message_without_a_stored_command_becomes_a_dead_letter() {
             tokio::task::yield_now().await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(10), given_up).await.expect("in time");
+    await_within("the dead letter", Duration::from_secs(10), given_up).await;
 }

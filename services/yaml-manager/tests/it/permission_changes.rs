@@ -9,6 +9,7 @@ use task_model::{
     FactBody, Rendered, TaskKey, Tenant,
     record::{Ending, ValidationReport},
 };
+use testkit_base::HANG_TIMEOUT;
 use tokio::sync::Barrier;
 use tokio_util::bytes::Bytes;
 
@@ -77,7 +78,7 @@ impl Replicas {
         let key = new_key();
         outdated.store_command(&key, 1, apply_action(CONFIG_MAP_ELSEWHERE)).await;
         outdated.publish(&key, 1).await;
-        tokio::time::timeout(Duration::from_secs(10), barrier.wait()).await.expect("in time");
+        tokio::time::timeout(HANG_TIMEOUT, barrier.wait()).await.expect("in time");
         current.publish(&key, 1).await;
         Self { key, outdated, current, barrier }
     }

@@ -11,6 +11,7 @@ use axum::body::Bytes;
 use blobs::{BlobEntry, Blobs, embedded::EmbeddedBlobs};
 use embedded::Database;
 use jiff::ToSpan;
+use testkit_base::await_within;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 
@@ -156,7 +157,7 @@ async fn wait_for_read(access: &Access) {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    tokio::time::timeout(Duration::from_secs(30), complete_read).await.expect("in time");
+    await_within("a complete read", Duration::from_secs(30), complete_read).await;
 }
 
 #[tokio::test]
@@ -219,7 +220,7 @@ async fn a_followed_log_ends_when_its_token_is_revoked_but_not_in_an_outage() {
     records.delete_token(&token.id).await.expect("deleted");
     access.refresh();
     let refusal = access.wait_for_refusal(Some(&header), Scope::Read);
-    tokio::time::timeout(Duration::from_secs(30), refusal).await.expect("in time");
+    await_within("the refusal", Duration::from_secs(30), refusal).await;
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 use std::time::{Duration, Instant};
 
 use bootstrap::http::{App, Limits};
+use testkit_base::{assert_in_time, await_within};
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
@@ -13,7 +14,7 @@ use super::start_server;
 async fn wait_for_end(stream: &mut TcpStream) -> Duration {
     let began = Instant::now();
     let mut rest = Vec::new();
-    tokio::time::timeout(Duration::from_secs(10), stream.read_to_end(&mut rest)).await.expect("in time").ok();
+    await_within("the end of the connection", Duration::from_secs(10), stream.read_to_end(&mut rest)).await.ok();
     began.elapsed()
 }
 
@@ -22,10 +23,10 @@ async fn a_silent_or_slow_connection_is_closed() {
     let limits = Limits { head: Duration::from_millis(200), idle: Duration::from_millis(400), ..Limits::default() };
     let running = start_server(App::default(), limits).await;
     let mut silent = TcpStream::connect(running.address).await.expect("connected");
-    assert!(wait_for_end(&mut silent).await < Duration::from_secs(5));
+    assert_in_time("closing a silent connection", wait_for_end(&mut silent).await, Duration::from_secs(5));
     let mut slow = TcpStream::connect(running.address).await.expect("connected");
     slow.write_all(b"GET /me HTTP/1.1\r\nhost: loc").await.expect("written");
-    assert!(wait_for_end(&mut slow).await < Duration::from_secs(5));
+    assert_in_time("closing a slow connection", wait_for_end(&mut slow).await, Duration::from_secs(5));
 }
 
 #[tokio::test]
@@ -34,8 +35,7 @@ async fn a_burst_of_connections_waits_to_be_accepted() {
     let address = listener.local_addr().expect("bound");
     let connects = (0..600).map(|_| TcpStream::connect(address));
     // Without `accept`, all connections wait in the kernel's queue.
-    let connected = tokio::time::timeout(Duration::from_secs(30), futures::future::join_all(connects)).await;
-    let connected = connected.expect("in time");
+    let connected = await_within("600 connections", Duration::from_secs(30), futures::future::join_all(connects)).await;
     assert_eq!(connected.iter().filter(|c| c.is_err()).count(), 0);
     for _ in &connected {
         listener.accept().await.expect("accepted");
@@ -56,7 +56,7 @@ async fn the_number_of_connections_is_limited() {
     tokio::task::yield_now().await;
     assert!(!second.is_finished());
     drop(first);
-    let response = tokio::time::timeout(Duration::from_secs(5), second).await.expect("in time").expect("ran");
+    let response = await_within("the second request", Duration::from_secs(5), second).await.expect("ran");
     assert_eq!(response.expect("answered").status(), 200);
 }
 
@@ -71,7 +71,7 @@ async fn silent_connections_make_room_for_a_probe() {
             silent.push(stream);
         }
         let probe = running.http.get(running.url("/livez")).header("connection", "close").send();
-        let response = tokio::time::timeout(Duration::from_secs(10), probe).await.expect("before the limit for heads");
+        let response = await_within("the probe, before the limit for heads", Duration::from_secs(10), probe).await;
         assert_eq!(response.expect("answered").status(), 200, "{said}");
     }
 }

@@ -32,6 +32,7 @@ use serde_json::Value;
 use task_model::Tenant;
 use task_records::Records;
 use task_states::embedded::EmbeddedStateStore;
+use testkit_base::{HANG_TIMEOUT, assert_in_time, await_within};
 use tokio::{
     net::{TcpListener, TcpStream},
     sync::{Notify, Semaphore},
@@ -57,6 +58,17 @@ impl TestServer {
 
     async fn status(&self, path: &str) -> u16 {
         self.http.get(self.url(path)).send().await.expect("answered").status().as_u16()
+    }
+
+    /// Asserts that the process is ready, and returns the response. The check of the embedded bus fails after 1 s.
+    async fn expect_ready(&self) -> reqwest::Response {
+        let began = Instant::now();
+        let response = self.http.get(self.url("/readyz")).send().await.expect("answered");
+        if response.status() == 503 {
+            assert_in_time("the readiness checks", began.elapsed(), Duration::from_secs(1));
+        }
+        assert_eq!(response.status(), 200);
+        response
     }
 }
 
@@ -155,7 +167,7 @@ async fn requests_are_counted_by_their_route() {
 #[tokio::test]
 async fn readiness_names_the_missing_part() {
     let running = default_server().await;
-    assert_eq!(running.status("/readyz").await, 200);
+    running.expect_ready().await;
     running.context.readiness.add_check("cluster", || async { Err("no route to host".to_owned()) });
     let response = running.http.get(running.url("/readyz")).send().await.expect("answered");
     assert_eq!(response.status(), 503);
@@ -168,8 +180,7 @@ async fn a_tolerated_outage_is_reported_and_leaves_the_process_ready() {
     let running = default_server().await;
     running.context.readiness.add_check("cluster", || async { Err("no route to host".to_owned()) });
     running.context.readiness.tolerate("cluster");
-    let response = running.http.get(running.url("/readyz")).send().await.expect("answered");
-    assert_eq!(response.status(), 200);
+    let response = running.expect_ready().await;
     let body: Value = response.json().await.expect("json");
     assert_eq!((&body["ready"], &body["not_ready"]["cluster"]), (&true.into(), &"no route to host".into()));
 }
@@ -198,14 +209,14 @@ async fn bodies_beyond_the_total_limit_are_refused_at_once() {
             }
         }
     };
-    let response = tokio::time::timeout(Duration::from_secs(20), refused).await.expect("in time");
+    let response = await_within("the refusal", Duration::from_secs(20), refused).await;
     assert!(response.headers().contains_key("retry-after"));
     holding.abort();
     // Memory of an aborted request is released.
     let taken = async {
         while running.http.post(running.url("/read")).body("x").send().await.expect("answered").status() != 200 {}
     };
-    tokio::time::timeout(Duration::from_secs(20), taken).await.expect("in time");
+    await_within("the release of the memory", Duration::from_secs(20), taken).await;
 }
 
 #[tokio::test]
@@ -218,20 +229,29 @@ async fn a_body_of_unknown_length_is_read() {
 
 #[tokio::test]
 async fn a_stop_waits_for_running_requests_and_closes_those_that_hang() {
-    let limits = Limits { drain: Duration::from_secs(2), ..Limits::default() };
+    let drain = Duration::from_secs(2);
+    let limits = Limits { drain, ..Limits::default() };
     let running = start_server(App::default(), limits).await;
     let slow = tokio::spawn(running.http.get(running.url("/slow")).send());
     let hang = tokio::spawn(running.http.get(running.url("/hang")).send());
-    let both = tokio::time::timeout(Duration::from_secs(60), running.arrived.acquire_many(2)).await;
+    let both = tokio::time::timeout(HANG_TIMEOUT, running.arrived.acquire_many(2)).await;
     both.expect("they arrive").expect("never closed").forget();
+
+    let stopped = Instant::now();
     running.stop.cancel();
     running.released.notify_one();
-    assert_eq!(slow.await.expect("ran").expect("drained").status(), 200);
+    let drained = slow.await.expect("ran");
+    if drained.is_err() {
+        assert_in_time("the running request", stopped.elapsed(), drain);
+    }
+    assert_eq!(drained.expect("drained").status(), 200);
+
     let began = Instant::now();
     running.server.await.expect("ended");
-    assert!(began.elapsed() < Duration::from_secs(5));
+    let stop_time = began.elapsed();
     assert!(hang.await.expect("ran").is_err());
     assert!(TcpStream::connect(running.address).await.is_err());
+    assert_in_time("the stop", stop_time, Duration::from_secs(5));
 }
 
 #[tokio::test]

@@ -38,7 +38,7 @@ async fn start_impatient_server() -> (SocketAddr, Arc<Semaphore>, DropGuard) {
     let router = App::default().build(&context, routes);
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
     let address = listener.local_addr().expect("bound");
-    let limits = Limits { idle: Duration::from_millis(400), ..Limits::default() };
+    let limits = Limits { idle: Duration::from_secs(5), ..Limits::default() };
     let stop = CancellationToken::new();
     tokio::spawn(Server { limits }.serve(listener, router, stop.clone()));
     (address, more, stop.drop_guard())

@@ -6,6 +6,7 @@ use apply_engine::{Deletion, StepError, Verdict};
 use http::Method;
 use serde_json::{Value, json};
 use task_model::{ExtraKind, Problem, Rendered, ResourceName, Tenant, access::Policy};
+use testkit::await_within;
 use tokio::sync::mpsc;
 
 use crate::harness::{Harness, SOON, config_map};
@@ -133,7 +134,7 @@ pub async fn the_health_of_a_custom_resource_follows_its_conditions(harness: Har
         harness.send(Method::PATCH, &path, &json!({"status": {"conditions": conditions}})).await;
     };
     set_condition("Ready", "False").await;
-    let reported = tokio::time::timeout(SOON, changed.recv()).await.expect("the watch reports the change in time");
+    let reported = await_within("the report of the watch", SOON, changed.recv()).await;
     assert_eq!(reported, Some(harness.task.key.clone()));
     watching.abort();
     let seen = harness.await_verdict(&rendered, |seen| seen.objects[0].reason == "Told").await;

@@ -16,6 +16,7 @@ use sandbox::{
 };
 use serde_json::json;
 use task_model::{Rendered, annotations, record::RenderedObject};
+use testkit::{HANG_TIMEOUT, assert_in_time};
 
 use crate::harness::{config_map, task};
 
@@ -52,8 +53,7 @@ async fn temporary_faults_are_retried_and_writes_take_effect_once() {
             ..Faults::default()
         };
         let task = task("stormy");
-        let session =
-            engine(faulty(faults)).session(task.clone(), None, SendDeadline::unlimited(), Duration::from_secs(30));
+        let session = engine(faulty(faults)).session(task.clone(), None, SendDeadline::unlimited(), HANG_TIMEOUT);
         let applied = session.apply(&rendered(&task, 30)).await.unwrap_or_else(|stop| panic!("seed {seed}: {stop:?}"));
         assert_eq!(applied.observation.verdict, apply_engine::Verdict::Healthy, "seed {seed}");
     }
@@ -67,7 +67,7 @@ async fn an_outage_ends_the_apply_at_its_deadline_and_allows_a_later_retry() {
     let began = Instant::now();
     let stopped = session.apply(&rendered(&task, 3)).await;
     assert!(matches!(stopped, Err(StepError::Later(_))), "{stopped:?}");
-    assert!(began.elapsed() < Duration::from_secs(5));
+    assert_in_time("the apply", began.elapsed(), Duration::from_secs(5));
 }
 
 #[tokio::test]

@@ -14,6 +14,7 @@ use http_body_util::{BodyExt as _, StreamBody};
 use kube::{Client, client::Body};
 use serde_json::json;
 use task_model::Rendered;
+use testkit::await_within;
 use tower::BoxError;
 
 use crate::{
@@ -134,7 +135,7 @@ async fn a_node_that_does_not_respond_delays_no_other_log() {
         false => LogResponse::Complete,
     });
     let read = async { session.logs(&rendered, &options("", "")).await.unwrap().take(2).collect::<Vec<_>>().await };
-    let lines = tokio::time::timeout(SOON, read).await.expect("the other two logs arrive");
+    let lines = await_within("the other two logs", SOON, read).await;
     assert!(lines.len() == 2 && lines.iter().all(|line| !line.starts_with(b"(")), "{lines:?}");
 }
 
@@ -151,7 +152,7 @@ async fn an_incomplete_log_says_so() {
 /// Reads logs until the text contains `wanted`.
 async fn read_until(logs: &mut BoxStream<'static, Bytes>, text: &mut String, wanted: &str) {
     while !text.contains(wanted) {
-        let lines = tokio::time::timeout(SOON, logs.next()).await.expect("lines arrive in time");
+        let lines = await_within("the next lines", SOON, logs.next()).await;
         text.push_str(std::str::from_utf8(&lines.expect("the logs continue")).unwrap());
     }
 }
@@ -172,7 +173,7 @@ async fn logs_are_followed_through_interruptions_and_rollouts_until_the_task_is_
     harness.session().apply(&new).await.unwrap();
     read_until(&mut logs, &mut text, "example/main:2 was not pulled").await;
     delete_task(&harness, &[old, new]).await;
-    let rest = tokio::time::timeout(SOON, logs.collect::<Vec<_>>()).await.expect("the stream ends");
+    let rest = await_within("the end of the stream", SOON, logs.collect::<Vec<_>>()).await;
     text.push_str(std::str::from_utf8(&rest.concat()).unwrap());
     let starts: Vec<_> = text.lines().filter(|line| line.contains("started")).collect();
     assert_eq!(starts.len(), 2, "{text}");

@@ -1,5 +1,6 @@
 //! The watch on a cluster.
 
+use testkit::await_within;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
@@ -11,7 +12,7 @@ pub async fn a_change_of_health_reports_the_task(harness: Harness) {
     let (engine, namespaces, token) = (harness.engine(), vec![harness.namespace.clone()], shutdown.clone());
     let watching = tokio::spawn(async move { engine.watch(&namespaces, sender, token).await });
     harness.apply([deployment("web", Some(1))]).await;
-    let reported = tokio::time::timeout(SOON, changed.recv()).await.expect("the watch reports the change in time");
+    let reported = await_within("the report of the watch", SOON, changed.recv()).await;
     assert_eq!(reported, Some(harness.task.key.clone()));
     shutdown.cancel();
     watching.await.unwrap();

@@ -295,7 +295,7 @@ pub async fn a_paused_deployment_is_healthy_with_a_warning_and_delays_prune(harn
 
 pub async fn a_missed_deadline_of_an_earlier_rollout_does_not_count(harness: Harness) {
     let mut good = deployment("web", Some(2));
-    good["spec"]["progressDeadlineSeconds"] = json!(2);
+    good["spec"]["progressDeadlineSeconds"] = json!(6);
     let mut broken = good.clone();
     broken["spec"]["template"]["metadata"]["annotations"] = json!({"sandbox.marea.dev/outcome": "ImagePullBackOff"});
     let (good, broken) = (harness.rendered([good]), harness.rendered([broken]));

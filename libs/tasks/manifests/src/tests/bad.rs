@@ -1,6 +1,7 @@
 use std::time::{Duration, Instant};
 
 use proptest::prelude::*;
+use testkit::assert_in_time;
 
 use super::*;
 use crate::check_syntax;
@@ -138,7 +139,7 @@ fn files_are_checked_before_they_are_parsed() {
         let problems = check_syntax(&files);
         assert_eq!(problems.iter().map(|p| p.code.as_str()).collect::<Vec<_>>(), [code]);
         assert!(render(&files, &Tenant::local(), task(), Defaults::Add).rendered.is_none());
-        assert!(began.elapsed() < Duration::from_secs(5));
+        assert_in_time(&format!("the refusal with {code}"), began.elapsed(), Duration::from_secs(5));
     }
     assert!(check_syntax(&[file("ok/a.yaml", CM), file("-", CM)]).is_empty());
 }

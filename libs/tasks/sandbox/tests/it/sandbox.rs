@@ -40,7 +40,7 @@ async fn the_sandbox_behaves_as_the_real_api_server() {
 async fn a_watch_reports_changes_in_order_and_objects_that_leave_the_selection() {
     let sandbox = Sandbox::new(manual_clock());
     let (api, caller) = (Api::<ConfigMap>::namespaced(sandbox.client(), "default"), caller(&sandbox));
-    let params = WatchParams::default().labels("app=x").timeout(5);
+    let params = WatchParams::default().labels("app=x");
     let mut events = api.watch(&params, "0").await.unwrap().boxed();
     caller.apply("one", "ConfigMap", "a", &json!({"metadata": {"labels": {"app": "x"}}})).await;
     caller.apply("one", "ConfigMap", "a", &json!({"metadata": {"labels": {"app": "x"}}, "data": {"a": "b"}})).await;
@@ -221,7 +221,7 @@ async fn the_real_clock_drives_the_controllers_until_shutdown() {
     });
     let caller = caller(&sandbox);
     let api = Api::<Pod>::namespaced(sandbox.client(), "default");
-    let mut events = api.watch(&WatchParams::default().timeout(20), "0").await.unwrap().boxed();
+    let mut events = api.watch(&WatchParams::default(), "0").await.unwrap().boxed();
     let pod = json!({"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]});
     let annotations = json!({"sandbox.marea.dev/run-for": "50ms"});
     let body = json!({"spec": {"template": {"metadata": {"annotations": annotations}, "spec": pod}}});

@@ -1,11 +1,8 @@
 //! Concurrent reads of the records of a task.
 
-use std::{
-    sync::{
-        Arc,
-        atomic::{AtomicUsize, Ordering},
-    },
-    time::Duration,
+use std::sync::{
+    Arc,
+    atomic::{AtomicUsize, Ordering},
 };
 
 use async_trait::async_trait;
@@ -19,6 +16,7 @@ use task_model::{
     record::{Ending, ValidationReport},
 };
 use task_records::Records;
+use testkit_base::HANG_TIMEOUT;
 use tokio::sync::Barrier;
 
 use crate::publish::command;
@@ -97,7 +95,7 @@ async fn the_revisions_of_a_task_are_read_at_the_same_time() {
         let numbers: Vec<_> = facts.iter().map(|fact| fact.revision).collect();
         assert_eq!(numbers, [1, 1, 2, 2], "each revision was submitted and validated");
     };
-    tokio::time::timeout(Duration::from_secs(10), reading).await.expect("in time");
+    tokio::time::timeout(HANG_TIMEOUT, reading).await.expect("in time");
 }
 
 #[tokio::test]

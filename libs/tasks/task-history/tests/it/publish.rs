@@ -1,6 +1,6 @@
 //! Republishing of lost commands.
 
-use std::{sync::Arc, time::Duration};
+use std::sync::Arc;
 
 use async_trait::async_trait;
 use blobs::embedded::EmbeddedBlobs;
@@ -15,6 +15,7 @@ use serde::Serialize;
 use task_history::{History, publish_command, republish_lost};
 use task_model::{Action, Command, Fact, Options, TaskId};
 use task_records::Records;
+use testkit_base::HANG_TIMEOUT;
 use tokio::sync::mpsc;
 use tokio_util::sync::CancellationToken;
 
@@ -66,7 +67,7 @@ async fn lost_commands_are_republished_back_to_a_deletion() {
     publish_command(&*bus, &commands[0]).await.expect("published");
     let mut received = vec![];
     for _ in 0..3 {
-        let next = tokio::time::timeout(Duration::from_secs(10), facts.recv()).await;
+        let next = tokio::time::timeout(HANG_TIMEOUT, facts.recv()).await;
         received.push(next.expect("in time").expect("a fact"));
     }
     let numbers: Vec<_> = received.iter().map(|(_, fact)| fact.revision).collect();

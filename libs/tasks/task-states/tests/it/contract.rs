@@ -11,6 +11,7 @@ use task_model::{
     fact::{CommandKind, RevertDetails},
 };
 use task_states::StateStore;
+use testkit::assert_in_time;
 
 use crate::facts::{Task, tenant};
 
@@ -135,7 +136,7 @@ pub async fn a_change_ends_a_wait(store: Store) {
     let (waited, added) = tokio::join!(store.wait_for_change(&task.key, 1, LONG), store.add_facts(&facts));
     added.expect("an answer");
     assert_eq!(waited.expect("an answer").expect("the task").version, 2);
-    assert!(began.elapsed() < LONG / 2);
+    assert_in_time("the wait for a change", began.elapsed(), LONG / 2);
 }
 
 pub async fn a_wait_without_a_change_returns_the_status_in_the_end(store: Store) {

@@ -8,7 +8,7 @@ use task_states::{
     StateStore,
     redis::{ConnectError, RedisStateStore},
 };
-use testkit::{RedisCluster, until};
+use testkit::{RedisCluster, assert_in_time, until};
 
 use crate::facts::{Task, tenant};
 
@@ -60,7 +60,7 @@ async fn lost_facts_can_be_added_again_after_a_master_crashed() {
 
     let began = Instant::now();
     let during = states.read_status(&tasks[0].key).await;
-    assert!(began.elapsed() < ANSWERED, "{during:?} after {:?}", began.elapsed());
+    assert_in_time(&format!("the answer {during:?}"), began.elapsed(), ANSWERED);
     add_until_stored(&states, &tasks).await;
     for task in &tasks {
         let status = until("the task is read", RECOVERED, || states.read_status(&task.key)).await.expect("an answer");
@@ -90,7 +90,7 @@ async fn operations_on_a_paused_cluster_fail_in_time_and_work_after_it() {
     let (read, added, ready) =
         tokio::join!(states.read_status(&tasks[0].key), states.add_facts(&facts), states.check_ready());
     assert!(read.is_err() && added.is_err() && ready.is_err(), "{read:?} {added:?} {ready:?}");
-    assert!(began.elapsed() < ANSWERED, "{:?}", began.elapsed());
+    assert_in_time("the errors", began.elapsed(), ANSWERED);
     for node in 0..6 {
         cluster.resume(node);
     }

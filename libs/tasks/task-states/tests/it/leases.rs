@@ -49,7 +49,7 @@ pub async fn a_lease_expires_and_the_next_has_a_higher_epoch(store: Store) {
 
 pub async fn a_renewed_lease_lasts(store: Store) {
     let task = Task::new();
-    let lease = take(&store, &task, "a", Duration::from_secs(5)).await.expect("a lease");
+    let lease = take(&store, &task, "a", LONG).await.expect("a lease");
     assert!(store.renew_lease(&lease, LONG).await.expect("an answer"));
     assert!(store.renew_lease(&lease, SHORT).await.expect("an answer"));
     let next = take_when_free(&store, &task, "b").await;

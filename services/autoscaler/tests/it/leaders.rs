@@ -29,8 +29,9 @@ pub async fn another_replica_takes_over_within_seconds(world: World) {
     first.kill();
     world.metrics.set_load(200.0);
     world.await_replicas(4).await;
-    assert!(killed.elapsed() < TAKEOVER, "{:?}", killed.elapsed());
+    let took = killed.elapsed();
     second.await_json("/scaling/gateway", "a decision", has_decided).await;
+    testkit::assert_in_time("the takeover", took, TAKEOVER);
 }
 
 pub async fn a_pause_survives_a_change_of_leader(world: World) {

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
     process::{Child, ChildStdin, ChildStdout, Command},
-    time::{Instant, sleep, timeout},
+    time::{Instant, sleep},
 };
 
 use crate::browser::chromium;
@@ -160,8 +160,10 @@ impl Browser {
 
     async fn message(&mut self) -> Value {
         let mut bytes = Vec::new();
-        let read = timeout(STEP_TIMEOUT, self.messages.read_until(0, &mut bytes)).await;
-        assert!(read.expect("in time").expect("read") > 1, "the browser ended");
+        let read =
+            testkit::await_within("a message of the browser", STEP_TIMEOUT, self.messages.read_until(0, &mut bytes))
+                .await;
+        assert!(read.expect("read") > 1, "the browser ended");
         bytes.pop();
         serde_json::from_slice(&bytes).expect("JSON")
     }

@@ -8,7 +8,7 @@ use testkit::http;
 use crate::api::{ID, start, start_changing, start_log};
 
 async fn next(body: &mut (impl futures::Stream<Item = reqwest::Result<axum::body::Bytes>> + Unpin)) -> String {
-    let next = tokio::time::timeout(Duration::from_secs(20), body.next()).await.expect("in time");
+    let next = testkit::await_within("the next event", Duration::from_secs(20), body.next()).await;
     String::from_utf8_lossy(&next.expect("an event").expect("read")).into_owned()
 }
 

@@ -11,7 +11,7 @@ use std::{
 use axum::{Json, Router, extract::Request, routing::get};
 use serde_json::json;
 use task_model::{State, TaskId, TaskStatus};
-use testkit::until;
+use testkit::{await_within, until};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
@@ -19,6 +19,9 @@ use crate::{
     api::{page, serve, task},
     pages,
 };
+
+/// Time after which the overview no longer waits for the search.
+const SEARCH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Starts the page in front of a mock with an older failed task. Returns the page's address and the number of searches
 /// for older tasks, which need a permit to end.
@@ -43,14 +46,14 @@ async fn start(permits: Arc<Semaphore>) -> (String, Arc<AtomicUsize>) {
 async fn open_overviews_share_the_search_for_older_tasks_that_need_attention() {
     let (page, searches) = start(Arc::new(Semaphore::new(1))).await;
     let count_searches = || searches.load(Ordering::Relaxed);
-    pages::get(&page, "/").await;
+    await_within("the search", SEARCH_TIMEOUT, pages::get_once(&page, "/")).await;
     assert_eq!(count_searches(), 3, "one for each state");
     for _ in 0..3 {
-        let (_, live) = pages::get(&page, "/changes/overview").await;
+        let (_, live) = pages::get_once(&page, "/changes/overview").await;
         assert!(live.contains("old-failure"), "{live}");
     }
     assert_eq!(count_searches(), 3);
-    pages::get(&page, "/").await;
+    await_within("the search", SEARCH_TIMEOUT, pages::get_once(&page, "/")).await;
     assert_eq!(count_searches(), 6, "a reload shows the present states");
 }
 
@@ -59,12 +62,12 @@ async fn a_slow_search_for_older_tasks_continues_until_the_open_overview_shows_t
     let permits = Arc::new(Semaphore::new(0));
     let (page, searches) = start(permits.clone()).await;
     for path in ["/", "/changes/overview"] {
-        let (_, text) = pages::get(&page, path).await;
+        let (_, text) = pages::get_once(&page, path).await;
         assert!(text.contains("swj-demo") && !text.contains("old-failure"), "{path}: {text}");
     }
     permits.add_permits(1);
     let is_shown = || async {
-        let (_, live) = pages::get(&page, "/changes/overview").await;
+        let (_, live) = pages::get_once(&page, "/changes/overview").await;
         if live.contains("old-failure") { Ok(()) } else { Err(live) }
     };
     until("the older task is shown", Duration::from_secs(20), is_shown).await.expect("found");

@@ -1,3 +1,5 @@
+use std::time::{Duration, Instant};
+
 use axum::{Json, Router, extract::Request, routing::post};
 use reqwest::{Client, Response, StatusCode, multipart, redirect::Policy};
 use serde_json::json;
@@ -6,14 +8,32 @@ use tokio_util::sync::CancellationToken;
 
 use crate::api::{EVIL, ID, TOKEN, page, serve, start, start_without_api};
 
+/// Shortest time after which a page leaves out a part that the API has not sent.
+const PART_TIMEOUT: Duration = Duration::from_millis(700);
+
 pub fn browserless() -> Client {
     bootstrap::install_tls();
     Client::builder().redirect(Policy::none()).no_proxy().tls_certs_only([]).build().expect("a client")
 }
 
+/// Reads a page. Reloads it once, whatever it shows, if it took so long that it may lack a part.
 pub async fn get(address: &str, path: &str) -> (StatusCode, String) {
+    let began = Instant::now();
+    let page = get_once(address, path).await;
+    if began.elapsed() < PART_TIMEOUT { page } else { get_once(address, path).await }
+}
+
+/// Reads a page without a reload, for tests that count requests or delay the API.
+pub async fn get_once(address: &str, path: &str) -> (StatusCode, String) {
     let response = browserless().get(format!("{address}{path}")).send().await.expect("answered");
     (response.status(), response.text().await.expect("text"))
+}
+
+/// Checks that ingest has accepted ballots. It is a time-out if ingest has missed its deadline for the confirm.
+pub async fn expect_accepted(response: Response) {
+    let (status, text) = (response.status(), response.text().await.expect("text"));
+    let mark = if status == 503 && text.contains("outcome-unknown") { testkit::TIMED_OUT } else { "" };
+    assert!(status == 202, "{mark}{status}: {text}");
 }
 
 pub fn header(response: &Response, name: &str) -> String {

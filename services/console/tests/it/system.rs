@@ -5,7 +5,7 @@ use std::{path::Path, process::Command, time::Duration};
 use serde_json::{Value, json};
 use testkit::{Folder, Mongo, Process, binary, free_port, http};
 
-use crate::driver::Browser;
+use crate::{driver::Browser, pages::expect_accepted};
 
 /// Name that each vote is for.
 const CHOICE: &str = "Luna Llena";
@@ -15,7 +15,7 @@ async fn cast(server: &str, requests: usize) {
     let ballots = vec![json!({"name": CHOICE, "album": "Mar", "year": 1990, "rank": 3}); 100];
     for _ in 0..requests {
         let response = http().post(format!("{server}/votes/bands")).json(&ballots).send().await.expect("an answer");
-        assert_eq!(response.status(), 202);
+        expect_accepted(response).await;
     }
 }
 

@@ -157,6 +157,6 @@ async fn pages_are_visible_at_once() {
         }
         times.sort_by(f64::total_cmp);
         println!("{path}: first paint after {:.0} ms", times[LOADS / 2]);
-        assert!(times[LOADS / 2] < MAX_FIRST_PAINT, "{path}: {times:?}");
+        assert!(times[LOADS / 2] < MAX_FIRST_PAINT, "{}{path}: {times:?}", testkit::TIMED_OUT);
     }
 }

@@ -42,7 +42,7 @@ async fn batches_that_timed_out_are_not_logged_before_awaited_ones() {
     }
     log.answer_again();
     let awaited = handler.handle(delivery(&harness, 1));
-    tokio::time::timeout(LONG, awaited).await.expect("it is counted in time").expect("counted");
+    testkit::await_within("counting the batch", LONG, awaited).await.expect("counted");
     // Of the batches that timed out, only those in rounds that had already started are logged.
     assert!(
         log.count_calls("log_batches") <= started_rounds + 1,

@@ -16,7 +16,7 @@ use jiff::Timestamp;
 use messaging::{
     Bus, Message, Route,
     rabbitmq::{Config, RabbitMqBus},
-    topology::{QueueSet, VOTES},
+    topology::{QueueSet, VOTES, set_ballot_groups},
 };
 use tally::{DeliveredBatch, Stores, TallyService};
 use testkit::{Mongo, until};
@@ -67,6 +67,8 @@ impl BrokerHarness {
     }
 
     async fn with_log(url: &str, database: Database, ballots: Arc<dyn BallotLog>) -> Self {
+        // Each further group costs several quorum queues. If tests share a process, the groups may be fixed already.
+        let _ = set_ballot_groups(&[]);
         let counters = Arc::new(EmbeddedCounterStore::open(database.clone()).await.expect("tables"));
         let mut harness = Harness::with_stores(Stores { ballots, counters }, database, "").await;
         harness.config.gone_seconds = 10;
@@ -138,7 +140,7 @@ impl Process {
     /// Stops gracefully.
     pub async fn stop(self) {
         self.stop.cancel();
-        tokio::time::timeout(LONG, self.counting).await.expect("it drains").expect("no panic");
+        testkit::await_within("draining", LONG, self.counting).await.expect("no panic");
     }
 
     /// Stops immediately, including its reports.

@@ -1,6 +1,9 @@
 //! Conditions for standings to be final.
 
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
 
 use contests::{Gate, audit::Signal, batch::EVENT_TYPE, gate::GateStep};
 use jiff::{SignedDuration, Timestamp};
@@ -10,7 +13,7 @@ use uuid::Uuid;
 
 use crate::{
     flaky_log::FlakyLog,
-    harness::{Harness, LONG, definition, expect_counted},
+    harness::{FIRST_AUDIT_TIMEOUT, Harness, LONG, definition, expect_counted, mark_if_late},
     http::Served,
     queues::start_counting,
     settled::is_settled,
@@ -23,12 +26,13 @@ async fn standings_become_final_some_seconds_after_the_close() {
     for batch in [harness.batch(&[("a", "x", None)]), harness.batch(&[])] {
         expect_counted(&harness.new_counter().count_batches(&[batch]).await);
     }
-    let closed = Timestamp::now();
+    let (began, closed) = (Instant::now(), Timestamp::now());
     let gate = Gate { steps: vec![GateStep { open: false, at: closed }], ..Gate::default() };
     let standing =
         async || harness.tally.read_standings_data(Arc::new(harness.contest.clone()), &gate).await.expect("standings");
     let state = standing().await;
-    assert!(state.status.settled && !state.is_final);
+    assert!(!state.is_final, "{}final already", mark_if_late(began, Duration::from_secs(5)));
+    assert!(state.status.settled, "{}not settled", mark_if_late(began, FIRST_AUDIT_TIMEOUT));
     testkit::until("they are final", LONG, async || if standing().await.is_final { Ok(()) } else { Err("not yet") })
         .await
         .expect("they are final");

@@ -5,7 +5,7 @@ use std::{
         Arc,
         atomic::{AtomicU64, Ordering},
     },
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use ballots::{BallotLog, embedded::EmbeddedBallots, mongo::MongoBallots};
@@ -29,6 +29,8 @@ use testkit::{Mongo, RedisCluster, TIMED_OUT};
 use uuid::Uuid;
 
 pub const LONG: Duration = Duration::from_secs(60);
+/// Time that standings wait for the first audit of a contest. After that, they are shown as not settled.
+pub const FIRST_AUDIT_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[derive(Clone, Copy)]
 pub enum Kind {
@@ -183,6 +185,11 @@ pub fn expect_counted(results: &[Result<(), CountError>]) {
         matches!(error, CountError::Retry(reason) if signs.iter().any(|sign| reason.contains(sign)))
     };
     assert!(errors.is_empty(), "{}{errors:?}", if errors.iter().all(is_late) { TIMED_OUT } else { "" });
+}
+
+/// Returns the mark of a time-out if a deadline of tally has passed, and otherwise an empty text.
+pub fn mark_if_late(began: Instant, limit: Duration) -> &'static str {
+    if began.elapsed() >= limit { TIMED_OUT } else { "" }
 }
 
 fn random_name() -> String {

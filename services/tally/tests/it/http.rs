@@ -204,7 +204,7 @@ impl Stream {
                 self.seen.push_str(&String::from_utf8_lossy(&chunk));
             }
         };
-        tokio::time::timeout(crate::harness::LONG, counted).await.expect("the change comes");
+        testkit::await_within("the change", crate::harness::LONG, counted).await;
     }
 
     fn count_events(&self) -> usize {
@@ -240,7 +240,7 @@ async fn a_stream_of_standings_reports_each_change(harness: Harness) {
     assert!(alone.count_events() >= 2 && events.windows(2).all(|two| two[0] != two[1]), "{}", alone.seen);
     served.harness.context.stopping.cancel();
     let ended = async { while alone.answer.chunk().await.expect("it ends well").is_some() {} };
-    tokio::time::timeout(crate::harness::LONG, ended).await.expect("it ends with the process");
+    testkit::await_within("the end with the process", crate::harness::LONG, ended).await;
 }
 
 async fn streams_report_changes_for_any_number_of_parts(harness: Harness) {
@@ -262,7 +262,7 @@ async fn a_quiet_stream_ends_when_its_token_is_deleted(harness: Harness) {
     stream.until_counted(0).await;
     records.delete_token(&token.id).await.expect("deleted");
     let ended = async { while stream.answer.chunk().await.expect("it ends well").is_some() {} };
-    tokio::time::timeout(crate::harness::LONG, ended).await.expect("it ends with its token");
+    testkit::await_within("the end with the token", crate::harness::LONG, ended).await;
 }
 
 async fn the_log_hides_what_the_contest_hides(harness: Harness) {

@@ -76,6 +76,7 @@ async fn ballots_count_once_although_processes_are_killed_and_paused() {
     let (redis, database) = (redis.url(), mongo.url("marea"));
     let variables = [
         ("MAREA_AMQP", amqp.as_str()),
+        ("MAREA_BALLOT_GROUPS", ""),
         ("MAREA_REDIS", &redis),
         ("MAREA_BLOBS", &records),
         ("MAREA_MONGO", &database),

@@ -51,7 +51,7 @@ async fn batches_of_all_groups_are_counted_and_malformed_ones_become_dead_letter
     .await
     .expect("the malformed batch becomes a dead letter");
     stop.cancel();
-    tokio::time::timeout(LONG, counting).await.expect("it drains").expect("no panic");
+    testkit::await_within("draining", LONG, counting).await.expect("no panic");
     harness.expect_agreement().await;
 }
 
@@ -71,7 +71,7 @@ async fn a_dead_letter_explains_a_panic_in_words() {
     let reason = letter.await.expect("the batch becomes a dead letter").reason;
     assert!(reason.ends_with("because of a bug in Marea: counting stopped; the log of tally shows where"), "{reason}");
     stop.cancel();
-    tokio::time::timeout(LONG, counting).await.expect("it drains").expect("no panic");
+    testkit::await_within("draining", LONG, counting).await.expect("no panic");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -94,7 +94,7 @@ async fn a_ballot_that_is_being_counted_explains_a_difference_between_log_and_le
     log.answer_again();
     harness.expect_agreement().await;
     stop.cancel();
-    tokio::time::timeout(LONG, counting).await.expect("it drains").expect("no panic");
+    testkit::await_within("draining", LONG, counting).await.expect("no panic");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -116,5 +116,5 @@ async fn a_ballot_in_flight_does_not_explain_a_difference_between_ledger_and_cou
     assert_eq!((verified.agrees, verified.moving), (false, false), "{verified:?}");
     drop(in_flight);
     stop.cancel();
-    tokio::time::timeout(LONG, counting).await.expect("it drains").expect("no panic");
+    testkit::await_within("draining", LONG, counting).await.expect("no panic");
 }

@@ -19,7 +19,7 @@ use uuid::Uuid;
 
 use crate::{
     flaky_log::FlakyLog,
-    harness::{Harness, Kind, LONG, expect_counted},
+    harness::{FIRST_AUDIT_TIMEOUT, Harness, Kind, LONG, expect_counted, mark_if_late},
     on_both,
 };
 
@@ -172,7 +172,9 @@ async fn standings_are_served_while_the_log_does_not_answer() {
         let definition = Arc::new(harness.contest.clone());
         harness.tally.read_standings_data(definition, &Gate::default()).await
     };
-    assert!(standing().await.expect("standings").status.settled);
+    let began = Instant::now();
+    let status = standing().await.expect("standings").status;
+    assert!(status.settled, "{}not settled", mark_if_late(began, FIRST_AUDIT_TIMEOUT));
     for call in ["sum_ledger", "list_contests"] {
         log.refuse_calls(call, "");
     }

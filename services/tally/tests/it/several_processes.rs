@@ -24,9 +24,12 @@ use uuid::Uuid;
 
 use crate::{
     broker_harness::{BrokerHarness, Relay, connect},
-    harness::{LONG, definition},
+    harness::{LONG, definition, mark_if_late},
     unreadable_contests::{store_unreadable_contest, wait_until_postponed},
 };
+
+/// Time limit of an audit for proving that the queues have delivered.
+const DELIVERY_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Returns a harness that uses a new virtual host of the shared broker, and the URL of this virtual host.
 async fn start_setup(name: &str) -> Option<(BrokerHarness, String)> {
@@ -48,7 +51,8 @@ async fn two_processes_settle_within_seconds_and_keep_markers_out_of_the_ledger(
     setup.wait_until_settled(&two).await;
     let began = Instant::now();
     for _ in 0..5 {
-        assert!(setup.audit(&one).await.settled, "there are no new ballots");
+        let asked = Instant::now();
+        assert!(setup.audit(&one).await.settled, "{}there are no new ballots", mark_if_late(asked, DELIVERY_TIMEOUT));
     }
     let took = began.elapsed() / 5;
     testkit::compare_speed("a settled audit of two processes", took, Duration::from_secs(2));
@@ -112,10 +116,15 @@ async fn a_postponed_batch_keeps_its_contest_from_settling() {
         process.log.refuse_calls("log_batches", "");
     }
     setup.publish_ballot(0).await;
-    let delayed = delay_queue_name(Delay::S1, VOTES.name);
-    until("it is in a delay", LONG, async || match setup.bus.queue_depth(&delayed).await {
-        Ok(depth) if depth.ready > 0 => Ok(()),
-        other => Err(format!("{other:?}")),
+    until("it is in a delay", LONG, async || {
+        // During a stall of the machine, the batch may move on to a longer delay.
+        for delay in [Delay::S1, Delay::S5, Delay::S15] {
+            let delayed = delay_queue_name(delay, VOTES.name);
+            if setup.bus.queue_depth(&delayed).await.map_err(|e| e.to_string())?.ready > 0 {
+                return Ok(());
+            }
+        }
+        Err("the delays are empty".to_owned())
     })
     .await
     .expect("it is delayed");

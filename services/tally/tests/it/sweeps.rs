@@ -1,7 +1,5 @@
 //! Sweeps count entries after a crash, let the counters forget durable ones, and do not skip late ones.
 
-use std::time::Duration;
-
 use counters::CounterSlot;
 use futures::StreamExt;
 use jiff::{SignedDuration, Timestamp};
@@ -62,10 +60,9 @@ async fn the_sweeper_does_not_skip_late_entries(harness: Harness) {
     harness.new_counter().write_entries(&[entry]).await.expect("written");
     // Only a sweep can count the entry, because the batch is not redelivered.
     assert_eq!(harness.tally.sweep(true).await.expect("swept").restored, 1);
-    tokio::time::timeout(LONG, async {
-        while harness.count_votes("x").await != 2 {
-            tokio::time::sleep(Duration::from_millis(50)).await;
-        }
+    testkit::until("both count", LONG, || async {
+        let votes = harness.count_votes("x").await;
+        if votes == 2 { Ok(()) } else { Err(votes) }
     })
     .await
     .expect("both count");

@@ -82,7 +82,7 @@ async fn a_batch_is_postponed_at_once_and_counts_when_its_contest_is_readable() 
     });
     counted.await.expect("the batch is counted");
     stop.cancel();
-    tokio::time::timeout(LONG, counting).await.expect("it drains").expect("no panic");
+    testkit::await_within("draining", LONG, counting).await.expect("no panic");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -101,5 +101,5 @@ async fn other_contests_settle_while_a_batch_is_postponed_again_and_again() {
     let audit = harness.tally.audit(&harness.contest.name).await.expect("an audit");
     assert!(!audit.settled, "its ballot is not counted: {audit:?}");
     stop.cancel();
-    tokio::time::timeout(LONG, counting).await.expect("it drains").expect("no panic");
+    testkit::await_within("draining", LONG, counting).await.expect("no panic");
 }

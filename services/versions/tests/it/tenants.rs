@@ -68,7 +68,7 @@ async fn a_stream_ends_when_its_token_is_revoked() {
     let (status, body) = read_json(replica.request_as(&world.other, Method::POST, "/versions").json(&report)).await;
     assert_eq!(status, 201, "{body}");
     let ended = async { while stream.chunk().await.unwrap().is_some() {} };
-    tokio::time::timeout(SOON, ended).await.unwrap();
+    testkit::await_within("the end of the stream", SOON, ended).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -82,7 +82,7 @@ async fn a_reused_id_claims_a_new_place_for_its_voter() {
     let rows = raw.default_database().expect("the URL names one").collection::<Document>("ballots");
     assert_eq!(rows.delete_many(doc! {}).await.expect("an answer").deleted_count, 1);
     let again = TestBatch::new(&contest).ballot("a", "x", Some("w")).ballot("b", "x", Some("v"));
-    let verdicts = tokio::time::timeout(LONG, again.insert(&log)).await.expect("it ends");
+    let verdicts = testkit::await_within("logging the batch", LONG, again.insert(&log)).await;
     assert_eq!(verdicts, [Counted, OverLimit]);
     assert_eq!(again.insert(&log).await, verdicts);
 }

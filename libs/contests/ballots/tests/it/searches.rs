@@ -75,8 +75,8 @@ async fn ballots_are_counted_during_many_slow_searches() {
         began.elapsed()
     };
     let (found, counted) = join(searching, counting).await;
-    assert!(counted < SEARCH, "counted only after {counted:?}");
     let (answered, refused): (Vec<_>, Vec<_>) = found.into_iter().partition(Result::is_ok);
     assert!(!answered.is_empty() && !refused.is_empty(), "{} answered", answered.len());
     assert!(refused.iter().all(|refused| refused.as_ref().is_err_and(ballots::Error::is_busy)), "{refused:?}");
+    testkit::assert_in_time("counting", counted, SEARCH);
 }

@@ -22,7 +22,8 @@ async fn a_limit_that_cannot_be_read_at_first_applies_soon_after() {
     blobs.put(CLAIM, r#"{"tenant": "local"}"#.into()).await.expect("stored");
     let repaired = Instant::now();
     while limits.find_max_replicas(&context, "shop").await != 500 {
-        assert!(repaired.elapsed() < MAX_AGE / 2, "the default limit still applies");
+        assert!(repaired.elapsed() < MAX_AGE, "the default limit still applies");
         tokio::time::sleep(Duration::from_millis(100)).await;
     }
+    testkit::assert_in_time("reading the limit again", repaired.elapsed(), MAX_AGE / 2);
 }

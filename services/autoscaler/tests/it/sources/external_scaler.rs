@@ -142,6 +142,6 @@ async fn a_change_of_activity_is_reported_at_once() {
         tokio::task::yield_now().await;
         scaler.active.send_replace(false);
     };
-    let reported = timeout(Duration::from_secs(10), async { tokio::join!(sources.wait_for_change(&query), change) });
-    reported.await.expect("the stream reports the change");
+    let reported = async { tokio::join!(sources.wait_for_change(&query), change) };
+    testkit::await_within("the report of the change", Duration::from_secs(10), reported).await;
 }

@@ -13,7 +13,7 @@ use crate::pages::header;
 async fn read_until(answer: &mut (impl futures::Stream<Item = String> + Unpin), part: &str) -> String {
     let mut text = String::new();
     while !text.contains(part) {
-        text += &tokio::time::timeout(LONG, answer.next()).await.expect("in time").expect("an event");
+        text += &testkit::await_within("the next event", LONG, answer.next()).await.expect("an event");
     }
     text
 }

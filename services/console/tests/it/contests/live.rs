@@ -3,7 +3,7 @@ use futures::StreamExt as _;
 use super::world::{LONG, World};
 
 async fn next(body: &mut (impl futures::Stream<Item = reqwest::Result<axum::body::Bytes>> + Unpin)) -> String {
-    let next = tokio::time::timeout(LONG, body.next()).await.expect("in time");
+    let next = testkit::await_within("the next event", LONG, body.next()).await;
     String::from_utf8_lossy(&next.expect("an event").expect("read")).into_owned()
 }
 

@@ -1,11 +1,13 @@
 //! An organizer in a world that requires tokens.
 
+use std::time::Instant;
+
 use bootstrap::{Access, Secret, issue_token};
 use reqwest::{Response, StatusCode};
 use task_model::{Tenant, access::Scope};
 use task_records::Records;
 
-use super::world::{LONG, World};
+use super::world::{LONG, MAX_ANSWER_DELAY, World};
 use crate::pages::header;
 
 /// Token of the administrator.
@@ -69,8 +71,10 @@ impl Organizer {
         let request = self.world.http.post(format!("{}/vote/best-song", self.world.api));
         let request = request.header("content-type", "application/x-www-form-urlencoded");
         let body = format!("_n={}&{fields}", uuid::Uuid::now_v7().simple());
+        let began = Instant::now();
         let answer = request.body(body).send().await.expect("answered");
-        assert!(answer.status().as_u16() < 400, "{}", answer.text().await.expect("text"));
+        let mark = if answer.status() == 503 && began.elapsed() >= MAX_ANSWER_DELAY { testkit::TIMED_OUT } else { "" };
+        assert!(answer.status().as_u16() < 400, "{mark}{}", answer.text().await.expect("text"));
     }
 
     /// Waits until a page contains a text, and returns the page.

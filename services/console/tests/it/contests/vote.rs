@@ -1,9 +1,10 @@
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use reqwest::Response;
 use serde_json::json;
+use testkit::{assert_in_time, await_within};
 
-use super::world::{LONG, World};
+use super::world::{LONG, MAX_ANSWER_DELAY, World};
 
 /// Returns the ballot id in a form.
 fn id(form: &str) -> &str {
@@ -17,11 +18,12 @@ const GOOD: [(&str, &str); 4] = [("name", "Alux Nahual"), ("album", "Leyenda"), 
 struct Voter<'a> {
     world: &'a World,
     cookie: Option<String>,
+    slowest_form: Duration,
 }
 
 impl<'a> Voter<'a> {
     fn new(world: &'a World) -> Self {
-        Self { world, cookie: None }
+        Self { world, cookie: None, slowest_form: Duration::ZERO }
     }
 
     fn keep(&mut self, answer: &Response) {
@@ -43,11 +45,18 @@ impl<'a> Voter<'a> {
 
     /// Sends a form and returns the page that its redirect leads to.
     async fn send(&mut self, path: &str, fields: &[(&str, &str)]) -> String {
+        let began = Instant::now();
         let answer = self.world.post(path, fields, self.cookie.as_deref()).await;
         assert_eq!(answer.status(), 303);
+        self.slowest_form = self.slowest_form.max(began.elapsed());
         self.keep(&answer);
         let next = answer.headers()["location"].to_str().expect("ascii").to_owned();
         self.read(&next).await
+    }
+
+    /// Checks that the page had no reason to send a ballot again, which would add a duplicate.
+    fn assert_sent_in_time(&self) {
+        assert_in_time("sending a form", self.slowest_form, MAX_ANSWER_DELAY);
     }
 
     /// Reloads the page until it contains the text.
@@ -80,6 +89,7 @@ async fn the_page_reports_that_a_ballot_counts_and_reloading_sends_nothing() {
     let changes = voter.get(&format!("{BANDS}?changes=")).await;
     assert_eq!(changes.headers()["x-marea-last"], "true", "the script need not ask again");
     assert!(!changes.text().await.expect("text").contains("<html"));
+    voter.assert_sent_in_time();
     world.totals("bands", &[("counted", 1), ("duplicate", 0)]).await;
 }
 
@@ -96,6 +106,7 @@ async fn a_changed_vote_after_going_back_does_not_count_and_the_page_reports_it(
     let changed = [&[("id", id(&form)), ("name", "Malacates")][..], &GOOD[1..]].concat();
     let page = voter.send(BANDS, &changed).await;
     assert!(page.contains("Repeat, not counted.") && page.contains("The first one counts"), "{page}");
+    voter.assert_sent_in_time();
     world.totals("bands", &[("counted", 1), ("duplicate", 1), ("conflicting", 1)]).await;
     // A button starts another ballot.
     let form = voter.send(BANDS, &[("new-ballot", "1")]).await;
@@ -110,9 +121,10 @@ async fn a_form_whose_response_was_lost_casts_the_same_ballot_again() {
     let mut voter = Voter::new(&world);
     let form = voter.read(BANDS).await;
     let fields = [&[("id", id(&form))][..], &GOOD].concat();
-    world.post(BANDS, &fields, voter.cookie.as_deref()).await;
+    await_within("sending a form", MAX_ANSWER_DELAY, world.post(BANDS, &fields, voter.cookie.as_deref())).await;
     assert_eq!(id(&voter.read(BANDS).await), id(&form));
     voter.send(BANDS, &fields).await;
+    voter.assert_sent_in_time();
     world.totals("bands", &[("counted", 1), ("duplicate", 1)]).await;
 }
 

@@ -20,8 +20,13 @@ use testkit::until;
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
+use crate::pages::expect_accepted;
+
 /// Longer than any step takes on a busy machine.
 pub const LONG: Duration = Duration::from_secs(90);
+
+/// Time after which ingest answers that the outcome of a ballot is unknown.
+pub const MAX_ANSWER_DELAY: Duration = Duration::from_secs(1);
 
 /// Value of hidden fields, which no page may show.
 pub const HIDDEN: &str = "Zaphod-the-hidden";
@@ -117,7 +122,7 @@ impl World {
     pub async fn cast(&self, contest: &str, ballots: &Value) {
         let post = self.http.post(format!("{}/contests/{contest}/ballots", self.api)).json(ballots);
         let answer = post.send().await.expect("answered");
-        assert_eq!(answer.status(), 202, "{}", answer.text().await.expect("text"));
+        expect_accepted(answer).await;
     }
 
     /// Casts a number of votes for a band.

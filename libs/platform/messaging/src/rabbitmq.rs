@@ -108,8 +108,19 @@ impl RabbitMqBus {
     /// Connects and declares the topology. If the broker cannot be reached, the bus keeps trying in the background and
     /// is not [ready](Bus::check_ready) meanwhile.
     pub async fn connect(config: Config) -> Result<Self, ConnectError> {
-        connection::check_urls(&config)?;
-        let broker = Arc::new(Broker::new(config));
+        Self::connect_to(Broker::new(config, None)).await
+    }
+
+    /// Like [`Self::connect`], for tests that use few queues, because each quorum queue is costly to create. Other task
+    /// queues are not declared, so they miss their facts. Other groups are declared only when they are published to or
+    /// consumed: [`Bus::declare_queues`] and [`Bus::keep_queues`] skip them.
+    pub async fn connect_for(config: Config, queues: &[&'static QueueSet]) -> Result<Self, ConnectError> {
+        Self::connect_to(Broker::new(config, Some(queues.to_vec()))).await
+    }
+
+    async fn connect_to(broker: Broker) -> Result<Self, ConnectError> {
+        connection::check_urls(&broker.config)?;
+        let broker = Arc::new(broker);
         let admin = Arc::new(SupervisedConnection::start("admin", &broker));
         let deadline = Instant::now() + FIRST_CONNECT_TIMEOUT;
         if let Ok(Some(error)) = timeout_at(deadline, admin.first_failure()).await {
@@ -165,15 +176,19 @@ impl Bus for RabbitMqBus {
     }
 
     async fn declare_queues(&self, group: &'static QueueSet, queues: usize) -> Result<(), BrokerError> {
-        if group.is_group {
+        if !group.is_group {
+            keeper::declare_and_keep(self, group).await
+        } else if self.broker.needs_queue(group) {
             self.ballots.declare(self, group, queues).await
         } else {
-            keeper::declare_and_keep(self, group).await
+            Ok(())
         }
     }
 
     fn keep_queues(&self, group: &'static QueueSet, queues: usize, create_probe: fn() -> Message) {
-        self.kept_groups.add(group, Some(KeptMembers { count: queues, create_probe }));
+        if self.broker.needs_queue(group) {
+            self.kept_groups.add(group, Some(KeptMembers { count: queues, create_probe }));
+        }
     }
 
     async fn consume(&self, queue: &'static QueueSet, handler: Arc<dyn Handler>, shutdown: CancellationToken) {

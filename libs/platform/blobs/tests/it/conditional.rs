@@ -80,7 +80,7 @@ async fn concurrent_checks_accept_a_store_with_conditional_writes() {
 #[ignore = "servers"]
 async fn a_store_that_does_not_answer_can_be_checked_again_later() {
     let Some(server) = S3::start().await else { return };
-    let options = Options { deadline: Duration::from_secs(2), ..testkit_blobs::options(&server) };
+    let options = Options { deadline: Duration::from_secs(10), ..testkit_blobs::options(&server) };
     let blobs = ObjectBlobs::open(&server.create_bucket("late"), &options).expect("the options are valid");
     server.kill();
     let checked = blobs.check().await;

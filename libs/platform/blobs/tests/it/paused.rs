@@ -19,7 +19,8 @@ async fn a_paused_store_fails_within_the_deadline_and_recovers() {
     let deadline = Duration::from_secs(2);
     let options = Options { deadline, ..testkit_blobs::options(&server) };
     let blobs = ObjectBlobs::open(&server.create_bucket("paused"), &options).expect("the options are valid");
-    blobs.put("a/b", Bytes::from_static(b"1")).await.expect("the store answers");
+    let put = testkit::until("the store answers", testkit::HANG_TIMEOUT, || blobs.put("a/b", Bytes::from_static(b"1")));
+    put.await.expect("the object is stored");
 
     server.pause();
     // The signal stops the server's threads one after the other, so wait until none responds.
@@ -30,11 +31,11 @@ async fn a_paused_store_fails_within_the_deadline_and_recovers() {
     assert!(matches!(get, Err(Error::Unavailable(_))), "{get:?}");
     assert!(matches!(create, Err(Error::Unavailable(_))), "{create:?}");
     assert!(matches!(list, Err(Error::Unavailable(_))), "{list:?}");
-    assert!(began.elapsed() < deadline * 2, "{:?}", began.elapsed());
+    testkit::assert_in_time("the failures", began.elapsed(), deadline * 2);
 
     server.resume();
     let read = testkit::until("the store answers again", Duration::from_secs(30), || blobs.get("a/b")).await;
-    assert_eq!(read, Ok(Some(Bytes::from_static(b"1"))));
+    assert_eq!(read.expect("the store recovers"), Some(Bytes::from_static(b"1")));
 }
 
 #[tokio::test(flavor = "multi_thread")]

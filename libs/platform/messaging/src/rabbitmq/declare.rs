@@ -49,7 +49,9 @@ impl<'a> Declarer<'a> {
         // Every version declares this queue first, so it shows whether an older one has set up the broker.
         self.declare_queue(DEAD_LETTER_QUEUE, &[]).await?;
         for queue in TASK_QUEUES {
-            self.declare_single(queue).await?;
+            if self.broker.needs_queue(queue) {
+                self.declare_single(queue).await?;
+            }
         }
         Ok(())
     }

@@ -35,7 +35,7 @@ pub(crate) async fn a_batch_reaches_its_group_with_body_and_headers(bus: SharedB
     let (votes, winners) = (ScriptedHandler::accepting(), ScriptedHandler::accepting());
     let consumers =
         [Consumer::start(&bus, &VOTES, votes.clone()), Consumer::start(&bus, group("winners"), winners.clone())];
-    bus.publish(&ballot_route(&VOTES, 0), batch("one")).await.unwrap();
+    expect_confirms([bus.publish(&ballot_route(&VOTES, 0), batch("one")).await]);
     votes.wait_for_deliveries("one", 1).await;
     join_all(consumers.map(Consumer::stop)).await;
     let delivered = votes.last_delivery().unwrap().message;
@@ -58,7 +58,7 @@ pub(crate) async fn a_batch_reaches_its_group_with_body_and_headers(bus: SharedB
 pub(crate) async fn a_group_is_consumed_including_queues_added_later(bus: SharedBus) {
     let handler = ScriptedHandler::accepting();
     for index in [2, 0] {
-        bus.publish(&ballot_route(&SCORES, index), batch(index.to_string())).await.unwrap();
+        expect_confirms([bus.publish(&ballot_route(&SCORES, index), batch(index.to_string())).await]);
     }
     let consumers: Vec<_> = (0..2).map(|_| Consumer::start(&bus, &SCORES, handler.clone())).collect();
     handler.wait_for_messages(2).await;
@@ -77,7 +77,7 @@ pub(crate) async fn a_group_is_consumed_including_queues_added_later(bus: Shared
 pub(crate) async fn a_batch_that_fails_temporarily_is_delivered_again(bus: SharedBus) {
     let handler = ScriptedHandler::new(|_, times| if times <= 6 { Err(HandlerError::retry("out")) } else { Ok(()) });
     let consumer = Consumer::start(&bus, group("winners"), handler.clone());
-    bus.publish(&ballot_route(group("winners"), 1), batch("again")).await.unwrap();
+    expect_confirms([bus.publish(&ballot_route(group("winners"), 1), batch("again")).await]);
     handler.wait_for_deliveries("again", 7).await;
     assert_eq!(handler.last_delivery().unwrap().message, batch("again"));
     consumer.stop().await;
@@ -88,7 +88,7 @@ pub(crate) async fn a_dead_batch_is_shown_in_base64_and_can_be_requeued(bus: Sha
     let handler =
         ScriptedHandler::new(|_, times| if times == 1 { Err(HandlerError::fail("no batch")) } else { Ok(()) });
     let consumer = Consumer::start(&bus, group("losers"), handler.clone());
-    bus.publish(&ballot_route(group("losers"), 1), batch("poison")).await.unwrap();
+    expect_confirms([bus.publish(&ballot_route(group("losers"), 1), batch("poison")).await]);
     wait_until("a dead letter", async || bus.list_dead_letters(9).await.unwrap().len() == 1).await;
     let letter = bus.list_dead_letters(9).await.unwrap().remove(0);
     assert_eq!((letter.reason.as_str(), letter.queue.as_str()), ("no batch", group("losers").name));
@@ -102,8 +102,8 @@ pub(crate) async fn a_dead_batch_is_shown_in_base64_and_can_be_requeued(bus: Sha
 
 pub(crate) async fn a_single_ballot_can_become_a_dead_letter_with_its_reason(bus: SharedBus) {
     let dead = |reason: &str| Route::Dead(&VOTES, reason.to_owned());
-    bus.publish(&dead("rank is 9"), batch("batch.3")).await.unwrap();
-    bus.publish(&dead("rank is 8"), batch("batch.4")).await.unwrap();
+    expect_confirms([bus.publish(&dead("rank is 9"), batch("batch.3")).await]);
+    expect_confirms([bus.publish(&dead("rank is 8"), batch("batch.4")).await]);
     let letters = bus.list_dead_letters(9).await.unwrap();
     let shown: Vec<_> = letters.iter().map(|l| (l.id.as_str(), l.reason.as_str(), l.queue.as_str())).collect();
     assert_eq!(shown, [("batch.3", "rank is 9", VOTES.name), ("batch.4", "rank is 8", VOTES.name)]);

@@ -9,7 +9,9 @@ use futures::future::join_all;
 use messaging::topology::{CLUSTER_APPLIER, Delay, OUTAGE_DURATION, STATUS_WORKER, YAML_MANAGER};
 use messaging::{Bus, Delivery, Handler, HandlerError, PublishError, Route};
 
-use crate::support::{Consumer, STEP_TIMEOUT, ScriptedHandler, message, wait_until, wait_until_empty};
+use crate::support::{
+    Consumer, STEP_TIMEOUT, ScriptedHandler, expect_confirms, expect_ready, message, wait_until, wait_until_empty,
+};
 
 type SharedBus = Arc<dyn Bus>;
 
@@ -66,7 +68,7 @@ pub(crate) async fn a_fact_reaches_every_bound_queue_and_no_other(bus: SharedBus
         Consumer::start(&bus, &CLUSTER_APPLIER, applier.clone()),
         Consumer::start(&bus, &STATUS_WORKER, status.clone()),
     ];
-    bus.publish(&Route::Fact("task.validated"), message("fact")).await.unwrap();
+    expect_confirms([bus.publish(&Route::Fact("task.validated"), message("fact")).await]);
     applier.wait_for_deliveries("fact", 1).await;
     status.wait_for_deliveries("fact", 1).await;
     join_all(consumers.map(Consumer::stop)).await;
@@ -80,7 +82,7 @@ pub(crate) async fn a_fact_reaches_every_bound_queue_and_no_other(bus: SharedBus
 pub(crate) async fn a_command_reaches_one_queue_with_body_and_headers(bus: SharedBus) {
     let handler = ScriptedHandler::accepting();
     let consumer = Consumer::start(&bus, &CLUSTER_APPLIER, handler.clone());
-    bus.publish(&Route::Queue(&CLUSTER_APPLIER), message("command")).await.unwrap();
+    expect_confirms([bus.publish(&Route::Queue(&CLUSTER_APPLIER), message("command")).await]);
     handler.wait_for_deliveries("command", 1).await;
     consumer.stop().await;
     let delivery = handler.last_delivery().unwrap();
@@ -93,7 +95,7 @@ pub(crate) async fn a_delayed_message_is_delivered_when_it_is_due(bus: SharedBus
     let consumer = Consumer::start(&bus, &CLUSTER_APPLIER, handler.clone());
     let began = Instant::now();
     for (id, delay) in [("second", Delay::S1), ("first", Delay::Ms250)] {
-        bus.publish(&Route::Delayed(delay, &CLUSTER_APPLIER), message(id)).await.unwrap();
+        expect_confirms([bus.publish(&Route::Delayed(delay, &CLUSTER_APPLIER), message(id)).await]);
     }
     handler.wait_for_deliveries("first", 1).await;
     assert!(began.elapsed() >= Duration::from_millis(250));
@@ -110,7 +112,7 @@ pub(crate) async fn a_message_that_fails_temporarily_is_delivered_again(bus: Sha
     // Fails more often than a message is tried before it is postponed.
     let handler = ScriptedHandler::new(|_, times| if times <= 6 { Err(HandlerError::retry("out")) } else { Ok(()) });
     let consumer = Consumer::start(&bus, &YAML_MANAGER, handler.clone());
-    bus.publish(&Route::Queue(&YAML_MANAGER), message("again")).await.unwrap();
+    expect_confirms([bus.publish(&Route::Queue(&YAML_MANAGER), message("again")).await]);
     handler.wait_for_deliveries("again", 7).await;
     consumer.stop().await;
     wait_until_empty(&bus).await;
@@ -123,7 +125,7 @@ pub(crate) async fn a_permanent_failure_makes_a_dead_letter_that_can_be_requeued
     });
     let consumer = Consumer::start(&bus, &YAML_MANAGER, handler.clone());
     for id in ["once", "always"] {
-        bus.publish(&Route::Queue(&YAML_MANAGER), message(id)).await.unwrap();
+        expect_confirms([bus.publish(&Route::Queue(&YAML_MANAGER), message(id)).await]);
     }
     // Repeatedly, because listing must neither remove them nor use up their deliveries.
     for _ in 0..12 {
@@ -154,7 +156,7 @@ pub(crate) async fn a_long_reason_is_shortened(bus: SharedBus) {
     });
     let consumer = Consumer::start(&bus, &YAML_MANAGER, handler.clone());
     for id in ["bad", "good"] {
-        bus.publish(&Route::Queue(&YAML_MANAGER), message(id)).await.unwrap();
+        expect_confirms([bus.publish(&Route::Queue(&YAML_MANAGER), message(id)).await]);
     }
     handler.wait_for_deliveries("good", 1).await;
     wait_until("a dead letter", async || bus.list_dead_letters(10).await.unwrap().len() == 1).await;
@@ -173,7 +175,7 @@ pub(crate) async fn the_third_panic_makes_a_message_a_dead_letter(bus: SharedBus
     });
     let consumer = Consumer::start(&bus, &YAML_MANAGER, handler.clone());
     for id in ["bad", "good"] {
-        bus.publish(&Route::Queue(&YAML_MANAGER), message(id)).await.unwrap();
+        expect_confirms([bus.publish(&Route::Queue(&YAML_MANAGER), message(id)).await]);
     }
     handler.wait_for_deliveries("good", 1).await;
     wait_until("a dead letter", async || bus.list_dead_letters(10).await.unwrap().len() == 1).await;
@@ -189,12 +191,17 @@ pub(crate) async fn shutdown_finishes_started_messages_and_leaves_the_rest_queue
     let route = Route::Queue(&YAML_MANAGER);
     let publish = (0..count).map(|n| bus.publish(&route, message(n.to_string())));
     let publish: Vec<_> = publish.collect();
-    join_all(publish).await.into_iter().for_each(Result::unwrap);
-    let first = ScriptedHandler::slow(Duration::from_millis(500), |_, _| Ok(()));
+    expect_confirms(join_all(publish).await);
+    let (began, handling_time) = (Instant::now(), Duration::from_millis(500));
+    let first = ScriptedHandler::slow(handling_time, |_, _| Ok(()));
     let consumer = Consumer::start(&bus, &YAML_MANAGER, first.clone());
     first.wait_for_messages(1).await;
+    let stopped_after = began.elapsed();
     consumer.stop().await;
     let handled = first.count_messages();
+    if handled == count {
+        testkit::assert_in_time("the request to stop", stopped_after, handling_time);
+    }
     assert!(handled < count, "the rest stays queued");
     let second = ScriptedHandler::accepting();
     let consumer = Consumer::start(&bus, &YAML_MANAGER, second.clone());
@@ -218,7 +225,9 @@ pub(crate) async fn five_thousand_messages_published_at_once_all_arrive(bus: Sha
         })
     });
     let publishers: Vec<_> = publishers.collect();
-    join_all(publishers).await.into_iter().for_each(Result::unwrap);
+    for ended in join_all(publishers).await {
+        ended.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
+    }
     handler.wait_for_messages(5_000).await;
     consumer.stop().await;
     wait_until_empty(&bus).await;
@@ -230,12 +239,15 @@ pub(crate) async fn only_facts_without_a_bound_queue_are_refused(bus: SharedBus)
         let bus = bus.clone();
         async move { (n, bus.publish(&Route::Fact(kind), message(n.to_string())).await) }
     });
+    let mut late = Vec::new();
     for (n, result) in join_all(publish).await {
         match result {
             Err(PublishError::Refused(_)) => assert!(n % 3 == 0, "{n} is bound and was refused"),
+            Err(PublishError::Unknown) => late.push(n),
             result => assert!(n % 3 != 0 && result.is_ok(), "{n}: {result:?}"),
         }
     }
+    assert!(late.is_empty(), "{}no answer for {late:?}", testkit::TIMED_OUT);
     let handler = ScriptedHandler::accepting();
     let consumer = Consumer::start(&bus, &STATUS_WORKER, handler.clone());
     handler.wait_for_messages(266).await;
@@ -281,7 +293,7 @@ pub(crate) async fn an_outage_pauses_the_consumer_until_its_dependency_is_health
     let consumer = Consumer::start(&bus, &YAML_MANAGER, handler.clone());
     let began = Instant::now();
     for n in 0..20 {
-        bus.publish(&Route::Queue(&YAML_MANAGER), message(n.to_string())).await.unwrap();
+        expect_confirms([bus.publish(&Route::Queue(&YAML_MANAGER), message(n.to_string())).await]);
     }
     wait_until("the probe", async || handler.probed.load(Ordering::SeqCst)).await;
     assert!(began.elapsed() >= OUTAGE_DURATION);
@@ -297,5 +309,5 @@ pub(crate) async fn an_outage_pauses_the_consumer_until_its_dependency_is_health
 pub(crate) async fn the_depth_of_a_missing_queue_is_an_error(bus: SharedBus) {
     bus.queue_depth("marea.nowhere").await.unwrap_err();
     bus.queue_depth(YAML_MANAGER.name).await.unwrap();
-    bus.check_ready().await.unwrap();
+    expect_ready(&bus).await;
 }

@@ -10,7 +10,9 @@ use messaging::topology::{MAX_CRASHES, YAML_MANAGER};
 use messaging::{Bus, Route};
 
 use crate::embedded::{open_in, reopen};
-use crate::support::{Consumer, STEP_TIMEOUT, ScriptedHandler, connect_bus, message, wait_until, wait_until_empty};
+use crate::support::{
+    Consumer, STEP_TIMEOUT, ScriptedHandler, connect_bus, expect_confirms, message, wait_until, wait_until_empty,
+};
 
 const BACKLOG: usize = 200;
 const CRASHES: usize = 12;
@@ -22,7 +24,7 @@ type SharedBus = Arc<dyn Bus>;
 async fn publish(bus: &SharedBus, ids: impl Iterator<Item = String>) {
     let route = Route::Queue(&YAML_MANAGER);
     let published = join_all(ids.map(|id| bus.publish(&route, message(id)))).await;
-    published.into_iter().for_each(Result::unwrap);
+    expect_confirms(published);
 }
 
 /// Crashes repeatedly while messages are being handled. `open` starts the next process.

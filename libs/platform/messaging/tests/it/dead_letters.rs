@@ -10,7 +10,9 @@ use messaging::rabbitmq::Config;
 use messaging::topology::{DEAD_LETTER_QUEUE, QueueSet, YAML_MANAGER};
 use messaging::{Bus, DeadLetterError, Route};
 
-use crate::support::{Consumer, ScriptedHandler, connect_bus, expect_confirms, message, wait_until, wait_until_empty};
+use crate::support::{
+    Consumer, ScriptedHandler, connect_without_tasks, expect_confirms, message, wait_until, wait_until_empty,
+};
 
 type SharedBus = Arc<dyn Bus>;
 
@@ -71,7 +73,7 @@ pub(crate) async fn every_listing_starts_with_the_oldest_dead_letters(bus: Share
 
 pub(crate) async fn a_message_of_a_removed_queue_stays_a_dead_letter(bus: SharedBus) {
     static REMOVED: QueueSet = QueueSet { name: "marea.ballots.removed", facts: &[], prefetch: 1, is_group: true };
-    bus.publish(&Route::Dead(&REMOVED, "on purpose".to_owned()), message("1")).await.unwrap();
+    expect_confirms([bus.publish(&Route::Dead(&REMOVED, "on purpose".to_owned()), message("1")).await]);
     let requeued = bus.requeue_dead_letter("1").await;
     assert!(matches!(&requeued, Err(DeadLetterError::UnknownQueue(queue)) if queue == REMOVED.name), "{requeued:?}");
     assert_eq!(list_ids(&bus).await, [1].into());
@@ -87,7 +89,7 @@ async fn vhost(test: &str) -> Option<String> {
 #[ignore = "servers"]
 async fn two_processes_that_list_dead_letters_concurrently_both_see_all() {
     let Some(url) = vhost("processes").await else { return };
-    let buses = [connect_bus(Config::new(&url)).await, connect_bus(Config::new(&url)).await];
+    let buses = [connect_without_tasks(Config::new(&url)).await, connect_without_tasks(Config::new(&url)).await];
     publish_dead_letters(&buses[0], 0..300).await;
     for _ in 0..3 {
         let both = join_all(buses.iter().map(list_ids)).await;
@@ -111,7 +113,7 @@ async fn copy_head(url: &str) {
 #[ignore = "servers"]
 async fn a_listing_removes_the_duplicates_of_an_interrupted_one() {
     let Some(url) = vhost("interrupted").await else { return };
-    let bus = connect_bus(Config::new(&url)).await;
+    let bus = connect_without_tasks(Config::new(&url)).await;
     publish_dead_letters(&bus, 0..10).await;
     copy_head(&url).await;
     let depth = async || bus.queue_depth(DEAD_LETTER_QUEUE).await.unwrap().ready;
@@ -124,7 +126,7 @@ async fn a_listing_removes_the_duplicates_of_an_interrupted_one() {
 #[ignore = "servers"]
 async fn thousands_of_dead_letters_are_deleted_within_seconds() {
     let Some(url) = vhost("thousands").await else { return };
-    let bus = connect_bus(Config::new(&url)).await;
+    let bus = connect_without_tasks(Config::new(&url)).await;
     for part in 0..15 {
         publish_dead_letters(&bus, part * 200..(part + 1) * 200).await;
     }

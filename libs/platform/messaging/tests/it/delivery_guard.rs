@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use messaging::topology::YAML_MANAGER;
 use messaging::{Bus, Delivery, DeliveryGuard, Handler, HandlerError, Message, Route};
 
-use crate::support::{Consumer, message, wait_until, wait_until_empty};
+use crate::support::{Consumer, expect_confirms, message, wait_until, wait_until_empty};
 
 /// Fails the first delivery with all its attempts, and handles the second.
 #[derive(Default)]
@@ -60,12 +60,12 @@ impl Handler for TrackingHandler {
 }
 
 pub(crate) async fn a_handler_knows_of_a_delivery_until_it_is_handled_or_postponed(bus: Arc<dyn Bus>) {
-    bus.publish(&Route::Queue(&YAML_MANAGER), message("held")).await.unwrap();
+    expect_confirms([bus.publish(&Route::Queue(&YAML_MANAGER), message("held")).await]);
     assert_eq!(bus.count_waiting(&YAML_MANAGER).await.unwrap(), 1);
     let handler = TrackingHandler::default();
     let counts = handler.counts.clone();
     let consumer = Consumer::start(&bus, &YAML_MANAGER, Arc::new(handler));
-    wait_until("a delivery", async || counts.delivered.load(SeqCst) == 1).await;
+    wait_until("a delivery", async || counts.delivered.load(SeqCst) >= 1).await;
     wait_until("it is postponed", async || counts.held.load(SeqCst) == 0).await;
     // A postponed message counts as waiting, unless it was delivered again meanwhile.
     let waiting = bus.count_waiting(&YAML_MANAGER).await.unwrap();

@@ -8,7 +8,9 @@ use messaging::rabbitmq::Config;
 use messaging::topology::{CONFIRM_TIMEOUT, STATUS_WORKER, VOTES, YAML_MANAGER};
 use messaging::{Bus, PublishError, Route};
 
-use crate::support::{Consumer, ScriptedHandler, connect_bus, message, wait_until, wait_until_empty};
+use crate::support::{
+    Consumer, ScriptedHandler, connect_bus, expect_confirms, expect_ready, message, wait_until, wait_until_empty,
+};
 
 async fn connect(broker: &testkit::RabbitMq) -> Arc<dyn Bus> {
     let urls = (0..broker.nodes()).map(|node| broker.url(node)).collect();
@@ -38,7 +40,7 @@ async fn check_that_confirmed_messages_arrive(bus: Arc<dyn Bus>, disturb: impl F
     wait_until("a third", async || confirmed.load(Ordering::SeqCst) > third).await;
     disturb.await;
     for publisher in publishers {
-        tokio::time::timeout(Duration::from_secs(120), publisher).await.expect("publishing continues").unwrap();
+        testkit::await_within("publishing", Duration::from_secs(120), publisher).await.unwrap();
     }
     handler.wait_for_messages(PUBLISHERS * EACH).await;
     wait_until_empty(&bus).await;
@@ -64,7 +66,7 @@ async fn confirmed_messages_arrive_although_one_of_three_nodes_is_killed() {
     let Some(broker) = testkit::RabbitMq::start(3).await else { return };
     let bus = connect(&broker).await;
     check_that_confirmed_messages_arrive(bus.clone(), async { broker.kill(0) }).await;
-    bus.check_ready().await.unwrap();
+    expect_ready(&bus).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -72,11 +74,11 @@ async fn confirmed_messages_arrive_although_one_of_three_nodes_is_killed() {
 async fn publishing_continues_within_half_a_minute_when_one_of_three_nodes_hangs() {
     let Some(broker) = testkit::RabbitMq::start(3).await else { return };
     let bus = connect(&broker).await;
-    bus.publish(&Route::Queue(&YAML_MANAGER), message("before")).await.unwrap();
+    expect_confirms([bus.publish(&Route::Queue(&YAML_MANAGER), message("before")).await]);
     broker.pause(0);
     let paused = Instant::now();
     wait_until("publishing", async || bus.publish(&Route::Queue(&YAML_MANAGER), message("after")).await.is_ok()).await;
-    assert!(paused.elapsed() < Duration::from_secs(30), "{:?}", paused.elapsed());
+    testkit::assert_in_time("publishing", paused.elapsed(), Duration::from_secs(30));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -86,7 +88,7 @@ async fn publishing_to_a_paused_broker_fails_and_recovers() {
     let bus = connect(&broker).await;
     let handler = ScriptedHandler::accepting();
     let consumer = Consumer::start(&bus, &YAML_MANAGER, handler.clone());
-    bus.publish(&Route::Queue(&YAML_MANAGER), message("before")).await.unwrap();
+    expect_confirms([bus.publish(&Route::Queue(&YAML_MANAGER), message("before")).await]);
     handler.wait_for_deliveries("before", 1).await;
     let _ballots = Consumer::start(&bus, &VOTES, ScriptedHandler::accepting());
     wait_until("the subscription to ballots", async || bus.count_subscriptions() > 0).await;
@@ -102,7 +104,7 @@ async fn publishing_to_a_paused_broker_fails_and_recovers() {
     let began = Instant::now();
     let unknown = bus.publish(&Route::Queue(&YAML_MANAGER), message("paused")).await;
     assert!(matches!(unknown, Err(PublishError::Unknown)), "{unknown:?}");
-    assert!(began.elapsed() < 3 * CONFIRM_TIMEOUT, "{:?}", began.elapsed());
+    testkit::assert_in_time("the failure", began.elapsed(), 3 * CONFIRM_TIMEOUT);
     bus.check_ready().await.unwrap_err();
     assert!(!bus.has_read_until(paused), "deliveries may be in transit");
     wait_until("the silent connection to be given up", async || {

@@ -12,7 +12,7 @@ use tracing::{Event, Subscriber, span};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 
-use crate::support::{Consumer, ScriptedHandler, connect_bus, wait_until};
+use crate::support::{Consumer, ScriptedHandler, connect_without_tasks, expect_confirms, wait_until};
 
 /// Content of a ballot. Lines of concurrent tests do not contain it.
 const SECRET: &str = "xanadu";
@@ -63,7 +63,7 @@ async fn logs_never_quote_a_ballot() {
     let Some(broker) = testkit::RabbitMq::shared().await else { return };
     keep_logs();
     let url = broker.create_vhost("messaging-logs").await;
-    let bus = connect_bus(Config::new(&url)).await;
+    let bus = connect_without_tasks(Config::new(&url)).await;
     let handler = ScriptedHandler::new(|id, times| match (id, times) {
         ("unfit", _) => Err(HandlerError::fail(format!("there is no band `{SECRET}`"))),
         ("panic", _) => std::panic::panic_any(format!("what is `{SECRET}`?")),
@@ -72,16 +72,16 @@ async fn logs_never_quote_a_ballot() {
     let consumer = Consumer::start(&bus, &VOTES, handler);
     let route = |group| Route::Ballots { key: format!("votes.bands.{SECRET}").into(), group, index: 0 };
     for id in ["unfit", "panic", "good"] {
-        bus.publish(&route(&VOTES), secret(id)).await.unwrap();
+        expect_confirms([bus.publish(&route(&VOTES), secret(id)).await]);
     }
     wait_until("two dead letters", async || bus.list_dead_letters(9).await.unwrap().len() == 2).await;
     assert!(bus.list_dead_letters(9).await.unwrap().iter().all(|letter| letter.reason.contains(SECRET)));
     consumer.stop().await;
 
     // If the broker returns a message, neither the log nor the error may contain the routing key.
-    bus.publish(&route(&SCORES), secret("routed")).await.unwrap();
+    expect_confirms([bus.publish(&route(&SCORES), secret("routed")).await]);
     remove(&url, &SCORES.member_name(0)).await;
-    bus.publish(&route(&SCORES), secret("returned")).await.unwrap();
+    expect_confirms([bus.publish(&route(&SCORES), secret("returned")).await]);
     let refused = bus.publish(&Route::Fact(SECRET), secret("unbound")).await;
     assert!(matches!(&refused, Err(PublishError::Refused(why)) if !why.contains(SECRET)), "{refused:?}");
 
@@ -96,7 +96,7 @@ async fn logs_never_quote_a_ballot() {
 async fn a_login_that_is_refused_after_the_start_is_logged_as_such() {
     let Some(broker) = testkit::RabbitMq::shared().await else { return };
     keep_logs();
-    let _bus = connect_bus(Config::new(broker.create_vhost("messaging-login").await)).await;
+    let _bus = connect_without_tasks(Config::new(broker.create_vhost("messaging-login").await)).await;
     broker.delete_vhost("messaging-login").await;
     wait_until("a line in the log", async || LINES.lock().iter().any(|line| line.contains("refused the login"))).await;
 }

@@ -12,7 +12,7 @@ use messaging::topology::{BALLOTS_EXCHANGE, DISCOVERY_PAUSE, REGISTER_EXCHANGE, 
 use messaging::{Bus, Handler};
 
 use crate::ballots::{ballot_route, batch};
-use crate::support::{Consumer, ScriptedHandler, connect_bus, expect_confirms, wait_until};
+use crate::support::{Consumer, ScriptedHandler, connect_bus, connect_without_tasks, expect_confirms, wait_until};
 
 /// The pauses between searches double from 30 s, and a busy machine may have reached the third one.
 const SEARCH_TIMEOUT: Duration = Duration::from_secs(180);
@@ -63,15 +63,15 @@ async fn channel(url: &str) -> (Connection, Channel) {
 async fn consumers_find_queues_of_an_older_version_and_notice_deleted_ones() {
     let Some(broker) = testkit::RabbitMq::shared().await else { return };
     let url = broker.create_vhost("messaging-discovery").await;
-    let older = connect_bus(Config::new(&url)).await;
+    let older = connect_without_tasks(Config::new(&url)).await;
     older.declare_queues(&VOTES, 4).await.unwrap();
-    older.publish(&ballot_route(&VOTES, 3), batch("waits")).await.unwrap();
+    expect_confirms([older.publish(&ballot_route(&VOTES, 3), batch("waits")).await]);
     // Older versions have no register.
     let (_connection, channel) = channel(&url).await;
     channel.exchange_delete(REGISTER_EXCHANGE.into(), ExchangeDeleteOptions::default()).await.unwrap();
     drop(older);
 
-    let bus = connect_bus(Config::new(&url)).await;
+    let bus = connect_without_tasks(Config::new(&url)).await;
     let handler = ScriptedHandler::accepting();
     let consumer = Consumer::start(&bus, &VOTES, handler.clone());
     handler.wait_for_deliveries("waits", 1).await;
@@ -80,8 +80,8 @@ async fn consumers_find_queues_of_an_older_version_and_notice_deleted_ones() {
     channel.queue_delete(VOTES.member_name(3).into(), QueueDeleteOptions::default()).await.unwrap();
     wait_for_consumers(&bus, VOTES.name, 3).await;
     // Publishing to the deleted queue declares it again.
-    let newer = connect_bus(Config::new(&url)).await;
-    newer.publish(&ballot_route(&VOTES, 3), batch("again")).await.unwrap();
+    let newer = connect_without_tasks(Config::new(&url)).await;
+    expect_confirms([newer.publish(&ballot_route(&VOTES, 3), batch("again")).await]);
     handler.wait_for_deliveries("again", 1).await;
     wait_for_consumers(&bus, VOTES.name, 4).await;
 
@@ -105,7 +105,7 @@ async fn processes_that_declare_a_queue_together_can_publish_to_it_at_once() {
     let Some(broker) = testkit::RabbitMq::shared().await else { return };
     // The race is rare, so this test is run in loops. The cleanup after one run must not delete the next one's vhost.
     let url = broker.create_vhost(&format!("messaging-together-{}", std::process::id())).await;
-    let buses = join_all((0..3).map(|_| connect_bus(Config::new(&url)))).await;
+    let buses = join_all((0..3).map(|_| connect_without_tasks(Config::new(&url)))).await;
     for index in 0..4 {
         let routes: Vec<_> = ballot_groups().map(|group| ballot_route(group, index)).collect();
         let publishes = buses.iter().flat_map(|bus| routes.iter().map(|route| bus.publish(route, batch("first"))));
@@ -118,13 +118,13 @@ async fn processes_that_declare_a_queue_together_can_publish_to_it_at_once() {
 async fn a_batch_that_the_broker_returns_reaches_its_queue_once() {
     let Some(broker) = testkit::RabbitMq::shared().await else { return };
     let url = broker.create_vhost("messaging-returned").await;
-    let bus = connect_bus(Config::new(&url)).await;
+    let bus = connect_without_tasks(Config::new(&url)).await;
     bus.declare_queues(&VOTES, 1).await.unwrap();
     let (_connection, channel) = channel(&url).await;
     let queue = VOTES.member_name(0).into();
     channel.queue_unbind(queue, BALLOTS_EXCHANGE.into(), "#.votes.0".into(), FieldTable::default()).await.unwrap();
 
-    bus.publish(&ballot_route(&VOTES, 0), batch("returned")).await.unwrap();
+    expect_confirms([bus.publish(&ballot_route(&VOTES, 0), batch("returned")).await]);
     let count_ready = async || bus.queue_depth(VOTES.name).await.unwrap().ready;
     wait_until("a batch in the queue", async || count_ready().await > 0).await;
     assert_eq!(count_ready().await, 1);

@@ -12,7 +12,7 @@ use messaging::topology::{CLUSTER_APPLIER, DEAD_LETTER_QUEUE, Delay, VOTES, YAML
 use messaging::{Bus, Route};
 
 use crate::ballots::{ballot_route, batch};
-use crate::support::{Consumer, ScriptedHandler, connect_bus, message, wait_until, wait_until_empty};
+use crate::support::{Consumer, ScriptedHandler, connect_bus, expect_confirms, message, wait_until, wait_until_empty};
 
 /// Returns a new virtual host. The next run of the same test deletes it.
 async fn vhost(test: &str) -> Option<String> {
@@ -77,11 +77,14 @@ async fn a_full_queue_refuses_ballots_and_tasks_and_keeps_those_that_it_confirme
     assert!(!bus.may_drop_when_full());
     for (route, queue) in [(ballot_route(&VOTES, 0), &VOTES), (Route::Queue(&YAML_MANAGER), &YAML_MANAGER)] {
         let mut confirmed = 0;
-        while bus.publish(&route, batch(confirmed.to_string())).await.is_ok() {
+        loop {
+            match bus.publish(&route, batch(confirmed.to_string())).await {
+                Err(_) if bus.find_write_refusal().is_some() && confirmed >= 3 => break,
+                published => expect_confirms([published]),
+            }
             confirmed += 1;
             assert!(confirmed < 100, "{} takes every message", queue.name);
         }
-        assert!(confirmed >= 3 && bus.find_write_refusal().is_some(), "{confirmed}");
         let handler = ScriptedHandler::accepting();
         let consumer = Consumer::start(&bus, queue, handler.clone());
         for id in 0..confirmed {
@@ -104,7 +107,7 @@ async fn queues_of_older_versions_are_used_and_new_ones_stay_usable_for_them() {
     declare_as_before(DEAD_LETTER_QUEUE).await;
     let bus = connect_bus(Config::new(url)).await;
     assert!(bus.may_drop_when_full());
-    bus.publish(&ballot_route(&VOTES, 0), batch("one")).await.unwrap();
+    expect_confirms([bus.publish(&ballot_route(&VOTES, 0), batch("one")).await]);
     assert_eq!(declare_as_before(&VOTES.member_name(0)).await.message_count(), 1);
 }
 
@@ -118,7 +121,7 @@ async fn prefixed(url: &str, prefix: &str) -> Arc<dyn Bus> {
 async fn prefixes_separate_installations_on_one_virtual_host() {
     let Some(url) = vhost("prefixes").await else { return };
     let (one, two) = (prefixed(&url, "one.").await, prefixed(&url, "two.").await);
-    one.publish(&Route::Fact("task.submitted"), message("of one")).await.unwrap();
+    expect_confirms([one.publish(&Route::Fact("task.submitted"), message("of one")).await]);
     assert_eq!(one.queue_depth(YAML_MANAGER.name).await.unwrap().ready, 1);
     wait_until_empty(&two).await;
 }

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use messaging::rabbitmq::{Config, RabbitMqBus};
@@ -117,7 +117,7 @@ impl Consumer {
     /// Stops it and waits for its running handlers.
     pub(crate) async fn stop(self) {
         self.shutdown.cancel();
-        tokio::time::timeout(STEP_TIMEOUT, self.task).await.expect("it drains in time").unwrap();
+        testkit::await_within("the drain", STEP_TIMEOUT, self.task).await.unwrap();
     }
 
     /// Stops it and its handlers immediately, as SIGKILL would.
@@ -134,7 +134,17 @@ pub(crate) fn message(id: impl Into<String>) -> Message {
 
 /// Returns a connected bus. On a busy machine, connecting may take longer than [`RabbitMqBus::connect`] waits.
 pub(crate) async fn connect_bus(config: Config) -> Arc<dyn Bus> {
-    let bus: Arc<dyn Bus> = Arc::new(RabbitMqBus::connect(config).await.unwrap());
+    wait_for_connection(RabbitMqBus::connect(config).await.unwrap()).await
+}
+
+/// Like [`connect_bus`], without the task queues. Groups of ballot queues are declared when they are used.
+pub(crate) async fn connect_without_tasks(config: Config) -> Arc<dyn Bus> {
+    let groups: Vec<_> = ballot_groups().collect();
+    wait_for_connection(RabbitMqBus::connect_for(config, &groups).await.unwrap()).await
+}
+
+async fn wait_for_connection(bus: RabbitMqBus) -> Arc<dyn Bus> {
+    let bus: Arc<dyn Bus> = Arc::new(bus);
     wait_until("the first connection", async || bus.check_ready().await.is_ok()).await;
     bus
 }
@@ -150,6 +160,15 @@ pub(crate) fn expect_confirms(published: impl IntoIterator<Item = Result<(), Pub
     let failure = errors.iter().find(|error| !matches!(error, PublishError::Unknown));
     assert!(failure.is_none(), "{failure:?}");
     assert!(errors.is_empty(), "{}{} confirms are late", testkit::TIMED_OUT, errors.len());
+}
+
+/// Fails unless the bus is ready. If the check has used up its second, that is a time-out.
+pub(crate) async fn expect_ready(bus: &Arc<dyn Bus>) {
+    let began = Instant::now();
+    if let Err(error) = bus.check_ready().await {
+        testkit::assert_in_time("the readiness check", began.elapsed(), Duration::from_secs(1));
+        panic!("{error}");
+    }
 }
 
 /// Waits until all queues are empty, including delays and dead letters.

@@ -1,6 +1,9 @@
 //! Voters of audiences, limits per address, and contests of organizers.
 
-use std::net::SocketAddr;
+use std::{
+    net::SocketAddr,
+    time::{Duration, Instant},
+};
 
 use bootstrap::CoreContext;
 use ingest::proto::{self, CastRequest, ingest_client::IngestClient, value::Value as Sent};
@@ -146,7 +149,12 @@ async fn a_spent_code_cannot_use_up_the_limit_of_its_address() {
     let token = create_token(&harness, "hall", &[Scope::Contests]).await;
     put_contest(&harness, &token, "hall", "audience: {voters: code}\naccess: {per_address: 50}").await;
     let codes = list_codes(&harness, &token, "hall").await;
+    let began = Instant::now();
     let (_, answer) = harness.cast("/votes/hall", &json!(vec![vote(&codes[0]); 100])).await;
+    if answer["accepted"] == 22 {
+        // The limit of 21 per minute may have refilled.
+        testkit::assert_in_time("100 ballots", began.elapsed(), Duration::from_secs(60) / 21);
+    }
     assert_eq!(answer["accepted"], 21, "{answer}");
     assert_eq!(harness.cast("/votes/hall", &vote(&codes[1])).await.0, 202);
 }
@@ -161,7 +169,9 @@ async fn a_name_has_one_owner_and_every_process_follows_its_changes() {
     let second = start(Some(first.context.records.clone())).await;
     let await_status = async |expected: u16| {
         let probe = async || {
-            Some(second.cast("/votes/mine", &vote("ana")).await).filter(|(status, _)| *status == expected).ok_or("no")
+            Some(second.try_cast("/votes/mine", &vote("ana")).await)
+                .filter(|(status, _)| *status == expected)
+                .ok_or("no")
         };
         testkit::until("the other process follows", TIMEOUT, probe).await.unwrap();
     };

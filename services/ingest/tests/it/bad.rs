@@ -12,6 +12,7 @@ use crate::{
     harness::{Environment, Harness, HarnessOptions, code, vote},
     on_both,
     raw::RawRequest,
+    stalls::check_in_time,
 };
 
 on_both! {
@@ -88,7 +89,7 @@ async fn send_bytes(harness: &Harness, bytes: &[u8]) -> String {
     let mut stream = TcpStream::connect(harness.address).await.unwrap();
     stream.write_all(bytes).await.unwrap();
     let mut answer = vec![0; 4096];
-    let read = tokio::time::timeout(Duration::from_secs(30), stream.read(&mut answer)).await.unwrap().unwrap();
+    let read = testkit::await_within("a response", Duration::from_secs(30), stream.read(&mut answer)).await.unwrap();
     String::from_utf8_lossy(&answer[..read]).into_owned()
 }
 
@@ -102,6 +103,7 @@ async fn invalid_lengths_and_stalled_clients_get_an_error(environment: Environme
     let line = vote("counts").to_string();
     let chunk = format!("{head}transfer-encoding: chunked\r\n\r\n{:x}\r\n{line}\n\r\n", line.len() + 1);
     let stream = send_bytes(&harness, chunk.as_bytes()).await;
+    assert!(!stream.contains("outcome-unknown"), "{}{stream}", testkit::TIMED_OUT);
     assert!(stream.contains("408") && stream.contains("\"accepted\":1"), "ballots before the pause count: {stream}");
 }
 
@@ -149,7 +151,7 @@ async fn a_line_that_never_ends_ends_the_stream(environment: Environment) {
     let harness = environment.start_harness(HarnessOptions::default()).await;
     let mut raw = RawRequest::begin_lines(harness.address).await;
     assert!(raw.send_chunk(format!("{}\n", vote("counts")).as_bytes()).await);
-    let (status, answer) = raw.repeat_chunk(&[b'x'; 64 << 10], 64 << 20).await;
+    let (status, answer) = check_in_time(raw.repeat_chunk(&[b'x'; 64 << 10], 64 << 20).await);
     assert_eq!((status, code(&answer), &answer["accepted"]), (413, "too-large", &json!(1)), "{answer}");
     assert_eq!(harness.cast("/votes", &vote("good")).await.0, 202);
 }

@@ -98,7 +98,7 @@ async fn a_stream_is_acknowledged_with_a_range_of_ids(environment: Environment) 
 }
 
 async fn a_drawn_score_follows_its_route(environment: Environment) {
-    let harness = environment.start_harness(HarnessOptions::default()).await;
+    let harness = environment.start_harness(HarnessOptions { all_queues: true, ..HarnessOptions::default() }).await;
     let mut score = score("agronomy");
     score["id"] = json!("retried");
     for _ in 0..2 {
@@ -117,7 +117,7 @@ async fn a_drawn_score_follows_its_route(environment: Environment) {
 }
 
 async fn a_graceful_stop_publishes_last_beats(environment: Environment) {
-    let mut harness = environment.start_harness(HarnessOptions::default()).await;
+    let mut harness = environment.start_harness(HarnessOptions { all_queues: true, ..HarnessOptions::default() }).await;
     let (_, answer) = harness.cast("/votes", &vote("one")).await;
     let (_, more) = harness.cast("/scores", &score("engineering")).await;
     let ids = [&answer, &more].map(|a| a["ids"][0].as_str().unwrap().to_owned());

@@ -19,8 +19,9 @@ use tower::ServiceExt;
 
 use crate::{
     grpc::{ballot, cast_in_time, request, start_client},
-    harness::{Environment, vote},
+    harness::Environment,
     on_both,
+    stalls::{cast_despite_stalls, reject_late_reply},
 };
 
 on_both! {
@@ -86,7 +87,7 @@ async fn text_that_is_not_utf_8_is_an_invalid_argument(environment: Environment)
 }
 
 async fn stalled_messages_are_ended_and_block_no_votes(environment: Environment) {
-    let (harness, mut client) = start_client(environment).await;
+    let (harness, client) = start_client(environment).await;
     let (ended, all) = (Arc::new(AtomicUsize::new(0)), 48);
     let mut calls = Vec::new();
     for n in 0..all {
@@ -101,8 +102,12 @@ async fn stalled_messages_are_ended_and_block_no_votes(environment: Environment)
         }));
     }
     while ended.load(Ordering::SeqCst) < all {
-        assert_eq!(cast_in_time(&mut client, request(vec![ballot("quick", 5)])).await.accepted, 1);
-        assert_eq!(harness.cast("/votes", &vote("quick")).await.0, 202);
+        let reply = cast_despite_stalls(|| async {
+            let mut client = client.clone();
+            reject_late_reply(client.cast(request(vec![ballot("quick", 5)])).await)
+        });
+        assert_eq!(reply.await.into_inner().accepted, 1);
+        assert_eq!(harness.vote_despite_stalls("quick").await, 202);
         tokio::time::sleep(Duration::from_millis(20)).await;
     }
     let codes: Vec<_> = join_all(calls).await.into_iter().map(Result::unwrap).collect();

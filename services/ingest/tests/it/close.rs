@@ -10,6 +10,7 @@ use crate::{
     harness::{Environment, HarnessOptions, TIMEOUT, code, vote},
     on_both,
     raw::RawRequest,
+    stalls::check_in_time,
 };
 
 on_both! {
@@ -30,7 +31,7 @@ async fn closing_a_contest_ends_a_stream_and_reports_accepted_ballots(environmen
     assert!(stream.send_chunk(before_close.as_bytes()).await);
     harness.set_open(false).await;
     assert!(stream.send_chunk(after_close.as_bytes()).await);
-    let (status, answer) = stream.read_response().await;
+    let (status, answer) = check_in_time(stream.read_response().await);
     assert_eq!((status, code(&answer), &answer["accepted"]), (409, "contest-not-open", &json!(1)), "{answer}");
     assert_eq!(answer["errors"][0]["position"], 1);
     harness.received.expect_ballot(answer["ids"][0].as_str().unwrap()).await;
@@ -41,10 +42,12 @@ async fn closing_a_contest_ends_an_endless_stream(environment: Environment) {
     let harness = environment.start_harness(HarnessOptions::default()).await;
     let stream = RawRequest::begin_lines(harness.address).await;
     let lines = format!("{}\n", vote("one of many")).repeat(20);
-    let flood = tokio::spawn(async move { stream.repeat_chunk(lines.as_bytes(), usize::MAX).await });
-    harness.received.wait_for_name("one of many", 1_000).await;
-    harness.set_open(false).await;
-    let (status, answer) = flood.await.unwrap();
+    let flood = async { check_in_time(stream.repeat_chunk(lines.as_bytes(), usize::MAX).await) };
+    let close = async {
+        harness.received.wait_for_name("one of many", 1_000).await;
+        harness.set_open(false).await;
+    };
+    let ((status, answer), ()) = tokio::join!(flood, close);
     assert_eq!((status, code(&answer)), (409, "contest-not-open"), "{answer}");
     let accepted = usize::try_from(answer["accepted"].as_u64().unwrap()).unwrap();
     harness.received.wait_for_name("one of many", accepted).await;
@@ -74,14 +77,14 @@ async fn a_stream_continues_under_the_next_revision(environment: Environment) {
     std::fs::write(&file, samples::BANDS.replace("max: 5", "max: 9")).unwrap();
     let mut nine = vote("after");
     nine["rank"] = json!(9);
-    testkit::until("the new definition applies", TIMEOUT, async || match harness.cast("/votes", &nine).await.0 {
+    testkit::until("the new definition applies", TIMEOUT, async || match harness.try_cast("/votes", &nine).await.0 {
         202 => Ok(()),
         status => Err(format!("still {status}")),
     })
     .await
     .unwrap();
     assert!(stream.send_chunk(format!("{nine}\n").as_bytes()).await && stream.send_bytes(b"0\r\n\r\n").await);
-    let (status, answer) = stream.read_response().await;
+    let (status, answer) = check_in_time(stream.read_response().await);
     assert_eq!((status, &answer["accepted"]), (202, &json!(2)), "{answer}");
 }
 
@@ -100,6 +103,8 @@ async fn a_process_paused_during_the_close_accepts_no_late_ballots() {
         ("MAREA_ACCESS", "local"),
         ("MAREA_SAMPLES", "true"),
         ("MAREA_DRAW_KEY", "key"),
+        ("MAREA_VOTES_QUEUES", "1"),
+        ("MAREA_OTHER_QUEUES", "1"),
     ];
     let (first, second) = tokio::join!(Service::start("ingest", &variables), Service::start("ingest", &variables));
     let cast = |to: &Service| {

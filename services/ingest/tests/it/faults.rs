@@ -12,6 +12,7 @@ use futures::future::join_all;
 use messaging::{
     Bus,
     rabbitmq::{Config, RabbitMqBus},
+    topology::VOTES,
 };
 use parking_lot::Mutex;
 use tokio::{
@@ -26,8 +27,9 @@ const VOTERS: usize = 32;
 
 async fn start_harness(broker: &testkit::RabbitMq) -> Arc<Harness> {
     let urls = (0..broker.nodes()).map(|node| broker.url(node)).collect();
-    let bus: Arc<dyn Bus> = Arc::new(RabbitMqBus::connect(Config { urls, ..Config::new("") }).await.unwrap());
-    Arc::new(Harness::new(bus, HarnessOptions::default()).await)
+    let config = Config { urls, ..Config::new("") };
+    let bus: Arc<dyn Bus> = Arc::new(RabbitMqBus::connect_for(config, &[&VOTES]).await.unwrap());
+    Arc::new(Harness::with_groups(bus, vec![&VOTES], HarnessOptions::default()).await)
 }
 
 /// Responses to the voters.
@@ -44,7 +46,7 @@ struct Responses {
 
 async fn cast_repeatedly(harness: Arc<Harness>, responses: Arc<Responses>) {
     while !responses.is_over.load(Ordering::SeqCst) {
-        let (status, answer) = harness.cast("/votes", &vote("x")).await;
+        let (status, answer) = harness.try_cast("/votes", &vote("x")).await;
         let id = || answer["ids"][0].as_str().unwrap().to_owned();
         match (status, code(&answer)) {
             (202, _) => responses.accepted.lock().push(id()),
@@ -86,8 +88,10 @@ async fn check_acknowledged_votes(harness: Arc<Harness>, disturb: impl AsyncFnOn
 }
 
 async fn wait_for_refusal(responses: &Responses) {
+    // A stall may have caused earlier refusals.
+    let before = responses.not_accepted.load(Ordering::SeqCst);
     let refused = testkit::until("a vote is refused", TIMEOUT, async || {
-        if responses.not_accepted.load(Ordering::SeqCst) > 0 { Ok(()) } else { Err("none yet") }
+        if responses.not_accepted.load(Ordering::SeqCst) > before { Ok(()) } else { Err("none yet") }
     });
     refused.await.unwrap();
 }

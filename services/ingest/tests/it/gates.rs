@@ -36,7 +36,7 @@ async fn a_gate_closes_and_opens_a_contest(environment: Environment) {
     let now = jiff::Timestamp::now();
     let step = contests::gate::GateStep { open: false, at: now };
     harness.context.contest_records().change_gate("bands", |gate| gate.add_command(step, now)).await.unwrap();
-    testkit::until("the contest closes", TIMEOUT, async || match harness.cast("/votes", &vote("late")).await.0 {
+    testkit::until("the contest closes", TIMEOUT, async || match harness.try_cast("/votes", &vote("late")).await.0 {
         409 => Ok(()),
         status => Err(format!("still {status}")),
     })
@@ -79,7 +79,7 @@ async fn a_contest_closed_by_hand_stays_closed_when_its_schedule_is_extended(env
 
     write_scheduled_contests(directory.path(), "2999-01-01T00:00:00Z");
     testkit::until("the extended schedule applies", TIMEOUT, async || {
-        match harness.cast("/votes/on-time", &vote("in time")).await.0 {
+        match harness.try_cast("/votes/on-time", &vote("in time")).await.0 {
             202 => Ok(()),
             status => Err(format!("still {status}")),
         }

@@ -7,6 +7,7 @@ use tonic::{Code, transport::Channel};
 use crate::{
     harness::{Environment, Harness, HarnessOptions},
     on_both,
+    stalls::{has_just_stalled, unwrap_in_time},
 };
 
 on_both! {
@@ -40,10 +41,7 @@ pub fn request(ballots: Vec<proto::Ballot>) -> CastRequest {
 
 /// Casts ballots. Ends the test with a time-out if the broker confirmed too late, as it can on a busy machine.
 pub async fn cast_in_time(client: &mut IngestClient<Channel>, request: CastRequest) -> proto::CastReply {
-    match client.cast(request).await {
-        Err(status) if status.code() == Code::DeadlineExceeded => panic!("{}{status}", testkit::TIMED_OUT),
-        reply => reply.unwrap().into_inner(),
-    }
+    unwrap_in_time(client.cast(request).await).into_inner()
 }
 
 async fn valid_ballots_are_accepted_and_invalid_ones_reported(environment: Environment) {
@@ -74,7 +72,7 @@ async fn a_stream_is_acknowledged_message_by_message(environment: Environment) {
         };
         (0..unanswered).for_each(|_| send_next());
         let replies = client.cast_stream(sent).await.unwrap().into_inner();
-        let replies: Vec<_> = replies.map(Result::unwrap).inspect(|_| send_next()).collect().await;
+        let replies: Vec<_> = replies.map(unwrap_in_time).inspect(|_| send_next()).collect().await;
         assert_eq!(replies.len(), 50);
         assert!(replies.iter().all(|reply| reply.accepted == size));
         let requests = replies.iter().map(|reply| reply.first_id.strip_suffix(".0").unwrap());
@@ -88,7 +86,7 @@ async fn closing_a_contest_ends_streams_and_refuses_calls(environment: Environme
     let (sender, messages) = futures::channel::mpsc::unbounded();
     sender.unbounded_send(request(vec![ballot("in time", 5)])).unwrap();
     let mut replies = client.cast_stream(messages).await.unwrap().into_inner();
-    assert_eq!(replies.message().await.unwrap().unwrap().accepted, 1);
+    assert_eq!(unwrap_in_time(replies.message().await).unwrap().accepted, 1);
     harness.set_open(false).await;
     sender.unbounded_send(request(vec![ballot("late", 5)])).unwrap();
     let status = replies.message().await.unwrap_err();
@@ -124,6 +122,13 @@ async fn each_refusal_has_its_status_code(environment: Environment) {
     assert_eq!(cast_in_time(&mut client, request(vec![ballot("good", 5)])).await.accepted, 1);
 }
 
+/// A stall can make a readiness check miss its deadline, which is a time-out.
+#[track_caller]
+fn assert_serving(status: i32) {
+    let mark = if has_just_stalled() { testkit::TIMED_OUT } else { "" };
+    assert!(status == tonic_health::ServingStatus::Serving as i32, "{mark}the status is {status}");
+}
+
 async fn reflection_and_health_are_served(environment: Environment) {
     use tonic_health::pb::{HealthCheckRequest, health_client::HealthClient};
     let (harness, _client) = start_client(environment).await;
@@ -134,12 +139,12 @@ async fn reflection_and_health_are_served(environment: Environment) {
     let check_request = |service: &str| HealthCheckRequest { service: service.to_owned() };
     for service in ["", "marea.ingest.v1.Ingest"] {
         let state = health.check(check_request(service)).await.unwrap().into_inner();
-        assert_eq!(state.status, tonic_health::ServingStatus::Serving as i32);
+        assert_serving(state.status);
     }
     assert_eq!(health.check(check_request("somebody.Else")).await.unwrap_err().code(), Code::NotFound);
     // A watching client sees when the service stops, and only then the stream ends.
     let mut watched = health.watch(check_request("")).await.unwrap().into_inner();
-    assert_eq!(watched.next().await.unwrap().unwrap().status, tonic_health::ServingStatus::Serving as i32);
+    assert_serving(watched.next().await.unwrap().unwrap().status);
     // An unknown service is an error for a check and a status for a watch.
     let mut unknown = health.watch(check_request("somebody.Else")).await.unwrap().into_inner();
     let status = tonic_health::pb::health_check_response::ServingStatus::ServiceUnknown;
@@ -189,6 +194,9 @@ async fn calls_and_stream_messages_are_counted_as_requests(environment: Environm
     let messages = vec![valid(), valid(), empty, valid()];
     let replies = client.cast_stream(futures::stream::iter(messages)).await.unwrap().into_inner();
     let replies: Vec<_> = replies.collect().await;
+    for reply in replies.iter().take(2) {
+        unwrap_in_time(reply.clone());
+    }
     assert_eq!(replies.len(), 3);
     // Other tests count in the same process, so these are lower bounds.
     let after = [read_counters(202).await, read_counters(400).await];
@@ -201,7 +209,7 @@ async fn a_stream_continues_after_a_message_without_valid_ballots(environment: E
     let (harness, mut client) = start_client(environment).await;
     let messages = vec![request(vec![ballot("a", 6)]), request(vec![ballot("b", 5)])];
     let replies = client.cast_stream(futures::stream::iter(messages)).await.unwrap().into_inner();
-    let replies: Vec<_> = replies.map(Result::unwrap).collect().await;
+    let replies: Vec<_> = replies.map(unwrap_in_time).collect().await;
     let counts: Vec<_> = replies.iter().map(|reply| (reply.accepted, reply.rejections)).collect();
     assert_eq!(counts, [(0, 1), (1, 0)]);
     assert_eq!((replies[0].rejected[0].field.as_str(), replies[0].first_id.as_str()), ("rank", ""));

@@ -17,17 +17,25 @@ use blobs::{
 use bootstrap::{Access, Context, Secret, app, http::Server};
 use embedded::Database;
 use ingest::{Config, FrontService, Ingest, routes};
-use messaging::{Bus, embedded::EmbeddedBus, rabbitmq as amqp, topology::ballot_groups};
+use messaging::{
+    Bus,
+    embedded::EmbeddedBus,
+    rabbitmq as amqp,
+    topology::{QueueSet, VOTES, ballot_groups},
+};
 use reqwest::{Client, RequestBuilder};
 use serde_json::{Value, json};
 use task_model::Tenant;
 use task_records::Records;
 use task_states::{StateStore, embedded::EmbeddedStateStore, redis::RedisStateStore};
-use testkit::{RabbitMq, RedisCluster, S3, TIMED_OUT};
+use testkit::{RabbitMq, RedisCluster, S3};
 use tokio::task::JoinHandle;
 use tokio_util::sync::CancellationToken;
 
-use crate::received_ballots::ReceivedBallots;
+use crate::{
+    received_ballots::ReceivedBallots,
+    stalls::{cast_despite_stalls, check_in_time, reject_late_answer, watch_stalls},
+};
 
 /// Timeout of a step, longer than any takes on a busy machine.
 pub const TIMEOUT: Duration = Duration::from_secs(90);
@@ -40,6 +48,8 @@ pub struct HarnessOptions {
     pub cors: Vec<String>,
     /// Records of another harness, to simulate a restart.
     pub records: Option<Records>,
+    /// Declares all groups on the shared broker, in their deployed sizes. Otherwise it gets one queue for votes.
+    pub all_queues: bool,
 }
 
 impl HarnessOptions {
@@ -57,8 +67,6 @@ pub struct Harness {
     pub received: Arc<ReceivedBallots>,
     pub stop: CancellationToken,
     pub service: Option<JoinHandle<()>>,
-    /// True if no test disturbs the broker on purpose.
-    has_shared_broker: bool,
 }
 
 impl Drop for Harness {
@@ -100,10 +108,13 @@ impl Environment {
             Kind::Embedded => Harness::new(embedded_bus().await, options).await,
             Kind::Real => {
                 let number = HARNESSES.fetch_add(1, Ordering::Relaxed);
-                let connections = connect_servers(&format!("ingest-{}-{number}", self.test)).await;
-                let mut harness = Harness::with_connections(connections, options).await;
-                harness.has_shared_broker = true;
-                harness
+                let (groups, config) = if options.all_queues {
+                    (ballot_groups().collect(), Config::default())
+                } else {
+                    (vec![&VOTES], Config { votes_queues: 1, ..Config::default() })
+                };
+                let connections = connect_servers(&format!("ingest-{}-{number}", self.test), groups).await;
+                Harness::with_connections(connections, config, options).await
             }
         }
     }
@@ -137,6 +148,8 @@ macro_rules! on_both {
 /// Connections that a service needs.
 struct Connections {
     bus: Arc<dyn Bus>,
+    /// Groups that the harness consumes.
+    groups: Vec<&'static QueueSet>,
     records: Records,
     states: Arc<dyn StateStore>,
 }
@@ -146,10 +159,11 @@ pub async fn embedded_bus() -> Arc<dyn Bus> {
 }
 
 /// Connects to the shared servers, where it creates a vhost and a bucket for one harness.
-async fn connect_servers(name: &str) -> Connections {
+async fn connect_servers(name: &str, groups: Vec<&'static QueueSet>) -> Connections {
     let servers = (RabbitMq::shared().await, RedisCluster::shared().await, S3::shared().await);
     let (Some(broker), Some(redis), Some(s3)) = servers else { panic!("`Environment::new` started them") };
-    let bus = amqp::RabbitMqBus::connect(amqp::Config::new(broker.create_vhost(name).await)).await.unwrap();
+    let config = amqp::Config::new(broker.create_vhost(name).await);
+    let bus = amqp::RabbitMqBus::connect_for(config, &groups).await.unwrap();
     let bucket = s3.create_bucket(&uuid::Uuid::now_v7().to_string());
     let states = RedisStateStore::connect(&redis.url()).await.unwrap();
     let settings = [
@@ -161,13 +175,13 @@ async fn connect_servers(name: &str) -> Connections {
     ];
     let settings = settings.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
     let blobs = ObjectBlobs::open(&bucket, &Options { settings, ..Options::default() }).unwrap();
-    Connections { bus: Arc::new(bus), records: Records::new(Arc::new(blobs)), states: Arc::new(states) }
+    Connections { bus: Arc::new(bus), groups, records: Records::new(Arc::new(blobs)), states: Arc::new(states) }
 }
 
 /// Waits until every group's first queue exists and has a consumer. On a busy machine, creating a queue can take longer
 /// than a request waits for its confirm, and the first ballots would be answered with 503.
-async fn wait_for_consumers(bus: &dyn Bus) {
-    for group in ballot_groups() {
+async fn wait_for_consumers(bus: &dyn Bus, groups: &[&'static QueueSet]) {
+    for &group in groups {
         let subscribed = testkit::until("every queue has a consumer", TIMEOUT, async || {
             let (first, whole) = (bus.queue_depth(&group.member_name(0)).await, bus.queue_depth(group.name).await);
             let consumers = first.or(whole).map(|depth| depth.consumers);
@@ -180,15 +194,21 @@ async fn wait_for_consumers(bus: &dyn Bus) {
 impl Harness {
     /// Starts a harness on this bus, with embedded stores.
     pub async fn new(bus: Arc<dyn Bus>, options: HarnessOptions) -> Self {
+        Self::with_groups(bus, ballot_groups().collect(), options).await
+    }
+
+    /// Like [`Self::new`], but consumes only these groups.
+    pub async fn with_groups(bus: Arc<dyn Bus>, groups: Vec<&'static QueueSet>, options: HarnessOptions) -> Self {
         let database = Database::open_temporary().unwrap();
         let records = Records::new(Arc::new(EmbeddedBlobs::open(database.clone()).await.unwrap()));
         let states = Arc::new(EmbeddedStateStore::open(database).await.unwrap());
-        Self::with_connections(Connections { bus, records, states }, options).await
+        Self::with_connections(Connections { bus, groups, records, states }, Config::default(), options).await
     }
 
-    async fn with_connections(connections: Connections, options: HarnessOptions) -> Self {
+    async fn with_connections(connections: Connections, config: Config, options: HarnessOptions) -> Self {
         bootstrap::install_tls();
-        let Connections { bus, records, states } = connections;
+        watch_stalls();
+        let Connections { bus, groups, records, states } = connections;
         let records = options.records.unwrap_or(records);
         let access = match options.tokens {
             true => Access::require_tokens(records.clone(), &Secret::default()),
@@ -197,7 +217,7 @@ impl Harness {
         let mut context = Context::new("ingest", bus, records, states, access);
         context.guard.cors_origins = options.cors;
         let folder = options.folder.as_deref().map(Path::to_string_lossy).unwrap_or_default().into_owned();
-        let config = Config { samples: true, draw_key: "key".into(), contests: folder, ..Config::default() };
+        let config = Config { samples: true, draw_key: "key".into(), contests: folder, ..config };
         let ingest = Ingest::start(&context, &config).await;
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
@@ -209,14 +229,14 @@ impl Harness {
             ingest.finish().await;
         });
         let received = Arc::new(ReceivedBallots::default());
-        for group in ballot_groups() {
+        for &group in &groups {
             let (bus, received, stop) = (context.bus.clone(), received.clone(), stop.clone());
             tokio::spawn(async move { bus.consume(group, received, stop).await });
         }
-        wait_for_consumers(context.bus.as_ref()).await;
+        wait_for_consumers(context.bus.as_ref(), &groups).await;
         let http = Client::builder().no_proxy().tls_certs_only([]).build().unwrap();
         let (url, service) = (format!("http://{address}"), Some(service));
-        Self { url, address, http, context, received, stop, service, has_shared_broker: false }
+        Self { url, address, http, context, received, stop, service }
     }
 
     pub fn post(&self, path: &str, body: impl Into<reqwest::Body>) -> RequestBuilder {
@@ -224,20 +244,18 @@ impl Harness {
         post.header("content-type", "application/json")
     }
 
-    /// Sends a request and returns status and body.
+    /// Sends a request and returns status and body. Ends the test with a time-out if ingest missed a deadline.
     pub async fn send(&self, request: RequestBuilder) -> (u16, Value) {
+        check_in_time(self.try_send(request).await)
+    }
+
+    async fn try_send(&self, request: RequestBuilder) -> (u16, Value) {
         let answer = request.send().await.unwrap();
         let status = answer.status().as_u16();
         if status == 503 {
             assert_eq!(answer.headers()["retry-after"], "1");
         }
-        self.check_in_time((status, answer.json().await.unwrap_or_default()))
-    }
-
-    /// Ends the test with a time-out if the shared broker confirmed too late, as it can on a busy machine.
-    pub fn check_in_time(&self, answer: (u16, Value)) -> (u16, Value) {
-        assert!(!self.has_shared_broker || code(&answer.1) != "outcome-unknown", "{TIMED_OUT}{}", answer.1);
-        answer
+        (status, answer.json().await.unwrap_or_default())
     }
 
     /// Opens or closes the contest `bands`.
@@ -249,6 +267,16 @@ impl Harness {
     /// Casts ballots and returns status and body.
     pub async fn cast(&self, path: &str, body: &Value) -> (u16, Value) {
         self.send(self.post(path, body.to_string())).await
+    }
+
+    /// Like [`Self::cast`], but also returns the answer after a missed deadline.
+    pub async fn try_cast(&self, path: &str, body: &Value) -> (u16, Value) {
+        self.try_send(self.post(path, body.to_string())).await
+    }
+
+    /// Casts a vote with [`cast_despite_stalls`] and returns the status.
+    pub async fn vote_despite_stalls(&self, name: &str) -> u16 {
+        cast_despite_stalls(|| async { reject_late_answer(self.try_cast("/votes", &vote(name)).await) }).await.0
     }
 }
 

@@ -22,3 +22,4 @@ mod raw;
 mod received_ballots;
 mod refused_bodies;
 mod slow;
+mod stalls;

@@ -117,7 +117,7 @@ impl ManyContests {
     /// request waits.
     async fn wait_for_status(&self, contest: &str, expected: u16) {
         let path = format!("/votes/{contest}");
-        let has_status = async || match self.harness.cast(&path, &vote("x")).await {
+        let has_status = async || match self.harness.try_cast(&path, &vote("x")).await {
             (status, _) if status == expected => Ok(()),
             (status, body) => Err(format!("{status} {body}")),
         };

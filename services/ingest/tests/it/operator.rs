@@ -10,6 +10,7 @@ use crate::{
     harness::{Environment, Harness, HarnessOptions, TIMEOUT, vote},
     on_both,
     raw::{RawRequest, encode_chunk},
+    stalls::{check_in_time, unwrap_in_time},
 };
 
 on_both! {
@@ -37,9 +38,11 @@ async fn changed_files_apply_and_invalid_ones_do_not(environment: Environment) {
     std::fs::write(&file, mine.replace("max: 5", "max: 9")).unwrap();
     let mut nine = vote("x");
     nine["rank"] = json!(9);
-    testkit::until("the new definition applies", TIMEOUT, async || match harness.cast("/votes/mine", &nine).await.0 {
-        202 => Ok(()),
-        status => Err(format!("still {status}")),
+    testkit::until("the new definition applies", TIMEOUT, async || {
+        match harness.try_cast("/votes/mine", &nine).await.0 {
+            202 => Ok(()),
+            status => Err(format!("still {status}")),
+        }
     })
     .await
     .unwrap();
@@ -149,7 +152,8 @@ async fn revoking_a_token_ends_its_stream(environment: Environment) {
     harness.received.wait_for_name("before", 1).await;
     harness.context.records.delete_token(&token.id).await.unwrap();
     let more = encode_chunk(format!("{}\n", vote("after")).as_bytes());
-    let (status, answer) = tokio::time::timeout(TIMEOUT, stream.send_slowly(&more)).await.unwrap();
+    let ended = testkit::await_within("the end of the stream", TIMEOUT, stream.send_slowly(&more)).await;
+    let (status, answer) = check_in_time(ended);
     assert_eq!(status, 401, "{answer}");
     let accepted = usize::try_from(answer["accepted"].as_u64().unwrap()).unwrap();
     harness.received.wait_for_name("after", accepted - 1).await;
@@ -179,7 +183,7 @@ async fn cast_over_stream(harness: &Harness, token: &str) -> String {
     let mut stream = tonic::Request::new(futures::stream::iter([ballots]));
     stream.metadata_mut().insert("authorization", format!("Bearer {token}").parse().unwrap());
     let mut replies = IngestClient::new(channel).cast_stream(stream).await.unwrap().into_inner();
-    replies.message().await.unwrap().unwrap().first_id
+    unwrap_in_time(replies.message().await).unwrap().first_id
 }
 
 async fn a_contest_can_require_a_token_whose_tenant_is_the_caller(environment: Environment) {
@@ -223,7 +227,8 @@ async fn only_pages_of_configured_origins_may_cast(environment: Environment) {
     assert_eq!(answer.headers()["access-control-allow-origin"], page);
     assert!(answer.headers()["access-control-allow-headers"].to_str().unwrap().contains("x-voter"));
     let cast = harness.post("/votes", vote("x").to_string()).header("origin", page).send().await.unwrap();
-    assert_eq!((cast.status().as_u16(), &cast.headers()["access-control-allow-origin"]), (202, &page.parse().unwrap()));
+    assert_eq!(cast.headers()["access-control-allow-origin"], page);
+    assert_eq!(check_in_time((cast.status().as_u16(), cast.json().await.unwrap())).0, 202);
     let other = harness.post("/votes", vote("x").to_string()).header("origin", "https://evil.example");
     assert_eq!(harness.send(other).await.0, 403);
 }

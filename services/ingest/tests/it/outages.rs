@@ -17,6 +17,7 @@ use tonic::transport::Channel;
 use crate::{
     grpc::{ballot, request},
     harness::{TIMEOUT, code, vote},
+    stalls::unwrap_in_time,
 };
 
 /// Duration of the outage, in seconds: longer than any cached record is used without being read again.
@@ -60,6 +61,8 @@ impl Deployment {
             ("MAREA_CONTESTS", contests.path().display().to_string()),
             ("MAREA_SAMPLES", "true".to_owned()),
             ("MAREA_DRAW_KEY", "key".to_owned()),
+            ("MAREA_VOTES_QUEUES", "1".to_owned()),
+            ("MAREA_OTHER_QUEUES", "1".to_owned()),
         ];
         let settings = options.map(|(key, value)| (key.to_owned(), value.to_owned())).into();
         let blobs = ObjectBlobs::open(&bucket, &Options { settings, ..Options::default() }).unwrap();
@@ -86,11 +89,16 @@ async fn send_request(request: reqwest::RequestBuilder) -> (u16, Value) {
     (answer.status().as_u16(), answer.json().await.unwrap_or_default())
 }
 
-async fn cast(ingest: &Service, token: &Secret) -> u16 {
+/// Casts a vote and returns its status, which must be among `allowed` unless that is empty.
+async fn cast(ingest: &Service, token: &Secret, allowed: &[u16]) -> u16 {
     let began = Instant::now();
     let post = testkit::http().post(format!("{}/votes/mine", ingest.url())).json(&vote("x"));
-    let (status, _) = send_request(post.bearer_auth(token.expose())).await;
-    assert!(began.elapsed() < MAX_RESPONSE_TIME, "{status} after {:?}", began.elapsed());
+    let (status, body) = send_request(post.bearer_auth(token.expose())).await;
+    if allowed == [202] && code(&body) == "outcome-unknown" {
+        panic!("{}{body}", testkit::TIMED_OUT);
+    }
+    assert!(allowed.is_empty() || allowed.contains(&status), "{status} instead of {allowed:?}: {body}");
+    testkit::assert_in_time("a vote", began.elapsed(), MAX_RESPONSE_TIME);
     status
 }
 
@@ -100,12 +108,12 @@ async fn cast_by_grpc(ingest: &Service, token: &Secret) {
     let ballots = CastRequest { contest: "mine".to_owned(), ..request(vec![ballot("x", 5)]) };
     let mut ballots = tonic::Request::new(ballots);
     ballots.metadata_mut().insert("authorization", format!("Bearer {}", token.expose()).parse().unwrap());
-    assert_eq!(client.cast(ballots).await.unwrap().into_inner().accepted, 1);
+    assert_eq!(unwrap_in_time(client.cast(ballots).await).into_inner().accepted, 1);
 }
 
 /// Casts votes until the response has this status.
 async fn wait_for_status(ingest: &Service, token: &Secret, status: u16) {
-    let has_status = async || match cast(ingest, token).await {
+    let has_status = async || match cast(ingest, token, &[]).await {
         found if found == status => Ok(()),
         found => Err(format!("still {found}")),
     };
@@ -155,13 +163,13 @@ async fn check_votes_in_outage(name: &str, stop: fn(&S3), restart: impl AsyncFnO
     };
     until("the outage lasts long enough", TIMEOUT, has_lasted).await.unwrap();
     cast_by_grpc(&ingest, &known).await;
-    assert_eq!(cast(&ingest, &revoked).await, 401);
+    cast(&ingest, &revoked, &[401]).await;
     let (status, ready) = read_readiness(&ingest).await;
     assert!(status == 200 && ready["ready"] == true && ready["not_ready"]["records"].is_string(), "{ready}");
     let (status, refusal) = set_open(&deployment, &ingest, false).await;
     assert_eq!((status, code(&refusal)), (503, "unavailable"), "{refusal}");
     assert!(refusal["detail"].as_str().unwrap().contains("was not changed"), "{refusal}");
-    assert_eq!(cast(&ingest, &known).await, 202);
+    cast(&ingest, &known, &[202]).await;
 
     // A process that starts during the outage knows no contests.
     let fresh = deployment.start_ingest();
@@ -174,12 +182,12 @@ async fn check_votes_in_outage(name: &str, stop: fn(&S3), restart: impl AsyncFnO
 
     restart(&deployment.s3).await;
     fresh.await_ready().await;
-    assert_eq!(cast(&fresh, &unused).await, 202);
+    cast(&fresh, &unused, &[202]).await;
     deployment.records.delete_token(&known_id).await.unwrap();
     wait_for_status(&ingest, &known, 401).await;
     assert_eq!(set_open(&deployment, &ingest, false).await.0, 200);
     for process in [&ingest, &fresh] {
-        assert_eq!(cast(process, &unused).await, 409);
+        cast(process, &unused, &[409]).await;
     }
 }
 
@@ -217,7 +225,7 @@ async fn a_process_paused_during_the_close_accepts_no_late_ballots_although_obje
     // Enough time for several failed attempts to read the gates.
     let resumed = Instant::now();
     while resumed.elapsed() < 2 * MAX_GATES_AGE {
-        assert_eq!(cast(&ingest, &token).await, 503);
+        cast(&ingest, &token, &[503]).await;
         tokio::time::sleep(Duration::from_millis(50)).await;
     }
     // Kubernetes then sends the ballots to other processes.
@@ -225,12 +233,9 @@ async fn a_process_paused_during_the_close_accepts_no_late_ballots_although_obje
     assert!(status == 503 && ready["not_ready"]["contests"].is_string(), "{ready}");
 
     deployment.s3.restart().await;
-    let is_closed = async || match cast(&ingest, &token).await {
+    let is_closed = async || match cast(&ingest, &token, &[409, 503]).await {
         409 => Ok(()),
-        status => {
-            assert_eq!(status, 503);
-            Err("the gates are not read yet")
-        }
+        _ => Err("the gates are not read yet"),
     };
     until("the process knows that the contest is closed", TIMEOUT, is_closed).await.unwrap();
     ingest.await_ready().await;

@@ -7,10 +7,7 @@ use tempfile::TempDir;
 use testkit::{Mongo, Otlp, RabbitMq, RedisCluster, Service, until};
 use tonic::transport::Channel;
 
-use crate::{
-    grpc::cast_in_time,
-    harness::{TIMEOUT, code},
-};
+use crate::{grpc::cast_in_time, harness::TIMEOUT, stalls::check_in_time};
 
 const CONTEST: &str = "name: private
 title: Private
@@ -84,8 +81,7 @@ impl Deployment {
         let response = self.send(ballot).await;
         let status = response.status().as_u16();
         let body: serde_json::Value = response.json().await.unwrap();
-        assert!(code(&body) != "outcome-unknown", "{}{body}", testkit::TIMED_OUT);
-        status
+        check_in_time((status, body)).0
     }
 
     async fn cast_by_grpc(&self, id: String) {

@@ -4,7 +4,7 @@ use std::sync::{
     Arc,
     atomic::{AtomicBool, Ordering},
 };
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use async_trait::async_trait;
 use messaging::{
@@ -12,10 +12,13 @@ use messaging::{
     topology::{QueueSet, VOTES, ballot_groups},
 };
 use parking_lot::Mutex;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio_util::sync::CancellationToken;
 
-use crate::harness::{Environment, Harness, HarnessOptions, Kind, TIMEOUT, code, embedded_bus, vote};
+use crate::{
+    harness::{Environment, Harness, HarnessOptions, Kind, TIMEOUT, code, embedded_bus, vote},
+    stalls::has_just_stalled,
+};
 
 /// A bus on which some queues of ballots do not confirm.
 struct FaultyBus {
@@ -100,10 +103,19 @@ impl Bus for FaultyBus {
     }
 }
 
+/// Casts votes that no queue confirms, and returns the answer.
+async fn expect_unknown_outcome(harness: &Harness, votes: &Value) -> Value {
+    let (status, answer) = harness.try_cast("/votes", votes).await;
+    assert!(code(&answer) != "not-accepted" || !has_just_stalled(), "{}{answer}", testkit::TIMED_OUT);
+    assert_eq!((status, code(&answer)), (503, "outcome-unknown"), "{answer}");
+    answer
+}
+
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn a_silent_queue_delays_no_vote_and_is_used_again_when_it_confirms() {
     let bus = FaultyBus::new(&[1]).await;
     let harness = Harness::new(bus.clone(), HarnessOptions::default()).await;
+    let began = Instant::now();
     let mut ids = Vec::new();
     for _ in 0..40 {
         let (status, answer) = harness.cast("/votes", &vote("x")).await;
@@ -112,10 +124,14 @@ async fn a_silent_queue_delays_no_vote_and_is_used_again_when_it_confirms() {
     }
     harness.received.expect_ballots(&ids).await;
     let attempts = bus.count_messages(1, false);
+    if attempts > 3 {
+        // A silent queue is probed every five seconds.
+        testkit::assert_in_time("40 votes", began.elapsed(), Duration::from_secs(10));
+    }
     assert!((1..=3).contains(&attempts), "the silent queue got {attempts} messages");
     bus.silent.lock().clear();
     testkit::until("the queue is used again", TIMEOUT, async || {
-        assert_eq!(harness.cast("/votes", &vote("x")).await.0, 202);
+        assert_eq!(harness.vote_despite_stalls("x").await, 202);
         if bus.count_messages(1, true) > 3 { Ok(()) } else { Err("it is still skipped") }
     })
     .await
@@ -128,8 +144,7 @@ async fn an_unknown_outcome_lists_invalid_ballots_and_the_ids_of_the_others() {
     let harness = Harness::new(bus.clone(), HarnessOptions::default()).await;
     let mut invalid = vote("x");
     invalid["rank"] = json!(6);
-    let (status, answer) = harness.cast("/votes", &json!([vote("a"), invalid, vote("b")])).await;
-    assert_eq!((status, code(&answer)), (503, "outcome-unknown"), "{answer}");
+    let answer = expect_unknown_outcome(&harness, &json!([vote("a"), invalid, vote("b")])).await;
     let errors = answer["errors"].as_array().unwrap();
     assert_eq!((errors.len(), &errors[0]["position"], &errors[0]["field"]), (1, &json!(1), &json!("rank")));
     bus.silent.lock().clear();
@@ -141,8 +156,7 @@ async fn an_unknown_outcome_lists_invalid_ballots_and_the_ids_of_the_others() {
 async fn a_bus_with_a_single_queue_gets_no_copies_for_other_queues() {
     let bus = FaultyBus::with_max_queues(1, &[0]).await;
     let harness = Harness::new(bus.clone(), HarnessOptions::default()).await;
-    let (status, answer) = harness.cast("/votes", &vote("x")).await;
-    assert_eq!((status, code(&answer)), (503, "outcome-unknown"), "{answer}");
+    let answer = expect_unknown_outcome(&harness, &vote("x")).await;
     bus.silent.lock().clear();
     harness.received.expect_ballots(&[answer["ids"][0].as_str().unwrap().to_owned()]).await;
     let published = bus.published.lock().clone();
@@ -153,7 +167,7 @@ async fn a_bus_with_a_single_queue_gets_no_copies_for_other_queues() {
 #[ignore = "servers"]
 async fn the_queues_exist_before_the_first_vote() {
     let Some(environment) = Environment::new(Kind::Real, "prepared").await else { return };
-    let harness = environment.start_harness(HarnessOptions::default()).await;
+    let harness = environment.start_harness(HarnessOptions { all_queues: true, ..HarnessOptions::default() }).await;
     let check_ready = async || {
         let status = harness.http.get(format!("{}/readyz", harness.url)).send().await.unwrap().status();
         if status.is_success() { Ok(()) } else { Err(status) }

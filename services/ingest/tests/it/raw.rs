@@ -50,13 +50,13 @@ impl RawRequest {
 
     /// Waits until the response begins to arrive.
     pub async fn wait_for_response(&mut self) {
-        let arrived = tokio::time::timeout(TIMEOUT, self.reader.peek(&mut [0])).await.expect("a response in time");
+        let arrived = testkit::await_within("a response", TIMEOUT, self.reader.peek(&mut [0])).await;
         assert_eq!(arrived.unwrap(), 1, "the connection ended without a response");
     }
 
     /// Returns status and body of the response.
     pub async fn read_response(&mut self) -> (u16, Value) {
-        tokio::time::timeout(TIMEOUT, read_from(&mut self.reader)).await.expect("a response in time")
+        testkit::await_within("a response", TIMEOUT, read_from(&mut self.reader)).await
     }
 
     /// Repeats a chunk until the server responds or `limit` bytes are sent.
@@ -69,7 +69,7 @@ impl RawRequest {
                 break;
             }
         }
-        tokio::time::timeout(TIMEOUT, answer).await.expect("a response in time").unwrap()
+        testkit::await_within("a response", TIMEOUT, answer).await.unwrap()
     }
 
     /// Sends these bytes every second until the server responds.

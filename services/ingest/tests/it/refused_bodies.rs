@@ -3,6 +3,7 @@
 use crate::{
     harness::{Harness, HarnessOptions, TIMEOUT, code, embedded_bus, vote},
     raw::RawRequest,
+    stalls::check_in_time,
 };
 
 /// Headers of a request from a foreign web page.
@@ -17,13 +18,13 @@ async fn a_client_that_sends_the_body_after_the_refusal_gets_the_whole_response(
     for _ in 0..10 {
         assert!(raw.send_bytes(&[b' '; 10_240]).await, "the server reads the body");
     }
-    let (status, answer) = raw.read_response().await;
+    let (status, answer) = check_in_time(raw.read_response().await);
     assert_eq!((status, code(&answer)), (403, "foreign-origin"), "{answer}");
     // The connection can still be used.
     let body = vote("next").to_string();
     let head = "POST /votes HTTP/1.1\r\nhost: localhost\r\ncontent-type: application/json\r\n";
     assert!(raw.send_bytes(format!("{head}content-length: {}\r\n\r\n{body}", body.len()).as_bytes()).await);
-    let (status, answer) = raw.read_response().await;
+    let (status, answer) = check_in_time(raw.read_response().await);
     assert_eq!(status, 202, "{answer}");
 }
 
@@ -33,5 +34,5 @@ async fn an_endless_body_is_cut_off_after_a_refusal() {
     let headers = format!("{FOREIGN}transfer-encoding: chunked\r\n");
     let mut raw = RawRequest::begin_request(harness.address, &headers).await;
     let send_all = async { while raw.send_chunk(&[b' '; 1 << 16]).await {} };
-    tokio::time::timeout(TIMEOUT, send_all).await.expect("cut off");
+    testkit::await_within("the cut-off", TIMEOUT, send_all).await;
 }

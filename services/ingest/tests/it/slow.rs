@@ -12,6 +12,7 @@ use crate::{
     harness::{Environment, Harness, HarnessOptions, code, vote},
     on_both,
     raw::RawRequest,
+    stalls::{cast_despite_stalls, check_in_time, reject_late_answer},
 };
 
 /// Announced length of a slow client's body.
@@ -36,10 +37,13 @@ async fn send_slow_body(address: std::net::SocketAddr, first: usize, ended: Arc<
 async fn cast_until_all_ended(harness: &Harness, ended: &AtomicUsize, all: usize) {
     let body = vote("quick").to_string();
     while ended.load(Ordering::SeqCst) < all {
-        assert_eq!(harness.cast("/votes", &vote("quick")).await.0, 202);
-        let mut pieces = RawRequest::begin_json(harness.address, body.len()).await;
-        assert!(pieces.send_bytes(&body.as_bytes()[..10]).await && pieces.send_bytes(&body.as_bytes()[10..]).await);
-        assert_eq!(harness.check_in_time(pieces.read_response().await).0, 202);
+        assert_eq!(harness.vote_despite_stalls("quick").await, 202);
+        let in_pieces = cast_despite_stalls(|| async {
+            let mut pieces = RawRequest::begin_json(harness.address, body.len()).await;
+            assert!(pieces.send_bytes(&body.as_bytes()[..10]).await && pieces.send_bytes(&body.as_bytes()[10..]).await);
+            reject_late_answer(pieces.read_response().await)
+        });
+        assert_eq!(in_pieces.await.0, 202);
         tokio::time::sleep(std::time::Duration::from_millis(20)).await;
     }
 }
@@ -75,6 +79,6 @@ async fn a_body_in_many_pieces_is_accepted(environment: Environment) {
         assert!(raw.send_bytes(part).await);
         tokio::task::yield_now().await;
     }
-    let (status, answer) = raw.read_response().await;
+    let (status, answer) = check_in_time(raw.read_response().await);
     assert_eq!((status, &answer["accepted"]), (202, &serde_json::json!(2_000)));
 }

@@ -6,7 +6,10 @@ use reqwest::{Method, Response};
 use serde_json::json;
 use testkit::{Folder, free_port, http, in_own_network, until};
 
-use crate::program::{Up, ok};
+use crate::{
+    deadlines::send_in_time,
+    program::{Up, ok},
+};
 
 /// Longest wait. Standings become final up to 15 s after the close.
 const TIMEOUT: Duration = Duration::from_secs(90);
@@ -77,7 +80,7 @@ impl Phone {
 
     async fn send(&self, hall: &Hall, form: &str, choice: &str) -> Response {
         let post = http().post(format!("{}/vote/songs", hall.shared)).header("cookie", &self.cookie);
-        post.body(format!("{form}&choice={choice}")).send().await.expect("a response")
+        send_in_time(post.body(format!("{form}&choice={choice}"))).await
     }
 
     async fn vote(&mut self, hall: &Hall, query: &str, choice: &str) -> String {

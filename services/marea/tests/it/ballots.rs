@@ -6,16 +6,16 @@ mod memory;
 mod next_steps;
 mod selected_rows;
 
-use std::{
-    path::Path,
-    time::{Duration, Instant},
-};
+use std::{path::Path, time::Duration};
 
-use ingest::proto::{Ballot, CastRequest, Value as Sent, ingest_client::IngestClient, value};
+use ingest::proto::{Ballot, CastReply, CastRequest, Value as Sent, ingest_client::IngestClient, value};
 use serde_json::{Value, json};
 use tonic::transport::Channel;
 
-use crate::program::{Up, ok};
+use crate::{
+    deadlines::{assert_no_late_ballots, block_until, fail_with, send_in_time},
+    program::{Up, ok},
+};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
 const VOTE: &str = r#"{"id":"v-1","name":"Alux Nahual","album":"Leyenda","year":1989,"rank":5}"#;
@@ -36,14 +36,10 @@ fn run_json(up: &Up, arguments: &[&str]) -> Value {
 
 /// Repeats a command until its output satisfies the condition.
 fn wait_for_output(up: &Up, arguments: &[&str], right: impl Fn(&Value) -> bool) -> Value {
-    let until = Instant::now() + TIMEOUT;
-    loop {
+    block_until(&arguments.join(" "), TIMEOUT, || {
         let value = run_json(up, arguments);
-        if right(&value) {
-            return value;
-        }
-        assert!(Instant::now() < until, "{arguments:?}: {value:#}");
-    }
+        if right(&value) { Ok(value) } else { Err(format!("{value:#}")) }
+    })
 }
 
 fn counted(up: &Up, contest: &str, expected: u64) -> Value {
@@ -52,7 +48,7 @@ fn counted(up: &Up, contest: &str, expected: u64) -> Value {
 
 async fn post(up: &Up, path: &str, media_type: &str, body: String) -> (u16, Value) {
     let request = testkit::http().post(format!("{}{path}", up.server)).header("content-type", media_type).body(body);
-    let answer = request.send().await.expect("an answer");
+    let answer = send_in_time(request).await;
     (answer.status().as_u16(), answer.json().await.expect("JSON"))
 }
 
@@ -67,6 +63,10 @@ fn grpc_request(name: &str) -> CastRequest {
     let fields = ["name", "album", "year", "rank"].map(str::to_owned).into();
     let ballots = vec![Ballot { id: "g-1".to_owned(), voter: String::new(), values }];
     CastRequest { contest: "bands".to_owned(), fields, voter: String::new(), ballots }
+}
+
+async fn cast_in_time(grpc: &mut IngestClient<Channel>, name: &str) -> CastReply {
+    grpc.cast(grpc_request(name)).await.unwrap_or_else(|status| fail_with(&status.to_string())).into_inner()
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -86,7 +86,7 @@ async fn ballots_from_every_interface_are_counted_once() {
     let channel = Channel::from_shared(up.server.clone()).expect("a URL").connect().await.expect("HTTP/2 on the port");
     let mut grpc = IngestClient::new(channel);
     for _ in 0..2 {
-        let reply = grpc.cast(grpc_request("Malacates")).await.expect("taken").into_inner();
+        let reply = cast_in_time(&mut grpc, "Malacates").await;
         assert_eq!((reply.accepted, reply.first_id.as_str()), (1, "g-1"));
     }
     ok(up.run(&["vote", "name=Alux Nahual", "album=Leyenda", "year=1989", "rank=3", "--id", "c-1"]));
@@ -97,6 +97,8 @@ async fn ballots_from_every_interface_are_counted_once() {
         assert!(cast.starts_with("accepted 1500, rejected 0"), "{cast}");
     }
 
+    counted(&up, "bands", 1_504);
+    assert_no_late_ballots(&up.server).await;
     // Nothing of the second cast counts. Its ballots may reach tally after those of the first one.
     let standings = wait_for_output(&up, &["contest", "standings", "bands"], |standings| {
         let totals = &standings["totals"];
@@ -130,7 +132,7 @@ async fn a_ballot_whose_reply_came_too_late_can_be_cast_again() {
         // The ballot may be accepted even if the deadline passes first.
         let _reply = grpc.cast(hurried).await;
     }
-    let reply = grpc.cast(grpc_request("Malacates")).await.expect("accepted").into_inner();
+    let reply = cast_in_time(&mut grpc, "Malacates").await;
     assert_eq!((reply.accepted, reply.rejections), (1, 0));
     counted(&up, "bands", 1);
     let audit = wait_for_output(&up, &["contest", "audit", "bands"], |audit| audit["settled"] == true);
@@ -182,10 +184,10 @@ async fn a_contest_limits_its_voters_and_can_be_closed() {
         wait_for_output(&up, &["contest", "standings", "songs"], |output| output["totals"]["over_limit"] == 1);
     assert_eq!(standings["totals"]["counted"], 2);
     ok(up.run(&["contest", "close", "songs"]));
-    let until = Instant::now() + TIMEOUT;
-    while up.run(&["vote", "songs", "song=B", "--voter", "Ana"]).code == 0 {
-        assert!(Instant::now() < until, "still open");
-    }
+    block_until("a vote is refused", TIMEOUT, || {
+        let ran = up.run(&["vote", "songs", "song=B", "--voter", "Ana"]);
+        if ran.code == 0 { Err(ran.out) } else { Ok(()) }
+    });
     wait_for_output(&up, &["contest", "standings", "songs"], |output| output["final"] == true);
     ok(up.run(&["contest", "close", "songs"]));
     let list = ok(up.run(&["contest", "list"]));
@@ -199,10 +201,10 @@ async fn a_contest_limits_its_voters_and_can_be_closed() {
 
 /// Repeats a vote until it is accepted.
 fn wait_until_open(up: &Up, contest: &str) {
-    let until = Instant::now() + TIMEOUT;
-    while up.run(&["vote", contest, "song=A", "--voter", "Ana"]).code != 0 {
-        assert!(Instant::now() < until, "{contest} is still closed");
-    }
+    block_until(&format!("{contest} is open"), TIMEOUT, || {
+        let ran = up.run(&["vote", contest, "song=A", "--voter", "Ana"]);
+        if ran.code == 0 { Ok(()) } else { Err(ran.err) }
+    });
 }
 
 #[tokio::test(flavor = "multi_thread")]

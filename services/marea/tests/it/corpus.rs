@@ -22,7 +22,7 @@ use crate::program::Up;
 /// Number of concurrent tasks.
 const CONCURRENT_TASKS: usize = 8;
 /// Time limit for applying or deleting a task, which takes a second on an idle machine.
-const TIMEOUT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = testkit::HANG_TIMEOUT;
 /// Time that a request waits for a change.
 const POLL_TIME: Duration = Duration::from_secs(1);
 

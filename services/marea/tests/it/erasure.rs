@@ -12,6 +12,7 @@ use tempfile::TempDir;
 use testkit::{http, until};
 
 use crate::{
+    deadlines::send_in_time,
     killed::{STOP_TIMEOUT, Up},
     program::{Ran, command, ok},
 };
@@ -77,13 +78,15 @@ impl Site {
 
     /// Sends a ballot as a phone does, and returns the status.
     async fn post(&self, path: &str, ballot: &Value) -> u16 {
-        http().post(format!("{}{path}", self.up.url)).json(ballot).send().await.expect("answered").status().as_u16()
+        send_in_time(http().post(format!("{}{path}", self.up.url)).json(ballot)).await.status().as_u16()
     }
 
     /// Stops the process cleanly, and returns the content of its data folder.
     async fn stop_and_read_files(&self) -> String {
         self.up.process.terminate();
-        assert_eq!(self.up.process.await_end(STOP_TIMEOUT).await, Ok(Some(0)), "{}", self.up.process.tail());
+        let ended = self.up.process.await_end(STOP_TIMEOUT).await;
+        let code = ended.unwrap_or_else(|error| panic!("{error}\n{}", self.up.process.tail()));
+        assert_eq!(code, Some(0), "{}", self.up.process.tail());
         stores::read_files(&self.folder.path().join("data")).into_values().collect()
     }
 }

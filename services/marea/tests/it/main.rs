@@ -11,6 +11,7 @@ mod contest;
 mod corpus;
 mod data_folder;
 mod dead_letters;
+mod deadlines;
 mod doctor;
 mod erasure;
 mod hooks;

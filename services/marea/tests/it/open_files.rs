@@ -43,6 +43,6 @@ async fn programs_raise_their_limit_of_open_files() {
             limits => Err(format!("{limits:?}")),
         };
         let raised = until("the soft limit equals the hard limit", START_TIMEOUT, is_raised).await;
-        raised.unwrap_or_else(|error| panic!("{name}: {error}\n{}", process.tail()));
+        raised.unwrap_or_else(|error| panic!("{error} ({name})\n{}", process.tail()));
     }
 }

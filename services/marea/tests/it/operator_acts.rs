@@ -6,7 +6,10 @@ use messaging::topology::{BALLOTS_EXCHANGE, TASKS_EXCHANGE, VOTES, YAML_MANAGER}
 use serde_json::{Value, json};
 use testkit::{Mongo, RabbitMq, RedisServer, Service, TIMED_OUT, http, until};
 
-use crate::program::{CONFIG, Ran, command, folder, ok};
+use crate::{
+    deadlines::{assert_no_late_ballots, send_in_time},
+    program::{CONFIG, Ran, command, folder, ok},
+};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 /// Time within which the manual says that a deleted queue or binding is back.
@@ -17,7 +20,9 @@ struct Marea(Service);
 
 impl Marea {
     async fn start(flags: &[&str]) -> Self {
-        let service = Service::start_command("marea", &[&["up", "--data", "data"], flags].concat(), &[]);
+        // One queue of votes to delete, one to unbind, and one that stays.
+        let queues = [("MAREA_VOTES_QUEUES", "3"), ("MAREA_OTHER_QUEUES", "1")];
+        let service = Service::start_command("marea", &[&["up", "--data", "data"], flags].concat(), &queues);
         service.await_ready().await;
         Self(service)
     }
@@ -57,8 +62,8 @@ impl Marea {
         let mut accepted = 0;
         for _ in 0..votes {
             let ballot = json!({"name": "Alux", "album": "Leyenda", "year": 1989, "rank": 5});
-            let answer = http().post(format!("{}/votes/bands", self.0.url())).json(&ballot).send().await;
-            accepted += u64::from(answer.expect("answered").status() == 202);
+            let request = http().post(format!("{}/votes/bands", self.0.url())).json(&ballot);
+            accepted += u64::from(send_in_time(request).await.status() == 202);
         }
         accepted
     }
@@ -146,6 +151,7 @@ async fn tally_counts_on_exactly_once_after_its_database_was_dropped() {
         // Only an index tells that the second one is the same.
         ok(marea.run(&["vote", "bands", "name=Alux", "album=Alto", "year=1981", "rank=5", "--id", "once"]));
     }
+    assert_no_late_ballots(marea.0.url()).await;
     marea.wait_for_text("/contests/bands/audit", "\"duplicate\":1").await;
     assert_eq!(marea.wait_for_standings(1, 7).await["settled"], false);
     marea.assert_logged(&["emptied or replaced"]);

@@ -9,7 +9,21 @@ use std::{
 
 use testkit_base::user::prepare_kill;
 
-pub use testkit_base::user::{Ran, ok};
+use crate::deadlines::fail_with;
+
+pub use testkit_base::user::Ran;
+
+/// Settings for one queue per group of ballots, because a real broker is slow to declare quorum queues.
+pub const FEW_QUEUES: [(&str, &str); 2] = [("MAREA_VOTES_QUEUES", "1"), ("MAREA_OTHER_QUEUES", "1")];
+
+/// Returns the output of a run that must succeed.
+#[track_caller]
+pub fn ok(ran: Ran) -> String {
+    if ran.code != 0 {
+        fail_with(&format!("exit code {}: {}\n{}", ran.code, ran.out, ran.err));
+    }
+    ran.out
+}
 
 /// Returns the state folder of tests that start no local runs.
 fn shared_state() -> PathBuf {
@@ -79,10 +93,13 @@ impl Up {
         if !more.contains(&"--ephemeral") {
             command.arg("--data").arg(base);
         }
+        if more.contains(&"--amqp") || command.get_envs().any(|(name, _)| name == "MAREA_AMQP") {
+            command.envs(FEW_QUEUES);
+        }
         let out = base.with_extension(format!("out-{}", std::process::id()));
         let file = std::fs::File::create(&out).expect("a folder of the test's");
         let mut child = command.stdout(file).spawn().expect("started");
-        let until = Instant::now() + Duration::from_secs(60);
+        let until = Instant::now() + testkit::HANG_TIMEOUT;
         let server = loop {
             if let Ok(text) = std::fs::read_to_string(&ready) {
                 break text.trim().to_owned();

@@ -161,7 +161,9 @@ async fn run_by_hand(broker: &RabbitMq, folder: &Path) -> Vec<u8> {
     let _workers = [start("work"), start("work")];
     for role in ["split", "join"] {
         let process = start(role);
-        assert_eq!(process.await_end(TIMEOUT).await, Ok(Some(0)), "{}", process.tail());
+        let ended = process.await_end(TIMEOUT).await;
+        let code = ended.unwrap_or_else(|error| panic!("{error}\n{}", process.tail()));
+        assert_eq!(code, Some(0), "{}", process.tail());
     }
     std::fs::read(folder.join("result.png")).expect("the joiner has stored it")
 }

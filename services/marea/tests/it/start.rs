@@ -8,10 +8,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use testkit::{Mongo, RabbitMq, RedisCluster, Service};
+use testkit::{Mongo, RabbitMq, RedisCluster, Service, assert_in_time, await_within};
 use testkit_base::user::prepare_kill;
 
-use crate::program::command;
+use crate::{deadlines::OVERTIME, program::command};
 
 /// Time limit for reactions that should be immediate, on a busy machine.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);
@@ -40,21 +40,23 @@ impl StartingUp {
 
     /// Waits until the log contains all of these texts.
     fn wait_for(&mut self, texts: &[&str]) {
-        let until = Instant::now() + LOG_TIMEOUT;
+        let began = Instant::now();
         while !texts.iter().all(|text| self.log.contains(text)) {
-            let line = self.lines.recv_timeout(until.saturating_duration_since(Instant::now()));
+            let line = self.lines.recv_timeout((LOG_TIMEOUT + OVERTIME).saturating_sub(began.elapsed()));
             self.log += &line.unwrap_or_else(|_| panic!("{texts:?} are not in the log in time: {}", self.log));
         }
+        assert_in_time(&format!("logging {texts:?}"), began.elapsed(), LOG_TIMEOUT);
     }
 
-    /// Sends a signal. Returns the exit code and the log.
-    fn stop(mut self, signal: &str) -> (Option<i32>, String) {
+    /// Sends a signal, and checks that the process stops cleanly and at once.
+    fn stop(mut self, signal: &str) {
         let began = Instant::now();
         let kill = prepare_kill().args([signal, &self.child.id().to_string()]).status().expect("kill runs");
         assert!(kill.success());
         let (code, log) = self.end();
-        assert!(began.elapsed() < STOP_TIMEOUT, "{signal}: it ended after {:?}: {log}", began.elapsed());
-        (code, log)
+        assert_eq!(code, Some(0), "{signal}: {log}");
+        assert!(log.contains("stopping") && !log.contains(PASSWORD), "{signal}: {log}");
+        assert_in_time(&format!("the stop after {signal}"), began.elapsed(), STOP_TIMEOUT);
     }
 
     /// Waits for the end of the process.
@@ -87,9 +89,7 @@ fn a_start_names_the_server_that_does_not_answer_and_can_be_stopped_at_once() {
         for (address, signal) in [(&closed, "-INT"), (&silent, "-TERM")] {
             let mut up = StartingUp::new(&[flag, &url(scheme, address)]);
             up.wait_for(&[address]);
-            let (code, log) = up.stop(signal);
-            assert_eq!(code, Some(0), "{flag} {address}: {log}");
-            assert!(log.contains("stopping") && !log.contains(PASSWORD), "{flag} {address}: {log}");
+            up.stop(signal);
         }
     }
 }
@@ -100,7 +100,7 @@ fn every_server_that_does_not_answer_is_named() {
     let [mongo, redis, amqp] = [url("mongodb", &ports[0]), url("redis", &ports[1]), url("amqp", &ports[2])];
     let mut up = StartingUp::new(&["--mongo", &mongo, "--redis", &redis, "--amqp", &amqp]);
     up.wait_for(&ports.each_ref().map(String::as_str));
-    assert_eq!(up.stop("-INT").0, Some(0));
+    up.stop("-INT");
 }
 
 #[tokio::test]
@@ -121,9 +121,9 @@ async fn a_separate_service_names_the_server_that_does_not_answer_and_can_be_sto
         let service = Service::start_unready(name, &own);
         let log = || std::fs::read_to_string(service.process().log()).expect("UTF-8");
         let named = || async { if log().contains(&silent) { Ok(()) } else { Err(log()) } };
-        testkit::until("the address to be named", LOG_TIMEOUT, named).await.unwrap_or_else(|e| panic!("{name}: {e}"));
+        testkit::until("the address to be named", LOG_TIMEOUT, named).await.unwrap_or_else(|e| panic!("{e} ({name})"));
         service.process().terminate();
-        let code = service.process().await_end(STOP_TIMEOUT).await.unwrap_or_else(|e| panic!("{name}: {e}: {}", log()));
+        let code = service.process().await_end(STOP_TIMEOUT).await.unwrap_or_else(|e| panic!("{e}: {}", log()));
         assert_eq!(code, Some(0), "{name}: {}", log());
         assert!(!log().contains(PASSWORD), "{name}: {}", log());
     }
@@ -142,7 +142,7 @@ fn a_too_low_settle_time_is_refused_with_redis() {
 /// Starts `marea up` with a server that refuses the connection, and returns the log.
 async fn start_refused(flag: &'static str, url: String) -> String {
     let ended = tokio::task::spawn_blocking(move || StartingUp::new(&[flag, &url]).end());
-    let (code, log) = tokio::time::timeout(LOG_TIMEOUT, ended).await.expect("it waits for nothing").expect("it ran");
+    let (code, log) = await_within("the refusal", LOG_TIMEOUT, ended).await.expect("it ran");
     assert_eq!(code, Some(1), "{log}");
     assert!(!log.contains("cannot be reached") && !log.contains(PASSWORD), "{log}");
     log

@@ -5,7 +5,10 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use testkit::{http, until};
 
-use crate::program::{CONFIG, Ran, Up, command, ok};
+use crate::{
+    deadlines::send_in_time,
+    program::{CONFIG, Ran, Up, command, ok},
+};
 
 const ADMIN: &str = "mrt_0123456789ab_0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef";
 
@@ -44,7 +47,7 @@ async fn the_page_of_a_task_has_a_time_for_each_service() {
     let dir = tempfile::tempdir().expect("a folder");
     let up = Up::start(&dir.path().join("marea"), &["--ephemeral"]);
     let sent = http().post(format!("{}/yaml?name=shop", up.server)).header("content-type", "application/yaml");
-    assert_eq!(sent.body(CONFIG).send().await.expect("an answer").status(), 202);
+    assert_eq!(send_in_time(sent.body(CONFIG)).await.status(), 202);
     // An early request computes the state from the records, which lack the times. The messages bring them.
     let has_times = || async {
         let page = http().get(format!("{}/tasks/shop", up.server)).send().await.expect("an answer");

@@ -1,7 +1,7 @@
 use std::{
     io::{BufRead as _, BufReader},
     process::Stdio,
-    time::Duration,
+    time::{Duration, Instant},
 };
 
 use testkit_base::user::prepare_kill;
@@ -76,16 +76,30 @@ fn a_task_is_applied_changed_reverted_and_deleted() {
     ok(up.run(&["apply", "-f", &path, "--wait"]));
 }
 
-#[test]
-fn a_timeout_is_exit_code_3_and_a_rejection_is_1() {
+#[tokio::test]
+async fn a_timeout_is_exit_code_3_and_a_rejection_is_1() {
     let (_dir, up) = ephemeral();
     let stuck = APP.replace(
         "labels: {app: web}}\n    spec",
         "labels: {app: web}, annotations: {sandbox.marea.dev/outcome: ImagePullBackOff}}\n    spec",
     );
     let (_files, path) = folder("stuck", &stuck);
-    let ran = up.run(&["apply", "-f", &path, "--wait", "--timeout", "5s"]);
+    let mut apply = command(&up.server);
+    apply.args(["apply", "-f", &path, "--wait", "--timeout", "5s"]).stdout(Stdio::piped()).stderr(Stdio::piped());
+    let began = Instant::now();
+    let apply = apply.spawn().expect("started");
+    let has_cause = async || {
+        let status = up.run(&["status", "stuck", "-o", "json"]).out;
+        if status.contains("ImagePull") { Ok(()) } else { Err(status) }
+    };
+    testkit::until("the status has the cause", TIMEOUT, has_cause).await.expect("in time");
+    let known_after = began.elapsed();
+    let ran: Ran = apply.wait_with_output().expect("ended").into();
     assert_eq!(ran.code, 3, "{}\n{}", ran.out, ran.err);
+    if !ran.out.contains("ImagePull") {
+        // The command can only show a cause that the server knew before the time-out.
+        testkit::assert_in_time("finding the cause", known_after, Duration::from_secs(5));
+    }
     assert!(ran.out.contains("ImagePull") && ran.err.contains("wait stuck"), "{}\n{}", ran.out, ran.err);
     assert!(ran.err.contains("fails at its --ready-deadline"), "{}", ran.err);
     let privileged = APP.replace("image: 'nginx:1.27'", "image: 'nginx:1.27', securityContext: {privileged: true}");
@@ -169,7 +183,7 @@ async fn the_demo_completes_its_task_and_counts_its_ballots() {
             let count = output.split_once(noun).and_then(|(before, _)| before.rsplit(' ').next()?.parse::<u64>().ok());
             if count.is_some_and(|count| count > 0) { Ok(()) } else { Err(output) }
         };
-        testkit::until("ballots to be counted", TIMEOUT, counted).await.unwrap_or_else(|e| panic!("{contest}: {e}"));
+        testkit::until("ballots to be counted", TIMEOUT, counted).await.unwrap_or_else(|e| panic!("{e} ({contest})"));
     }
     let scaled = || async {
         let explained = up.run(&["scaling", "explain", "worker"]);

@@ -5,7 +5,10 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::{counted, run_json, write};
-use crate::program::{Up, marea, ok};
+use crate::{
+    deadlines::assert_no_late_ballots,
+    program::{Up, marea, ok},
+};
 
 const STARS: &str = "
 name: feria
@@ -37,8 +40,8 @@ fn rows(standings: &Value) -> Vec<(String, u64)> {
         .collect()
 }
 
-#[test]
-fn a_corrected_table_that_is_cast_again_counts_each_row_once() {
+#[tokio::test]
+async fn a_corrected_table_that_is_cast_again_counts_each_row_once() {
     let dir = tempfile::tempdir().expect("a folder");
     let contests = dir.path().join("contests");
     fs::create_dir(&contests).expect("made");
@@ -61,6 +64,7 @@ fn a_corrected_table_that_is_cast_again_counts_each_row_once() {
     assert_eq!((ran.code, ran.out.as_str()), (0, "accepted 1, rejected 0 (4 were cast before)\n"), "{}", ran.err);
     let standings = counted(&up, "feria", 5);
     assert_eq!(rows(&standings), [("Luna".to_owned(), 2), ("Más".to_owned(), 2), ("Siempre".to_owned(), 1)]);
+    assert_no_late_ballots(&up.server).await;
     assert_eq!(standings["totals"]["duplicate"], json!(0));
     let log = run_json(&up, &["contest", "log", "feria", "stars=5", "song=Luna"]);
     assert!(log.to_string().contains("la letra y el coro"), "{log}");

@@ -154,7 +154,7 @@ async fn every_acknowledged_ballot_is_counted_once_while_the_process_is_killed_1
         definitions.iter().zip(&acknowledged).map(|(definition, taken)| check_contest(&client, definition, taken));
     try_join_all(checks).await.unwrap_or_else(|e| panic!("{e}\n{}", up.process.tail()));
     up.process.terminate();
-    assert_eq!(up.process.await_end(STOP_TIMEOUT).await, Ok(Some(0)));
+    assert_eq!(up.process.await_end(STOP_TIMEOUT).await.expect("it stops"), Some(0));
 }
 
 /// Checks that every ballot is counted once, and that log, ledger, counters and audit agree.

@@ -1,14 +1,14 @@
 //! `marea up` with a folder in which commands run.
 
-use std::{
-    fs,
-    time::{Duration, Instant},
-};
+use std::{fs, time::Duration};
 
 use serde_json::Value;
 use tempfile::TempDir;
 
-use crate::program::{Ran, Up, command, ok};
+use crate::{
+    deadlines::block_until,
+    program::{Ran, Up, command, ok},
+};
 
 /// Time limit for a change to reach every service.
 const TIMEOUT: Duration = Duration::from_secs(30);
@@ -58,14 +58,10 @@ impl Live {
 
     /// Repeats a command until its result is right.
     pub fn wait_for(&self, line: &str, is_right: impl Fn(&Ran) -> bool) -> Ran {
-        let deadline = Instant::now() + TIMEOUT;
-        loop {
+        block_until(line, TIMEOUT, || {
             let ran = self.run(line);
-            if is_right(&ran) {
-                return ran;
-            }
-            assert!(Instant::now() < deadline, "{line}: {}{}", ran.out, ran.err);
-        }
+            if is_right(&ran) { Ok(ran) } else { Err(format!("{}{}", ran.out, ran.err)) }
+        })
     }
 
     /// Returns the rows of the ranking of `fair` as CSV, once this many ballots count.

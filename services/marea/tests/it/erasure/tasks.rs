@@ -107,7 +107,7 @@ async fn random_commands_end_the_same_with_and_without_a_limit_on_revisions() {
             compare(&words, task);
         }
         sites[1].up.process.terminate();
-        assert_eq!(sites[1].up.process.await_end(PATIENCE).await, Ok(Some(0)));
+        assert_eq!(sites[1].up.process.await_end(PATIENCE).await.expect("it stops"), Some(0));
         let sweeps = sites[1].count_sweeps();
         sites[1].up.process.restart();
         until("a sweep", PATIENCE, async || (sites[1].count_sweeps() > sweeps).then_some(()).ok_or("none"))

@@ -12,7 +12,7 @@ use super::{
 };
 use crate::{
     plan::seeded,
-    program::ok,
+    program::{FEW_QUEUES, ok},
     team::{commit_all, receiver::Receiver},
 };
 
@@ -104,7 +104,8 @@ async fn nothing_of_a_deleted_tenant_reaches_a_later_one_unless_an_administrator
     }
     assert_eq!(site.read_json("contest show qzmark-gala")["state"], "closed");
     let is_refused = async || {
-        let status = site.post("/scores/qzmark-gala", &json!({})).await;
+        let request = testkit::http().post(format!("{}/scores/qzmark-gala", site.up.url)).json(&json!({}));
+        let status = request.send().await.expect("answered").status();
         (status == 404).then_some(()).ok_or(status)
     };
     until("a hidden contest", PATIENCE, is_refused).await.expect("in time");
@@ -163,7 +164,8 @@ impl Servers {
             ("MAREA_STABLE_SECONDS", "0".to_owned()),
             ("KUBECONFIG", cluster.kubeconfig().display().to_string()),
         ];
-        let variables: Vec<_> = variables.iter().map(|(name, value)| (*name, value.as_str())).collect();
+        let variables: Vec<_> =
+            variables.iter().map(|(name, value)| (*name, value.as_str())).chain(FEW_QUEUES).collect();
         Site::start(&variables, &["--kube-context", "test"]).await
     }
 

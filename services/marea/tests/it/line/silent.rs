@@ -4,9 +4,10 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 use task_model::State;
-use testkit::{http, until};
+use testkit::{assert_in_time, http, until};
 
 use super::{manifests::config, platform::Platform};
+use crate::deadlines::fail_with;
 
 const TIMEOUT: Duration = Duration::from_secs(90);
 /// The confirm may take 2 s; the rest is for busy cores. Without its own limit, a request would wait for a minute.
@@ -29,7 +30,9 @@ async fn post_task(line: &Platform, name: &str) -> Answer {
 async fn a_silent_broker_gives_a_503_and_the_same_key_resumes_the_task() {
     let Some(line) = Platform::start(1, None).await else { return };
     let Answer(status, _, body) = post_task(&line, "before").await;
-    assert_eq!(status, 202, "{body}");
+    if status != 202 {
+        fail_with(&format!("{status}: {body}"));
+    }
     line.reaches(body["id"].as_str().expect("an id"), 1, &[State::Done], TIMEOUT).await;
 
     line.servers.rabbit.pause(0);
@@ -38,13 +41,14 @@ async fn a_silent_broker_gives_a_503_and_the_same_key_resumes_the_task() {
         let began = Instant::now();
         let Answer(status, again, body) = post_task(&line, name).await;
         let took = began.elapsed();
-        assert!(status == 503 && again && took < ANSWER_TIMEOUT, "{name}: {status} after {took:?}: {body}");
+        assert!(status == 503 && again, "{name}: {status} after {took:?}: {body}");
         ids.push(body["task"].as_str().or(body["id"].as_str()).unwrap_or_default().to_owned());
         println!("{name}: {status} {} after {took:?}", body["type"]);
         if name == "held" {
             assert_eq!(body["type"], "urn:marea:problem:outcome-unknown", "{body}");
             assert!(!ids[0].is_empty(), "{body}");
         }
+        assert_in_time(name, took, ANSWER_TIMEOUT);
     }
     line.servers.rabbit.resume(0);
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use testkit::BUSYBOX_IMAGE;
+use testkit::{BUSYBOX_IMAGE, assert_in_time};
 
 use super::{User, assert_says};
 use crate::program::ok;
@@ -23,8 +23,9 @@ pub async fn idle_workers_make_room_for_the_joiner(user: &User<'_>) {
     let words = format!("run idle --image {BUSYBOX_IMAGE} --cpu {cpu}m --workers 2 --wait --split true");
     let began = Instant::now();
     ok(user.run(&words, &["--work", "sleep 1000", "--join", "echo joined"]).await);
-    assert!(began.elapsed() < Duration::from_secs(60), "the joiner has waited for the workers' grace period");
+    let took = began.elapsed();
     assert_says(&ok(user.run("logs idle", &[]).await), "joined");
+    assert_in_time("joining without the workers' grace period", took, Duration::from_secs(60));
 }
 
 pub async fn a_failure_stops_all_pods_and_keeps_their_logs(user: &User<'_>) {

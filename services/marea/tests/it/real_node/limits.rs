@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use serde_json::json;
-use testkit::{BUSYBOX_IMAGE, ContainerProcess};
+use testkit::{BUSYBOX_IMAGE, ContainerProcess, assert_in_time};
 
 use super::{User, assert_says, await_some};
 use crate::program::ok;
@@ -55,9 +55,10 @@ pub async fn a_run_whose_first_pieces_kill_whole_containers_ends_soon(user: &Use
     };
     await_some("the run has ended", kill_next).await;
     println!("the run has ended after {:?} and {} kills", began.elapsed(), killed.len());
-    assert!(began.elapsed() < Duration::from_mins(2), "{:?}", began.elapsed());
+    let took = began.elapsed();
     assert_says(&run.finish().await.err, "the first 10 pieces all died on workers with 128Mi");
     assert!(killed.iter().all(|piece| killed.iter().filter(|other| other.command == piece.command).count() <= 3));
+    assert_in_time("the run", took, Duration::from_mins(2));
     user.delete("greedy").await;
 }
 

@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use testkit::{BUSYBOX_IMAGE, PYTHON_IMAGE, SecondNode};
+use testkit::{BUSYBOX_IMAGE, PYTHON_IMAGE, SecondNode, assert_in_time};
 
 use super::{User, assert_says, await_some};
 use crate::program::ok;
@@ -23,7 +23,7 @@ pub async fn each_piece_counts_once_if_a_node_is_cut_off_and_returns(user: &User
     let done = user.await_done_pieces("brave", 0).await;
     user.await_done_pieces("brave", done + 30).await;
     println!("the run went on after {:?}", cut.elapsed());
-    assert!(cut.elapsed() < Duration::from_mins(2), "{:?}", cut.elapsed());
+    assert_in_time("the run goes on", cut.elapsed(), Duration::from_mins(2));
     assert!(!second.node.find_processes("program coordinate").is_empty(), "the first coordinator has ended by itself");
     second.reconnect();
 

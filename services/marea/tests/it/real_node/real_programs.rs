@@ -8,7 +8,10 @@ use std::{
 };
 
 use serde_json::{Value, json};
-use testkit::{BUSYBOX_IMAGE, Folder, LOOPBACK_ADDRESS, PYTHON_IMAGE, Process, Registry, S3, cache_folder, free_port};
+use testkit::{
+    BUSYBOX_IMAGE, Folder, LOOPBACK_ADDRESS, PYTHON_IMAGE, Process, Registry, S3, assert_in_time, cache_folder,
+    free_port,
+};
 
 use super::{User, assert_says};
 use crate::program::ok;
@@ -102,7 +105,8 @@ pub async fn everything_works_together(user: &mut User<'_>, index: &PackageIndex
     let began = Instant::now();
     let denied = user.run(&words, &[]).await;
     assert_says(&denied.err, "name a login with --pull-secret");
-    assert!(denied.code == 1 && began.elapsed() < Duration::from_secs(60));
+    assert_eq!(denied.code, 1);
+    assert_in_time("the refusal", began.elapsed(), Duration::from_secs(60));
     let (name, password) = Registry::LOGIN;
     let login = format!("--docker-server {} --docker-username {name} --docker-password {password}", registry.host);
     user.kubectl(&format!("create secret docker-registry lab {login}"));

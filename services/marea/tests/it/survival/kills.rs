@@ -48,7 +48,7 @@ async fn every_task_ends_correctly_while_the_process_is_killed_20_times() {
     let checked = check_everything(&client, &stored, &wanted).await;
     checked.unwrap_or_else(|e| panic!("{e}\n{}", up.process.tail()));
     up.process.terminate();
-    assert_eq!(up.process.await_end(STOP_TIMEOUT).await, Ok(Some(0)));
+    assert_eq!(up.process.await_end(STOP_TIMEOUT).await.expect("it stops"), Some(0));
 }
 
 /// Checks every task, the cluster, the queues and the Jobs.

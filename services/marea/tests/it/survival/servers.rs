@@ -9,7 +9,7 @@ use testkit::{Process, RabbitMq, RedisCluster, S3, free_port, http, until};
 
 use crate::{
     line::manifests::{config, job},
-    program::command,
+    program::{FEW_QUEUES, command},
 };
 
 const TIMEOUT: Duration = Duration::from_secs(120);
@@ -25,7 +25,7 @@ impl UpOverServers {
     fn start(data: &Path, parts: &[String]) -> Self {
         let address = format!("127.0.0.1:{}", free_port());
         let mut command = command("");
-        command.args(["up", "--listen", &address, "--data"]).arg(data).args(parts);
+        command.args(["up", "--listen", &address, "--data"]).arg(data).args(parts).envs(FEW_QUEUES);
         let process = Process::start("marea up", command, &data.with_extension("log"));
         Self { process, url: format!("http://{address}") }
     }
@@ -76,7 +76,9 @@ async fn run_tasks(name: &str, broker: &RabbitMq, redis: &RedisCluster, blobs: V
     };
     until("empty queues", TIMEOUT, empty).await.unwrap_or_else(|e| panic!("{e}\n{}", up.process.tail()));
     up.process.terminate();
-    assert_eq!(up.process.await_end(TIMEOUT).await, Ok(Some(0)), "{}", up.process.tail());
+    let ended = up.process.await_end(TIMEOUT).await;
+    let code = ended.unwrap_or_else(|error| panic!("{error}\n{}", up.process.tail()));
+    assert_eq!(code, Some(0), "{}", up.process.tail());
     broker.delete_vhost(name).await;
 }
 

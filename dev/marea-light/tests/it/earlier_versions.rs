@@ -24,6 +24,7 @@ fn run_in_root(user: &User, line: &str, more: &[&str]) -> Ran {
 fn released_grids_steps_batches_and_persistent_commands_are_reused() {
     check_composed_runs("7afdc0a7");
     check_composed_runs("70dba836");
+    check_composed_runs("7d283e80");
 }
 
 fn check_composed_runs(version: &str) {
@@ -47,6 +48,7 @@ fn released_runs_are_read_and_reused() {
     check_plain_runs("2d3e3171");
     check_plain_runs("7afdc0a7");
     check_plain_runs("70dba836");
+    check_plain_runs("7d283e80");
 }
 
 fn check_plain_runs(version: &str) {

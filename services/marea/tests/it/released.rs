@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use testkit_base::released::{locate_version, unpack};
 
 use crate::{
@@ -32,7 +32,7 @@ const CORRECTIONS: [(&str, &str); 4] = [
 
 /// Returns one folder per released version.
 fn versions() -> Vec<PathBuf> {
-    ["d982ea0", "c98bb28", "2d3e3171", "7afdc0a7", "70dba836"].map(locate_version).into()
+    ["d982ea0", "c98bb28", "2d3e3171", "7afdc0a7", "70dba836", "7d283e80"].map(locate_version).into()
 }
 
 /// A released data folder, opened by this version.
@@ -113,6 +113,7 @@ async fn the_scores_and_codes_of_a_released_audience_stay_valid() {
     check_audience("2d3e3171").await;
     check_audience("7afdc0a7").await;
     check_audience("70dba836").await;
+    check_audience("7d283e80").await;
 }
 
 async fn check_audience(version: &str) {
@@ -139,8 +140,13 @@ async fn check_audience(version: &str) {
 
 #[test]
 fn a_released_trial_can_be_approved_and_reverted_with_its_secret() {
+    check_trial("70dba836");
+    check_trial("7d283e80");
+}
+
+fn check_trial(version: &str) {
     let folder = tempfile::tempdir().expect("a folder");
-    unpack(&locate_version("70dba836").join("trial.tar.gz"), folder.path());
+    unpack(&locate_version(version).join("trial.tar.gz"), folder.path());
     let up = Up::start(&folder.path().join("data"), &[]);
     ok(up.run(&["approve", "web", "--wait"]));
     assert!(ok(up.run(&["status", "web"])).contains("DONE"));
@@ -154,6 +160,31 @@ fn a_released_trial_can_be_approved_and_reverted_with_its_secret() {
     assert_eq!(["made-up-1", "made-up-2"].map(compare_password), [false, true]);
     ok(up.run(&["revert", "web", "--to", "1", "--wait"]));
     assert_eq!(["made-up-1", "made-up-2"].map(compare_password), [true, false]);
+}
+
+#[tokio::test]
+async fn a_released_team_keeps_its_receiver_its_chart_and_its_final_result() {
+    let folder = tempfile::tempdir().expect("a folder");
+    unpack(&locate_version("7d283e80").join("team.tar.gz"), folder.path());
+    let up = Up::start(&folder.path().join("data"), &[]);
+    let read_json = |arguments: &[&str]| serde_json::from_str::<Value>(&ok(up.run(arguments))).expect("JSON");
+
+    let receivers = ok(up.run(&["notify", "list"]));
+    assert!(["127.0.0.1:18375", "slack", "commit.refused"].iter().all(|text| receivers.contains(text)), "{receivers}");
+
+    // The chart was applied with `--namespace staging`, which did not move its ConfigMap.
+    let shop = read_json(&["status", "shop", "-o", "json"]);
+    assert_eq!([&shop["state"], &shop["objects"][0]["namespace"]], ["DONE", "default"], "{shop}");
+
+    let read_final = async || {
+        let cup = read_json(&["contest", "standings", "cup", "-o", "json"]);
+        if cup["final"] == true { Ok(cup) } else { Err(cup) }
+    };
+    let cup = testkit::until("final standings", Duration::from_secs(60), read_final).await.expect("in time");
+    assert_eq!([&cup["totals"]["counted"], &cup["totals"]["struck"]], [3, 1], "{cup}");
+    // This tally was added late, and lacks 25 points of Red. An upgrade alone changes no final result.
+    let rows = json!([{"key": ["Blue"], "value": 8, "rank": 1}, {"key": ["Red"], "value": 7, "rank": 2}]);
+    assert_eq!(cup["tallies"]["total"]["rows"], rows);
 }
 
 fn read(path: &Path) -> String {

@@ -5,7 +5,7 @@ CARGO ?= cargo
 .DEFAULT_GOAL := help
 export PACKAGE
 
-.PHONY: help up build test test-servers test-long histories test-all test-quick test-vm e2e servers delivery lint fmt clippy doc unused light macos alone bench bench-limits load picture clean
+.PHONY: help up build test test-servers test-long test-repeat histories test-all test-quick test-vm e2e servers delivery lint fmt clippy doc unused light macos alone bench bench-limits load picture clean
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -24,13 +24,17 @@ test: ## Run the tests that need no server (only some: PACKAGE=name, TESTS=text)
 test-servers: ## Install real servers, a browser and a Kubernetes node, and run the tests with them (PACKAGE, TESTS)
 	@.ci/test servers $(TESTS)
 
-test-long: ## Run the slow tests that CI leaves out (PACKAGE, TESTS)
+test-long: ## Run the slow tests, most of which CI leaves out (PACKAGE, TESTS)
 ifeq ($(PACKAGE)$(TESTS),)
 	@$(MAKE) --no-print-directory alone
 	$(CARGO) test --workspace --doc --quiet
+	libs/testing/testkit/servers/install.sh --vet
 	@$(MAKE) --no-print-directory histories
 endif
 	@.ci/test long $(TESTS)
+
+test-repeat: ## Repeat new and changed tests beside busy loops (SINCE=commit, by default origin/main; PACKAGE, TESTS)
+	@.ci/test-repeat "$(SINCE)" $(TESTS)
 
 histories: ## Play 20,000 generated histories of releases (others: HISTORIES=FIRST..END)
 	$(CARGO) test --profile histories -p cluster-applier --test it twenty_thousand_histories -- --ignored --nocapture

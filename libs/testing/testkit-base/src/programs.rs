@@ -59,7 +59,7 @@ pub fn report_skipped(reason: &str) {
 }
 
 /// Reports a skipped test that this machine cannot run, whatever is installed. Allowed also with `CI=true`. The
-/// harness knows no skipping at run time, so `.ci/test` and `.ci/nextest` count these lines.
+/// harness knows no skipping at run time, so `.ci/outcomes.py` counts these lines.
 pub fn report_unsuitable(reason: &str) {
     // Ignores errors, because stderr may be closed.
     let line = format!("\nskipped: {}: {reason}\n", std::thread::current().name().unwrap_or("a test"));

@@ -8,7 +8,7 @@ use tokio::time::{Instant, sleep, timeout, timeout_at};
 /// Pause between probes: short compared with the start of a server, long compared with a probe.
 const PROBE_INTERVAL: Duration = Duration::from_millis(25);
 /// How long a failed wait continues, to find out whether its condition is late or wrong.
-const OVERTIME: Duration = Duration::from_secs(60);
+pub const OVERTIME: Duration = Duration::from_secs(60);
 /// Limit for waiting for work whose speed is not tested, such as the start of a program. It only ends a test that hangs:
 /// on a busy machine, work takes many times as long.
 pub const HANG_TIMEOUT: Duration = Duration::from_mins(10);

@@ -3,7 +3,7 @@
 # the manifests next to these, MongoDB and Kubernetes from conda-forge, kwok and an S3 server built from Go modules, and Python
 # tools by pip. With TESTKIT_KUBERNETES=1.35.4, that version is built from its Go module, which takes a quarter of an
 # hour. Everything is cached by version, so that a second run is quick. Options: `--scaling` also installs the adapter
-# and exporters of Prometheus for the scaling scenarios, and `--adapter` only the adapter;
+# and exporters of Prometheus for the scaling scenarios, and `--adapter` only the adapter; `--vet` only lints our Go code;
 # `--kubernetes-folder` only prints the folder of its programs.
 # Exits with 3 if something is missing that the script may not install, and lists it.
 set -euo pipefail
@@ -16,7 +16,6 @@ built_kubernetes=1.35.4
 kubernetes=${TESTKIT_KUBERNETES:-$packaged_kubernetes}
 kwok=v0.8.0
 versitygw=v1.8.0
-schemathesis=4.32.5
 mongodb=8.0.23
 rabbitmq=4.1.3
 nodejs=22
@@ -263,7 +262,6 @@ install_network_policies() {
   say "building network-policies (minutes, once)"
   copy_kubernetes_module
   go_static -C "$cache/module-kubernetes" build -mod=mod -ldflags '-s -w' -o "$program.new" ./network-policies
-  go_static -C "$cache/module-kubernetes" vet -mod=mod ./network-policies
   mv "$program.new" "$program"
 }
 
@@ -298,22 +296,6 @@ needs_python() {
   has python3 && python3 -c 'import sys, venv, ensurepip; sys.exit(sys.version_info < (3, 10))' 2>/dev/null && return
   missing+=("Python 3.10 or newer with venv, for $*")
   return 1
-}
-
-# install_python PROGRAM PACKAGE VERSION: installs into a virtual environment, with a link in the cache's bin.
-install_python() {
-  local program=$1 package=$2 version=$3 folder=$cache/$2-$3
-  [[ -e $folder/whole && -x $folder/bin/$program && $cache/bin/$program -ef $folder/bin/$program ]] && return
-  needs_python "$package" || return 0
-  # A virtual environment cannot be renamed, so an incomplete one is created again.
-  [[ -x $folder/bin/$program && -e $folder/whole ]] || {
-    say "installing $package $version"
-    rm -rf "$folder"
-    python3 -m venv "$folder"
-    "$folder/bin/python" -m pip install --quiet "$package==$version" >&2
-    touch "$folder/whole"
-  }
-  ln -sf "$folder/bin/$program" "$cache/bin/$program"
 }
 
 # Installs the libraries of the sample in Python into a virtual environment.
@@ -379,6 +361,7 @@ if has flock; then
   exec 9>"$cache/.lock"
   flock -n 9 || { say "waiting for another run"; flock 9; }
 fi
+[[ ${1:-} != --vet ]] || { copy_kubernetes_module; go_static -C "$cache/module-kubernetes" vet -mod=mod ./network-policies; exit; }
 install_packages
 install_newer_rabbitmq
 install_valkey
@@ -388,7 +371,6 @@ install_kubernetes
 install_network_policies
 install_go kwok sigs.k8s.io/kwok/cmd/kwok $kwok
 install_go versitygw github.com/versity/versitygw/cmd/versitygw $versitygw
-install_python schemathesis schemathesis $schemathesis
 install_sample_libraries
 install_uv
 install_notebook

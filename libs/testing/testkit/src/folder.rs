@@ -20,8 +20,21 @@ impl Folder {
     /// # Panics
     /// If temporary files cannot be written.
     pub fn new(purpose: &str) -> Self {
-        let created = tempfile::Builder::new().prefix(&format!("marea-test-{purpose}-")).tempdir();
-        let created = created.expect("the folder of temporary files is writable (set TMPDIR)");
+        Self::create_in(&std::env::temp_dir(), purpose)
+    }
+
+    /// Creates the folder of a server that syncs its writes. `.ci/test` puts it into memory with `TESTKIT_DATA`;
+    /// benchmarks leave it on the disk.
+    pub(crate) fn for_server(name: &str) -> Self {
+        match std::env::var_os("TESTKIT_DATA") {
+            Some(parent) => Self::create_in(Path::new(&parent), name),
+            None => Self::new(name),
+        }
+    }
+
+    fn create_in(parent: &Path, purpose: &str) -> Self {
+        let created = tempfile::Builder::new().prefix(&format!("marea-test-{purpose}-")).tempdir_in(parent);
+        let created = created.expect("the folder of temporary files is writable (set TMPDIR and TESTKIT_DATA)");
         if std::env::var_os("TESTKIT_KEEP").is_some() {
             return Self { path: created.keep(), removed_on_drop: None };
         }

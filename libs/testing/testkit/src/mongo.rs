@@ -28,7 +28,7 @@ impl Mongo {
     /// If the server does not start.
     pub async fn start() -> Option<Self> {
         let [mongod] = programs::find_programs(["mongod"])?;
-        let folder = Folder::new("mongo");
+        let folder = Folder::for_server("mongo");
         let node = Node::start_mongod(&mongod, free_port(), folder.path(), SET_NAME, &[]);
         node.form_own_set(SET_NAME).await;
         Some(Self { port: node.port(), node: Some(node), folder: Some(folder) })
@@ -41,7 +41,7 @@ impl Mongo {
     /// If the server does not start.
     pub async fn start_with_password(password: &str) -> Option<Self> {
         let [mongod] = programs::find_programs(["mongod"])?;
-        let folder = Folder::new("mongo");
+        let folder = Folder::for_server("mongo");
         let key = folder.write("key", "KeyOfTheMembers");
         fs::set_permissions(&key, fs::Permissions::from_mode(0o600)).expect("the file is our own");
         let option = format!("--keyFile={}", key.display());
@@ -106,7 +106,7 @@ impl Mongo {
 
     /// Copies the server's files, as a snapshot of its disk does.
     pub fn take_snapshot(&self) -> Folder {
-        let snapshot = Folder::new("mongo-snapshot");
+        let snapshot = Folder::for_server("mongo-snapshot");
         self.pause();
         copy_files(&self.locate_data(), snapshot.path());
         self.resume();

@@ -48,7 +48,7 @@ impl RabbitMq {
     /// # Panics
     /// If the broker does not start.
     pub async fn start(nodes: usize) -> Option<Self> {
-        Self::start_nodes(nodes, Folder::new("rabbitmq"), "").await
+        Self::start_nodes(nodes, Folder::for_server("rabbitmq"), "").await
     }
 
     /// Starts nodes with additional lines for `rabbitmq.conf`.

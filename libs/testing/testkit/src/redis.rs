@@ -49,7 +49,7 @@ impl RedisCluster {
     }
 
     async fn run(server: &Path, client: &Path) -> Self {
-        let folder = Folder::new("redis");
+        let folder = Folder::for_server("redis");
         let ports: Vec<u16> = (0..NODE_COUNT).map(|_| free_port()).collect();
         let processes = ports.iter().map(|port| start_node(server, *port, folder.path())).collect();
         let cluster = Self { ports, processes, slot_moves: Mutex::default(), _folder: Some(folder) };

@@ -69,7 +69,9 @@ pub async fn a_step_down_waits_while_all_pods_are_busy(world: World) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_step_down_waits_for_a_slow_source_for_busy_pods() {
-    let world = World::sandbox().await;
+    let mut world = World::sandbox().await;
+    // A stall can cost the Lease, and a new leader would ask again.
+    world.scaling_lease.clear();
     world.deploy(3).await;
     await_pods(&world, 3).await;
     let jobs = MetricServer::start().await;

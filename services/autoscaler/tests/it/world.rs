@@ -33,6 +33,8 @@ pub struct World {
     pub context: CoreContext,
     /// Namespaces in which the service searches ConfigMaps with rules.
     pub scaling_namespaces: Vec<String>,
+    /// Name of the Lease. If it is empty, a replica always leads.
+    pub scaling_lease: String,
     folder: Folder,
     _sandbox: Option<DropGuard>,
 }
@@ -111,7 +113,8 @@ impl World {
         let namespace = format!("scaling-{}", &Uuid::now_v7().simple().to_string()[20..]);
         let (metrics, folder) = (MetricServer::start().await, Folder::new("autoscaler"));
         let scaling_namespaces = vec![namespace.clone()];
-        Self { client, namespace, metrics, context, scaling_namespaces, folder, _sandbox: sandbox }
+        let scaling_lease = Config::default().scaling_lease;
+        Self { client, namespace, metrics, context, scaling_namespaces, scaling_lease, folder, _sandbox: sandbox }
     }
 
     async fn create_context(database: Database, blobs: Arc<dyn Blobs>) -> CoreContext {
@@ -225,6 +228,7 @@ impl World {
             listen: None,
             scaling_rules: self.folder.path().join("rules.yaml").display().to_string(),
             scaling_namespaces: self.scaling_namespaces.clone(),
+            scaling_lease: self.scaling_lease.clone(),
             ..Config::default()
         }
     }

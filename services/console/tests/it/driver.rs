@@ -92,14 +92,15 @@ impl Browser {
     /// Continues in the tab that a page has opened, whose address contains this text.
     pub async fn follow_new_tab(&mut self, part: &str) {
         self.session = None;
-        let end = Instant::now() + STEP_TIMEOUT;
+        let began = Instant::now();
         loop {
             let all = self.call("Target.getTargets", json!({})).await;
             let is_wanted = |target: &&Value| target["url"].as_str().is_some_and(|url| url.contains(part));
             if let Some(target) = all["targetInfos"].as_array().expect("a list").iter().find(is_wanted) {
+                testkit::assert_in_time("a new tab", began.elapsed(), STEP_TIMEOUT);
                 return self.attach(target).await;
             }
-            assert!(Instant::now() < end, "no tab with {part}: {all}");
+            assert!(began.elapsed() < 2 * STEP_TIMEOUT, "no tab with {part}: {all}");
             sleep(LOOK).await;
         }
     }
@@ -189,16 +190,17 @@ impl Browser {
 
     /// Waits until an expression is true in the page, even if the page changes.
     pub async fn await_true(&mut self, expression: &str) {
-        let end = Instant::now() + STEP_TIMEOUT;
+        let began = Instant::now();
         let asked = json!({ "expression": expression, "returnByValue": true });
         // The answer is an error if another page replaces this one meanwhile.
         while self.send("Runtime.evaluate", asked.clone()).await["result"]["result"]["value"] != true {
-            if Instant::now() >= end {
+            if began.elapsed() >= 2 * STEP_TIMEOUT {
                 let page = self.value("document.documentElement.outerHTML").await;
                 panic!("never true: {expression}\n{page}");
             }
             sleep(LOOK).await;
         }
+        testkit::assert_in_time(expression, began.elapsed(), STEP_TIMEOUT);
     }
 
     /// Presses a key.

@@ -90,9 +90,10 @@ impl Installation {
     async fn await_access(&self, user: &str, expected: bool) -> Duration {
         let began = Instant::now();
         while self.run(user, &["list"]).await.status.success() != expected {
-            assert!(began.elapsed() < Duration::from_mins(1), "access of {user} never became {expected}");
+            assert!(began.elapsed() < Duration::from_mins(2), "access of {user} never became {expected}");
             tokio::time::sleep(Duration::from_millis(300)).await;
         }
+        testkit::assert_in_time("the change of access", began.elapsed(), Duration::from_mins(1));
         began.elapsed()
     }
 }

@@ -5,9 +5,8 @@ use std::time::{Duration, Instant};
 
 use reqwest::{RequestBuilder, Response};
 use testkit::{TIMED_OUT, assert_in_time, http};
+use testkit_base::wait::OVERTIME;
 
-/// How long a failed wait continues, to find out whether its condition is late or wrong.
-pub const OVERTIME: Duration = Duration::from_secs(60);
 /// Words of the refusals `outcome-unknown` and `not-accepted`, in the API, on the command line and on a phone.
 const LATE_REFUSALS: [&str; 3] =
     ["the broker did not confirm in time", "no ballots can be accepted now", "Your vote has not been confirmed"];

@@ -21,7 +21,7 @@ fn ephemeral() -> (tempfile::TempDir, Up) {
 #[test]
 #[ignore = "long"]
 fn schemathesis_finds_nothing() {
-    let Some([program]) = testkit::find_programs(["schemathesis"]) else { return };
+    let Some([program]) = testkit::find_programs_of("further.sh", ["schemathesis"]) else { return };
     let (dir, up) = ephemeral();
     let (_files, path) = folder("shop", POD);
     assert_eq!(up.run(&["apply", "-f", &path, "--wait"]).code, 0);

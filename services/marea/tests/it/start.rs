@@ -10,8 +10,9 @@ use std::{
 
 use testkit::{Mongo, RabbitMq, RedisCluster, Service, assert_in_time, await_within};
 use testkit_base::user::prepare_kill;
+use testkit_base::wait::OVERTIME;
 
-use crate::{deadlines::OVERTIME, program::command};
+use crate::program::command;
 
 /// Time limit for reactions that should be immediate, on a busy machine.
 const STOP_TIMEOUT: Duration = Duration::from_secs(5);

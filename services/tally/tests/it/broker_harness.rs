@@ -16,7 +16,7 @@ use jiff::Timestamp;
 use messaging::{
     Bus, Message, Route,
     rabbitmq::{Config, RabbitMqBus},
-    topology::{QueueSet, VOTES, set_ballot_groups},
+    topology::{QueueSet, SCORES, VOTES, set_ballot_groups},
 };
 use tally::{DeliveredBatch, Stores, TallyService};
 use testkit::{Mongo, until};
@@ -45,7 +45,7 @@ pub struct Process {
 }
 
 pub async fn connect(url: &str) -> Arc<dyn Bus> {
-    let bus = RabbitMqBus::connect(Config::new(url)).await.expect("a usable broker");
+    let bus = RabbitMqBus::connect_for(Config::new(url), &[&VOTES, &SCORES]).await.expect("a usable broker");
     until("a connection to the broker", LONG, || bus.check_ready()).await.expect("the broker answers");
     Arc::new(bus)
 }

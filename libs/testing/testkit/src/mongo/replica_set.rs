@@ -19,7 +19,7 @@ impl MongoReplicaSet {
     /// If the members do not start, or elect no primary.
     pub async fn start(members: usize) -> Option<Self> {
         let [mongod] = programs::find_programs(["mongod"])?;
-        let folder = Folder::new("mongo-set");
+        let folder = Folder::for_server("mongo-set");
         let start = |_| Node::start_mongod(&mongod, free_port(), folder.path(), SET_NAME, &[]);
         let members: Vec<Node> = (0..members).map(start).collect();
         form_set(SET_NAME, &members).await;

@@ -32,7 +32,7 @@ impl ShardedMongo {
     /// If the cluster does not start.
     pub async fn start() -> Option<Self> {
         let [mongod, mongos] = programs::find_programs(["mongod", "mongos"])?;
-        let folder = Folder::new("mongo-shards");
+        let folder = Folder::for_server("mongo-shards");
         let start = |set, arguments: &[&str]| Node::start_mongod(&mongod, free_port(), folder.path(), set, arguments);
         let config = start(CONFIG_SET, &CONFIG_ARGUMENTS);
         let shards = SHARD_SETS.map(|set| start(set, &["--shardsvr"]));

@@ -25,7 +25,7 @@ impl RabbitMq {
     /// If the broker does not start.
     pub async fn start_with_tls() -> Option<(Self, TlsListener)> {
         programs::find_programs(["openssl"])?;
-        let folder = Folder::new("rabbitmq");
+        let folder = Folder::for_server("rabbitmq");
         let port = free_port();
         let management = free_port();
         let files = TlsFiles::create(folder.path());

@@ -20,7 +20,7 @@ impl RedisServer {
     /// # Panics
     /// If the server does not start.
     pub async fn start() -> Option<Self> {
-        Self::run(Folder::new("single-redis"), |_| {}).await
+        Self::run(Folder::for_server("single-redis"), |_| {}).await
     }
 
     /// Starts a server that also accepts encrypted connections with a client certificate, at the returned `rediss://`
@@ -30,7 +30,7 @@ impl RedisServer {
     /// If the server does not start.
     pub async fn start_with_tls() -> Option<(Self, String, TlsFiles)> {
         programs::find_programs(["openssl"])?;
-        let folder = Folder::new("single-redis");
+        let folder = Folder::for_server("single-redis");
         let port = free_port();
         let files = TlsFiles::create(folder.path());
         let add_tls = |command: &mut Command| {

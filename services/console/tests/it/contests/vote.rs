@@ -61,13 +61,14 @@ impl<'a> Voter<'a> {
 
     /// Reloads the page until it contains the text.
     async fn await_page(&mut self, path: &str, wanted: &str) -> String {
-        let until = Instant::now() + LONG;
+        let began = Instant::now();
         loop {
             let page = self.read(path).await;
             if page.contains(wanted) {
+                testkit::assert_in_time(wanted, began.elapsed(), LONG);
                 return page;
             }
-            assert!(Instant::now() < until && page.contains("not counted yet"), "{wanted}: {page}");
+            assert!(began.elapsed() < 2 * LONG && page.contains("not counted yet"), "{wanted}: {page}");
         }
     }
 }

@@ -43,6 +43,8 @@ pub enum Hook {
     Plain,
     WithTtl,
     EachRevision,
+    /// The same, and the Job `warm` runs after each release.
+    AroundEachRevision,
 }
 
 /// Change of the files. Those that name a part add or remove it.
@@ -53,6 +55,7 @@ pub enum Change {
     Password,
     MailKey,
     Mode,
+    /// A variable, and the key `BANNER` of the settings.
     Variable,
     /// Copies the edits by hand into the files.
     AdoptEdits,
@@ -102,6 +105,7 @@ pub struct Files {
     changes: u32,
     password: u32,
     mail_key: u32,
+    has_banner: bool,
     is_renamed: bool,
     has_shared: bool,
     has_optional: bool,
@@ -118,6 +122,7 @@ impl Files {
             changes: 0,
             password: 0,
             mail_key: 0,
+            has_banner: false,
             is_renamed: false,
             has_shared: true,
             has_optional: true,
@@ -133,7 +138,10 @@ impl Files {
             Change::Password => self.password = self.changes,
             Change::MailKey => self.mail_key = self.changes,
             Change::Mode => self.mode = format!("mode-{}", self.changes),
-            Change::Variable => self.has_variable ^= true,
+            Change::Variable => {
+                self.has_variable ^= true;
+                self.has_banner = self.has_variable;
+            }
             Change::ServiceName => self.is_renamed ^= true,
             Change::SharedSetting => self.has_shared ^= true,
             Change::OptionalSetting => self.has_optional ^= true,
@@ -190,10 +198,15 @@ impl Application {
         let setting = |name, data| build_object("v1", "ConfigMap", name, "data", data);
         let login =
             json!({"PASSWORD": format!("password-{}", files.password), "MAIL_KEY": format!("key-{}", files.mail_key)});
+        let mut settings = json!({"MODE": files.mode});
+        if files.has_banner {
+            settings["BANNER"] = "on".into();
+        }
+
         let mut all = vec![
             self.build_web(files, fault),
             build_service(if files.is_renamed { "storefront" } else { "web" }, "web"),
-            setting("settings", json!({"MODE": files.mode})),
+            setting("settings", settings),
             build_object("v1", "Secret", "login", "stringData", login),
         ];
         all.extend(files.has_shared.then(|| setting("shared", json!({"MODE": "shared"}))));
@@ -265,7 +278,7 @@ impl Application {
         web
     }
 
-    fn build_hooks(&self, files: &Files, fault: Option<Fault>) -> [Value; 2] {
+    fn build_hooks(&self, files: &Files, fault: Option<Fault>) -> Vec<Value> {
         let env = json!([read_password(), read_key("configMapKeyRef", "database", "HOST")]);
         let mut spec = build_job_spec("migrate", &files.image, env);
         if fault == Some(Fault::FailingHook) {
@@ -276,12 +289,19 @@ impl Application {
         }
         let mut migrate = build_object("batch/v1", "Job", "migrate", "spec", spec);
         migrate["metadata"]["annotations"] = json!({"helm.sh/hook": "pre-install,pre-upgrade"});
-        if self.hook == Hook::EachRevision {
+        if matches!(self.hook, Hook::EachRevision | Hook::AroundEachRevision) {
             migrate["metadata"]["annotations"]["marea.dev/run"] = "each-revision".into();
         }
         let mut seed = build_object("batch/v1", "Job", "seed", "spec", build_job_spec("seed", "tool:1", json!([])));
         seed["metadata"]["annotations"] = json!({"helm.sh/hook": "post-install"});
-        [migrate, seed]
+        if self.hook != Hook::AroundEachRevision {
+            return vec![migrate, seed];
+        }
+
+        let mut warm = build_object("batch/v1", "Job", "warm", "spec", build_job_spec("warm", "tool:1", json!([])));
+        warm["metadata"]["annotations"] =
+            json!({"helm.sh/hook": "post-install,post-upgrade", "marea.dev/run": "each-revision"});
+        vec![migrate, seed, warm]
     }
 }
 

@@ -77,6 +77,11 @@ pub fn view_pod(spec: &Value, objects: &Objects) -> PodView {
     view
 }
 
+/// Returns what the pods of `web` see with these files.
+pub fn view_web(files: &Objects) -> PodView {
+    view_pod(&files["Deployment/web"]["spec"]["template"]["spec"], files)
+}
+
 /// Returns true if a spec needs the Service or the setting with this `Kind/name`.
 pub fn needs(spec: &Value, wanted: &str) -> bool {
     match spec {

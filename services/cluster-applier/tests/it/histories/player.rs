@@ -29,8 +29,9 @@ use super::{
     backend::Backend,
     objects::{
         Objects, count_ready_pods, has_condition, index_objects, items, name_object, of_kind, selects, text, view_pod,
+        view_web,
     },
-    rules::{Expectation, Rule, Violation},
+    rules::{Expectation, LATE_JOBS, Rule, Violation},
     script::{Act, Edit, Script, Step},
     services::{SERVERS, Stores},
     trace::Trace,
@@ -63,6 +64,8 @@ struct Player {
     sent: Vec<Sent>,
     /// Edits by hand since the last `DONE`.
     edits: Vec<Edit>,
+    /// True from the edit that adds the variable until a revision that has it, too, is `DONE`.
+    has_added_variable: bool,
     /// Files and objects after the last command, if it is `DONE` and nothing has happened since.
     at_rest: Option<(Objects, Objects)>,
     trace: Trace,
@@ -85,11 +88,13 @@ pub async fn play(script: &Script, backend: Backend) -> Result<Trace, Violation>
         has_moved_in: false,
         sent: vec![],
         edits: vec![],
+        has_added_variable: false,
         at_rest: None,
         trace: Trace::default(),
     };
     let played = Box::pin(player.play_steps(&script.steps)).await;
     player.stores.stop_services();
+    player.trace.situations = std::mem::take(&mut player.backend.model.lock().reach.situations);
     played.map(|()| player.trace)
 }
 
@@ -99,7 +104,12 @@ impl Player {
         for (index, step) in steps.iter().enumerate() {
             self.pass_time(PAUSE).await;
             self.stores.effects_left.store(0, Ordering::Relaxed);
+            let revision_before = self.latest();
             let continues = self.act(step.act).await?;
+            if self.latest() > revision_before {
+                self.backend.model.lock().reach.see_command(step.act);
+            }
+
             if continues && self.is_in_progress() {
                 self.stores.effects_left.store(step.crash_after.unwrap_or_default(), Ordering::Relaxed);
                 let crashes_before = self.trace.crashes;
@@ -124,9 +134,10 @@ impl Player {
         let lasting = own.filter(|object| !["Pod", "ReplicaSet", "Job"].contains(&text(&object["kind"])));
         let names = lasting.map(|object| name_object(object)).filter(|name| !name.contains("/marea-"));
         self.trace.lines.push(names.collect::<Vec<_>>().join(" "));
-        self.trace
-            .lines
-            .push(format!("{:?}", model.runs.iter().filter(|(name, _)| *name != "Job/smoke").collect::<Vec<_>>()));
+        self.trace.lines.push(format!(
+            "{:?}",
+            model.runs.iter().filter(|(name, _)| !LATE_JOBS.contains(&name.as_str())).collect::<Vec<_>>()
+        ));
         model.violation.clone().map_or(Ok(()), Err)
     }
 
@@ -138,7 +149,7 @@ impl Player {
             let permission = json!({"metadata": {"annotations": {"marea.dev/take-over": "*"}}});
             backend.send(Method::PATCH, &format!("/api/v1/namespaces/{}", backend.namespace), &permission).await;
             for manifest in application.build_manifests(files, None, &backend.namespace) {
-                if !["seed", "smoke"].contains(&text(&manifest["metadata"]["name"])) {
+                if !["seed", "smoke", "warm"].contains(&text(&manifest["metadata"]["name"])) {
                     backend.create(&manifest, "helm").await;
                 }
             }
@@ -228,7 +239,7 @@ impl Player {
         for edit in self.edits.iter().filter(|_| change == Change::AdoptEdits) {
             match edit {
                 Edit::SetImage => HOTFIX_IMAGE.clone_into(&mut self.files.image),
-                Edit::AddVariable => self.files.has_variable = true,
+                Edit::AddVariable | Edit::SetVariable => self.files.has_variable = true,
                 Edit::SetMode => HOTFIX_MODE.clone_into(&mut self.files.mode),
             }
         }
@@ -241,6 +252,7 @@ impl Player {
             self.has_moved_in = self.is_upgrade(&sources, &options).await;
         }
         let options = Options { upgrade: self.has_moved_in, ..options };
+
         let migration = manifests.iter().find(|manifest| name_object(manifest) == "Job/migrate");
         let expected = Expectation {
             awaited_job: migration.map(|job| job["spec"].clone()),
@@ -274,8 +286,11 @@ impl Player {
         let manifests = self.get_sent(to).manifests.clone();
         let is_good = self.get_sent(to).is_good;
         let sent = Sent { manifests, is_good, ending: None, is_repeat: options.restart || options.rerun.is_some() };
-        let forbidden_jobs =
-            if options.rerun.is_some() { vec!["Job/seed"] } else { vec!["Job/migrate", "Job/seed", "Job/smoke"] };
+        let forbidden_jobs = if options.rerun.is_some() {
+            vec!["Job/seed"]
+        } else {
+            vec!["Job/migrate", "Job/seed", "Job/smoke", "Job/warm"]
+        };
         let expected = Expectation { forbidden_jobs, ..Expectation::default() };
         self.send(Action::Revert { to }, options, sent, expected).await;
     }
@@ -299,11 +314,23 @@ impl Player {
         let web = self.backend.model.lock().objects.get("Deployment/web").cloned();
         let Some(web) = web.filter(|_| !self.is_in_progress()) else { return };
         let mut container = web["spec"]["template"]["spec"]["containers"][0].clone();
+        let position = items(&container["env"]).position(|variable| variable["name"] == VARIABLE);
+        let edit = if edit == Edit::SetVariable && position.is_none() { Edit::AddVariable } else { edit };
         match edit {
+            Edit::SetVariable => {
+                container["env"][position.unwrap()]["value"] = "off".into();
+                let has_banner = self.backend.model.lock().objects["ConfigMap/settings"]["data"]["BANNER"].is_string();
+                if has_banner {
+                    self.backend
+                        .patch("ConfigMap", "settings", "kubectl-edit", &json!({"data": {"BANNER": "off"}}))
+                        .await;
+                }
+            }
             Edit::SetImage => container["image"] = HOTFIX_IMAGE.into(),
-            Edit::AddVariable if items(&container["env"]).any(|variable| variable["name"] == VARIABLE) => return,
+            Edit::AddVariable if position.is_some() => return,
             Edit::AddVariable => {
-                container["env"].as_array_mut().unwrap().push(json!({"name": VARIABLE, "value": "on"}))
+                container["env"].as_array_mut().unwrap().push(json!({"name": VARIABLE, "value": "on"}));
+                self.has_added_variable = true;
             }
             Edit::SetMode => {
                 self.backend
@@ -325,6 +352,7 @@ impl Player {
             last.ending = Some(Ending::Superseded);
         }
         if action != Action::Delete {
+            expected.checked_view = view_web(&index_objects(sent.manifests.clone()));
             let objects = &self.backend.model.lock().objects;
             let replicas =
                 objects.get("Deployment/web").and_then(|web| web["spec"]["replicas"].as_u64()).unwrap_or_default();
@@ -389,6 +417,7 @@ impl Player {
                 let has_come = until.is_some_and(|until| step.is_none_or(|step| step >= until));
                 if has_come || (is_manual && !self.has_note(APPROVAL_NOTE).await) {
                     self.at_rest = None;
+                    self.backend.model.lock().reach.see_interruption(self.application.rollout, step);
                     return Ok(());
                 }
             }
@@ -411,6 +440,7 @@ impl Player {
             return true;
         }
         self.trace.crashes += 1;
+        self.backend.model.lock().reach.see_crash(self.application.rollout);
         (self.context, self.clusters) = self.stores.start_services(&self.backend).await;
         self.stores
             .messages
@@ -443,7 +473,8 @@ impl Player {
         self.backend.pass_time(time).await;
     }
 
-    async fn check_outcome(&mut self, outcome: Outcome) -> Result<(), Violation> {
+    async fn check_outcome(&mut self, mut outcome: Outcome) -> Result<(), Violation> {
+        self.backend.model.lock().reach.see_outcome(&outcome);
         let revision = self.latest();
         let errors: Vec<_> = outcome.problems.iter().filter(|problem| problem.is_error()).collect();
         let objects: Vec<_> = errors.iter().map(|error| &error.object).collect();
@@ -463,6 +494,13 @@ impl Player {
         self.edits.retain(|edit| *edit == Edit::AddVariable);
         let rendered = self.context.records.read_rendered(&self.key, revision).await.unwrap().unwrap();
         let files = index_objects(rendered.objects.iter().map(|object| object.manifest.clone()));
+
+        // A variable that the files have adopted must leave with them, so no warning excuses it.
+        if view_web(&files).contains_key(VARIABLE) {
+            self.has_added_variable = false;
+        }
+        outcome.problems.retain(|problem| problem.code != "field_added" || self.has_added_variable);
+
         let mut fresh = BTreeMap::new();
         for (name, manifest) in files.iter().filter(|(_, manifest)| manifest["kind"] != "Job") {
             fresh.insert(name.clone(), self.backend.install_afresh(manifest).await);

@@ -8,10 +8,17 @@ use std::{
 use serde_json::Value;
 use task_model::{Problem, Rendered, annotations};
 
-use super::objects::{
-    Objects, PodView, count_ready_pods, extract_content, has_condition, is_terminating, name_object, needs, of_kind,
-    text, view_pod,
+use super::{
+    application::VARIABLE,
+    objects::{
+        Objects, PodView, count_ready_pods, extract_content, has_condition, is_terminating, name_object, needs,
+        of_kind, selects, text, view_pod,
+    },
+    reach::Reach,
 };
+
+/// The check and the hook that wait for the new pods.
+pub const LATE_JOBS: [&str; 2] = ["Job/smoke", "Job/warm"];
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Rule {
@@ -23,8 +30,14 @@ pub enum Rule {
     JobsAsInstalled,
     /// No pod sees a revision's image or settings before the Jobs that it waits for have succeeded.
     JobsComeFirst,
+    /// A check or a hook after the release starts only when pods with the image and settings of its revision are ready.
+    LateJobsSeeNewPods,
     /// A trial never leaves a Service with fewer ready pods than a rolling update would.
     ServicesKeepPods,
+    /// A Service selects both sets of pods before it drops one.
+    ServicesOverlap,
+    /// No warning says that a Job ran before a change that it has seen.
+    WarningsAreTrue,
     /// Nothing that a live object needs is deleted unasked.
     NeededObjectsStay,
     /// No data is deleted unasked.
@@ -59,6 +72,8 @@ impl Rule {
 pub struct Expectation {
     /// Spec of the Job that the new pods wait for.
     pub awaited_job: Option<Value>,
+    /// What the pods see that [`LATE_JOBS`] wait for.
+    pub checked_view: PodView,
     /// Number of ready pods that a rolling update would leave to each Service.
     pub ready_pods: BTreeMap<String, usize>,
     pub may_delete_all: bool,
@@ -70,6 +85,7 @@ pub struct Expectation {
 pub struct Model {
     pub objects: Objects,
     pub violation: Option<Violation>,
+    pub reach: Reach,
     expected: Expectation,
     /// What each pod has seen at its start, by uid.
     views: BTreeMap<String, PodView>,
@@ -80,6 +96,8 @@ pub struct Model {
     /// Number of Jobs that were created, by name.
     pub runs: BTreeMap<String, u32>,
     has_seen_copy: bool,
+    /// True if `migrate` has started since the last change of the settings that it reads.
+    is_migration_current: bool,
 }
 
 fn identify_job(spec: &Value) -> String {
@@ -123,6 +141,9 @@ impl Model {
             Some(object) => self.objects.insert(name.to_owned(), object.clone()),
             None => self.objects.remove(name),
         };
+        if let (Some(earlier), Some(object)) = (&earlier, &object) {
+            self.see_update(name, earlier, object);
+        }
         match object.filter(|object| !is_terminating(object)) {
             Some(object) if self.note_run(&object, earlier.as_deref()) => self.check_start(name, &object),
             Some(_) => {}
@@ -131,6 +152,19 @@ impl Model {
         self.has_seen_copy |= name == "Deployment/web-trial";
         if self.has_seen_copy && (name.starts_with("Pod/") || name.starts_with("Service/")) {
             self.check_services();
+        }
+    }
+
+    fn see_update(&mut self, name: &str, earlier: &Value, object: &Value) {
+        if ["Secret/login", "ConfigMap/database"].contains(&name) && earlier["data"] != object["data"] {
+            self.is_migration_current = false;
+        }
+
+        if self.expected.ready_pods.contains_key(name) && count_ready_pods(earlier, &self.objects) > 0 {
+            let keeps_pod = of_kind(&self.objects, "Pod").any(|pod| selects(earlier, pod) && selects(object, pod));
+            if !keeps_pod {
+                self.report(Rule::ServicesOverlap, format!("{name} swaps all its pods at once"));
+            }
         }
     }
 
@@ -156,9 +190,21 @@ impl Model {
     }
 
     fn check_start(&mut self, name: &str, object: &Value) {
+        self.is_migration_current |= name == "Job/migrate";
         if self.expected.forbidden_jobs.contains(&name) {
             self.report(Rule::JobsRunWhenAsked, format!("{name} runs"));
         }
+        if LATE_JOBS.contains(&name) && !self.has_ready_pod(&self.expected.checked_view) {
+            self.report(
+                Rule::LateJobsSeeNewPods,
+                format!("{name} starts, but no pod has {:?}", self.expected.checked_view),
+            );
+        }
+        if object["kind"] == "Pod" {
+            let is_copy = name.starts_with("Pod/web-trial");
+            self.reach.see_start(if is_copy { "copy" } else { text(&object["metadata"]["labels"]["app"]) });
+        }
+
         let is_new = object["kind"] == "Pod"
             && !is_of_job(object)
             && !self.earlier_templates.contains(&identify_template(object));
@@ -167,6 +213,13 @@ impl Model {
         {
             self.report(Rule::JobsComeFirst, format!("{name} starts before the migration has succeeded"));
         }
+    }
+
+    /// Returns true if a ready pod sees this. It may also have a variable that somebody has added.
+    fn has_ready_pod(&self, wanted: &PodView) -> bool {
+        let ready = of_kind(&self.objects, "Pod").filter(|pod| has_condition(pod, "Ready"));
+        let mut views = ready.filter_map(|pod| self.views.get(text(&pod["metadata"]["uid"])));
+        views.any(|view| view == wanted || view.iter().filter(|(key, _)| *key != VARIABLE).eq(wanted))
     }
 
     /// Called when the revision has failed. The pods of a revert wait for the Jobs of the live revision.
@@ -204,6 +257,14 @@ impl Model {
         fresh: &BTreeMap<String, Value>,
         warnings: &[Problem],
     ) -> Result<(), Violation> {
+        let stale =
+            warnings.iter().find(|warning| warning.object == "Job/migrate" && warning.message.contains("ran before"));
+        if let Some(warning) = stale
+            && self.is_migration_current
+        {
+            return Err(Rule::WarningsAreTrue.broken(warning.to_string()));
+        }
+
         let check = |rule: Rule, name: &str, difference: Option<String>| {
             let is_named = warnings.iter().any(|warning| warning.object == name || warning.message.contains(name));
             difference

@@ -1,11 +1,10 @@
-//! Histories, and how they are generated.
+//! A history: an application, and a sequence of acts.
 
 use std::fmt;
 
-use proptest::{collection::vec, option::weighted, prelude::*, sample::select};
 use task_model::trial::TrialStep;
 
-use super::application::{Application, Change, Fault, Hook, Origin, Rollout};
+use super::application::{Application, Change, Fault};
 
 /// An application, and what happens to it.
 #[derive(Debug, Clone)]
@@ -47,54 +46,22 @@ pub enum Act {
 pub enum Edit {
     SetImage,
     AddVariable,
+    /// Adds the variable, or gives it and the key `BANNER` a value that the files never have.
+    SetVariable,
     SetMode,
 }
 
-/// Simpler values come first, because proptest shrinks towards them.
-pub fn generate() -> impl Strategy<Value = Script> {
-    let flag = prop::bool::weighted;
-    let rollouts = [Rollout::Rolling, Rollout::Rolling, Rollout::Canary, Rollout::ManualCanary, Rollout::BlueGreen];
-    let application = (
-        select(&[Origin::New, Origin::New, Origin::New, Origin::HelmTemplate, Origin::HelmManifest][..]),
-        select(rollouts.to_vec()),
-        select(&[Hook::None, Hook::Plain, Hook::Plain, Hook::WithTtl, Hook::EachRevision][..]),
-        [flag(0.5), flag(0.3), flag(0.4), flag(0.3), flag(0.2)],
-    )
-        .prop_map(
-            |(origin, rollout, hook, [has_database, has_schedule, has_ingress, has_autoscaler, has_check])| {
-                Application {
-                    origin,
-                    rollout,
-                    hook,
-                    has_database,
-                    has_schedule,
-                    has_ingress,
-                    has_autoscaler,
-                    has_check,
-                }
-            },
-        );
-    let fault = weighted(0.25, select(&[Fault::BadImage, Fault::FailingHook, Fault::MissingKey][..]));
-    let apply = (select(Change::ALL), fault, flag(0.3), flag(0.1))
-        .prop_map(|(change, fault, reverts, takes_over)| Act::Apply { change, fault, reverts, takes_over });
-    let act = prop_oneof![
-        24 => apply,
-        5 => Just(Act::Revert),
-        2 => Just(Act::Restart),
-        2 => Just(Act::Rerun),
-        2 => Just(Act::Approve),
-        6 => select(&[Edit::SetImage, Edit::AddVariable, Edit::SetMode][..]).prop_map(Act::Edit),
-        1 => Just(Act::Undo),
-        1 => Just(Act::Delete),
-    ];
-    let until = weighted(0.15, select(&[TrialStep::StartingCopy, TrialStep::Updating][..]));
-    let step =
-        (act, weighted(0.08, 1..40_u32), until).prop_map(|(act, crash_after, until)| Step { act, crash_after, until });
-    (application, weighted(0.1, 1..20_u32), vec(step, 0..7)).prop_map(|(application, crash_after, mut steps)| {
-        let act = Act::Apply { change: Change::Nothing, fault: None, reverts: false, takes_over: false };
-        steps.insert(0, Step { act, crash_after, until: None });
-        Script { application, steps }
-    })
+impl Act {
+    /// Returns an apply of good files, without options.
+    pub fn apply(change: Change) -> Self {
+        Self::Apply { change, fault: None, reverts: false, takes_over: false }
+    }
+}
+
+impl From<Act> for Step {
+    fn from(act: Act) -> Self {
+        Self { act, crash_after: None, until: None }
+    }
 }
 
 impl Script {

@@ -84,7 +84,7 @@ impl Stores {
         let access = Access::allow_local(records.clone(), Tenant::local());
         let mut context = Context::new("histories", self.clone(), records, Arc::new(states), access);
         context.internal_token = "between-us".into();
-        let engine = Engine::new(self.count_writes(backend.client.clone()), Limits::default());
+        let engine = Engine::new(self.count_writes(backend), Limits::default());
         let clusters = Clusters::single(engine.with_clock(backend.clock()));
         // The services only hand their handlers to the bus.
         let stop = CancellationToken::new();
@@ -100,12 +100,16 @@ impl Stores {
         self.handlers.lock().clear();
     }
 
-    fn count_writes(self: &Arc<Self>, client: Client) -> Client {
-        let stores = self.clone();
+    fn count_writes(self: &Arc<Self>, backend: &Backend) -> Client {
+        let (stores, client, model) = (self.clone(), backend.client.clone(), backend.model.clone());
         let service = tower::service_fn(move |request: http::Request<Body>| {
+            let is_write = request.method() != http::Method::GET && !request.uri().to_string().contains("dryRun");
+            if is_write {
+                model.lock().reach.see_write(&request);
+            }
+
             let (client, stores) = (client.clone(), stores.clone());
             async move {
-                let is_write = request.method() != http::Method::GET && !request.uri().to_string().contains("dryRun");
                 let response = client.send(request).await;
                 if is_write {
                     stores.cluster_writes.fetch_add(1, Ordering::Relaxed);

@@ -1,5 +1,7 @@
 //! The result of a history, by which two plays of it are compared.
 
+use super::reach::Situations;
+
 /// What a history has led to.
 #[derive(Debug, Default)]
 pub struct Trace {
@@ -9,6 +11,7 @@ pub struct Trace {
     /// Steps without a trial that were to be interrupted, but ended first after a crash. The repeated delivery finds
     /// the work of the crashed one done, so it gets further than a single delivery.
     pub ended_early: Vec<usize>,
+    pub situations: Situations,
 }
 
 impl Trace {

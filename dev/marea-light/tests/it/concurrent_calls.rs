@@ -36,7 +36,7 @@ had_started = os.path.exists(os.environ["STARTED"])
 open(os.environ["STARTED"], "w").close()
 
 async def hang(number):
-    await asyncio.sleep(3 if number == "2" and not had_started else wait_for_restart(number))
+    await asyncio.sleep(4 if number == "2" and not had_started else wait_for_restart(number))
     return number
 
 def read(name):
@@ -118,8 +118,8 @@ fn the_file_of_one_piece_counts_for_the_simultaneous_pieces_that_read_it_too() {
 #[test]
 fn a_time_limit_costs_the_other_calls_no_retry() {
     let user = create_user();
-    // Call 2 ends 3 s before the limit of call 1, and the limit of call 3 is 3 s after it. A stall keeps this order.
-    let ran = user.run("run r --range 1..4 --call work.py:hang --concurrency 2 -j 1 --piece-time-limit 6s");
+    // The limits of the calls 1 and 3 are 4 s apart, which a stall cannot close. That of call 2 includes the start of Python.
+    let ran = user.run("run r --range 1..4 --call work.py:hang --concurrency 2 -j 1 --piece-time-limit 20s");
     assert_reports(&ran, 1, &["failed: 1: ", "3 of 4 pieces done"]);
     assert_eq!(user.run("result r --local").out, "2\n3\n4\n");
 }

@@ -172,7 +172,7 @@ async fn change_at_random(line: &'static str, text: &'static str) {
     require_linux!("finding the pieces of a killed run");
     let chosen = std::env::var("TESTKIT_SEED").ok().map(|seed| seed.parse().expect("a number"));
     for seed in chosen.map_or(0..=1, |seed| seed..=seed) {
-        println!("TESTKIT_SEED={seed}");
+        println!("again with TESTKIT_SEED={seed}");
         let mut project = Project::new(seed, line, text);
         for _ in 0..15 {
             for _ in 0..project.random.random_range(1..4) {

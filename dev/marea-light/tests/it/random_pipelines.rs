@@ -138,7 +138,7 @@ fn after_any_changes_a_pipeline_has_the_result_of_a_fresh_folder_or_a_warning_le
     let chosen = std::env::var("TESTKIT_SEED").ok().map(|seed| seed.parse().expect("a number"));
     // The bits of a seed choose the later steps.
     for seed in chosen.map_or(vec![4, 7, 9, 15], |seed: u64| vec![seed]) {
-        println!("TESTKIT_SEED={seed}");
+        println!("again with TESTKIT_SEED={seed}");
         let mut random = StdRng::seed_from_u64(seed);
         let later = (0..).zip(LATER_STEPS).filter(|(bit, _)| seed >> bit & 1 == 1).map(|(_, step)| step);
         let pipeline =

@@ -16,11 +16,11 @@ pub fn browserless() -> Client {
     Client::builder().redirect(Policy::none()).no_proxy().tls_certs_only([]).build().expect("a client")
 }
 
-/// Reads a page. Reloads it once, whatever it shows, if it took so long that it may lack a part.
+/// Reads a page. Reloads it once if it took so long that it may lack a part.
 pub async fn get(address: &str, path: &str) -> (StatusCode, String) {
     let began = Instant::now();
     let page = get_once(address, path).await;
-    if began.elapsed() < PART_TIMEOUT { page } else { get_once(address, path).await }
+    if page.0 != StatusCode::OK || began.elapsed() < PART_TIMEOUT { page } else { get_once(address, path).await }
 }
 
 /// Reads a page without a reload, for tests that count requests or delay the API.

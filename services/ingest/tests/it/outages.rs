@@ -17,7 +17,7 @@ use tonic::transport::Channel;
 use crate::{
     grpc::{ballot, request},
     harness::{TIMEOUT, code, vote},
-    stalls::unwrap_in_time,
+    stalls::{has_just_stalled, unwrap_in_time, watch_stalls},
 };
 
 /// Duration of the outage, in seconds: longer than any cached record is used without being read again.
@@ -113,8 +113,11 @@ async fn cast_by_grpc(ingest: &Service, token: &Secret) {
 
 /// Casts votes until the response has this status.
 async fn wait_for_status(ingest: &Service, token: &Secret, status: u16) {
+    watch_stalls();
     let has_status = async || match cast(ingest, token, &[]).await {
         found if found == status => Ok(()),
+        // A process that was paused refuses ballots until it has read the gates again.
+        503 if has_just_stalled() => panic!("{}a vote was refused after a stall", testkit::TIMED_OUT),
         found => Err(format!("still {found}")),
     };
     until(&format!("votes get status {status}"), TIMEOUT, has_status).await.unwrap();

@@ -3,7 +3,7 @@
 use crate::{
     harness::{Harness, HarnessOptions, TIMEOUT, code, embedded_bus, vote},
     raw::RawRequest,
-    stalls::check_in_time,
+    stalls::{check_in_time, has_just_stalled},
 };
 
 /// Headers of a request from a foreign web page.
@@ -15,9 +15,12 @@ async fn a_client_that_sends_the_body_after_the_refusal_gets_the_whole_response(
     let headers = format!("{FOREIGN}content-length: 102400\r\n");
     let mut raw = RawRequest::begin_request(harness.address, &headers).await;
     raw.wait_for_response().await;
+    let mut has_read_body = true;
     for _ in 0..10 {
-        assert!(raw.send_bytes(&[b' '; 10_240]).await, "the server reads the body");
+        has_read_body &= raw.send_bytes(&[b' '; 10_240]).await;
     }
+    assert!(!has_just_stalled(), "{}the server waits only 2 s for the body", testkit::TIMED_OUT);
+    assert!(has_read_body, "the server reads the body");
     let (status, answer) = check_in_time(raw.read_response().await);
     assert_eq!((status, code(&answer)), (403, "foreign-origin"), "{answer}");
     // The connection can still be used.

@@ -151,6 +151,7 @@ async fn tally_counts_on_exactly_once_after_its_database_was_dropped() {
         // Only an index tells that the second one is the same.
         ok(marea.run(&["vote", "bands", "name=Alux", "album=Alto", "year=1981", "rank=5", "--id", "once"]));
     }
+    marea.wait_for_standings(1, 7).await;
     assert_no_late_ballots(marea.0.url()).await;
     marea.wait_for_text("/contests/bands/audit", "\"duplicate\":1").await;
     assert_eq!(marea.wait_for_standings(1, 7).await["settled"], false);

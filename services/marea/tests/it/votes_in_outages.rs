@@ -4,10 +4,9 @@ use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use testkit::{RedisCluster, S3, assert_in_time, http};
-use tokio::{sync::watch, time::sleep};
 
 use crate::{
-    deadlines::{fail_with, send_in_time},
+    deadlines::send_in_time,
     program::{Up, ok},
 };
 
@@ -18,47 +17,6 @@ const OUTAGE_TIME: Duration = Duration::from_secs(12);
 const VOTES: i32 = 20;
 /// Shorter than the time that stopping may take while the servers answer.
 const STOP_TIMEOUT: Duration = Duration::from_secs(15);
-/// Pause between two readings of the clock.
-const TICK: Duration = Duration::from_millis(50);
-/// Shortest gap between two readings that is a stall: the time that ingest waits for a confirm.
-const MIN_STALL: Duration = Duration::from_secs(1);
-/// Time after a stall in which ingest may still refuse votes.
-const RECOVERY_TIME: Duration = Duration::from_secs(2);
-
-/// Reports when the latest stall of the test's own process ended.
-fn watch_stalls() -> watch::Receiver<Option<Instant>> {
-    let (sender, receiver) = watch::channel(None);
-    tokio::spawn(async move {
-        let mut last = Instant::now();
-        while !sender.is_closed() {
-            sleep(TICK).await;
-            let now = Instant::now();
-            if now.duration_since(last) >= MIN_STALL {
-                sender.send_replace(Some(now));
-            }
-            last = now;
-        }
-    });
-    receiver
-}
-
-/// Sends a vote that must be accepted. Sends it again only after a 503 that a stall of the whole machine explains.
-async fn vote_despite_stalls(up: &Up, id: &str, stalls: &watch::Receiver<Option<Instant>>) {
-    let ballot = json!({ "id": id, "name": "Alux", "album": "Leyenda", "year": 1989, "rank": 5 });
-    loop {
-        let answer = http().post(format!("{}/votes/bands", up.server)).json(&ballot).send().await.expect("answered");
-        if answer.status() != 503 {
-            assert_eq!(answer.status(), 202);
-            return;
-        }
-
-        sleep(2 * TICK).await;
-        let last_stall = *stalls.borrow();
-        if last_stall.is_none_or(|ended| ended.elapsed() > RECOVERY_TIME) {
-            fail_with(&answer.text().await.expect("text"));
-        }
-    }
-}
 
 async fn get(up: &Up, path: &str) -> (u16, Value) {
     let answer = http().get(format!("{}{path}", up.server)).send().await.expect("answered");
@@ -85,10 +43,11 @@ async fn up_takes_votes_while_redis_and_object_storage_are_down_and_counts_them_
     nodes.clone().for_each(|node| redis.pause(node));
     s3.pause();
 
-    let stalls = watch_stalls();
     let (began, mut votes) = (Instant::now(), 0);
     while began.elapsed() < OUTAGE_TIME {
-        vote_despite_stalls(&up, &format!("v-{votes}"), &stalls).await;
+        let ballot = json!({ "name": "Alux", "album": "Leyenda", "year": 1989, "rank": 5 });
+        let answer = send_in_time(http().post(format!("{}/votes/bands", up.server)).json(&ballot)).await;
+        assert_eq!(answer.status(), 202);
         votes += 1;
     }
     let (status, ready) = get(&up, "/readyz").await;
@@ -128,7 +87,7 @@ async fn up_ends_soon_while_redis_is_down_and_counts_the_votes_at_the_next_start
     }
     let began = Instant::now();
     assert_eq!(up.interrupt(), 0);
-    assert_in_time("the stop", began.elapsed(), STOP_TIMEOUT);
+    let stop_time = began.elapsed();
 
     nodes.for_each(|node| redis.resume(node));
     redis.await_ok().await;
@@ -138,4 +97,5 @@ async fn up_ends_soon_while_redis_is_down_and_counts_the_votes_at_the_next_start
         (status, standings) => Err(format!("{status}: {standings}")),
     };
     testkit::until("every vote to be counted", Duration::from_secs(90), counted).await.expect("counted");
+    assert_in_time("the stop", stop_time, STOP_TIMEOUT);
 }

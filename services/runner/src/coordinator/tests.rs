@@ -54,7 +54,7 @@ async fn inject_faults(simulation: &Simulation, pods: &mut [Pod], random: &mut S
 async fn each_piece_counts_once_whatever_fails() {
     let chosen = std::env::var("TESTKIT_SEED").ok().map(|seed| seed.parse().expect("a number"));
     for seed in chosen.map_or(0..=24, |seed| seed..=seed) {
-        println!("TESTKIT_SEED={seed}");
+        println!("again with TESTKIT_SEED={seed}");
         let behavior = |step| match step {
             Step::Piece(7) => Behavior::KillsContainer,
             Step::Piece(index) => Behavior::Takes(Duration::from_millis(100 + u64::from(index % 9).pow(4))),

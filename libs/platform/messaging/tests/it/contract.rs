@@ -239,11 +239,11 @@ pub(crate) async fn only_facts_without_a_bound_queue_are_refused(bus: SharedBus)
         let bus = bus.clone();
         async move { (n, bus.publish(&Route::Fact(kind), message(n.to_string())).await) }
     });
-    let mut late = Vec::new();
+    let (began, mut late) = (Instant::now(), Vec::new());
     for (n, result) in join_all(publish).await {
         match result {
             Err(PublishError::Refused(_)) => assert!(n % 3 == 0, "{n} is bound and was refused"),
-            Err(PublishError::Unknown) => late.push(n),
+            Err(PublishError::Unknown) if began.elapsed() >= messaging::topology::CONFIRM_TIMEOUT => late.push(n),
             result => assert!(n % 3 != 0 && result.is_ok(), "{n}: {result:?}"),
         }
     }

@@ -9,7 +9,7 @@ use crate::facts::Task;
 
 type Store = Arc<dyn StateStore>;
 
-const LONG: Duration = Duration::from_secs(60);
+const LONG: Duration = Duration::from_mins(10);
 const SHORT: Duration = Duration::from_millis(200);
 
 async fn take(store: &Store, task: &Task, holder: &str, ttl: Duration) -> Option<Lease> {

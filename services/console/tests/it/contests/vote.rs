@@ -90,6 +90,7 @@ async fn the_page_reports_that_a_ballot_counts_and_reloading_sends_nothing() {
     let changes = voter.get(&format!("{BANDS}?changes=")).await;
     assert_eq!(changes.headers()["x-marea-last"], "true", "the script need not ask again");
     assert!(!changes.text().await.expect("text").contains("<html"));
+    world.totals("bands", &[("counted", 1)]).await;
     voter.assert_sent_in_time();
     world.totals("bands", &[("counted", 1), ("duplicate", 0)]).await;
 }
@@ -107,6 +108,7 @@ async fn a_changed_vote_after_going_back_does_not_count_and_the_page_reports_it(
     let changed = [&[("id", id(&form)), ("name", "Malacates")][..], &GOOD[1..]].concat();
     let page = voter.send(BANDS, &changed).await;
     assert!(page.contains("Repeat, not counted.") && page.contains("The first one counts"), "{page}");
+    world.totals("bands", &[("counted", 1)]).await;
     voter.assert_sent_in_time();
     world.totals("bands", &[("counted", 1), ("duplicate", 1), ("conflicting", 1)]).await;
     // A button starts another ballot.
@@ -125,6 +127,7 @@ async fn a_form_whose_response_was_lost_casts_the_same_ballot_again() {
     await_within("sending a form", MAX_ANSWER_DELAY, world.post(BANDS, &fields, voter.cookie.as_deref())).await;
     assert_eq!(id(&voter.read(BANDS).await), id(&form));
     voter.send(BANDS, &fields).await;
+    world.totals("bands", &[("counted", 1)]).await;
     voter.assert_sent_in_time();
     world.totals("bands", &[("counted", 1), ("duplicate", 1)]).await;
 }

@@ -72,6 +72,10 @@ impl Installation {
             let ran = self.run(&["contest", "audit", contest, "-o", "json"]);
             let audit: Value = serde_json::from_str(&ran.out).map_err(|e| format!("{e}: {}", ran.err))?;
             let found = ["counted", "duplicate", "conflicting", "over_limit"].map(|verdict| audit[verdict].as_u64());
+            // A ballot that was sent again adds a duplicate, but never counts twice.
+            if found[0] == Some(expected[0]) {
+                crate::deadlines::assert_no_late_ballots(&self.up.server).await;
+            }
             if found == expected.map(Some) { Ok(()) } else { Err(audit.to_string()) }
         };
         until("counted ballots", COUNTED_WITHIN, has_verdicts).await.unwrap_or_else(|e| panic!("{e}"));

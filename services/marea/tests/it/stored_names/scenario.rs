@@ -12,7 +12,7 @@ use task_model::{Fact, FactBody, ObjectRef, ObjectStatus, Problem, TaskId};
 use testkit::until;
 
 use super::{installation::Installation, storage::collect_cluster_names};
-use crate::{deadlines::assert_no_late_ballots, program::ok};
+use crate::program::ok;
 
 /// A contest with every key of a contest file, except `access`, `max_length`, and the `title` of fields and tallies.
 /// Add new keys here, so that their names are recorded.
@@ -126,7 +126,6 @@ pub async fn run_contest(installation: &Installation) {
     for score in scores {
         ok(installation.run(&[&["score", "the-contest", "team=red"][..], &score].concat()));
     }
-    assert_no_late_ballots(&installation.up.server).await;
     installation.await_verdicts("the-contest", [2, 2, 1, 1]).await;
     ok(installation.run_as_admin(&["contest", "close", "the-contest"]));
     fs::remove_file(installation.contests().join("the-contest.yaml")).expect("removed");

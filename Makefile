@@ -24,7 +24,7 @@ test: ## Run the tests that need no server (only some: PACKAGE=name, TESTS=text)
 test-servers: ## Install real servers, a browser and a Kubernetes node, and run the tests with them (PACKAGE, TESTS)
 	@.ci/test servers $(TESTS)
 
-test-long: ## Run the slow tests, most of which CI leaves out (PACKAGE, TESTS)
+test-long: ## Run the slow tests that CI leaves out (PACKAGE, TESTS)
 ifeq ($(PACKAGE)$(TESTS),)
 	@$(MAKE) --no-print-directory alone
 	$(CARGO) test --workspace --doc --quiet

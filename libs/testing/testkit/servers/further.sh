@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Installs the servers of `make test-long` and `test-all`: Java, OpenSearch, rclone and MongoDB's tools from conda-forge,
 # Keycloak by Maven, and Alertmanager from Debian's package, which is only unpacked, so that no service starts.
-# Also real programs for pieces: scikit-learn, matplotlib, Node.js, ImageMagick and SQLite. And schemathesis and the
-# Python library of Standard Webhooks, by pip.
+# Also real programs for pieces: scikit-learn, matplotlib, Node.js, ImageMagick and SQLite. And the Python
+# library of Standard Webhooks, by pip.
 # Everything is cached by version, next to the servers of install.sh. Arguments choose among keycloak, opensearch,
-# backup-tools, programs, webhooks, schemathesis and alertmanager; the default is all.
+# backup-tools, programs, webhooks and alertmanager; the default is all.
 # Exits with 3 if something is missing that the script does not install, and lists it.
 set -euo pipefail
 [[ ${1:-} != -h && ${1:-} != --help ]] || { sed -n '2,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"; exit 0; }
@@ -15,7 +15,6 @@ keycloak=26.7.3
 opensearch=3.5.0
 rclone=1.73.3
 mongo_tools=100.13.0
-schemathesis=4.32.5
 standardwebhooks=1.4.2
 dependency_plugin=org.apache.maven.plugins:maven-dependency-plugin:3.8.1
 java_home=$cache/java-$java/lib/jvm
@@ -126,33 +125,22 @@ install_programs() {
   install_conda "$cache/programs" python=3.12 scikit-learn matplotlib-base nodejs=22 imagemagick sqlite
 }
 
-# install_python PACKAGE VERSION: installs a package into a virtual environment of its own.
-install_python() {
-  local folder=$cache/$1-$2
-  [[ ! -e $folder/whole ]] || return 0
-  say "installing $1 $2"
-  rm -rf "$folder"
-  python3 -m venv "$folder"
-  "$folder/bin/python" -m pip install --quiet "$1==$2" >&2
-  touch "$folder/whole"
-}
-
-install_schemathesis() {
-  python3 -c 'import sys, ensurepip; sys.exit(sys.version_info < (3, 10))' 2>/dev/null \
-    || { missing+=("Python 3.10 or newer with venv, for schemathesis"); return 0; }
-  install_python schemathesis $schemathesis
-  ln -sf "$cache/schemathesis-$schemathesis/bin/schemathesis" "$cache/bin/"
-}
-
 install_webhooks() {
-  install_python standardwebhooks $standardwebhooks
-  write_starter webhooks-python "$cache/standardwebhooks-$standardwebhooks" <<'SCRIPT'
+  local folder=$cache/standardwebhooks-$standardwebhooks
+  if [[ ! -e $folder/whole ]]; then
+    say "installing standardwebhooks $standardwebhooks"
+    rm -rf "$folder"
+    python3 -m venv "$folder"
+    "$folder/bin/python" -m pip install --quiet "standardwebhooks==$standardwebhooks" >&2
+    touch "$folder/whole"
+  fi
+  write_starter webhooks-python "$folder" <<'SCRIPT'
 exec "$home/bin/python" "$@"
 SCRIPT
 }
 
 servers=("$@")
-[[ $# -gt 0 ]] || servers=(keycloak opensearch backup-tools programs webhooks schemathesis alertmanager)
+[[ $# -gt 0 ]] || servers=(keycloak opensearch backup-tools programs webhooks alertmanager)
 mkdir -p "$cache/bin"
 if has flock; then
   exec 9>"$cache/.further-lock"
@@ -165,9 +153,8 @@ for server in "${servers[@]}"; do
     backup-tools) install_backup_tools ;;
     programs) install_programs ;;
     webhooks) install_webhooks ;;
-    schemathesis) install_schemathesis ;;
     alertmanager) install_alertmanager ;;
-    *) say "unknown server $server; expected keycloak, opensearch, backup-tools, programs, webhooks, schemathesis or alertmanager"; exit 2 ;;
+    *) say "unknown server $server; expected keycloak, opensearch, backup-tools, programs, webhooks or alertmanager"; exit 2 ;;
   esac
 done
 if [[ ${#missing[@]} -gt 0 ]]; then

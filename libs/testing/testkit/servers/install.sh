@@ -16,6 +16,7 @@ built_kubernetes=1.35.4
 kubernetes=${TESTKIT_KUBERNETES:-$packaged_kubernetes}
 kwok=v0.8.0
 versitygw=v1.8.0
+schemathesis=4.32.5
 mongodb=8.0.23
 rabbitmq=4.1.3
 nodejs=22
@@ -298,6 +299,22 @@ needs_python() {
   return 1
 }
 
+# install_python PROGRAM PACKAGE VERSION: installs into a virtual environment, with a link in the cache's bin.
+install_python() {
+  local program=$1 package=$2 version=$3 folder=$cache/$2-$3
+  [[ -e $folder/whole && -x $folder/bin/$program && $cache/bin/$program -ef $folder/bin/$program ]] && return
+  needs_python "$package" || return 0
+  # A virtual environment cannot be renamed, so an incomplete one is created again.
+  [[ -x $folder/bin/$program && -e $folder/whole ]] || {
+    say "installing $package $version"
+    rm -rf "$folder"
+    python3 -m venv "$folder"
+    "$folder/bin/python" -m pip install --quiet "$package==$version" >&2
+    touch "$folder/whole"
+  }
+  ln -sf "$folder/bin/$program" "$cache/bin/$program"
+}
+
 # Installs the libraries of the sample in Python into a virtual environment.
 install_sample_libraries() {
   local folder=$cache/sample-primes requirements=$here/../../../../docs/samples/primes/python/requirements.txt
@@ -371,6 +388,7 @@ install_kubernetes
 install_network_policies
 install_go kwok sigs.k8s.io/kwok/cmd/kwok $kwok
 install_go versitygw github.com/versity/versitygw/cmd/versitygw $versitygw
+install_python schemathesis schemathesis $schemathesis
 install_sample_libraries
 install_uv
 install_notebook

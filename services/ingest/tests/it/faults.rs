@@ -117,7 +117,7 @@ async fn a_paused_broker_is_reported_at_once_and_no_ballot_is_lost() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "long"]
+#[ignore = "servers"]
 async fn no_ballot_is_lost_when_a_node_dies_or_the_quorum_is_lost() {
     let Some(broker) = testkit::RabbitMq::start(3).await else { return };
     let harness = start_harness(&broker).await;
@@ -228,7 +228,7 @@ async fn ten_thousand_clients_are_refused_in_bounded_memory_while_the_broker_is_
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "long"]
+#[ignore = "servers"]
 async fn ten_thousand_clients_are_refused_in_bounded_memory_while_the_broker_is_down() {
     stop_under_load(|broker| broker.kill(0), |broker| broker.restart(0)).await;
 }

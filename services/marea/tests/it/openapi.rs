@@ -19,9 +19,9 @@ fn ephemeral() -> (tempfile::TempDir, Up) {
 }
 
 #[test]
-#[ignore = "long"]
+#[ignore = "servers"]
 fn schemathesis_finds_nothing() {
-    let Some([program]) = testkit::find_programs_of("further.sh", ["schemathesis"]) else { return };
+    let Some([program]) = testkit::find_programs(["schemathesis"]) else { return };
     let (dir, up) = ephemeral();
     let (_files, path) = folder("shop", POD);
     assert_eq!(up.run(&["apply", "-f", &path, "--wait"]).code, 0);

@@ -49,7 +49,7 @@ fn plain_commands_run_in_stock_images() {
 }
 
 #[test]
-#[ignore = "long"]
+#[ignore = "servers"]
 fn each_piece_counts_once_whatever_is_killed() {
     in_own_network(async || {
         let installation = NodeInstallation::start().await?;

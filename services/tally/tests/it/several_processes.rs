@@ -69,7 +69,7 @@ async fn two_processes_settle_within_seconds_and_keep_markers_out_of_the_ledger(
 const PREFETCH: usize = VOTES.prefetch as usize;
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long"]
+#[ignore = "servers"]
 async fn batches_in_a_queue_with_a_paused_leader_are_not_ignored() {
     let Some(broker) = RabbitMq::start(3).await else { return };
     // The node that declares a queue is its first leader.
@@ -167,7 +167,7 @@ async fn contests_settle_after_a_process_stopped_with_a_batch_of_an_unreadable_c
 
 /// The broker keeps delivering to a vanished consumer until heartbeats are missing.
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long"]
+#[ignore = "servers"]
 async fn a_batch_delivered_to_a_lost_connection_is_not_ignored() {
     let Some((setup, url)) = start_setup("lost").await else { return };
     let relay = Relay::start(&url).await;

@@ -61,7 +61,7 @@ async fn confirmed_messages_arrive_although_the_broker_is_killed() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-#[ignore = "long"]
+#[ignore = "servers"]
 async fn confirmed_messages_arrive_although_one_of_three_nodes_is_killed() {
     let Some(broker) = testkit::RabbitMq::start(3).await else { return };
     let bus = connect(&broker).await;

@@ -21,7 +21,7 @@ const POST_INTERVAL: Duration = Duration::from_millis(200);
 const SETTLE_TIMEOUT: Duration = Duration::from_secs(240);
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "long"]
+#[ignore = "servers"]
 async fn every_task_ends_correctly_while_services_broker_and_redis_are_killed_and_paused() {
     let Some(line) = Platform::start(3, None).await else { return };
     let mut random = seeded();

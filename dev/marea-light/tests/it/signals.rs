@@ -5,17 +5,26 @@ use std::{
     future::ready,
     os::unix::process::ExitStatusExt as _,
     process::{Child, Stdio},
+    time::Duration,
 };
 
 use serde_json::Value;
 use testkit_base::{
+    TIMED_OUT,
     processes::{is_alive, is_paused},
     until,
     user::{TIMEOUT, User, assert_reports, ok, prepare_kill},
 };
+use tokio::{
+    signal::unix::{self, SignalKind},
+    time::timeout,
+};
 
 use crate::PROGRAM;
 
+const SIGCONT: SignalKind = SignalKind::from_raw(if cfg!(target_os = "linux") { 18 } else { 19 });
+/// Time after a signal within which a stall ends if it has overlapped with that signal.
+const STALL_TIME: Duration = Duration::from_secs(4);
 const LINE: &str = "run held --range 1..3 --workers 1";
 /// While the file `hold` exists, the second piece waits with a child, and a grandchild that ignores signals. All end
 /// by themselves when the test's folder is deleted. The text doesn't name the file, which would make it an input.
@@ -104,9 +113,15 @@ async fn ctrl_z_pauses_all_processes_until_the_run_continues() {
     let mut run = HeldRun::start(&user).await;
     let pids = [&run.pids[..], &[run.child.id().to_string()]].concat();
     for (signal, should_pause) in [("-TSTP", true), ("-CONT", false)] {
+        let mut continued = unix::signal(SIGCONT).expect("a handler");
         run.send(signal);
+
         let find_other = || ready(pids.iter().find(|pid| is_paused(pid) != should_pause).map_or(Ok(()), Err));
-        until(signal, TIMEOUT, find_other).await.expect("in time");
+        tokio::select! {
+            waited = until(signal, TIMEOUT, find_other) => waited.expect("in time"),
+            // Whoever stops and continues all processes of the tests also undoes the pause.
+            Ok(_) = timeout(STALL_TIME, continued.recv()) => panic!("{TIMED_OUT}a stall overlapped with {signal}"),
+        }
     }
     assert_eq!(run.stop("-TERM"), Some(15));
     assert_resumes(&user);

@@ -33,7 +33,7 @@ ifeq ($(PACKAGE)$(TESTS),)
 endif
 	@.ci/test long $(TESTS)
 
-test-repeat: ## Repeat new and changed tests beside busy loops (SINCE=commit, by default origin/main; PACKAGE, TESTS)
+test-repeat: ## Repeat new and changed tests beside busy loops (SINCE=commit, by default origin/main; PACKAGE, TESTS, ROUNDS)
 	@.ci/test-repeat "$(SINCE)" $(TESTS)
 
 histories: ## Play 20,000 generated histories of releases (others: HISTORIES=FIRST..END)

@@ -47,11 +47,7 @@ async fn check_that_a_harmless_backlog_is_handled(bus: SharedBus, open: impl Asy
 }
 
 /// Crashes whenever the poison is being handled.
-async fn check_that_poison_becomes_a_dead_letter(
-    bus: SharedBus,
-    open: impl AsyncFn(SharedBus) -> SharedBus,
-    max_letters: usize,
-) {
+async fn check_that_poison_becomes_a_dead_letter(bus: SharedBus, open: impl AsyncFn(SharedBus) -> SharedBus) {
     publish(&bus, (0..9).map(|n| n.to_string()).chain([POISON.to_owned()])).await;
     let (mut bus, mut crashes) = (bus, 0);
     loop {
@@ -69,31 +65,13 @@ async fn check_that_poison_becomes_a_dead_letter(
         bus = open(bus).await;
     }
     assert!(crashes > MAX_CRASHES, "{crashes} crashes");
-
-    let mut letters = delete_poison(&bus).await;
-    let delete_copies = async {
-        while (1..=max_letters).contains(&letters) {
-            tokio::time::sleep(Duration::from_secs(1)).await;
-            letters += delete_poison(&bus).await;
-        }
-    };
-    let consumer = Consumer::start(&bus, &YAML_MANAGER, ScriptedHandler::accepting());
-    tokio::select! {
-        biased;
-        () = delete_copies => panic!("{letters} dead letters"),
-        () = wait_until_empty(&bus) => consumer.stop().await,
-    }
-}
-
-/// Deletes the dead letters, and returns their number. Each must be the poison.
-async fn delete_poison(bus: &SharedBus) -> usize {
     let letters = bus.list_dead_letters(9).await.unwrap();
-    for letter in &letters {
-        assert_eq!(letter.id, POISON);
-        assert!(letter.reason.contains("crashed 5 times"), "{}", letter.reason);
-        assert!(bus.delete_dead_letter(POISON).await.unwrap());
-    }
-    letters.len()
+    assert_eq!((letters.len(), letters[0].id.as_str()), (1, POISON));
+    assert!(letters[0].reason.contains("crashed 5 times"), "{}", letters[0].reason);
+    assert!(bus.delete_dead_letter(POISON).await.unwrap());
+    let consumer = Consumer::start(&bus, &YAML_MANAGER, ScriptedHandler::accepting());
+    wait_until_empty(&bus).await;
+    consumer.stop().await;
 }
 
 async fn embedded(folder: &Path) -> (SharedBus, impl AsyncFn(SharedBus) -> SharedBus) {
@@ -111,7 +89,7 @@ async fn embedded_a_harmless_backlog_survives_twelve_crashes() {
 async fn embedded_a_message_that_keeps_crashing_its_consumer_becomes_a_dead_letter() {
     let folder = tempfile::tempdir().unwrap();
     let (bus, open) = embedded(folder.path()).await;
-    check_that_poison_becomes_a_dead_letter(bus, open, 1).await;
+    check_that_poison_becomes_a_dead_letter(bus, open).await;
 }
 
 /// Returns a bus, and a function that replaces it by one with new connections, as the next process would have.
@@ -135,8 +113,7 @@ async fn rabbitmq_a_harmless_backlog_survives_twelve_crashes() {
 #[ignore = "servers"]
 async fn rabbitmq_a_message_that_keeps_crashing_its_consumer_becomes_a_dead_letter() {
     let Some((bus, open)) = rabbitmq("poison").await else { return };
-    // A message moves to another queue by a publish and an acknowledgement. A late confirm leaves it in both.
-    check_that_poison_becomes_a_dead_letter(bus, open, 2).await;
+    check_that_poison_becomes_a_dead_letter(bus, open).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

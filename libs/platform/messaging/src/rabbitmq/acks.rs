@@ -21,6 +21,7 @@ pub(crate) struct PendingAcks {
     handled: BTreeMap<u64, bool>,
     /// Number of handled tags that are not acknowledged.
     waiting: usize,
+    is_urgent: bool,
 }
 
 impl PendingAcks {
@@ -31,6 +32,15 @@ impl PendingAcks {
 
     pub(crate) fn waiting(&self) -> usize {
         self.waiting
+    }
+
+    pub(crate) fn mark_urgent(&mut self) {
+        self.is_urgent = true;
+    }
+
+    /// Returns true if the acknowledgements must not wait for further ones.
+    pub(crate) fn are_due(&self, max_waiting: usize) -> bool {
+        self.is_urgent || self.waiting >= max_waiting
     }
 
     /// Returns the acknowledgements to send now: one for the next tags without a gap, and another for each tag after a
@@ -53,6 +63,7 @@ impl PendingAcks {
             acks.push(Ack { tag: *tag, multiple: false });
         }
         self.waiting = 0;
+        self.is_urgent = false;
         acks
     }
 }

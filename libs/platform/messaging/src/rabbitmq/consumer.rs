@@ -162,8 +162,6 @@ impl ConsumerSession<'_> {
         let mut acks = PendingAcks::default();
         let mut flush = pin!(sleep(MAX_ACK_DELAY));
         loop {
-            // A suspect's copy may crash this process at any moment, and an unacknowledged original would return.
-            let mut has_moved_suspect = false;
             tokio::select! {
                 biased;
                 () = self.shutdown.cancelled() => return self.unsubscribe(channel, deliveries, jobs, acks, SessionEnd::Shutdown).await,
@@ -176,9 +174,7 @@ impl ConsumerSession<'_> {
                     if acks.waiting() == 0 {
                         flush.as_mut().reset(Instant::now() + MAX_ACK_DELAY);
                     }
-                    let mut all_handled = iter::once(handled)
-                        .chain(iter::from_fn(|| jobs.try_join_next()))
-                        .inspect(|handled| has_moved_suspect |= handled.as_ref().is_ok_and(|handled| handled.is_suspect));
+                    let mut all_handled = iter::once(handled).chain(iter::from_fn(|| jobs.try_join_next()));
                     if let Err(why) = all_handled.try_for_each(|handled| record_handled(&mut acks, handled)) {
                         return self.unsubscribe(channel, deliveries, jobs, acks, SessionEnd::ConnectionUnusable(why)).await;
                     }
@@ -202,7 +198,7 @@ impl ConsumerSession<'_> {
                     probe.set(read_progress::probe_channel(channel, self.queue.prefetch));
                 }
             }
-            if (has_moved_suspect || acks.waiting() >= self.queue.max_pending_acks())
+            if acks.are_due(self.queue.max_pending_acks())
                 && let Err(why) = send_acks(channel, acks.take()).await
             {
                 return SessionEnd::ConnectionUnusable(why);
@@ -291,9 +287,13 @@ fn record_handled(
     acks: &mut PendingAcks,
     handled: Result<HandledDelivery, tokio::task::JoinError>,
 ) -> Result<(), String> {
-    let HandledDelivery { tag, result, .. } = handled.map_err(|e| e.to_string())?;
+    let HandledDelivery { tag, is_suspect, result } = handled.map_err(|e| e.to_string())?;
     result.map_err(|e| format!("a message could be neither postponed nor moved to the dead letters: {e}"))?;
     acks.record_handled(tag);
+    // A suspect's copy may crash this process at any moment, and an unacknowledged original would return.
+    if is_suspect {
+        acks.mark_urgent();
+    }
     Ok(())
 }
 

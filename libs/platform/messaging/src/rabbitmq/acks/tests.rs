@@ -34,3 +34,17 @@ fn waiting_counts_unacknowledged_deliveries() {
     acks.take();
     assert_eq!(acks.waiting(), 0);
 }
+
+#[test]
+fn acknowledgements_are_due_if_one_is_urgent_or_enough_wait() {
+    let mut acks = PendingAcks::default();
+    acks.record_handled(1);
+    acks.mark_urgent();
+    assert!(acks.are_due(2));
+
+    acks.take();
+    acks.record_handled(2);
+    assert!(!acks.are_due(2));
+    acks.record_handled(3);
+    assert!(acks.are_due(2));
+}

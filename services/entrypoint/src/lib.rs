@@ -47,7 +47,7 @@ mod visible;
 
 use std::{collections::BTreeMap, net::SocketAddr, ops::Deref, sync::Arc};
 
-use bootstrap::{ApplierClient, Context, Secret, app, listen, serve};
+use bootstrap::{ApplierClient, Context, Secret, http::App, listen, serve};
 use contest_records::CatalogLog;
 use task_history::TaskFinder;
 use task_model::TenantName;
@@ -64,6 +64,9 @@ pub use crate::{
 
 /// Published image of this version's runner.
 pub const DEFAULT_RUNNER_IMAGE: &str = concat!("ghcr.io/marea/runner:v", env!("CARGO_PKG_VERSION"));
+/// The routes of all services, because gateways send `/openapi.json` and `/docs` to this one. A test of `marea`
+/// generates the file, so that this crate depends on no other service.
+const PUBLIC_ROUTES: &str = include_str!("generated/public-routes.json");
 
 bootstrap::settings! {
     /// Settings of entrypoint, in addition to the shared ones.
@@ -229,7 +232,8 @@ pub async fn run(context: Context, config: Config, shutdown: CancellationToken) 
     let serving = async {
         let Some(address) = config.listen else { return anyhow::Ok(()) };
         let listener = listen(&context, address).await?;
-        serve(listener, app(&context, routes(&context, &config)), shutdown.clone()).await;
+        let app = App { guard: context.guard.clone(), documented_routes: Some(PUBLIC_ROUTES), ..App::default() };
+        serve(listener, app.build(&context, routes(&context, &config)), shutdown.clone()).await;
         Ok(())
     };
     // An error of the server also ends the background work.

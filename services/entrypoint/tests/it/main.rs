@@ -5,6 +5,7 @@ mod admin;
 mod audit_log;
 mod bad_input;
 mod computations;
+mod documentation;
 mod encodings;
 mod faults;
 mod harness;

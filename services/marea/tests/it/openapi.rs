@@ -36,10 +36,13 @@ fn schemathesis_finds_nothing() {
 }
 
 #[tokio::test]
-async fn the_public_document_is_openapi_3_1_and_names_nothing_internal() {
+async fn the_public_document_is_openapi_3_1_begins_with_post_yaml_and_names_nothing_internal() {
     let (_dir, up) = ephemeral();
     let answer = testkit::http().get(format!("{}/openapi.json", up.server)).send().await.expect("answered");
-    let document: serde_json::Value = answer.json().await.expect("JSON");
+    let text = answer.text().await.expect("text");
+    assert!(text.contains(r#""paths":{"/yaml":{"post":"#), "{text:.500}");
+
+    let document: serde_json::Value = serde_json::from_str(&text).expect("JSON");
     assert!(document["openapi"].as_str().is_some_and(|version| version.starts_with("3.1.")), "{document}");
     let paths = document["paths"].as_object().expect("paths");
     assert!(paths.contains_key("/yaml") && paths.contains_key("/status/{id}"), "{paths:?}");

@@ -35,6 +35,8 @@ pub struct App {
     /// True if other computers need the scope `admin` for `/metrics`, which names the rules and contests of all
     /// tenants. For a port that users reach without a gateway.
     pub has_private_metrics: bool,
+    /// JSON with the `paths` and `components` that `/openapi.json` has instead of those of the service's own routes.
+    pub documented_routes: Option<&'static str>,
 }
 
 /// Adds limits, probes and documentation to the routes of a service. Does not authenticate requests: handlers do,
@@ -66,8 +68,8 @@ impl App {
         let (router, mut api) = routes.split_for_parts();
         docs::add_metadata(&mut api);
         add_error_bodies(&mut api);
-        let Self { guard, bodies, has_private_metrics } = self;
-        let router = router.merge(docs::create_routes(&api));
+        let Self { guard, bodies, has_private_metrics, documented_routes } = self;
+        let router = router.merge(docs::create_routes(&api, documented_routes));
         let router = router.fallback(|| async { HttpError::not_found("no such path; /docs lists all") });
         let access = Some(context.access.clone());
         add_limits(

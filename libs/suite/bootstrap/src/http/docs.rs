@@ -1,9 +1,13 @@
 //! Common parts of the OpenAPI document, and an interactive page for it that loads nothing from other hosts.
 
-use axum::{Router, http::header, response::Html, routing::get};
+use std::collections::BTreeMap;
+
+use axum::{Router, body::Bytes, http::header, response::Html, routing::get};
+use serde::{Deserialize, Serialize, Serializer};
+use serde_json::value::RawValue;
 use swagger_ui_dist::{ApiDefinition, OpenApiSource, generate_routes};
 use utoipa::openapi::{
-    ComponentsBuilder, Info, OpenApi, SecurityRequirement,
+    ComponentsBuilder, Info, OpenApi, OpenApiVersion, SecurityRequirement,
     security::{HttpAuthScheme, HttpBuilder, SecurityScheme},
 };
 
@@ -11,6 +15,10 @@ use utoipa::openapi::{
 const DOCUMENT_PATH: &str = "/openapi.json";
 /// Folder of Swagger UI's script and style. Below `/docs`, which gateways route already.
 const ASSETS_PATH: &str = "/docs/assets";
+/// First segments of the paths that the document begins with, in the order in which a new user needs them. The other
+/// paths follow alphabetically. The page orders its groups by their first path.
+const FIRST_SEGMENTS: [&str; 9] =
+    ["yaml", "status", "votes", "scores", "contests", "swj", "result", "scaling", "versions"];
 
 /// The page starts Swagger UI on the document. Requests can be sent from it; the token stays in the browser.
 const PAGE: &str = r##"<!doctype html>
@@ -30,6 +38,24 @@ SwaggerUIBundle({
 });
 </script>
 "##;
+
+/// The document as it is served. [`OpenApi`] can only sort its paths alphabetically.
+#[derive(Serialize)]
+struct OrderedDocument<'a> {
+    openapi: &'a OpenApiVersion,
+    info: &'a Info,
+    #[serde(serialize_with = "serialize_paths")]
+    paths: BTreeMap<String, Box<RawValue>>,
+    components: Box<RawValue>,
+    security: &'a Option<Vec<SecurityRequirement>>,
+}
+
+/// The parts of a document that depend on the routes. Raw values keep the order of methods and fields.
+#[derive(Deserialize)]
+struct DocumentedRoutes {
+    paths: BTreeMap<String, Box<RawValue>>,
+    components: Box<RawValue>,
+}
 
 /// Adds title, version, description, and the authentication by bearer token.
 pub(super) fn add_metadata(api: &mut OpenApi) {
@@ -51,9 +77,9 @@ pub(super) fn add_metadata(api: &mut OpenApi) {
     api.security = Some(vec![SecurityRequirement::new("bearer", Vec::<String>::new()), none]);
 }
 
-/// Serves the document and its page.
-pub(super) fn create_routes(api: &OpenApi) -> Router {
-    let json = api.to_json().expect("an OpenAPI document has string keys only");
+/// Serves the document and its page. `documented_routes` replace the routes of `api`.
+pub(super) fn create_routes(api: &OpenApi, documented_routes: Option<&str>) -> Router {
+    let json = Bytes::from(render_document(api, documented_routes).expect("the routes are generated JSON"));
     let json = move || async move { ([(header::CONTENT_TYPE, "application/json")], json) };
     let assets = generate_routes(ApiDefinition {
         uri_prefix: ASSETS_PATH,
@@ -61,4 +87,24 @@ pub(super) fn create_routes(api: &OpenApi) -> Router {
         title: Some("Marea: API"),
     });
     Router::new().route(DOCUMENT_PATH, get(json)).route("/docs", get(|| async { Html(PAGE) })).merge(assets)
+}
+
+fn render_document(api: &OpenApi, documented_routes: Option<&str>) -> serde_json::Result<String> {
+    let DocumentedRoutes { paths, components } = match documented_routes {
+        Some(routes) => serde_json::from_str(routes)?,
+        None => serde_json::from_str(&api.to_json()?)?,
+    };
+
+    let OpenApi { openapi, info, security, .. } = api;
+    serde_json::to_string(&OrderedDocument { openapi, info, paths, components, security })
+}
+
+fn serialize_paths<S: Serializer>(paths: &BTreeMap<String, Box<RawValue>>, serializer: S) -> Result<S::Ok, S::Error> {
+    let mut paths: Vec<_> = paths.iter().collect();
+    paths.sort_by_key(|(path, _)| {
+        let segment = path.split('/').nth(1).unwrap_or_default();
+        FIRST_SEGMENTS.iter().position(|first| *first == segment).unwrap_or(FIRST_SEGMENTS.len())
+    });
+
+    serializer.collect_map(paths)
 }

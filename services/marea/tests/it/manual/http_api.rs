@@ -1,19 +1,50 @@
 //! Routes, parameters and error codes of the HTTP API.
 
-use std::{collections::BTreeSet, fmt::Write as _};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt::Write as _,
+};
 
 use bootstrap::http::ERROR_CODES;
-use serde_json::{Map, Value};
+use serde_json::{Map, Value, value::RawValue};
 use testkit::manual::{cell, check_names, check_page};
 
 use super::INTERFACES;
 use crate::program::Up;
 
 async fn read_document() -> Value {
+    serde_json::from_str(&read_document_text().await).expect("JSON")
+}
+
+async fn read_document_text() -> String {
     let dir = tempfile::tempdir().expect("a folder");
     let up = Up::start(&dir.path().join("unused"), &["--ephemeral"]);
     let answer = testkit::http().get(format!("{}/openapi.json", up.server)).send().await.expect("answered");
-    answer.json().await.expect("JSON")
+    answer.text().await.expect("text")
+}
+
+#[tokio::test]
+async fn entrypoint_documents_the_same_routes_as_marea_up() {
+    let text = read_document_text().await;
+    let document: BTreeMap<&str, &RawValue> = serde_json::from_str(&text).expect("an object");
+
+    // A line per path and per schema keeps the differences between commits small.
+    let paths = break_lines(document["paths"], 1);
+    let components = break_lines(document["components"], 2);
+    let routes = format!("{{\n\"paths\": {paths},\n\"components\": {components}\n}}\n");
+    check_page("services/entrypoint/src/generated/public-routes.json", &routes);
+}
+
+/// Formats nested objects with a line per key, down to this depth.
+fn break_lines(json: &RawValue, depth: usize) -> String {
+    if depth == 0 {
+        return json.get().to_owned();
+    }
+
+    let object: BTreeMap<&str, &RawValue> = serde_json::from_str(json.get()).expect("an object");
+    let lines: Vec<_> =
+        object.iter().map(|(key, value)| format!("\"{key}\": {}", break_lines(value, depth - 1))).collect();
+    format!("{{\n{}\n}}", lines.join(",\n"))
 }
 
 /// Method, path and operation, by path.

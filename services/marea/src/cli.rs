@@ -12,7 +12,7 @@ use cli_contests::options::{BallotOptions, CastOptions, ContestCommand};
 use cli_platform::options::{
     ApplyOptions, ApproveOptions, AuditLogOptions, CheckOptions, DeadLetterCommand, DiffOptions, FollowOptions,
     GetOptions, HistoryOptions, NotifyCommand, PromoteOptions, RerunOptions, RestartOptions, RevertOptions,
-    RotateOptions, ScalingCommand, TenantCommand, TokenCommand, VersionsOptions,
+    RotateOptions, ScalingCommand, SystemOptions, TenantCommand, TokenCommand, VersionsOptions,
 };
 use cli_runs::options::{
     CleanOptions, ComputationOptions, DeleteOptions, ExplainOptions, ListOptions, LoginOptions, LogsOptions,
@@ -173,6 +173,12 @@ pub enum Command {
     /// Show who has changed tenants, tokens and contests (administrators only).
     #[cfg(feature = "full")]
     AuditLog(AuditLogOptions),
+    /// Show the replicas, rates and queues of Marea's services, and where work piles up (administrators only).
+    ///
+    /// These are the figures of the page /system. With separate services, they come from Prometheus. Findings do not
+    /// change the exit code; it is 1 if nothing could be measured.
+    #[cfg(feature = "full")]
+    System(SystemOptions),
     /// Check the connection, the server and your access, and suggest fixes.
     ///
     /// With Compose and on Kubernetes, some parts cannot be checked from outside. The line `skipped` lists them.

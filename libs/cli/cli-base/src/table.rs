@@ -57,6 +57,12 @@ impl Table {
         (0..columns).map(|i| width(i).unwrap_or(0)).collect()
     }
 
+    /// Returns the number of lines that the table takes on a terminal with this many columns.
+    pub fn count_lines(&self, columns: usize) -> usize {
+        let widths = self.widths();
+        self.rows.iter().map(|row| count_lines(row, &widths, columns)).sum()
+    }
+
     /// Removes the last rows, so that the table takes at most this many lines of a terminal with this many columns.
     /// Keeps the heading. Returns the number of removed rows.
     pub fn shorten(&mut self, lines: usize, columns: usize) -> usize {

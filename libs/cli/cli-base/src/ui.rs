@@ -9,13 +9,15 @@ pub use document::amounts::format_count;
 use pieces::Phase;
 use serde::Serialize;
 use task_model::{Health, State};
-use terminal_size::{Width, terminal_size_of};
+use terminal_size::{Height, Width, terminal_size_of};
 use unicode_width::UnicodeWidthStr as _;
 
 use crate::options::{ColorWhen, OutputFormat};
 
 /// Path of the program in its container image, where users call it as `marea` from outside.
 const PATH_IN_IMAGE: &str = "/bin/program";
+/// Moves the cursor to the top, and clears the screen.
+const CLEAR_SCREEN: &str = "\x1b[H\x1b[J";
 
 /// Returns the program as it was called, so that printed commands can be copied.
 pub fn called_program() -> String {
@@ -88,6 +90,15 @@ impl From<Phase> for Tone {
     }
 }
 
+/// Size of a terminal.
+#[derive(Debug, Clone, Copy)]
+pub struct ScreenSize {
+    /// Width.
+    pub columns: usize,
+    /// Height.
+    pub lines: usize,
+}
+
 /// Output of a command.
 pub struct Ui {
     /// Program as it was called, with the option `--server` if printed commands need it.
@@ -149,6 +160,32 @@ impl Ui {
             OutputFormat::Table | OutputFormat::Wide | OutputFormat::Name => return Ok(false),
         }
         Ok(true)
+    }
+
+    /// Prints one of a series of values, as a line of JSON or a document of YAML. Returns `false` for other formats.
+    pub fn print_next_value<T: Serialize>(&mut self, value: &T) -> io::Result<bool> {
+        match self.format {
+            OutputFormat::Json => self.print_line(serde_json::to_string(value).map_err(io::Error::other)?)?,
+            OutputFormat::Yaml => {
+                self.print_line("---")?;
+                self.print_json_or_yaml(value)?;
+            }
+            OutputFormat::Table | OutputFormat::Wide | OutputFormat::Name => return Ok(false),
+        }
+        Ok(true)
+    }
+
+    /// Clears the terminal for the next table of `--watch`, and returns its current size. Does nothing for other formats,
+    /// or if the output goes elsewhere.
+    pub fn clear_screen(&mut self) -> io::Result<Option<ScreenSize>> {
+        if !io::stdout().is_terminal() || !matches!(self.format, OutputFormat::Table | OutputFormat::Wide) {
+            return Ok(None);
+        }
+        self.print_text(CLEAR_SCREEN)?;
+
+        let Some((Width(columns), Height(lines))) = terminal_size_of(io::stdout()) else { return Ok(None) };
+        self.columns = Some(columns.into());
+        Ok(Some(ScreenSize { columns: columns.into(), lines: lines.into() }))
     }
 
     /// Prints the result of a command: a value, the name of the changed item, or a sentence, depending on the format.

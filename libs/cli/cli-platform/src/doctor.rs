@@ -2,8 +2,6 @@
 
 mod services;
 
-use std::time::Duration;
-
 use cli_base::{
     CommandResult,
     failure::{Exit, Failure, describe_error, suggest_token},
@@ -14,9 +12,8 @@ use client::{Client, Contest, Error, TaskFilter, TaskPage};
 use serde_json::{Value, json};
 use system_report::parts::{BALLOTS, STORES, Store};
 
-/// Time limit for a request. Longer than a service waits for its servers, so that its response can name the one that is
-/// down.
-const REQUEST_TIMEOUT: Duration = Duration::from_secs(15);
+use crate::time_limit::limit_time;
+
 /// Advice for errors whose cause is not in the response.
 const SEE_LOGS: &str = "see the server's logs";
 /// Advice for a store that refuses writes.
@@ -106,21 +103,6 @@ async fn run_checks(client: &Client) -> Vec<Finding> {
         findings.extend(services::check_services(client, &report, &contests).await);
     }
     findings
-}
-
-fn limit_time<T>(
-    client: &Client,
-    request: impl Future<Output = Result<T, Error>>,
-) -> impl Future<Output = Result<T, Error>> {
-    // Boxed here, so that the futures of the callers stay small.
-    let request = Box::pin(request);
-    async move {
-        let response = tokio::time::timeout(REQUEST_TIMEOUT, request).await;
-        response.unwrap_or_else(|_elapsed| {
-            let reason = format!("no response within {} s", REQUEST_TIMEOUT.as_secs());
-            Err(Error::Unreachable { server: client.server(), reason })
-        })
-    }
 }
 
 /// Returns true if one of Marea's services sent the response, and not a proxy in front of them.

@@ -7,7 +7,8 @@ mod team;
 mod versions;
 
 pub use admin::{
-    AuditLogOptions, DeadLetterCommand, ScopeName, TenantCommand, TenantOptions, TokenCommand, WITHDRAW_ALL,
+    AuditLogOptions, DeadLetterCommand, ScopeName, SystemOptions, TenantCommand, TenantOptions, TokenCommand,
+    WITHDRAW_ALL,
 };
 pub use manifests::{
     ApplyOptions, ApproveOptions, ChartOptions, CheckOptions, DiffOptions, GetOptions, PolicyName, PromoteOptions,

@@ -5,12 +5,9 @@ mod check;
 #[cfg(test)]
 mod tests;
 
-use std::{
-    io::{self, IsTerminal as _},
-    time::Duration,
-};
+use std::time::Duration;
 
-use cli_base::{CommandResult, connect::RETRY_TIME, failure::Failure, options::OutputFormat, ui::Ui};
+use cli_base::{CommandResult, connect::RETRY_TIME, failure::Failure, ui::Ui};
 use client::{BoardSelection, Client};
 use jiff::Timestamp;
 use version_board::{ReportBody, ReportEffect, VersionBoard};
@@ -21,8 +18,6 @@ use crate::options::{RecordOptions, VersionsCommand, VersionsOptions};
 const POLL_TIME: Duration = Duration::from_secs(30);
 /// Minimum time between two requests.
 const MIN_PAUSE: Duration = Duration::from_millis(300);
-/// Moves the cursor to the top, and clears the screen.
-const CLEAR_SCREEN: &str = "\x1b[H\x1b[J";
 
 /// Runs the command `versions`.
 pub async fn run(client: &Client, options: VersionsOptions, ui: &mut Ui) -> CommandResult {
@@ -59,15 +54,12 @@ fn refuse_unknown_environments(wanted: &[String], board: &VersionBoard) -> Comma
 /// Prints the board whenever it changes.
 async fn watch(client: &Client, selection: &BoardSelection, ui: &mut Ui) -> CommandResult {
     let client = client.clone().retry_for(RETRY_TIME);
-    let screen = io::stdout().is_terminal() && matches!(ui.format, OutputFormat::Table | OutputFormat::Wide);
     let mut tag = String::new();
     loop {
         let asked = client.wait_for_versions(selection, &tag, POLL_TIME);
         let (answer, ()) = tokio::join!(asked, tokio::time::sleep(MIN_PAUSE));
         let Some(changed) = answer? else { continue };
-        if screen {
-            ui.print_text(CLEAR_SCREEN)?;
-        }
+        ui.clear_screen()?;
         board::print_board(&changed.board, ui)?;
         tag = changed.tag;
     }

@@ -117,8 +117,7 @@ async fn watch_task(client: &Client, mut status: TaskStatus, ui: &mut Ui) -> Com
         }
         match ui.format {
             OutputFormat::Json | OutputFormat::Yaml if printed == Some(status.version) => {}
-            OutputFormat::Json => ui.print_line(serde_json::to_string(&status).map_err(std::io::Error::other)?)?,
-            OutputFormat::Yaml => ui.print_text("---\n").and_then(|()| ui.print_json_or_yaml(&status)).map(drop)?,
+            OutputFormat::Json | OutputFormat::Yaml => ui.print_next_value(&status).map(drop)?,
             _ => wait::print_progress(&mut progress, &status, wait::has_changed_objects(&client, &status).await, ui)?,
         }
         printed = Some(status.version);

@@ -10,6 +10,7 @@ mod findings;
 pub mod parts;
 mod reading;
 mod report;
+pub mod wording;
 
 pub use reading::{HISTORY_LENGTH, HISTORY_STEP, Measure, Reading};
 pub use report::{Installation, build_report, describe_ballots};

@@ -10,7 +10,10 @@ mod summary;
 use maud::{Markup, html};
 pub use runbook::render_runbook;
 pub use summary::{render_rate_chart, render_summary};
-use system_report::api::{Flow, FlowOrigin};
+use system_report::{
+    api::Flow,
+    wording::{NO_FINDINGS, describe_origin, describe_problem},
+};
 
 use super::{
     Period,
@@ -48,11 +51,7 @@ pub fn render_live(flow: &Flow, period: Period) -> Markup {
         (charts::render_services(flow, period))
         (pipelines::render_queue_table(flow))
         p.hint #origin {
-            @match flow.source {
-                FlowOrigin::Process => "All services run in this process, which measures itself. Rates are averages over 5 to 10 seconds",
-                FlowOrigin::Prometheus => "The figures come from Prometheus. Rates are averages over a minute",
-            }
-            ", and p99 covers the last minute. "
+            (describe_origin(flow.source)) " "
             @if let Some(at) = flow.measured { "Measured at " time datetime=(at) { (format_exact(at)) } ". " }
             code { "GET /system/flow" } " returns the same figures."
         }
@@ -66,7 +65,7 @@ pub fn announce_flow(flow: &Flow) -> String {
     parts.dedup();
     match &flow.problem {
         Some(problem) => format_sentence(problem),
-        None if parts.is_empty() => "No work piles up".to_owned(),
+        None if parts.is_empty() => NO_FINDINGS.to_owned(),
         None => format!("Attention needed: {}", parts.join(", ")),
     }
 }
@@ -76,9 +75,9 @@ fn render_findings(flow: &Flow) -> Markup {
     html! {
         div #findings {
             @if let Some(problem) = &flow.problem {
-                p.reason.busy { "The figures are unknown: " (render_message(problem)) "." }
+                p.reason.busy { (render_message(&describe_problem(problem))) }
             } @else if flow.findings.is_empty() {
-                p.reason.good { strong { "No work piles up." } }
+                p.reason.good { strong { (NO_FINDINGS) "." } }
             }
             @for finding in &flow.findings {
                 p class={ "reason " (if finding.critical { "bad" } else { "busy" }) } {

@@ -1,7 +1,7 @@
 //! Examples in the help of each command.
 
 /// Commands that have examples.
-pub const COMMANDS: [&str; 39] = [
+pub const COMMANDS: [&str; 40] = [
     "up",
     "apply",
     "run",
@@ -39,6 +39,7 @@ pub const COMMANDS: [&str; 39] = [
     "dead-letter",
     "tenant",
     "token",
+    "system",
     "doctor",
     "completion",
 ];
@@ -83,6 +84,7 @@ pub fn examples_for(name: &str) -> &'static str {
         "dead-letter" => DEAD_LETTER,
         "tenant" => TENANT,
         "token" => TOKEN,
+        "system" => SYSTEM,
         "doctor" => DOCTOR,
         "completion" => COMPLETION,
         _ => PROGRAM,
@@ -354,6 +356,12 @@ const TOKEN: &str = "\
 Examples:
   marea token create --tenant shop --scope read --scope write --expires 30d --note ci
   marea token revoke ID";
+
+const SYSTEM: &str = "\
+Examples:
+  marea system
+  marea system --watch                     see the services scale
+  marea system -o json";
 
 const DOCTOR: &str = "\
 Examples:

@@ -3,7 +3,7 @@
 use clap::{Arg, Command};
 
 /// Commands that only the full program has.
-const MISSING_COMMANDS: [&str; 25] = [
+const MISSING_COMMANDS: [&str; 26] = [
     "up",
     "apply",
     "rotate",
@@ -28,6 +28,7 @@ const MISSING_COMMANDS: [&str; 25] = [
     "tenant",
     "token",
     "audit-log",
+    "system",
     "doctor",
 ];
 /// How to get the full program.

@@ -1,9 +1,12 @@
 //! The figures of `marea up` about itself.
 
+mod command_line;
+
 use std::time::Duration;
 
 use serde_json::{Value, json};
 use testkit::{http, until};
+use testkit_base::user::assert_reports;
 
 use crate::{
     deadlines::send_in_time,
@@ -39,6 +42,13 @@ async fn only_administrators_see_the_flow_and_readers_of_contests_the_backlog() 
     }
     for (token, is_shown) in [(ADMIN, true), (reader.trim(), false)] {
         assert_eq!(read("/", token).await.text().await.expect("a page").contains("yaml-manager"), is_shown);
+    }
+
+    let out = ok(run(&["system"]));
+    assert!(out.contains("\nyaml-manager     1  ") && out.contains("Embedded log"), "{out}");
+    for token in [reader.trim(), ""] {
+        let refused = command(&up.server).env("MAREA_TOKEN", token).args(["system", "--watch"]).output();
+        assert_reports(&refused.expect("started").into(), 1, &["MAREA_TOKEN", "`admin`"]);
     }
 }
 

@@ -1,9 +1,6 @@
 //! `contest standings`: prints the ranking once, or whenever it changes.
 
-use std::{
-    io::{self, IsTerminal as _},
-    time::Duration,
-};
+use std::time::Duration;
 
 use cli_base::{
     CommandResult,
@@ -11,7 +8,7 @@ use cli_base::{
     options::OutputFormat,
     report,
     table::{Table, cell},
-    ui::{Tone, Ui, escape_controls},
+    ui::{ScreenSize, Tone, Ui, escape_controls},
 };
 use client::Client;
 use contests::{
@@ -20,7 +17,6 @@ use contests::{
     standings::{MAX_REQUESTED_ROWS, Ranking, RankingKind, RowValue, Standings},
 };
 use document::amounts::{choose_form, format_count};
-use terminal_size::{Height, Width, terminal_size_of};
 use unicode_width::UnicodeWidthStr as _;
 
 use super::{
@@ -36,8 +32,6 @@ mod tests;
 const MAX_BAR_LENGTH: f64 = 30.0;
 /// Pause before reconnecting to a stream that ended.
 const RECONNECT_PAUSE: Duration = Duration::from_secs(1);
-/// Moves the cursor to the top, and clears the screen.
-const CLEAR_SCREEN: &str = "\x1b[H\x1b[J";
 
 pub async fn run(client: &Client, options: &StandingsOptions, ui: &mut Ui) -> CommandResult {
     check_escape_option(options.escape_formulas, options.output.is_csv())?;
@@ -97,16 +91,11 @@ async fn watch_standings(
         Ok(lines) => lines,
         Err(error) => return Err(explain_failure(&client, error, options).await),
     };
-    let is_screen = io::stdout().is_terminal() && matches!(ui.format, OutputFormat::Table | OutputFormat::Wide);
     while let Ok(Some(line)) = lines.next().await {
         let Some(data) = line.strip_prefix("data:") else { continue };
         // Skips events that are not standings.
         let Ok(standings) = serde_json::from_str::<Standings>(data.trim_start()) else { continue };
-        if is_screen {
-            ui.print_text(CLEAR_SCREEN)?;
-        }
-        // Read each time, because the user may resize the terminal.
-        let size = if is_screen { terminal_size_of(io::stdout()) } else { None };
+        let size = ui.clear_screen()?;
         print_standings(standings, options, size, ui)?;
     }
     Ok(())
@@ -116,7 +105,7 @@ async fn watch_standings(
 fn print_standings(
     mut standings: Standings,
     options: &StandingsOptions,
-    size: Option<(Width, Height)>,
+    size: Option<ScreenSize>,
     ui: &mut Ui,
 ) -> CommandResult {
     standings.tallies.values_mut().for_each(|ranking| ranking.rows.truncate(options.top()));
@@ -141,11 +130,10 @@ fn print_standings(
     ui.print_line(&heading)?;
     let mut table = ranking_table(ranking, tally);
     let mut removed = 0;
-    if let Some((Width(columns), Height(lines))) = size {
-        let columns = usize::from(columns);
+    if let Some(ScreenSize { columns, lines }) = size {
         // Besides the table, there are the heading, up to two notes, and the line of the cursor.
         let others = heading_width.div_ceil(columns) + usize::from(ranking.others.is_some()) + 2;
-        removed = table.shorten(usize::from(lines).saturating_sub(others), columns);
+        removed = table.shorten(lines.saturating_sub(others), columns);
     }
     table.print(ui)?;
     print_notes(ranking, removed, ui)

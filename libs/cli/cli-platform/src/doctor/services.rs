@@ -7,7 +7,8 @@ use cli_base::{failure::describe_error, ui::escape_controls};
 use client::{BoardSelection, Client, Contest, Error};
 use serde_json::Value;
 
-use super::{Finding, Outcome, SEE_LOGS, describe_outages, is_refusal, limit_time};
+use super::{Finding, Outcome, SEE_LOGS, describe_outages, is_refusal};
+use crate::time_limit::limit_time;
 
 /// Parts that are always skipped.
 const HIDDEN_PARTS: [&str; 5] = ["message broker", "yaml-manager", "cluster-applier", "web page", "contest files"];

@@ -46,6 +46,14 @@ pub enum DeadLetterCommand {
     },
 }
 
+/// Options of `system`.
+#[derive(Debug, Args)]
+pub struct SystemOptions {
+    /// Print the figures again every 2 seconds, also after an outage. With -o json, each report is one line.
+    #[arg(long)]
+    pub watch: bool,
+}
+
 /// Options of `audit-log`.
 #[derive(Debug, Args)]
 pub struct AuditLogOptions {

@@ -1,8 +1,8 @@
 //! A chart of the last minutes.
 
 use maud::{Markup, html};
+use system_report::wording::format_value;
 
-use super::figures::format_value;
 use crate::page::chart::{Line, LineChart, LineStyle, Period};
 
 /// Meaning of a line, which decides its look.

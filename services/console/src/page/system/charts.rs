@@ -6,11 +6,12 @@ use maud::{Markup, html};
 use system_report::{
     api::{Flow, FlowHistory, FlowOrigin, RuleFlow, ScalingHistory, ServiceFlow, ServiceScaling},
     parts::OTHER_SERVICES,
+    wording::{UNKNOWN, format_value},
 };
 
 use super::{
     chart::{LineKind, Times},
-    figures::{format_value, render_count, render_rate, render_service_figures},
+    figures::{render_count, render_rate, render_service_figures},
 };
 use crate::page::{Period, rule_path};
 
@@ -129,7 +130,7 @@ fn render_service(
 fn render_scaling(unit: &str, target: Option<f64>, times: Times<'_>, values: &ScalingHistory) -> Markup {
     let targets: Vec<_> = values.replicas.iter().map(|replicas| Some((*replicas)? * target?)).collect();
     let describe_last =
-        |values: &[Option<f64>]| values.last().copied().flatten().map_or("unknown".to_owned(), format_value);
+        |values: &[Option<f64>]| values.last().copied().flatten().map_or(UNKNOWN.to_owned(), format_value);
     html! {
         div.beside {
             div {

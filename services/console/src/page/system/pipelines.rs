@@ -4,6 +4,7 @@ use maud::{Markup, html};
 use system_report::{
     api::{Flow, FlowOrigin, ServiceFlow, StoreFlow},
     parts::{DEAD_LETTERS, KUBERNETES, MONGODB, OBJECT_STORAGE, REDIS},
+    wording::describe_store,
 };
 
 use super::{
@@ -86,15 +87,6 @@ fn render_queue(flow: &Flow, consumer: &ServiceFlow) -> Markup {
 
 fn find_store_tone(store: &StoreFlow) -> &'static str {
     if store.is_failing() { "bad" } else { store.answers.map_or("soft", |_| "good") }
-}
-
-fn describe_store(store: &StoreFlow) -> &'static str {
-    match (store.answers, store.refuses_writes) {
-        (Some(false), _) => "does not answer",
-        (_, Some(true)) => "refuses writes",
-        (Some(true), _) => "answers",
-        (None, _) => "state unknown",
-    }
 }
 
 /// Renders the stores, and the dead letters.

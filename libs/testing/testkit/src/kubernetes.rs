@@ -90,7 +90,7 @@ impl Kubernetes {
         let admin = cluster.kubeconfig();
         plane.await_api_server(&cluster.client().await).await;
         cluster.plane = Some(plane.with_controllers(&admin, options));
-        initial_objects::create_nodes(&cluster.client().await, options.nodes).await;
+        initial_objects::create_nodes(&cluster.client().await, options.nodes, cluster.kubelet_port()).await;
         // Written last: a folder with this file holds a complete cluster.
         std::fs::write(cluster.folder.join("server"), &cluster.server).expect("a folder of our own is writable");
         Some(cluster)
@@ -156,6 +156,15 @@ impl Kubernetes {
     /// If the cluster comes from the environment, because other tests use it.
     pub fn api_server(&self) -> &Process {
         &self.own_plane().api_server
+    }
+
+    /// Returns the port on 127.0.0.1 at which the API server expects the kubelets of the simulated nodes. Nothing
+    /// listens there, unless the caller does.
+    ///
+    /// # Panics
+    /// If the cluster comes from the environment.
+    pub fn kubelet_port(&self) -> u16 {
+        self.own_plane().kubelet_port
     }
 
     /// Waits for the API server after a restart.

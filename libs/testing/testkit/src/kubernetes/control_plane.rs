@@ -42,6 +42,7 @@ impl Programs {
 pub(super) struct ControlPlane {
     controllers: Vec<Process>,
     pub api_server: Process,
+    pub kubelet_port: u16,
     _etcd: Process,
     programs: Option<[PathBuf; 3]>,
     folder: PathBuf,
@@ -67,6 +68,7 @@ impl ControlPlane {
         let plane = Self {
             controllers: Vec::new(),
             api_server,
+            kubelet_port: free_port(),
             _etcd: etcd,
             programs: programs.controllers,
             folder: folder.to_owned(),
@@ -127,7 +129,8 @@ impl ControlPlane {
         let mut command = Command::new(program);
         // kwok reads and writes files in its home folder, which must not be the user's.
         command.env("HOME", &self.folder).args(["--manage-all-nodes", "--node-lease-duration-seconds=120"]);
-        command.args(["--cidr=10.128.0.0/16", "--node-ip=10.127.0.1"]);
+        // The API server connects to this address for the logs of pods.
+        command.args(["--cidr=10.128.0.0/16", "--node-ip=127.0.0.1"]);
         command.arg("--config").arg(self.write_stages(ends_pods));
         ("kwok", command)
     }

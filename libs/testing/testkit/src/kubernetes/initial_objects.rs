@@ -17,12 +17,12 @@ use crate::until;
 const ACCOUNT_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Creates the nodes and the StorageClass, and waits until the namespace `default` is ready for pods.
-pub(super) async fn create_nodes(client: &Client, nodes: usize) {
+pub(super) async fn create_nodes(client: &Client, nodes: usize, kubelet_port: u16) {
     if nodes == 0 {
         return;
     }
     for number in 0..nodes {
-        create_object(&Api::<Node>::all(client.clone()), node_manifest(number)).await;
+        create_object(&Api::<Node>::all(client.clone()), node_manifest(number, kubelet_port)).await;
     }
     let default = json!({"storageclass.kubernetes.io/is-default-class": "true"});
     let metadata = json!({"name": "standard", "annotations": default});
@@ -40,10 +40,11 @@ pub(super) async fn create_namespace(client: &Client, name: &str) {
     }
 }
 
-fn node_manifest(number: usize) -> Value {
+fn node_manifest(number: usize, kubelet_port: u16) -> Value {
     let name = format!("node-{number}");
     let labels = json!({"kubernetes.io/hostname": name, "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64"});
-    json!({"metadata": {"name": name, "labels": labels}})
+    let status = json!({"daemonEndpoints": {"kubeletEndpoint": {"Port": kubelet_port}}});
+    json!({"metadata": {"name": name, "labels": labels}, "status": status})
 }
 
 async fn create_object<K>(api: &Api<K>, object: Value)

@@ -5,7 +5,7 @@ CARGO ?= cargo
 .DEFAULT_GOAL := help
 export PACKAGE
 
-.PHONY: help up build test test-servers test-long test-repeat histories test-all test-quick test-vm e2e servers delivery lint fmt clippy doc unused light macos alone bench bench-limits load picture clean
+.PHONY: help up stack build test test-servers test-long test-repeat histories test-all test-quick test-vm e2e servers delivery lint fmt clippy doc unused light macos alone bench bench-limits load picture clean
 
 help: ## List the commands
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -14,6 +14,9 @@ up: ## Build and run Marea in one process, with a demo (options: ARGS="--reset")
 	@# Selects features for the whole workspace, so that the tests reuse the build.
 	$(CARGO) build --workspace --bin marea
 	@"$${CARGO_TARGET_DIR:-target}/debug/marea" up --demo $(ARGS)
+
+stack: ## Run the separate services with real servers and autoscalers, on Linux (ARGS="--listen 127.0.0.1:8090")
+	@CARGO="$(CARGO)" exec dev/stack/run $(ARGS)
 
 build: ## Build all programs and tests
 	$(CARGO) build --workspace --all-targets
@@ -105,7 +108,7 @@ load: ## Run a load test with Locust against `make up` or MAREA_SERVER (ARGS="--
 
 picture: ## Take the README's pictures of the standings and of /system under load; needs Chromium
 	$(CARGO) build --workspace --bin marea
-	@loadtest/picture
+	@loadtest/picture $(ARGS)
 
 clean: ## Delete the build and the data of `make up`
 	$(CARGO) clean

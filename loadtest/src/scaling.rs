@@ -1,7 +1,4 @@
-//! Tests autoscaling with the manifests of `k8s/overlays/single`, on a real control plane with RabbitMQ, Prometheus and
-//! prometheus-adapter. Every pod is a real process.
-//!
-//! Only the kubelet is simulated: kwok reports pods as running, and [`pods`] starts and stops their processes.
+//! Tests autoscaling on a [`stack::Stack`], with the targets and windows of the manifests.
 
 pub mod boards;
 mod cluster;
@@ -9,10 +6,7 @@ pub mod comparison;
 pub mod drill;
 mod drive;
 mod observe;
-mod overlay;
 mod plot;
-mod pods;
-mod prometheus;
 mod rules;
 mod scaler;
 mod step;
@@ -76,7 +70,7 @@ pub async fn measure(only: &[String]) -> Result<()> {
                 since: cluster.observer.now(),
             });
             let without_metrics: Vec<&str> = gaps.iter().map(|gap| gap.service).collect();
-            cluster.prometheus.drop_metrics_of(&without_metrics).await?;
+            cluster.stack.prometheus.drop_metrics_of(&without_metrics).await?;
         }
     }
     let vanished = measure_gaps(&cluster, &gaps).await?;
@@ -126,7 +120,7 @@ async fn measure_gaps(cluster: &Cluster, gaps: &[MetricGap]) -> Result<Vec<GapRe
             condition: cluster.observer.condition(gap.service).await?,
         });
     }
-    cluster.prometheus.drop_metrics_of(&[]).await?;
+    cluster.stack.prometheus.drop_metrics_of(&[]).await?;
     Ok(results)
 }
 

@@ -55,7 +55,7 @@ pub async fn measure(think: &str) -> Result<()> {
     let _exporters = Exporters::start(&cluster).await?;
     let files = vec![SourceFile { name: "rented.yaml".into(), content: PAID_TASK.into() }];
     cluster.client.submit_task(&Upload { files, ..Upload::default() }).await.context("the task of the tenant")?;
-    rules::replace_rules(&cluster.pods, &scaling_rules(&cluster.prometheus.url))?;
+    rules::replace_rules(&cluster.stack.pods, &scaling_rules(&cluster.stack.prometheus.url))?;
     let work = async {
         wait_for_data(&cluster, &queries).await?;
         faults::cause_faults(&cluster).await
@@ -93,7 +93,7 @@ async fn wait_for_data(cluster: &Cluster, queries: &[Query]) -> Result<()> {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let mut still = vec![];
         for query in open {
-            if !query.has_data(&cluster.prometheus).await? {
+            if !query.has_data(&cluster.stack.prometheus).await? {
                 still.push(query);
             }
         }
@@ -115,7 +115,7 @@ async fn send_other_ballots(cluster: &Cluster) -> Result<()> {
     let score = r#"{"student":"Ana","age":20,"faculty":"engineering","discipline":"boxing"}"#;
     loop {
         for (path, ballot) in [("scores", score), ("votes", r#"{"name":"Malacates","rank":9}"#)] {
-            let url = format!("{}/{path}", cluster.front.url);
+            let url = format!("{}/{path}", cluster.stack.front.url);
             let request = http().post(url).header("content-type", "application/json").bearer_auth(&cluster.token);
             // The result does not matter, because some requests coincide with a fault.
             drop(request.body(ballot).send().await);

@@ -7,7 +7,7 @@ use anyhow::{Result, ensure};
 
 use super::{
     cluster::Cluster,
-    pods::SERVICES,
+    observe::SERVICES,
     scaler::Scaler,
     study::{RequestStats, run_locust},
 };
@@ -66,7 +66,7 @@ async fn switch_version(cluster: &Cluster, other: &Path) -> Result<Vec<&'static 
     let folder = std::fs::canonicalize(other)?;
     let switched: Vec<_> = SERVICES.into_iter().filter(|service| folder.join(service).exists()).collect();
     ensure!(switched.contains(&"entrypoint"), "{} has no programs of Marea", folder.display());
-    cluster.pods.provide(OTHER_TAG, &folder);
+    cluster.stack.pods.provide(OTHER_TAG, &folder);
     for service in &switched {
         set_tag(cluster, service, OTHER_TAG).await?;
     }
@@ -86,7 +86,7 @@ async fn replace_services(cluster: &Cluster, switched: &[&str]) -> Result<usize>
         cluster.kubectl(&["scale", &format!("deployment/{service}"), "--replicas", PODS]).await?;
     }
     wait_for_rollouts(cluster).await?;
-    let old: BTreeSet<String> = SERVICES.into_iter().flat_map(|service| cluster.pods.urls(service)).collect();
+    let old: BTreeSet<String> = SERVICES.into_iter().flat_map(|service| cluster.stack.pods.urls(service)).collect();
     for service in SERVICES {
         if switched.contains(&service) {
             set_tag(cluster, service, OWN_TAG).await?;
@@ -98,7 +98,7 @@ async fn replace_services(cluster: &Cluster, switched: &[&str]) -> Result<usize>
     let drain = ["drain", "node-0", "--ignore-daemonsets", "--delete-emptydir-data", "--force", ROLLOUT_TIMEOUT];
     cluster.kubectl(&drain).await?;
     wait_for_rollouts(cluster).await?;
-    let new: Vec<String> = SERVICES.into_iter().flat_map(|service| cluster.pods.urls(service)).collect();
+    let new: Vec<String> = SERVICES.into_iter().flat_map(|service| cluster.stack.pods.urls(service)).collect();
     ensure!(new.iter().all(|url| !old.contains(url)), "some of {old:?} still serve: {new:?}");
     Ok(new.len())
 }

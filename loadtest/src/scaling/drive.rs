@@ -134,12 +134,14 @@ impl ServiceProgress {
         if self.began.is_none() && (!self.is_backlog || cluster.depth(self.service).await? > self.target) {
             self.began = Some(now);
         }
-        if self.exceeded.is_none() && cluster.prometheus.value(&self.query).await?.is_some_and(|v| v > self.target) {
+        if self.exceeded.is_none()
+            && cluster.stack.prometheus.value(&self.query).await?.is_some_and(|v| v > self.target)
+        {
             self.exceeded = Some(now);
         }
         if desired > self.before {
             self.decided = self.decided.or(Some(now));
-            let whole = cluster.pods.ready(self.service) >= usize::try_from(desired)?;
+            let whole = cluster.stack.pods.ready(self.service) >= usize::try_from(desired)?;
             self.served = if whole { self.served.or(Some(now)) } else { None };
         }
         Ok(())

@@ -11,10 +11,12 @@ use k8s_openapi::api::{apps::v1::Deployment, autoscaling::v2::HorizontalPodAutos
 use kube::{Api, Client, ResourceExt as _, api::ListParams};
 use parking_lot::Mutex;
 use serde::Serialize;
+use stack::Pods;
 use tokio::task::JoinHandle;
 
-use super::pods::{Pods, SERVICES};
-
+/// Services whose replicas are recorded: all except `versions`, which no load affects.
+pub const SERVICES: [&str; 8] =
+    ["entrypoint", "ingest", "console", "yaml-manager", "cluster-applier", "status-worker", "tally", "autoscaler"];
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Pods of all services at one time.

@@ -3,7 +3,10 @@
 use anyhow::Result;
 use plotters::prelude::*;
 
-use super::{folder, observe::Sample, pods::SERVICES};
+use super::{
+    folder,
+    observe::{SERVICES, Sample},
+};
 
 /// Width of the plots, in pixels.
 const WIDTH: u32 = 900;

@@ -2,9 +2,10 @@
 
 use anyhow::{Context, Result};
 use serde_json::{Value, json};
+use stack::Pods;
 use testkit::workspace;
 
-use super::{observe::parse_amount, pods::Pods};
+use super::observe::parse_amount;
 
 /// Path of the rule file in the autoscaler's pods.
 const RULE_FILE: &str = "etc/marea/scaling/rules.yaml";

@@ -94,19 +94,19 @@ impl MetricServer {
 /// Repeats a step, and measures both autoscalers at the same time.
 pub async fn measure(cluster: &Cluster) -> Result<StepTimes> {
     let server = MetricServer::start().await?;
-    let client = cluster.kubernetes.client().await;
+    let client = cluster.stack.kubernetes.client().await;
     let job = format!(
         "  - job_name: step\n    honor_labels: true\n    static_configs: [{{targets: [\"{}\"]}}]\n",
         server.address
     );
-    cluster.prometheus.add_jobs(&job).await?;
+    cluster.stack.prometheus.add_jobs(&job).await?;
     let deployments: Api<Deployment> = Api::namespaced(client.clone(), "marea");
     for name in DEPLOYMENTS {
         deployments.create(&PostParams::default(), &serde_json::from_value(deployment(name))?).await?;
     }
     let autoscalers: Api<HorizontalPodAutoscaler> = Api::namespaced(client, "marea");
     autoscalers.create(&PostParams::default(), &serde_json::from_value(autoscaler())?).await?;
-    replace_rules(&cluster.pods, &create_rules(&server.address, &cluster.prometheus.url))?;
+    replace_rules(&cluster.stack.pods, &create_rules(&server.address, &cluster.stack.prometheus.url))?;
     let mut times = StepTimes::default();
     // The first step only shows that both work.
     for step in 0..=STEPS {
@@ -128,7 +128,7 @@ pub async fn measure(cluster: &Cluster) -> Result<StepTimes> {
             times.autoscaler.push(seconds[2]);
         }
     }
-    replace_rules(&cluster.pods, &json!({"rules": []}))?;
+    replace_rules(&cluster.stack.pods, &json!({"rules": []}))?;
     cluster.kubectl(&[&["delete", "deployment,hpa", "--ignore-not-found"][..], &DEPLOYMENTS].concat()).await?;
     Ok(times)
 }

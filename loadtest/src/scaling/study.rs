@@ -8,9 +8,9 @@ use tokio::process::Command;
 
 use super::{
     cluster::Cluster,
+    observe::SERVICES,
     observe::Sample,
     plot::{self, Line},
-    pods::SERVICES,
     scaler::Scaler,
     write,
 };
@@ -138,7 +138,16 @@ fn percentile(times: &BTreeMap<u64, u64>, percent: u64) -> u64 {
 pub async fn run_locust(cluster: &Cluster, users: u32, seconds: u32, think: &str) -> Result<Vec<RequestStats>> {
     let run = testkit::workspace().join("loadtest/locust/run");
     let mut command = Command::new(run);
-    command.args(["--tasks", "--json", "--host", &cluster.front.url, "--think", think, "--exit-code-on-error", "0"]);
+    command.args([
+        "--tasks",
+        "--json",
+        "--host",
+        &cluster.stack.front.url,
+        "--think",
+        think,
+        "--exit-code-on-error",
+        "0",
+    ]);
     command.args(["--users", &users.to_string(), "--spawn-rate", &users.to_string()]);
     command.args(["--run-time", &format!("{seconds}s"), "--stop-timeout", "10", "--no-comparison"]);
     command.env("MAREA_TOKEN", &cluster.token).stdout(Stdio::piped()).kill_on_drop(true);

@@ -2,9 +2,10 @@
 # Installs the servers and tools that tests start: brokers and stores by apt (as root, never by sudo), the versions of
 # the manifests next to these, MongoDB and Kubernetes from conda-forge, kwok and an S3 server built from Go modules, and Python
 # tools by pip. With TESTKIT_KUBERNETES=1.35.4, that version is built from its Go module, which takes a quarter of an
-# hour. Everything is cached by version, so that a second run is quick. Options: `--scaling` also installs the adapter
-# and exporters of Prometheus for the scaling scenarios, and `--adapter` only the adapter; `--vet` only lints our Go code;
-# `--kubernetes-folder` only prints the folder of its programs.
+# hour. Everything is cached by version, so that a second run is quick. Options: `--scaling` adds the servers of the
+# scaling scenarios, and `--adapter` the adapter of Prometheus; `--stack` installs only the servers of `make stack`, which
+# needs no root, and prints a folder for PATH; `--vet` only lints our Go code; `--kubernetes-folder` only prints the
+# folder of its programs.
 # Exits with 3 if something is missing that the script may not install, and lists it.
 set -euo pipefail
 [[ ${1:-} != -h && ${1:-} != --help ]] || { sed -n '2,/^set /s/^# \{0,1\}//p' "${BASH_SOURCE[0]}"; exit 0; }
@@ -20,6 +21,8 @@ schemathesis=4.32.5
 mongodb=8.0.23
 rabbitmq=4.1.3
 nodejs=22
+go=1.26
+stack_packages=(nginx=1.29.7 coredns=1.8.4 prometheus=2.34.0 valkey-server=9.0.3 openssl=3)
 uv=0.13.15
 xxhash=3.5.0
 # May be up to three minor versions older than the API server.
@@ -27,8 +30,9 @@ kubelet=$packaged_kubernetes
 # Debian release that has Valkey 8.1.
 newer=trixie
 missing=()
+progress=''
 
-say() { printf '[install] %s\n' "$*" >&2; }
+say() { printf '[install%s] %s\n' "$progress" "$*" >&2; }
 has() { PATH="$PATH:/usr/sbin:/usr/local/sbin:/opt/homebrew/sbin" command -v "$1" >/dev/null 2>&1; }
 
 # --- Debian packages: program=package ---------------------------------------------------------
@@ -207,10 +211,20 @@ go_static() {
   CGO_ENABLED=0 GOGC=400 GOFLAGS="${GOFLAGS:-} $flags" go "$@" >&2
 }
 
+# Puts a Go from conda-forge on PATH, unless the machine's own is new enough.
 needs_go() {
-  has go && return
-  missing+=("Go 1.26 or newer, to build $*")
-  return 1
+  local folder=$cache/go-$go
+  has go && go version | grep -E 'go1\.(2[6-9]|[3-9][0-9])' >/dev/null && return
+
+  if [[ ! -e $folder/whole ]]; then
+    has micromamba || { missing+=("Go $go or newer, or micromamba, to build $*"); return 1; }
+    say "installing Go $go"
+    rm -rf "$folder"
+    micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$folder" "go-nocgo=$go" >&2 || exit
+    touch "$folder/whole"
+  fi
+  unset GOROOT
+  PATH=$folder/go/bin:$folder/bin:$PATH
 }
 
 kubernetes_programs=(kube-apiserver kube-controller-manager kube-scheduler kubectl)
@@ -292,6 +306,12 @@ install_go() {
   touch "$stamp"
 }
 
+install_kwok() { install_go kwok sigs.k8s.io/kwok/cmd/kwok $kwok; }
+install_s3() { install_go versitygw github.com/versity/versitygw/cmd/versitygw $versitygw; }
+install_adapter() { install_module prometheus-adapter sigs.k8s.io/prometheus-adapter/cmd/adapter; }
+# conda-forge has only 3.4.
+install_etcd() { etcd_fits || install_module etcd go.etcd.io/etcd/server/v3; }
+
 # --- Python ------------------------------------------------------------------------------------
 needs_python() {
   has python3 && python3 -c 'import sys, venv, ensurepip; sys.exit(sys.version_info < (3, 10))' 2>/dev/null && return
@@ -371,6 +391,37 @@ install_nodejs() {
   ln -s "$folder/bin/node" "$folder/bin/npm" "$folder/links/"
 }
 
+# --- make stack ---------------------------------------------------------------------------------
+# The proxy and its DNS server, and the programs that the tests take from Debian's packages.
+install_stack_packages() {
+  local folder=$cache/stack
+  [[ $(cat "$folder/whole" 2>/dev/null) != "${stack_packages[*]}" ]] || return 0
+  has micromamba || { missing+=("micromamba, which installs ${stack_packages[*]} from conda-forge"); return; }
+
+  say 'installing nginx, CoreDNS, Prometheus and Valkey'
+  rm -rf "$folder"
+  micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$folder" "${stack_packages[@]}" >&2
+  ln -sf "$folder/sbin/nginx" "$folder/bin/coredns" "$cache/bin/"
+  echo "${stack_packages[*]}" >"$folder/whole"
+}
+
+install_for_stack() {
+  local number steps=(install_newer_rabbitmq install_mongodb install_kubernetes install_stack_packages
+    install_etcd install_s3 install_kwok install_adapter)
+  for number in "${!steps[@]}"; do
+    progress=" $((number + 1))/${#steps[@]}"
+    "${steps[number]}"
+  done
+  progress=''
+}
+
+exit_if_missing() {
+  [[ ${#missing[@]} -gt 0 ]] || return 0
+  say "missing, and this user cannot install it:"
+  printf '  %s\n' "${missing[@]}" >&2
+  exit 3
+}
+
 # --- Main ---------------------------------------------------------------------------------
 [[ ${1:-} != --kubernetes-folder ]] || { echo "$cache/kubernetes-$kubernetes"; exit 0; }
 mkdir -p "$cache/bin"
@@ -379,6 +430,7 @@ if has flock; then
   flock -n 9 || { say "waiting for another run"; flock 9; }
 fi
 [[ ${1:-} != --vet ]] || { copy_kubernetes_module; go_static -C "$cache/module-kubernetes" vet -mod=mod ./network-policies; exit; }
+[[ ${1:-} != --stack ]] || { install_for_stack; exit_if_missing; echo "$cache/stack/bin"; exit; }
 install_packages
 install_newer_rabbitmq
 install_valkey
@@ -386,18 +438,15 @@ install_mongodb
 install_node
 install_kubernetes
 install_network_policies
-install_go kwok sigs.k8s.io/kwok/cmd/kwok $kwok
-install_go versitygw github.com/versity/versitygw/cmd/versitygw $versitygw
+install_kwok
+install_s3
 install_python schemathesis schemathesis $schemathesis
 install_sample_libraries
 install_uv
 install_notebook
 install_nodejs
-[[ ${1:-} != --scaling && ${1:-} != --adapter ]] || install_module prometheus-adapter sigs.k8s.io/prometheus-adapter/cmd/adapter
+[[ ${1:-} != --scaling && ${1:-} != --adapter ]] || install_adapter
+[[ ${1:-} != --scaling ]] || install_stack_packages
 [[ ${1:-} != --scaling ]] || install_module kube-state-metrics k8s.io/kube-state-metrics/v2
-if [[ ${#missing[@]} -gt 0 ]]; then
-  say "missing, and this user cannot install it:"
-  printf '  %s\n' "${missing[@]}" >&2
-  exit 3
-fi
+exit_if_missing
 say "everything is installed, in $cache and on PATH"

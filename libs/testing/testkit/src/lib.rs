@@ -13,7 +13,6 @@
 //!
 //! This crate contains no assertions, and does not know Marea's queues, keys or records.
 
-mod containers;
 mod folder;
 mod gateway;
 mod http;
@@ -35,7 +34,6 @@ mod service;
 pub mod shared;
 mod tls_files;
 
-pub use containers::ContainerFiles;
 pub use folder::Folder;
 pub use gateway::Gateway;
 pub use http::http;
@@ -48,7 +46,7 @@ pub use node::{
 };
 pub use opensearch::OpenSearch;
 pub use otlp::{Otlp, Span};
-pub use pod_runner::PodRunner;
+pub use pod_runner::{PodProcess, PodRunner};
 pub use ports::free_port;
 pub use process::Process;
 pub use programs::{

@@ -4,10 +4,11 @@
 use std::{fmt::Write as _, path::PathBuf, process::Command, time::Duration};
 
 use anyhow::{Result, ensure};
+use stack::Pods;
 use testkit::{Folder, Process, free_port, http};
 use tokio::task::JoinHandle;
 
-use super::super::{cluster::Cluster, pods::Pods};
+use super::super::cluster::Cluster;
 use crate::cpu;
 
 const START_TIMEOUT: Duration = Duration::from_secs(60);
@@ -40,7 +41,7 @@ impl Exporters {
         let own = free_port();
         let nodes = free_port();
         let mut command = Command::new(program);
-        command.arg("--kubeconfig").arg(cluster.kubernetes.kubeconfig()).arg(format!("--resources={RESOURCES}"));
+        command.arg("--kubeconfig").arg(cluster.stack.kubernetes.kubeconfig()).arg(format!("--resources={RESOURCES}"));
         command.args(["--host=127.0.0.1", "--telemetry-host=127.0.0.1"]);
         command.arg(format!("--port={objects}")).arg(format!("--telemetry-port={own}"));
         let state = Process::start("kube-state-metrics", command, &folder.path().join("objects.log"));
@@ -54,9 +55,9 @@ impl Exporters {
                 .await_ready(START_TIMEOUT, || async { http().get(&url).send().await?.error_for_status().map(drop) })
                 .await;
         }
-        cluster.prometheus.add_jobs(&scrape_jobs(objects, nodes)).await?;
+        cluster.stack.prometheus.add_jobs(&scrape_jobs(objects, nodes)).await?;
         let writing =
-            tokio::spawn(write_container_metrics(cluster.pods.clone(), folder.path().join("containers.prom")));
+            tokio::spawn(write_container_metrics(cluster.stack.pods.clone(), folder.path().join("containers.prom")));
         Ok(Self { writing, _processes: [state, node], _folder: folder })
     }
 }

@@ -85,7 +85,7 @@ async fn seconds_until(cluster: &Cluster, alert: &str, firing: bool, within: Dur
     let began = tokio::time::Instant::now();
     let query = format!("ALERTS{{alertname=\"{alert}\", alertstate=\"firing\"}}");
     let check = || async {
-        let now = cluster.prometheus.has_data(&query).await?;
+        let now = cluster.stack.prometheus.has_data(&query).await?;
         anyhow::ensure!(now == firing, "{alert} is {}", if now { "firing" } else { "silent" });
         Ok(())
     };

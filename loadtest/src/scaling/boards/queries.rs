@@ -8,8 +8,7 @@ use promql_parser::{
     util::{ExprVisitor, walk_expr},
 };
 use serde_json::Value;
-
-use super::super::prometheus::{Prometheus, RULES};
+use stack::{Prometheus, RULES};
 
 /// Values for Grafana's variables: intervals, and choices of the viewer. Only the pods of Marea have processes here, so
 /// the queries of container metrics use its namespace.

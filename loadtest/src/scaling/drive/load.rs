@@ -82,7 +82,7 @@ impl Load {
     /// Starts the load.
     pub async fn start(&self, cluster: &Cluster) -> Result<RunningLoad> {
         let stopped = if self.is_backlog() { self.services } else { &[] };
-        let paused: Vec<_> = stopped.iter().flat_map(|service| cluster.pods.processes(service)).collect();
+        let paused: Vec<_> = stopped.iter().flat_map(|service| cluster.stack.pods.processes(service)).collect();
         paused.iter().for_each(|process| process.pause());
         let mut running = RunningLoad { paused, sending: None };
         match self.kind {
@@ -91,7 +91,7 @@ impl Load {
                 running.sending = Some(spawn_load(async move { create_tasks(&client, "backlog", count).await }));
             }
             LoadKind::Votes(count) => {
-                let front = cluster.front.url.clone();
+                let front = cluster.stack.front.url.clone();
                 running.sending = Some(spawn_load(async move { cast_votes(&front, count).await }));
             }
             LoadKind::Reads(rate) => {
@@ -99,10 +99,11 @@ impl Load {
                     "entrypoint" => format!("/yaml/{}", create_task(&cluster.client, "read", 0).await?),
                     _ => "/login".to_owned(),
                 };
-                running.sending = Some(send_reads(format!("{}{path}", cluster.front.url), cluster.token.clone(), rate));
+                running.sending =
+                    Some(send_reads(format!("{}{path}", cluster.stack.front.url), cluster.token.clone(), rate));
             }
             LoadKind::Casts(rate) => {
-                let url = cluster.pods.urls(self.services[0]).pop().context("no pod is ready")?;
+                let url = cluster.stack.pods.urls(self.services[0]).pop().context("no pod is ready")?;
                 let pace = Pace { rate: rate.into(), connections: CONNECTIONS, seconds: MAX_SECONDS };
                 let refused: Vec<_> =
                     ballots(1_000).iter().map(|vote| vote.replace("\"rank\":", "\"rank\":1")).collect();

@@ -1,6 +1,6 @@
 module marea.dev/servers/prometheus-adapter
 
-go 1.26.8
+go 1.26.0
 
 require sigs.k8s.io/prometheus-adapter v0.12.0
 

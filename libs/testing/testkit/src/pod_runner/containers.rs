@@ -7,7 +7,7 @@ use kube::{Api, Client, ResourceExt as _};
 
 /// A container, and the folder that replaces its file system.
 #[derive(Debug, Clone, Copy)]
-pub struct ContainerFiles<'a> {
+pub(super) struct ContainerFiles<'a> {
     /// The container's pod.
     pub pod: &'a Pod,
     /// The container.
@@ -124,7 +124,7 @@ impl ContainerFiles<'_> {
 }
 
 /// Replaces `$(NAME)` by the values of earlier variables.
-pub(crate) fn expand(text: String, variables: &[(String, String)]) -> String {
+pub(super) fn expand(text: String, variables: &[(String, String)]) -> String {
     variables.iter().fold(text, |text, (name, value)| text.replace(&format!("$({name})"), value))
 }
 

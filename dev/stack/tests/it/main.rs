@@ -1,0 +1,6 @@
+//! Tests of `make stack`.
+
+mod logs;
+mod readme;
+mod running;
+mod start;

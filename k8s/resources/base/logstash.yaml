@@ -31,6 +31,7 @@ spec:
             remove_field => ["[kubernetes]", "[stream]", "[logtag]", "[_p]", "[time]"]
           }
           # Logs of Marea. The remaining fields have names with dots, such as `task.id`, and are placed below `marea`.
+          # `service.ready` is in the debug lines of a library, and would clash with `service`.
           if [app] and [orchestrator][namespace] == "marea" {
             mutate {
               rename => {
@@ -39,9 +40,11 @@ spec:
                 "[app][target]" => "[log][logger]"
                 "[app][error]" => "[error][message]"
                 "[app][panic]" => "[error][stack_trace]"
+                "[app][trace.id]" => "[trace][id]"
                 "[app][http.method]" => "[http][request][method]"
                 "[app][http.path]" => "[url][path]"
                 "[app][http.status]" => "[http][response][status_code]"
+                "[app][service.ready]" => "[app][service_ready]"
               }
               lowercase => ["[log][level]"]
             }

@@ -17,7 +17,7 @@ use std::{net::SocketAddr, path::PathBuf, sync::Arc};
 
 use anyhow::Context as _;
 use arc_swap::ArcSwapOption;
-use bootstrap::{CoreContext, RecordsContext, Secret, app, listen, serve};
+use bootstrap::{CoreContext, MissingSettings, Platform, RecordsContext, Secret, app, listen, serve};
 use jiff::SignedDuration;
 use kube::Client;
 use metric_sources::Connections;
@@ -62,6 +62,11 @@ bootstrap::settings! {
         /// `/system`. `marea up` measures itself instead.
         prometheus_url: Secret = Secret::default(),
     }
+    missing: find_missing_settings
+}
+
+fn find_missing_settings(config: &Config, _: &Platform, missing: &mut MissingSettings) {
+    missing.require_kubeconfig(&config.kubeconfig);
 }
 
 /// The service. Cheap to clone.

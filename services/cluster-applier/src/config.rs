@@ -3,8 +3,9 @@
 use std::{collections::BTreeMap, net::SocketAddr};
 
 use apply_engine::{Connection, Engine, Limits};
-use bootstrap::Secret;
+use bootstrap::{MissingSettings, Platform, Secret};
 use jiff::SignedDuration;
+use task_services::StorageSettings;
 
 bootstrap::settings! {
     /// Settings of cluster-applier.
@@ -49,9 +50,46 @@ bootstrap::settings! {
         /// task needs `marea rotate`.
         task_secret: Secret = Secret::default(),
     }
+    missing: find_missing_settings
+}
+
+fn find_missing_settings(config: &Config, platform: &Platform, missing: &mut MissingSettings) {
+    missing.require_kubeconfig(&config.kubeconfig);
+    config.require_task_servers(platform, missing);
 }
 
 impl Config {
+    /// Adds the missing settings of the servers that tasks can ask for.
+    pub(crate) fn require_task_servers(&self, platform: &Platform, missing: &mut MissingSettings) {
+        let has_rabbitmq = !platform.task_rabbitmq.is_empty();
+        let has_redis = !platform.task_redis.is_empty();
+
+        if has_rabbitmq && self.task_rabbitmq_admin.is_empty() {
+            missing.add("task_rabbitmq_admin", "is required with `task_rabbitmq`", "http://user:password@host:15672");
+        }
+        if has_redis && self.task_redis_admin.is_empty() {
+            missing.add("task_redis_admin", "is required with `task_redis`", "redis-cluster://user:password@host:6379");
+        }
+        if (has_rabbitmq || has_redis) && self.task_secret.is_empty() {
+            missing.add("task_secret", "is required with `task_rabbitmq` or `task_redis`", "$(openssl rand -hex 32)");
+        }
+        if self.find_task_storage(platform).is_some_and(|storage| !storage.has_credentials()) {
+            let example = "aws_access_key_id=ID,aws_secret_access_key=KEY";
+            missing.add("task_storage_options", "needs the login for `task_storage`", example);
+        }
+    }
+
+    /// Returns the settings of the storage for tasks, if there is one.
+    pub(crate) fn find_task_storage(&self, platform: &Platform) -> Option<StorageSettings> {
+        if platform.task_storage.is_empty() {
+            return None;
+        }
+
+        let options = self.task_storage_options.iter().map(|(name, value)| (name.clone(), value.expose().to_owned()));
+        let iam = Some(self.task_storage_iam.clone()).filter(|url| !url.is_empty());
+        Some(StorageSettings { url: platform.task_storage.clone(), options: options.collect(), iam })
+    }
+
     /// Creates the engine for a real cluster.
     pub fn create_engine(&self, connection: &Connection) -> Engine {
         let limits = Limits { in_flight: self.in_flight.max(1), ..Limits::default() };

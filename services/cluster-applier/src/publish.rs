@@ -1,9 +1,9 @@
 //! Publishes facts about commands, and stores their outcomes.
 
-use bootstrap::{Context, trace};
+use bootstrap::{Context, state_log, trace};
 use jiff::Timestamp;
 use messaging::{HandlerError, PublishError};
-use task_history::{create_fact, create_outcome_bodies, publish_fact};
+use task_history::{History, create_fact, create_outcome_bodies, publish_fact};
 use task_model::{Command, Fact, Outcome, record::Ending};
 use tracing::Span;
 
@@ -22,11 +22,17 @@ pub(crate) async fn publish_traced(
 pub(crate) async fn end_command(
     context: &Context,
     command: &Command,
+    history: &History<'_>,
     started: Timestamp,
     outcome: &Outcome,
     traceparent: Option<&str>,
 ) -> Result<(), HandlerError> {
     let valid = context.records.put_outcome(&command.key(), command.revision, outcome).await?;
+    // Any replica may repeat the last step.
+    if !history.existing_records(command.revision).outcome {
+        log_outcome(command, &valid, traceparent);
+    }
+
     for body in create_outcome_bodies(&valid) {
         publish_traced(context, &create_fact(command, valid.time, body), traceparent).await?;
     }
@@ -34,8 +40,16 @@ pub(crate) async fn end_command(
     let ending = name_ending(valid.ending);
     let took = Timestamp::now().duration_since(started).as_secs_f64();
     metrics::histogram!("marea_task_step_duration_seconds", "ending" => ending).record(took);
-    tracing::info!(task.id = %command.task, task.revision = command.revision, ending, "command ended");
     Ok(())
+}
+
+fn log_outcome(command: &Command, outcome: &Outcome, traceparent: Option<&str>) {
+    if outcome.ending == Ending::Superseded {
+        state_log::log_superseded("cluster-applier", &command.to_fact(), traceparent);
+    }
+    for body in create_outcome_bodies(outcome) {
+        state_log::log_fact("cluster-applier", &create_fact(command, outcome.time, body), traceparent);
+    }
 }
 
 fn name_ending(ending: Ending) -> &'static str {

@@ -9,9 +9,9 @@ mod work;
 use std::sync::Arc;
 
 use apply_engine::{Observation, Session, StepError, Trial, WriteRules};
-use bootstrap::Context;
+use bootstrap::{Context, state_log};
 use messaging::HandlerError;
-use task_history::{History, create_outcome, create_start_body};
+use task_history::{History, create_fact, create_outcome, create_start_body};
 use task_model::{
     Action, Command, Outcome, Rendered,
     record::Ending,
@@ -93,7 +93,8 @@ impl RunningStep<'_> {
         let mut refusal = None;
         loop {
             if let Phase::Ended(outcome) = &phase {
-                end_command(self.context, self.command, self.step.started, outcome, self.traceparent).await?;
+                end_command(self.context, self.command, self.history, self.step.started, outcome, self.traceparent)
+                    .await?;
                 return Ok(Next::Ended);
             }
             let observed = match refusal.take() {
@@ -165,7 +166,11 @@ impl RunningStep<'_> {
             Err(WorkError::Cluster(error)) => error,
         };
         if let StepError::Later(problems) = &error {
-            let reason = problems.first().map(ToString::to_string).unwrap_or_default();
+            // The cluster's answer about an object may quote its values.
+            let reason = match problems.first() {
+                Some(problem) if !problem.object.is_empty() => state_log::describe_problem(problem),
+                problem => problem.map(ToString::to_string).unwrap_or_default(),
+            };
             tracing::info!(task.id = %self.command.task, reason, "this step is not possible yet");
         }
         self.reporter().report_outage(&error).await?;
@@ -176,7 +181,10 @@ impl RunningStep<'_> {
     async fn carry_out(&mut self, effect: Effect, phase: &Phase) -> Result<Option<Failure>, HandlerError> {
         let Command { revision, options, created, .. } = self.command;
         match effect {
-            Effect::PublishStart => self.publish_start().await?,
+            Effect::PublishStart => {
+                self.log_start();
+                self.publish_start().await?;
+            }
             Effect::SaveTrial(trial) => {
                 self.context.records.put_note(&self.step.key, *revision, TRIAL_NOTE, &trial).await?;
                 self.trial = Some(trial);
@@ -257,6 +265,14 @@ impl RunningStep<'_> {
     async fn publish_start(&self) -> Result<(), HandlerError> {
         let body = create_start_body(self.rendered);
         reports::publish(self.context, self.command, self.session.now(), body, self.traceparent).await
+    }
+
+    fn log_start(&mut self) {
+        if !self.step.start_logged {
+            self.step.start_logged = true;
+            let fact = create_fact(self.command, self.session.now(), create_start_body(self.rendered));
+            state_log::log_fact("cluster-applier", &fact, self.traceparent);
+        }
     }
 
     fn applier(&self) -> RevisionApplier<'_> {

@@ -180,7 +180,7 @@ impl StepHandler {
             let command = command.ok_or_else(missing)?;
             let traceparent = command.traceparent.clone().or_else(|| traceparent.map(str::to_owned));
             let Some(session) = self.open_session(&command, rendered.as_ref(), &history, send_until).await? else {
-                return self.end_without_target(&step, &command, traceparent.as_deref()).await;
+                return self.end_without_target(&step, &command, &history, traceparent.as_deref()).await;
             };
             if rendered.is_none() && command.action != Action::Delete {
                 return Err(HandlerError::fail(format!("revision {revision} of the task {key} was not rendered")));
@@ -244,13 +244,14 @@ impl StepHandler {
         &self,
         step: &TaskStep,
         command: &Command,
+        history: &History<'_>,
         traceparent: Option<&str>,
     ) -> Result<Next, HandlerError> {
         let target = &command.options.target;
         let text = format!("the target `{target}` does not exist: ask an administrator for the available targets");
         let problems = vec![Problem::error("unknown_target", text).at("target")];
         let outcome = Outcome { problems, ..create_outcome(Ending::Failed) };
-        end_command(&self.context, command, step.started, &outcome, traceparent).await?;
+        end_command(&self.context, command, history, step.started, &outcome, traceparent).await?;
         Ok(Next::Ended)
     }
 

@@ -60,6 +60,9 @@ pub(crate) struct TaskStep {
     /// Time at which the health may change without a change that a watch reports.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check_at: Option<Timestamp>,
+    /// True once the start of the apply is logged. Each attempt publishes it again.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub start_logged: bool,
 }
 
 /// Last report, which limits repeated and frequent reports.
@@ -105,6 +108,7 @@ impl TaskStep {
             jobs_version: 0,
             crashes: vec![],
             check_at: None,
+            start_logged: false,
         }
     }
 

@@ -3,7 +3,7 @@
 use std::time::Instant;
 
 use axum::http::StatusCode;
-use bootstrap::{Caller, HttpError};
+use bootstrap::{Caller, HttpError, state_log, trace};
 use jiff::Timestamp;
 use messaging::topology::CONFIRM_TIMEOUT;
 use task_history::publish_fact;
@@ -21,15 +21,13 @@ pub struct Origin {
     /// Sender of the request.
     pub caller: Caller,
     /// Trace context of the request.
-    pub traceparent: Option<String>,
+    pub traceparent: String,
 }
 
 impl Origin {
     /// Reads the origin from a request.
     pub fn new(caller: Caller, headers: &axum::http::HeaderMap) -> Self {
-        let traceparent =
-            bootstrap::trace::outgoing_traceparent(&Span::current(), bootstrap::trace::received_traceparent(headers));
-        Self { caller, traceparent }
+        Self { caller, traceparent: trace::request_traceparent(headers) }
     }
 
     /// Creates a command with the current time.
@@ -51,7 +49,7 @@ impl Origin {
             options,
             created: Timestamp::now(),
             actor: self.caller.actor.clone(),
-            traceparent: self.traceparent.clone(),
+            traceparent: Some(self.traceparent.clone()),
             idempotency: None,
         }
     }
@@ -61,14 +59,19 @@ impl EntrypointService {
     /// Stores a command, with its Secrets encrypted. Returns `false` if another command has its number.
     pub async fn store_command(&self, command: &Command) -> Result<bool, HttpError> {
         let records = &self.context.records;
-        let sources = match &command.action {
+        let is_stored = match &command.action {
             Action::Apply { sources } if records.encrypts_secrets() => {
-                process_files(sources.clone(), redact_files).await
+                let sources = process_files(sources.clone(), redact_files).await;
+                let hidden = Command { action: Action::Apply { sources }, ..command.clone() };
+                records.create_command_with_secrets(command, &hidden).await?
             }
-            _ => return Ok(records.create_command(command).await?),
+            _ => records.create_command(command).await?,
         };
-        let hidden = Command { action: Action::Apply { sources }, ..command.clone() };
-        Ok(records.create_command_with_secrets(command, &hidden).await?)
+
+        if is_stored {
+            state_log::log_fact("entrypoint", &command.to_fact(), command.traceparent.as_deref());
+        }
+        Ok(is_stored)
     }
 
     /// Publishes a stored command and waits for the broker to confirm it. Only then may the client receive 202.

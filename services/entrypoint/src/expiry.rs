@@ -76,8 +76,10 @@ impl EntrypointService {
     /// stored deletion again.
     pub async fn delete_for_server(&self, last: &Command, actor: &str) -> Result<bool, HttpError> {
         let tenant = Arc::new(Tenant { name: last.tenant.clone(), ..Tenant::local() });
-        let origin =
-            Origin { caller: Caller { tenant, scopes: [].into(), actor: actor.to_owned() }, traceparent: None };
+        let origin = Origin {
+            caller: Caller { tenant, scopes: [].into(), actor: actor.to_owned() },
+            traceparent: bootstrap::trace::begin_trace(),
+        };
         let deletion = NextCommand {
             action: Action::Delete,
             options: Options { keep_objects: last.options.keep_objects, ..Options::default() },

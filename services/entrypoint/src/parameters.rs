@@ -4,7 +4,8 @@ use std::ops::RangeInclusive;
 
 use axum::http::{HeaderMap, header};
 use bootstrap::{HttpError, http::single_header};
-use jiff::{SignedDuration, fmt::friendly::SpanParser};
+use document::duration;
+use jiff::SignedDuration;
 use serde::Deserialize;
 use task_model::{
     OnFailure, Options, Provenance, Revision, TaskName,
@@ -41,11 +42,11 @@ pub struct SubmitQuery {
     #[param(value_type = Option<OnFailure>, inline, nullable = false)]
     pub on_failure: OnFailure,
     /// Time that objects have to become healthy, for example `10m`; at most `24h`. Does not limit how long a Job runs.
-    #[param(value_type = Option<String>, nullable = false, pattern = "^([1-9][0-9]{0,3}s|([1-9][0-9]{0,2}|1[0-3][0-9]{2}|14[0-3][0-9]|1440)m|([1-9]|1[0-9]|2[0-4])h)$", example = "10m")]
+    #[param(value_type = Option<String>, nullable = false, example = "10m")]
     pub ready_deadline: Option<String>,
     /// Time for which all new containers have to stay up before they count as healthy, for example `30s`; at most `1h`.
     /// By default a few seconds, and only for containers without a readiness probe.
-    #[param(value_type = Option<String>, nullable = false, pattern = "^((0|[1-9][0-9]{0,2})s|([1-9]|[1-5][0-9])m|1h)$", example = "30s")]
+    #[param(value_type = Option<String>, nullable = false, example = "30s")]
     pub stable_for: Option<String>,
     /// Cluster to apply to; the default cluster if missing.
     #[param(value_type = Option<String>, nullable = false, min_length = 1)]
@@ -54,7 +55,7 @@ pub struct SubmitQuery {
     #[param(value_type = Option<bool>, nullable = false)]
     pub take_over: bool,
     /// Time after which the task is deleted, for example `48h`; at most `8784h`. Files without it end the lifetime.
-    #[param(value_type = Option<String>, nullable = false, pattern = "^([1-9][0-9]{0,6}s|[1-9][0-9]{0,4}m|[1-9][0-9]{0,2}h)$", example = "48h")]
+    #[param(value_type = Option<String>, nullable = false, example = "48h")]
     pub delete_after: Option<String>,
     /// Full id of the Git commit of the files.
     #[param(value_type = Option<String>, nullable = false, pattern = "^([0-9a-f]{40}|[0-9a-f]{64})$")]
@@ -91,11 +92,11 @@ pub struct ReplaceQuery {
     #[param(value_type = Option<OnFailure>, inline, nullable = false)]
     pub on_failure: OnFailure,
     /// Time that objects have to become healthy, for example `10m`; at most `24h`. Does not limit how long a Job runs.
-    #[param(value_type = Option<String>, nullable = false, pattern = "^([1-9][0-9]{0,3}s|([1-9][0-9]{0,2}|1[0-3][0-9]{2}|14[0-3][0-9]|1440)m|([1-9]|1[0-9]|2[0-4])h)$", example = "10m")]
+    #[param(value_type = Option<String>, nullable = false, example = "10m")]
     pub ready_deadline: Option<String>,
     /// Time for which all new containers have to stay up before they count as healthy, for example `30s`; at most `1h`.
     /// By default a few seconds, and only for containers without a readiness probe.
-    #[param(value_type = Option<String>, nullable = false, pattern = "^((0|[1-9][0-9]{0,2})s|([1-9]|[1-5][0-9])m|1h)$", example = "30s")]
+    #[param(value_type = Option<String>, nullable = false, example = "30s")]
     pub stable_for: Option<String>,
     /// Cluster of the task. May be omitted, because a task stays in its cluster.
     #[param(value_type = Option<String>, nullable = false, min_length = 1)]
@@ -119,7 +120,7 @@ pub struct ReplaceQuery {
     #[param(value_type = Option<bool>, nullable = false)]
     pub take_over: bool,
     /// Time after which the task is deleted, for example `48h`; at most `8784h`. Files without it end the lifetime.
-    #[param(value_type = Option<String>, nullable = false, pattern = "^([1-9][0-9]{0,6}s|[1-9][0-9]{0,4}m|[1-9][0-9]{0,2}h)$", example = "48h")]
+    #[param(value_type = Option<String>, nullable = false, example = "48h")]
     pub delete_after: Option<String>,
     /// Full id of the Git commit of the files.
     #[param(value_type = Option<String>, nullable = false, pattern = "^([0-9a-f]{40}|[0-9a-f]{64})$")]
@@ -263,8 +264,13 @@ pub fn parse_options(
 /// Returns the seconds of `delete_after`.
 pub fn parse_lifetime(text: Option<&str>) -> Result<Option<u32>, HttpError> {
     let Some(text) = text else { return Ok(None) };
-    parse_seconds(text, ONE_SECOND..=MAX_LIFETIME).map(Some).ok_or_else(|| {
-        HttpError::invalid_parameter("delete_after", "expected a duration of 1s to 8784h (366 days), for example 48h")
+    // `48` must not delete a task after 48 seconds.
+    let seconds = duration::require_unit(text).and_then(|text| parse_seconds(text, ONE_SECOND..=MAX_LIFETIME));
+    seconds.map(Some).ok_or_else(|| {
+        HttpError::invalid_parameter(
+            "delete_after",
+            "expected a duration of 1s to 366d, with its unit, for example 48h",
+        )
     })
 }
 
@@ -295,7 +301,8 @@ fn parse_stable_for(text: &str) -> Result<u32, HttpError> {
 }
 
 fn parse_seconds(text: &str, allowed: RangeInclusive<SignedDuration>) -> Option<u32> {
-    let duration = SpanParser::new().parse_duration(text).ok().filter(|duration| allowed.contains(duration))?;
+    let duration =
+        SignedDuration::try_from(duration::parse(text)?).ok().filter(|duration| allowed.contains(duration))?;
     duration.as_secs().try_into().ok()
 }
 

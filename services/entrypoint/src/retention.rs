@@ -1,7 +1,10 @@
 //! Applies the settings that limit how long and how much Marea keeps.
 
+use std::time::Duration;
+
 use bootstrap::{Context, HttpError};
-use jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp};
+use document::duration;
+use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use task_history::History;
 use task_model::TaskKey;
@@ -14,7 +17,7 @@ use crate::{Config, purge::purge_tasks};
 #[serde(try_from = "String", into = "String")]
 pub struct KeptTime {
     text: String,
-    time: Option<SignedDuration>,
+    time: Option<Duration>,
 }
 
 impl TryFrom<String> for KeptTime {
@@ -24,9 +27,8 @@ impl TryFrom<String> for KeptTime {
         if text.is_empty() {
             return Ok(Self::default());
         }
-        let time = text.parse::<Span>().and_then(|span| span.to_duration(SpanRelativeTo::days_are_24_hours()));
-        match time {
-            Ok(time) if time.is_positive() => Ok(Self { text, time: Some(time) }),
+        match duration::require_unit(&text).and_then(duration::parse) {
+            Some(time) if !time.is_zero() => Ok(Self { text, time: Some(time) }),
             _ => Err("expected a time in days, hours, minutes or seconds, such as 30d; or nothing, to keep everything"),
         }
     }

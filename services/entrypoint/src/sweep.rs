@@ -42,7 +42,7 @@ async fn recompute_state(context: &Context, key: &TaskKey) -> Result<(), String>
     // Read before the removal: if this fails, the task stays in lists, and status-worker corrects its state later.
     let facts = read_facts(&context.records, key).await.map_err(|error| error.to_string())?;
     context.states.remove_task(key).await.map_err(|error| error.to_string())?;
-    context.states.add_facts(&facts).await.map_err(|error| error.to_string())
+    context.states.add_facts(&facts).await.map(drop).map_err(|error| error.to_string())
 }
 
 /// Sweeps unless another replica does. Releases the lease also if `shutdown` interrupts the sweep, so that another

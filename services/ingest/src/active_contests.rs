@@ -25,9 +25,9 @@ use std::{
 };
 
 use arc_swap::ArcSwap;
-use bootstrap::Secret;
+use bootstrap::{Secret, state_log::LoggedContest};
 use contest_records::{Catalog, CatalogLog, ContestRecords, Rest};
-use contests::{Definition, NumberedGate};
+use contests::{ContestRevision, Definition, NumberedGate, gate::ContestState};
 use futures::{StreamExt, stream};
 use jiff::Timestamp;
 use parking_lot::Mutex;
@@ -88,6 +88,8 @@ pub struct ActiveContests {
     /// Errors by file.
     problems: Mutex<BTreeMap<String, String>>,
     folder: tokio::sync::Mutex<ContestFolder>,
+    /// Revisions of the contests from files at the last refresh, so that each change is logged once.
+    file_revisions: Mutex<BTreeMap<String, Option<ContestRevision>>>,
     withdrawals: Withdrawals,
     gates: GateReads,
     outages: OutageLog,
@@ -126,6 +128,7 @@ impl ActiveContests {
             are_counts_failing: AtomicBool::new(false),
             problems,
             folder,
+            file_revisions: Mutex::default(),
             withdrawals,
             gates,
             outages,
@@ -232,6 +235,8 @@ impl ActiveContests {
         while shutdown.run_until_cancelled(tokio::time::sleep(REFRESH_INTERVAL)).await.is_some() {
             self.publish_beats();
             for contest in self.contests.load().values() {
+                // Logs a scheduled change even if no request notices it.
+                contest.current_state();
                 contest.ballot_limit.forget_idle_keys();
                 contest.identity_limit.forget_idle_keys();
                 contest.voter_limit.forget_idle_keys();
@@ -400,6 +405,8 @@ impl ActiveContests {
     }
 
     fn replace_contests(&self, next: ContestsByName, resting: BTreeMap<String, Rest>, catalog: &Catalog) {
+        self.log_file_changes(&next, &resting, catalog);
+
         // A look-up must find a contest that changes sides on at least one of them.
         self.resting.add(&resting);
         let last = self.contests.swap(Arc::new(next));
@@ -419,11 +426,35 @@ impl ActiveContests {
         });
     }
 
+    /// Logs the contests whose files are new, changed or gone. A request logs its own change.
+    fn log_file_changes(&self, next: &ContestsByName, resting: &BTreeMap<String, Rest>, catalog: &Catalog) {
+        let rests = resting.iter().filter(|(name, _)| !catalog.by_name.contains_key(*name));
+        let mut revisions: BTreeMap<_, _> = rests.map(|(name, rest)| (name.clone(), rest.revision)).collect();
+        let mut known = self.file_revisions.lock();
+
+        for (name, contest) in next.iter().filter(|(_, contest)| contest.owner.is_none()) {
+            let revision = Some(contest.definition.revision());
+            revisions.insert(name.clone(), revision);
+            if known.get(name) != Some(&revision) {
+                contest.log_state(contest.current_state(), "file loaded", None);
+            }
+        }
+
+        for (name, revision) in known.iter() {
+            if !revisions.contains_key(name) {
+                let id = catalog.find_edition(name).qualify(name);
+                let logged = LoggedContest { id, name, owner: None, revision: revision.map(|known| known.to_string()) };
+                logged.log_state("ingest", ContestState::Withdrawn.as_str(), "file removed", None);
+            }
+        }
+        *known = revisions;
+    }
+
     fn report_problems(&self, problems: BTreeMap<String, String>) {
         let mut last = self.problems.lock();
         for (file, problem) in &problems {
             if last.get(file) != Some(problem) {
-                tracing::error!(contest.file = file, trouble = problem, "contest file not applied");
+                tracing::error!(file, trouble = problem, "contest file not applied");
             }
         }
         #[expect(clippy::cast_precision_loss, reason = "a folder has few files")]

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use bootstrap::{
     Context,
     notifications::{SubscribedTenants, publish_step},
-    trace,
+    state_log, trace,
 };
 use jiff::Timestamp;
 use messaging::{Bus, Delivery, Handler, HandlerError};
@@ -25,6 +25,7 @@ const MAX_BATCH_SIZE: usize = 256;
 /// Fact that waits for the next call of the store, and the channel for the result.
 struct QueuedFact {
     fact: Fact,
+    traceparent: Option<String>,
     result: oneshot::Sender<Result<(), Error>>,
 }
 
@@ -61,22 +62,27 @@ async fn add_queued_facts(mut queued: mpsc::Receiver<QueuedFact>, states: Arc<dy
     while queued.recv_many(&mut batch, MAX_BATCH_SIZE).await > 0 {
         #[expect(clippy::cast_precision_loss, reason = "a batch is small")]
         metrics::histogram!("status_worker_batch_size").record(batch.len() as f64);
-        let (mut facts, senders): (Vec<_>, Vec<_>) = batch.drain(..).map(|queued| (queued.fact, queued.result)).unzip();
+        let (mut facts, origins): (Vec<_>, Vec<_>) =
+            batch.drain(..).map(|queued| (queued.fact, (queued.traceparent, queued.result))).unzip();
         let now = Timestamp::now();
         facts.iter_mut().for_each(|fact| fact.stamps.stored = Some(now));
         let result = states.add_facts(&facts).await;
-        for sender in senders {
+
+        for (index, (traceparent, sender)) in origins.into_iter().enumerate() {
+            if result.as_ref().is_ok_and(|are_new| are_new[index]) {
+                state_log::log_fact("status-worker", &facts[index], traceparent.as_deref());
+            }
             // If the receiver is gone, its consumer was cancelled and the message is delivered again.
-            let _ = sender.send(result.clone());
+            let _ = sender.send(result.as_ref().map(|_| ()).map_err(Error::clone));
         }
     }
 }
 
 impl FactHandler {
-    async fn add_fact(&self, fact: Fact) -> Result<(), HandlerError> {
+    async fn add_fact(&self, fact: Fact, traceparent: Option<&str>) -> Result<(), HandlerError> {
         let (sender, result) = oneshot::channel();
         self.queue
-            .send(QueuedFact { fact, result: sender })
+            .send(QueuedFact { fact, traceparent: traceparent.map(str::to_owned), result: sender })
             .await
             .map_err(|_| HandlerError::retry("the process is stopping"))?;
         result.await.map_err(|_| HandlerError::retry("the process is stopping"))?.map_err(HandlerError::retry)
@@ -130,7 +136,7 @@ impl Handler for FactHandler {
             commands.note_fact(&fact);
         }
         let inspection = create_inspection(&fact).map(|step| (fact.tenant.clone(), step));
-        self.add_fact(fact).instrument(span).await?;
+        self.add_fact(fact, received).instrument(span).await?;
         match inspection {
             Some((tenant, step)) => self.request_inspection(&tenant, &step).await,
             None => Ok(()),

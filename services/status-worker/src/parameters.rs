@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use axum::http::HeaderMap;
 use bootstrap::HttpError;
-use jiff::{SignedDuration, fmt::friendly::SpanParser};
 use serde::{Deserialize, Deserializer, de::Error as _};
 use task_model::{State, TaskId};
 use utoipa::{
@@ -16,7 +15,7 @@ use utoipa::{
 mod tests;
 
 /// Maximum time to wait for a change. Below the time after which silent connections are closed.
-pub const MAX_WAIT: SignedDuration = SignedDuration::from_secs(60);
+pub const MAX_WAIT: Duration = Duration::from_secs(60);
 /// Default number of tasks per page.
 const DEFAULT_LIMIT: u16 = 50;
 /// Maximum number of tasks per page.
@@ -32,7 +31,7 @@ const MAX_VERSION: u64 = (1 << 53) - 1;
 #[into_params(parameter_in = Query)]
 pub struct StatusQuery {
     /// Time to wait for a version other than `after`, at most `60s`. Then returns the current status.
-    #[param(value_type = Option<String>, nullable = false, pattern = "^([1-5]?[0-9]|60)s$", example = "1s")]
+    #[param(value_type = Option<String>, nullable = false, example = "1s")]
     wait: Option<String>,
     /// Version that the client knows. By default, the current one.
     #[param(value_type = Option<u64>, nullable = false, minimum = 0, maximum = 9_007_199_254_740_991_u64)]
@@ -51,8 +50,7 @@ impl StatusQuery {
     /// Returns the time to wait for a change.
     pub fn parse_wait(&self) -> Result<Option<Duration>, HttpError> {
         let Some(text) = &self.wait else { return Ok(None) };
-        let parsed = SpanParser::new().parse_duration(text).ok().filter(|d| !d.is_negative() && *d <= MAX_WAIT);
-        let wait = parsed.and_then(|d| Duration::try_from(d).ok());
+        let wait = document::duration::parse(text).filter(|wait| *wait <= MAX_WAIT);
         wait.map(Some)
             .ok_or_else(|| HttpError::invalid_parameter("wait", "expected a duration up to 60s, for example 20s"))
     }

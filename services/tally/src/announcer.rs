@@ -94,9 +94,18 @@ impl EndAnnouncer {
     /// Skips earlier rounds, because clearing the votes of an open contest also makes one final.
     async fn announce_end(&self, contest: &String, log_name: &str, end: ContestEnd) -> anyhow::Result<()> {
         let current = self.definitions.read_current(contest).await?;
-        if current.is_none_or(|current| current.log_name() != log_name) {
-            return Ok(());
+        let Some(current) = current.filter(|current| current.log_name() == log_name) else { return Ok(()) };
+        self.notify_owners(contest, log_name, end).await?;
+
+        // The end of a resting contest was logged before it came to rest.
+        let catalog = self.definitions.catalog.log.last();
+        if catalog.find_rest(contest).is_none() {
+            current.log_state(&catalog, "final", "closed, and the audit has settled", None);
         }
+        Ok(())
+    }
+
+    async fn notify_owners(&self, contest: &String, log_name: &str, end: ContestEnd) -> anyhow::Result<()> {
         let tenants = self.find_subscribed_owners(contest).await?;
         if tenants.is_empty() {
             return Ok(());

@@ -6,6 +6,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use bootstrap::state_log::{LoggedContest, LoggedRequest};
 use contest_records::{Catalog, ContestChanges, ContestRecords};
 use contests::{
     ContestRevision, Definition, Edition, Gate, Round,
@@ -36,6 +37,15 @@ impl CurrentContest {
     /// Returns the name of the gate's round in log, ledger and counters.
     pub(crate) fn log_name(&self) -> String {
         self.gate.name_log(&self.definition.name)
+    }
+
+    /// Logs a new state.
+    pub(crate) fn log_state(&self, catalog: &Catalog, state: &str, cause: &str, request: Option<LoggedRequest<'_>>) {
+        let name = &self.definition.name;
+        let owner = catalog.by_name.get(name).map(|organized| &organized.tenant);
+        let revision = Some(self.definition.revision().to_string());
+        let logged = LoggedContest { id: self.gate.edition.qualify(name), name, owner, revision };
+        logged.log_state("tally", state, cause, request);
     }
 
     /// Returns the log names of this round and all earlier ones, the latest first.

@@ -185,6 +185,6 @@ impl KeyLimits {
 fn log_full_tally(contest: &str, tally: &str, keys: usize, registered: &mut RegisteredKeys) {
     if !std::mem::replace(&mut registered.is_full_logged, true) {
         let message = "tally has reached its limit of keys; ballots with new keys count as others";
-        tracing::warn!(contest, contest.tally = tally, contest.keys = keys, "{message}");
+        tracing::warn!(contest, tally, keys, "{message}");
     }
 }

@@ -109,6 +109,7 @@ bootstrap::settings! {
         /// deliver the batches of that process to others.
         gone_seconds: u64 = 75,
     }
+    missing: stores::find_missing_settings
 }
 
 /// Maximum time between reading an entry that is not durable and counting it.

@@ -6,7 +6,7 @@ use ballots::{
     BallotLog,
     mongo::{self, MongoBallots},
 };
-use bootstrap::{AttemptError, Backend, ConnectError, CoreContext};
+use bootstrap::{AttemptError, Backend, ConnectError, CoreContext, MissingSettings, Platform};
 
 use crate::{Config, Stores};
 
@@ -22,6 +22,16 @@ pub async fn connect(context: &CoreContext, config: &Config) -> Result<Stores, C
     let (ballots, counters) =
         tokio::try_join!(connect_ballot_log(config), bootstrap::connect_counters(&context.platform))?;
     Ok(Stores { ballots, counters })
+}
+
+/// Adds the settings that [`connect`] lacks.
+pub(crate) fn find_missing_settings(config: &Config, platform: &Platform, missing: &mut MissingSettings) {
+    platform.require_redis(missing);
+    require_mongo(config, missing);
+}
+
+fn require_mongo(config: &Config, missing: &mut MissingSettings) {
+    missing.require("mongo", config.mongo.expose(), "mongodb://host:27017/marea?replicaSet=name");
 }
 
 /// Checks `settle_seconds`, which matters as soon as the counters or the ballot log are on a server.
@@ -42,10 +52,7 @@ pub fn check_settle_seconds(config: &Config) -> Result<(), ConnectError> {
 /// # Errors
 /// Fails if MongoDB refuses the connection, `mongo` is missing or invalid, or `settle_seconds` is too low.
 pub async fn connect_ballot_log(config: &Config) -> Result<Arc<dyn BallotLog>, ConnectError> {
-    if config.mongo.is_empty() {
-        let example = "MAREA_MONGO=mongodb://host:27017/marea?replicaSet=name";
-        return Err(ConnectError::Setting(format!("the setting `mongo` is missing; set it, for example to {example}")));
-    }
+    MissingSettings::check(|missing| require_mongo(config, missing))?;
     check_settle_seconds(config)?;
     let attempt = async || {
         let connected = MongoBallots::connect(config.mongo.expose()).await.map_err(|error| match error {

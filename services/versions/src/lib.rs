@@ -28,7 +28,7 @@ use std::{
 };
 
 use anyhow::Context as _;
-use bootstrap::{CoreContext, HttpError, RecordsContext, app, listen, serve};
+use bootstrap::{CoreContext, HttpError, MissingSettings, Platform, RecordsContext, app, listen, serve};
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use parking_lot::{Mutex, RwLock};
@@ -78,6 +78,13 @@ bootstrap::settings! {
         rollout_minutes: u32 = 10,
         /// Tenants whose badges anybody may read without a token.
         public_badges: Vec<TenantName> = vec![],
+    }
+    missing: find_missing_settings
+}
+
+fn find_missing_settings(config: &Config, _: &Platform, missing: &mut MissingSettings) {
+    if !config.environment_credentials.is_empty() && config.environment_clusters.is_empty() {
+        missing.add("environment_clusters", "is required with `environment_credentials`", "pro=https://host:6443");
     }
 }
 

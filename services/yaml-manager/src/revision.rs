@@ -1,6 +1,6 @@
 //! Validates one revision and writes its records.
 
-use bootstrap::CoreContext;
+use bootstrap::{CoreContext, state_log};
 use jiff::{SignedDuration, Timestamp};
 use manifests::{Occasion, Rendering};
 use messaging::HandlerError;
@@ -36,7 +36,9 @@ impl SubmissionHandler {
         let records = &self.context.records;
         let (history, command) = tokio::try_join!(History::read(records, &key), records.read_command(&key, revision))?;
         if self.is_superseded(&history, revision).await? {
-            tracing::debug!(task.revision = revision, "revision superseded; skipped");
+            if !history.existing_records(revision).report {
+                state_log::log_superseded("yaml-manager", submitted, traceparent);
+            }
             return Ok(());
         }
         if command.is_none() && history.is_removed(revision).await? {
@@ -50,7 +52,11 @@ impl SubmissionHandler {
         };
         let ValidationResult { report, rendered } = match existing {
             Some(existing) => existing,
-            None => self.write_validation(&history, &key, revision, command).await?,
+            None => {
+                let result = self.write_validation(&history, &key, revision, command).await?;
+                log_validation(submitted, &result, traceparent);
+                result
+            }
         };
         let is_rejected = rendered.is_none();
         let (time, facts) = match rendered {
@@ -215,6 +221,14 @@ impl SubmissionHandler {
         let unprocessed = History::read(records, key).await?.unprocessed_above(revision);
         Ok(republish_commands(&**bus, records, key, &unprocessed).await?)
     }
+}
+
+fn log_validation(submitted: &Fact, result: &ValidationResult, traceparent: Option<&str>) {
+    let body = match &result.rendered {
+        Some(rendered) => create_validation_body(rendered, vec![]),
+        None => FactBody::Rejected { problems: result.report.problems.clone() },
+    };
+    state_log::log_fact("yaml-manager", &Fact { body, ..submitted.clone() }, traceparent);
 }
 
 /// Returns true if the replica that accepted a revision may still be storing its objects. `history` was read before the

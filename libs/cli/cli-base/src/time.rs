@@ -28,19 +28,10 @@ pub fn parse_time(text: &str) -> Result<Timestamp, &'static str> {
         .map_err(|_| "expected a time with its zone, for example 2026-12-01T18:00:00Z or 2026-12-01T18:00:00-06:00")
 }
 
-/// Parses a duration: `90`, `90s`, `10m`, `2h`, `30d`.
+/// Parses the duration in an option.
 pub fn parse_duration(text: &str) -> Result<std::time::Duration, String> {
-    let expected = || format!("`{text}` is not a duration; expected for example 90s, 10m, 2h or 30d");
-    let (digits, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).unwrap_or(text.len()));
-    let factor = match unit {
-        "" | "s" => 1,
-        "m" => 60,
-        "h" => 3_600,
-        "d" => 86_400,
-        _ => return Err(expected()),
-    };
-    let number: u64 = digits.parse().map_err(|_| expected())?;
-    number.checked_mul(factor).map(std::time::Duration::from_secs).ok_or_else(expected)
+    document::duration::parse(text)
+        .ok_or_else(|| format!("`{text}` is not a duration; expected for example 90s, 10m, 2h or 30d"))
 }
 
 #[cfg(test)]
@@ -63,12 +54,5 @@ mod tests {
             Ok("2026-12-02T00:00:00Z".into())
         );
         assert!(parse_time("2026-12-01T18:00:00").is_err() && parse_time("yesterday").is_err());
-    }
-
-    #[test]
-    fn durations_need_a_known_unit() {
-        assert_eq!(parse_duration("10m").map(|d| d.as_secs()), Ok(600));
-        assert_eq!(parse_duration("7").map(|d| d.as_secs()), Ok(7));
-        assert!(parse_duration("1w").is_err() && parse_duration("m").is_err() && parse_duration("-1s").is_err());
     }
 }

@@ -45,7 +45,7 @@ pub(crate) fn find_setting_problems(
 }
 
 pub(crate) fn find_duration_problem(field: &str, text: Option<&str>) -> Option<Problem> {
-    let text = text.filter(|text| document::duration::parse(text).is_none())?;
+    let text = text.filter(|text| document::duration::parse_positive(text).is_none())?;
     let message = format!("`{text}` is not a duration; expected for example 30m or 2h");
     Some(Problem::error("duration", message).at(field))
 }

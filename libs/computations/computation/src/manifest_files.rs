@@ -92,7 +92,7 @@ metadata:
     /// Returns a Job. `annotations` are further lines of its annotations.
     fn write_job(&self, role: &'static str, container: &PartContainer, annotations: &str) -> String {
         let Computation { name, retries, time_limit, .. } = self.computation;
-        let seconds = time_limit.as_deref().and_then(document::duration::parse).map(|limit| limit.as_secs());
+        let seconds = time_limit.as_deref().and_then(document::duration::parse_positive).map(|limit| limit.as_secs());
         let deadline = seconds.map(|n| format!("  activeDeadlineSeconds: {n}\n")).unwrap_or_default();
         // Each attempt gets a new pod, so that the logs of a failed one remain.
         let template = self.template(role, container, "restartPolicy: Never", 0);

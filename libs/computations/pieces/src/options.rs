@@ -384,14 +384,14 @@ impl RunOptions {
     pub fn attempts(&self) -> Attempts {
         Attempts {
             retries: self.retries.unwrap_or_default(),
-            time_limit: self.piece_time_limit.as_deref().and_then(document::duration::parse),
+            time_limit: self.piece_time_limit.as_deref().and_then(document::duration::parse_positive),
             ok_exits: ExitCodes::new(&self.ok_exit),
         }
     }
 
     /// Returns the time after which the run fails.
     pub fn parse_time_limit(&self) -> Option<Duration> {
-        self.time_limit.as_deref().and_then(document::duration::parse)
+        self.time_limit.as_deref().and_then(document::duration::parse_positive)
     }
 
     /// Returns which earlier results count.

@@ -250,7 +250,7 @@ impl Reader {
     /// Reads a length of time such as `30m`. A number without a unit gets the advice to add one.
     pub fn duration(&mut self, value: &YamlValue<'_>) -> Option<Duration> {
         let message = match value.node {
-            Node::Text(text) => match duration::parse(text) {
+            Node::Text(text) => match duration::require_unit(text).and_then(duration::parse_positive) {
                 Some(parsed) => return Some(parsed),
                 None => "expected a length of time such as 30m, 24h or 365d".to_owned(),
             },

@@ -46,13 +46,6 @@ fn numbers_may_be_whole_or_not() {
 }
 
 #[test]
-fn durations_are_one_number_and_one_unit() {
-    assert_eq!(duration::parse("90m").map(duration::format), Some("90m".into()));
-    assert_eq!(duration::parse("48h").map(duration::format), Some("2d".into()));
-    assert_eq!(["0s", "1", "h", "-1h", "1 h", "99999999999999999999d"].map(duration::parse), [None; 6]);
-}
-
-#[test]
 fn a_duration_without_a_unit_gets_the_advice_to_add_one() {
     let message = |text: &str| {
         let root = parse(text, 100).expect("sound YAML");
@@ -62,7 +55,7 @@ fn a_duration_without_a_unit_gets_the_advice_to_add_one() {
     };
     assert_eq!(message("15"), "expected a length of time with its unit, for example 15s");
     assert_eq!(message("true"), "expected a length of time such as 30m, 24h or 365d, found true or false");
-    assert_eq!(message("1 h"), "expected a length of time such as 30m, 24h or 365d");
+    assert_eq!(message("'15'"), "expected a length of time such as 30m, 24h or 365d");
 }
 
 #[test]

@@ -24,7 +24,7 @@ pub(crate) fn read_duration_up_to(reader: &mut Reader, value: &YamlValue<'_>, ma
 pub(crate) fn read_wait(reader: &mut Reader, value: &YamlValue<'_>) -> Option<Duration> {
     match value.node {
         Node::Integer(0) => Some(Duration::ZERO),
-        Node::Text(text) if text == "0s" => Some(Duration::ZERO),
+        Node::Text(text) if duration::parse(text) == Some(Duration::ZERO) => Some(Duration::ZERO),
         _ => read_duration(reader, value),
     }
 }

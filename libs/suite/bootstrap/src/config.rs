@@ -5,6 +5,8 @@ use std::{collections::BTreeMap, fmt::Write, path::Path};
 use serde::{Serialize, de::DeserializeOwned};
 use serde_json::{Map, Value};
 
+use crate::{MissingSettings, Platform};
+
 #[cfg(test)]
 mod tests;
 
@@ -12,9 +14,13 @@ mod tests;
 pub trait Settings: Default + Serialize + DeserializeOwned {
     /// Name and help text of each setting, in order.
     const HELP: &'static [(&'static str, &'static str)];
+
+    /// Adds the settings without which the service cannot start, except for those that its context needs.
+    fn find_missing(&self, _shared: &Platform, _missing: &mut MissingSettings) {}
 }
 
-/// Declares settings. The doc comment of each field is also its help text.
+/// Declares settings. The doc comment of each field is also its help text. After the struct, `missing: FUNCTION` may name
+/// a function for [`Settings::find_missing`].
 ///
 /// ```
 /// bootstrap::settings! {
@@ -28,7 +34,7 @@ pub trait Settings: Default + Serialize + DeserializeOwned {
 /// ```
 #[macro_export]
 macro_rules! settings {
-    ($(#[$meta:meta])* pub struct $name:ident { $($(#[doc = $doc:literal])+ $field:ident: $type:ty = $default:expr,)* }) => {
+    ($(#[$meta:meta])* pub struct $name:ident { $($(#[doc = $doc:literal])+ $field:ident: $type:ty = $default:expr,)* } $(missing: $find:path)?) => {
         $(#[$meta])*
         #[derive(Debug, Clone, serde::Serialize, serde::Deserialize)]
         #[serde(default, deny_unknown_fields)]
@@ -43,6 +49,10 @@ macro_rules! settings {
         impl $crate::config::Settings for $name {
             const HELP: &'static [(&'static str, &'static str)] =
                 &[$((stringify!($field), concat!($($doc),+))),*];
+
+            $(fn find_missing(&self, shared: &$crate::Platform, missing: &mut $crate::MissingSettings) {
+                $find(self, shared, missing);
+            })?
         }
     };
 }

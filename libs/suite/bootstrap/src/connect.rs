@@ -15,17 +15,12 @@ use task_states::{
 };
 
 use crate::{
-    Access, AccessMode, AttemptError, Backend, ConnectError, Context, CoreContext, Platform, RecordsContext,
-    TOKEN_HINT, backend::OutageLog, is_token,
+    Access, AccessMode, AttemptError, Backend, ConnectError, Context, CoreContext, MissingSettings, Platform,
+    RecordsContext, TOKEN_HINT, backend::OutageLog, is_token,
 };
 
 #[cfg(test)]
 mod tests;
-
-fn missing_setting(setting: &str, example: &str) -> ConnectError {
-    let variable = setting.to_ascii_uppercase();
-    ConnectError::Setting(format!("the setting `{setting}` is required, for example MAREA_{variable}={example}"))
-}
 
 /// Opens the records, and checks that the store keeps them safely. Returns the records even if the store does not
 /// answer: each later call tries to reach it again, and `/readyz` reports the outage.
@@ -49,9 +44,7 @@ pub async fn open_checked_records(platform: &Platform) -> Result<Records, Connec
 
 /// Opens the records in the blob storage that the settings name.
 pub fn open_records(platform: &Platform) -> Result<Records, ConnectError> {
-    if platform.blobs.is_empty() {
-        return Err(missing_setting("blobs", "s3://bucket/prefix"));
-    }
+    MissingSettings::check(|missing| platform.require_blobs(missing))?;
     let settings = platform.blobs_options.iter().map(|(k, v)| (k.clone(), v.expose().to_owned())).collect();
     let options = Options { settings, ..Options::default() };
     let opened = ObjectBlobs::open(&platform.blobs, &options).map_err(|e| ConnectError::Setting(e.to_string()))?;
@@ -107,9 +100,7 @@ pub fn set_ballot_groups(platform: &Platform) -> Result<(), ConnectError> {
 
 /// Connects to RabbitMQ. If the broker is unreachable, returns a bus that is not ready, and that connects later.
 pub async fn connect_bus(service: &'static str, platform: &Platform) -> Result<Arc<dyn Bus>, ConnectError> {
-    if platform.amqp.is_empty() {
-        return Err(missing_setting("amqp", "amqp://user:password@host:5672"));
-    }
+    MissingSettings::check(|missing| platform.require_amqp(missing))?;
     set_ballot_groups(platform)?;
     let backend = Backend::new("amqp", "RabbitMQ", &platform.amqp);
     let urls = platform.amqp.expose().split(',').map(|url| url.trim().to_owned()).collect();
@@ -139,9 +130,7 @@ async fn connect_redis<T>(
     platform: &Platform,
     connect: impl AsyncFn(&str) -> Result<T, redis::ConnectError>,
 ) -> Result<T, ConnectError> {
-    if platform.redis.is_empty() {
-        return Err(missing_setting("redis", "redis-cluster://host:6379"));
-    }
+    MissingSettings::check(|missing| platform.require_redis(missing))?;
     let backend = Backend::new("redis", "Redis", &platform.redis);
     let attempt = async || {
         connect(platform.redis.expose()).await.map_err(|error| match error {

@@ -11,6 +11,7 @@ mod connect;
 mod connect_error;
 mod context;
 pub mod http;
+mod missing_settings;
 pub mod notifications;
 mod open_files;
 mod platform;
@@ -19,6 +20,7 @@ mod readiness;
 mod secret;
 mod service_context;
 pub mod shutdown;
+pub mod state_log;
 pub mod telemetry;
 pub mod trace;
 
@@ -34,6 +36,7 @@ pub use connect::{
 pub use connect_error::ConnectError;
 pub use context::{Context, CoreContext, ProcessContext, RecordsContext};
 pub use http::{HttpError, app, app_without_servers, listen, serve};
+pub use missing_settings::MissingSettings;
 pub use open_files::raise_open_files_limit;
 pub use platform::{AccessMode, Platform};
 pub use program::{HELP_NOTES, Program, Threads, main};

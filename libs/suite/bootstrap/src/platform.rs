@@ -8,7 +8,7 @@ use serde_json::Value;
 use task_model::annotations::NEEDS;
 use task_model::{Problem, Rendered, TaskServer, record::RenderedObject};
 
-use crate::Secret;
+use crate::{MissingSettings, Secret};
 
 /// Authentication of requests.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -75,6 +75,21 @@ crate::settings! {
 }
 
 impl Platform {
+    /// Adds `blobs` to the missing settings if it is empty.
+    pub fn require_blobs(&self, missing: &mut MissingSettings) {
+        missing.require("blobs", &self.blobs, "s3://bucket/prefix");
+    }
+
+    /// Adds `amqp` to the missing settings if it is empty.
+    pub fn require_amqp(&self, missing: &mut MissingSettings) {
+        missing.require("amqp", self.amqp.expose(), "amqp://user:password@host:5672");
+    }
+
+    /// Adds `redis` to the missing settings if it is empty.
+    pub fn require_redis(&self, missing: &mut MissingSettings) {
+        missing.require("redis", self.redis.expose(), "redis-cluster://host:6379");
+    }
+
     /// Returns the setting `public_url` without a slash at its end, unless it is empty.
     pub fn find_public_url(&self) -> Option<&str> {
         Some(self.public_url.trim_end_matches('/')).filter(|url| !url.is_empty())

@@ -11,7 +11,7 @@ use clap::{Arg, ArgAction, ArgMatches, Command, builder::NonEmptyStringValuePars
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    ConnectError, Platform, ServiceContext,
+    ConnectError, MissingSettings, Platform, ServiceContext,
     config::{ConfigError, Layers, Settings, render_yaml},
     raise_open_files_limit,
     shutdown::Signals,
@@ -65,7 +65,12 @@ where
     F: Future<Output = anyhow::Result<()>>,
     R: FnOnce(C, T, CancellationToken) -> F,
 {
-    run_program(program, C::has_setting, async |platform: Platform, config, drain: CancellationToken| {
+    run_program(program, C::has_setting, async |platform: Platform, config: T, drain: CancellationToken| {
+        MissingSettings::check(|missing| {
+            C::find_missing(&platform, missing);
+            config.find_missing(&platform, missing);
+        })?;
+
         let prepared = drain.run_until_cancelled(C::prepare(program.name, &platform, drain.clone())).await;
         // Stopped before everything was connected: nothing to finish.
         let Some(context) = prepared else { return Ok(()) };

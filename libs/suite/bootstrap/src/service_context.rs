@@ -2,7 +2,9 @@
 
 use tokio_util::sync::CancellationToken;
 
-use crate::{ConnectError, Context, CoreContext, Platform, ProcessContext, Readiness, RecordsContext, connect};
+use crate::{
+    ConnectError, Context, CoreContext, MissingSettings, Platform, ProcessContext, Readiness, RecordsContext, connect,
+};
 
 /// First argument of a service's `run`. Its type determines the servers that the program connects to.
 pub trait ServiceContext: Sized {
@@ -11,6 +13,9 @@ pub trait ServiceContext: Sized {
     fn has_setting(_key: &str) -> bool {
         true
     }
+
+    /// Adds the settings without which [`Self::prepare`] cannot connect.
+    fn find_missing(_platform: &Platform, _missing: &mut MissingSettings) {}
 
     /// Connects to the servers that the service uses. Waits for servers that do not answer yet.
     fn prepare(
@@ -34,6 +39,10 @@ impl ServiceContext for ProcessContext {
 }
 
 impl ServiceContext for RecordsContext {
+    fn find_missing(platform: &Platform, missing: &mut MissingSettings) {
+        platform.require_blobs(missing);
+    }
+
     async fn prepare(
         service: &'static str,
         platform: &Platform,
@@ -44,6 +53,11 @@ impl ServiceContext for RecordsContext {
 }
 
 impl ServiceContext for CoreContext {
+    fn find_missing(platform: &Platform, missing: &mut MissingSettings) {
+        platform.require_blobs(missing);
+        platform.require_amqp(missing);
+    }
+
     async fn prepare(
         service: &'static str,
         platform: &Platform,
@@ -54,6 +68,12 @@ impl ServiceContext for CoreContext {
 }
 
 impl ServiceContext for Context {
+    fn find_missing(platform: &Platform, missing: &mut MissingSettings) {
+        platform.require_blobs(missing);
+        platform.require_amqp(missing);
+        platform.require_redis(missing);
+    }
+
     async fn prepare(
         service: &'static str,
         platform: &Platform,

@@ -28,6 +28,22 @@ pub fn outgoing_traceparent(span: &Span, received: Option<&str>) -> Option<Strin
     received.filter(|parent| is_valid(parent)).map(str::to_owned)
 }
 
+/// Returns the `traceparent` for a change that a request causes. Begins a trace if there is none, because its id connects
+/// log lines even if no traces are sent.
+pub fn request_traceparent(headers: &HeaderMap) -> String {
+    outgoing_traceparent(&Span::current(), received_traceparent(headers)).unwrap_or_else(begin_trace)
+}
+
+/// Returns the `traceparent` of a new trace. It is marked as sampled, so that services which send traces continue it.
+pub fn begin_trace() -> String {
+    format!("00-{:032x}-{:016x}-01", rand::random::<u128>().max(1), rand::random::<u64>().max(1))
+}
+
+/// Returns the id of the trace in a valid `traceparent`.
+pub(crate) fn find_trace_id(traceparent: &str) -> Option<&str> {
+    if is_valid(traceparent) { traceparent.split('-').nth(1) } else { None }
+}
+
 /// Makes `span` a child of the span in `traceparent`, if there is one.
 pub fn continue_trace(span: &Span, traceparent: Option<&str>) {
     let Some(parent) = traceparent.filter(|_| telemetry::sends_traces()) else { return };

@@ -136,5 +136,6 @@ pub(super) fn parse_json<T: DeserializeOwned + Default>(
 }
 
 fn parse_duration(key: &str, text: &str) -> Result<Duration, SourceError> {
-    document::duration::parse(text).ok_or_else(|| SourceError::setting(key, "expected a length of time such as `30s`"))
+    document::duration::parse_positive(text)
+        .ok_or_else(|| SourceError::setting(key, "expected a length of time such as `30s`"))
 }

@@ -74,18 +74,20 @@ impl EmbeddedStateStore {
 
     /// Writes, then removes the changed tasks from the cache. Runs in a separate Tokio task: if the caller stopped
     /// waiting in between, the cache would otherwise keep the old state.
-    async fn write_and_invalidate<F>(&self, write: F) -> Result<(), Error>
+    async fn write_and_invalidate<T, F>(&self, write: F) -> Result<T, Error>
     where
-        F: FnOnce(&rusqlite::Transaction<'_>) -> rusqlite::Result<Vec<TaskKey>> + Send + 'static,
+        F: FnOnce(&rusqlite::Transaction<'_>) -> rusqlite::Result<(T, Vec<TaskKey>)> + Send + 'static,
+        T: Send + 'static,
     {
         let shared = Arc::clone(&self.shared);
         let done = tokio::spawn(async move {
-            for key in shared.database.write(write).await? {
+            let (result, changed) = shared.database.write(write).await?;
+            for key in changed {
                 shared.json_cache.remove(&key);
                 shared.status_cache.remove(&key);
                 shared.waiters.wake(&key);
             }
-            Ok(())
+            Ok(result)
         });
         done.await.map_err(|e| Error(e.to_string()))?
     }
@@ -144,7 +146,7 @@ impl CachedStatuses {
 
 #[async_trait]
 impl StateStore for EmbeddedStateStore {
-    async fn add_facts(&self, facts: &[Fact]) -> Result<(), Error> {
+    async fn add_facts(&self, facts: &[Fact]) -> Result<Vec<bool>, Error> {
         let rows: Vec<FactRow> = facts.iter().map(FactRow::encode).collect();
         measure("add", self.write_and_invalidate(move |tx| table::add_facts(tx, rows))).await
     }
@@ -198,19 +200,22 @@ impl StateStore for EmbeddedStateStore {
 
     async fn remove_task(&self, key: &TaskKey) -> Result<(), Error> {
         let key = key.clone();
-        measure("forget", self.write_and_invalidate(move |tx| table::delete_task(tx, &key).map(|()| vec![key]))).await
+        measure("forget", self.write_and_invalidate(move |tx| table::delete_task(tx, &key).map(|()| ((), vec![key]))))
+            .await
     }
 
     async fn purge_task(&self, key: &TaskKey, _name: Option<&TaskName>) -> Result<(), Error> {
         let key = key.clone();
-        measure("forget", self.write_and_invalidate(move |tx| table::purge_task(tx, &key).map(|()| vec![key]))).await
+        measure("forget", self.write_and_invalidate(move |tx| table::purge_task(tx, &key).map(|()| ((), vec![key]))))
+            .await
     }
 
     async fn remove_revisions(&self, key: &TaskKey, revisions: &[Revision]) -> Result<(), Error> {
         let key = key.clone();
         let revisions = revisions.to_vec();
-        let remove =
-            move |tx: &rusqlite::Transaction<'_>| table::delete_revisions(tx, &key, &revisions).map(|()| vec![key]);
+        let remove = move |tx: &rusqlite::Transaction<'_>| {
+            table::delete_revisions(tx, &key, &revisions).map(|()| ((), vec![key]))
+        };
         measure("forget", self.write_and_invalidate(remove)).await
     }
 

@@ -49,8 +49,8 @@ pub struct TaskStatusPage {
 pub trait StateStore: Send + Sync + 'static {
     /// Adds facts, atomically for up to 500 facts of a task, and updates the indexes by tenant, name and id suffix. Of
     /// two facts with the same `Fact::set_member`, the fact with the higher `Fact::precedence` is kept; if equal, the
-    /// stored fact. Adding a fact twice changes nothing.
-    async fn add_facts(&self, facts: &[Fact]) -> Result<(), Error>;
+    /// stored fact. Adding a fact twice changes nothing. Returns for each fact whether it has changed the store.
+    async fn add_facts(&self, facts: &[Fact]) -> Result<Vec<bool>, Error>;
 
     /// Returns a task's status. Its `version` grows with every new fact, including progress.
     async fn read_status(&self, key: &TaskKey) -> Result<Option<Arc<TaskStatus>>, Error>;

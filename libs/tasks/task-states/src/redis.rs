@@ -90,12 +90,14 @@ impl RedisStateStore {
         }
     }
 
-    async fn add_with_indexes(&self, facts: &[Fact]) -> Result<(), Error> {
+    async fn add_with_indexes(&self, facts: &[Fact]) -> Result<Vec<bool>, Error> {
         let first_facts: Vec<&Fact> = facts.iter().filter(|fact| fact.body.begins_command()).collect();
         index::add_tasks(&self.client, &first_facts).await?;
         let added = task::add_facts(&self.client, facts).await;
         self.changes.wake(facts.iter().map(|fact| fact.task));
-        let (ignored, unlisted): (Vec<_>, Vec<_>) = added?.into_iter().partition(|lone| lone.is_purged);
+        let (are_new, lone) = added?;
+
+        let (ignored, unlisted): (Vec<_>, Vec<_>) = lone.into_iter().partition(|lone| lone.is_purged);
         for task::LoneFact { fact, .. } in ignored {
             let key = TaskKey { tenant: fact.tenant.clone(), id: fact.task };
             index::remove_task(&self.client, &key, Some(&fact.name)).await?;
@@ -103,7 +105,8 @@ impl RedisStateStore {
         // These facts overtook the first one of their task, or Redis has lost that one.
         let mut unlisted: Vec<&Fact> = unlisted.into_iter().map(|lone| lone.fact).collect();
         unlisted.retain(|fact| first_facts.iter().all(|first| first.task != fact.task));
-        index::add_tasks(&self.client, &unlisted).await
+        index::add_tasks(&self.client, &unlisted).await?;
+        Ok(are_new)
     }
 
     async fn remove_with_indexes(&self, key: &TaskKey) -> Result<(), Error> {
@@ -128,7 +131,7 @@ impl RedisStateStore {
 
 #[async_trait]
 impl StateStore for RedisStateStore {
-    async fn add_facts(&self, facts: &[Fact]) -> Result<(), Error> {
+    async fn add_facts(&self, facts: &[Fact]) -> Result<Vec<bool>, Error> {
         self.run_operation("add", self.add_with_indexes(facts)).await
     }
 

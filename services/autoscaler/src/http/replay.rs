@@ -41,7 +41,7 @@ pub struct ReplayOptions {
 
 impl ReplayOptions {
     fn start_up(&self) -> Result<Duration, HttpError> {
-        let parsed = document::duration::parse(self.start_up.as_deref().unwrap_or("30s"));
+        let parsed = document::duration::parse_positive(self.start_up.as_deref().unwrap_or("30s"));
         parsed.ok_or_else(|| HttpError::invalid_parameter("start_up", "expected a length of time such as 30s or 2m"))
     }
 }

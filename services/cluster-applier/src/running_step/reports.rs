@@ -1,7 +1,7 @@
 //! Publishes the progress of a command, but only changes, and at most once per second.
 
 use apply_engine::{Observation, RemainingCopies, StepError};
-use bootstrap::Context;
+use bootstrap::{Context, state_log};
 use jiff::{SignedDuration, Timestamp};
 use messaging::HandlerError;
 use task_history::{create_fact, create_progress_body, limit_objects};
@@ -120,7 +120,9 @@ impl Reporter<'_> {
     }
 
     async fn send(&mut self, report: LastReport, body: FactBody) -> Result<(), HandlerError> {
-        publish(self.context, self.command, report.at, body, self.traceparent).await?;
+        let fact = create_fact(self.command, report.at, body);
+        publish_traced(self.context, &fact, self.traceparent).await?;
+        state_log::log_fact("cluster-applier", &fact, self.traceparent);
         self.step.reported = Some(report);
         Ok(())
     }

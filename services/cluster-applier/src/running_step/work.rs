@@ -150,6 +150,7 @@ impl RunningStep<'_> {
 
     async fn apply(&mut self) -> Result<Check, WorkError> {
         let earlier = self.replace_earlier().await?;
+        self.log_start();
         let applier = self.applier();
         let (started, applied) =
             tokio::join!(self.publish_start(), applier.apply_with_servers(self.rendered, &earlier));

@@ -80,6 +80,7 @@ impl Memory {
         let later = known.reported.filter(|known| step.reported.as_ref().is_none_or(|own| own.at < known.at));
         step.reported = later.or(step.reported.take());
         step.jobs_version = known.jobs_version.max(step.jobs_version);
+        step.start_logged |= known.start_logged;
     }
 
     /// Remembers the published health of a task whose last command has ended.

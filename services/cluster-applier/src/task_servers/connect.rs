@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use bootstrap::{ConnectError, Context, Platform, Secret};
-use task_services::{RabbitMqSettings, RedisSettings, Settings, StorageSettings, TaskServers};
+use bootstrap::{ConnectError, Context, MissingSettings, Platform};
+use task_services::{RabbitMqSettings, RedisSettings, Settings, TaskServers};
 
 use crate::config::Config;
 
@@ -47,22 +47,14 @@ async fn refuse_own_redis(context: &Context, servers: &TaskServers) -> Result<()
 }
 
 fn read_settings(platform: &Platform, config: &Config) -> Result<Settings, ConnectError> {
-    let Platform { task_rabbitmq, task_redis, task_storage, .. } = platform;
-    let rabbitmq = non_empty(task_rabbitmq).map(|address| {
-        let management = require_secret("task_rabbitmq_admin", &config.task_rabbitmq_admin, "task_rabbitmq")?;
-        Ok::<_, ConnectError>(RabbitMqSettings { address, management })
-    });
-    let redis = non_empty(task_redis).map(|address| {
-        let admin = require_secret("task_redis_admin", &config.task_redis_admin, "task_redis")?;
-        Ok::<_, ConnectError>(RedisSettings { address, admin })
-    });
-    let options = config.task_storage_options.iter().map(|(name, value)| (name.clone(), value.expose().to_owned()));
-    let iam = non_empty(&config.task_storage_iam);
-    let storage = non_empty(task_storage).map(|url| StorageSettings { url, options: options.collect(), iam });
+    MissingSettings::check(|missing| config.require_task_servers(platform, missing))?;
+
+    let management = config.task_rabbitmq_admin.expose().to_owned();
+    let admin = config.task_redis_admin.expose().to_owned();
     Ok(Settings {
-        rabbitmq: rabbitmq.transpose()?,
-        redis: redis.transpose()?,
-        storage,
+        rabbitmq: non_empty(&platform.task_rabbitmq).map(|address| RabbitMqSettings { address, management }),
+        redis: non_empty(&platform.task_redis).map(|address| RedisSettings { address, admin }),
+        storage: config.find_task_storage(platform),
         secret: config.task_secret.expose().to_owned(),
         python_index: non_empty(config.task_python_index.expose()),
     })
@@ -70,10 +62,4 @@ fn read_settings(platform: &Platform, config: &Config) -> Result<Settings, Conne
 
 fn non_empty(text: &str) -> Option<String> {
     Some(text.to_owned()).filter(|text| !text.is_empty())
-}
-
-/// Returns the value of a setting that another one makes necessary.
-fn require_secret(name: &str, value: &Secret, because_of: &str) -> Result<String, ConnectError> {
-    let missing = || ConnectError::Setting(format!("the setting {name} is missing: {because_of} needs it"));
-    non_empty(value.expose()).ok_or_else(missing)
 }

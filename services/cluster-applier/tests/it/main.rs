@@ -10,6 +10,7 @@ mod handover;
 mod histories;
 mod internal;
 mod lifecycle;
+mod missing_settings;
 mod outage;
 mod pausable_blobs;
 mod races;

@@ -16,6 +16,7 @@ use bootstrap::{
         NoParameters, Path, Query,
         error_responses::{Absent, Denied, Invalid},
     },
+    state_log::LoggedContest,
 };
 use contest_records::{Catalog, CatalogChange, CatalogEvent, NameDigest};
 use jiff::{SignedDuration, Timestamp};
@@ -145,10 +146,16 @@ impl EntrypointService {
             if !std::mem::replace(&mut deleted.had_contests, true) {
                 self.context.records.put_deleted_tenant(&deleted).await?;
             }
+
+            let id = self.catalog.last().find_edition(&contest.name).qualify(&contest.name);
             let event = || CatalogChange::Event(CatalogEvent::Deleted(NameDigest::of(&contest.name)));
             self.catalog
                 .change(|catalog: &Catalog| (catalog.by_name.get(&contest.name) == Some(&contest)).then(event))
                 .await?;
+
+            let revision = contest.revision.map(|revision| revision.to_string());
+            let logged = LoggedContest { id, name: &contest.name, owner: Some(&name), revision };
+            logged.log_state("entrypoint", "deleted", "tenant purged", None);
         }
         Ok(deleted.had_contests)
     }

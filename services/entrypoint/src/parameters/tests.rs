@@ -17,7 +17,7 @@ fn a_deadline_is_a_duration_of_up_to_a_day() {
     ] {
         assert_eq!(parse_deadline(text).ok(), Some(expected), "{text}");
     }
-    for bad in ["", "0s", "-1m", "25h", "10", "soon", "500ms"] {
+    for bad in ["", "0s", "-1m", "25h", "2d", "soon", "500ms"] {
         assert!(parse_deadline(bad).is_err(), "{bad}");
     }
 }

@@ -73,6 +73,7 @@ async fn the_error_for_a_bad_parameter_names_it() {
         ("?on_failure=explode", "on_failure"),
         ("?ready_deadline=soon", "ready_deadline"),
         ("?ready_deadline=25h", "ready_deadline"),
+        ("?delete_after=48", "delete_after"),
         ("?target=mars", "target"),
         ("?revision=1", "revision"),
     ];

@@ -11,6 +11,7 @@ use std::{
 
 use arc_swap::ArcSwap;
 use audience::{Identity, Signer};
+use bootstrap::state_log::{LoggedContest, LoggedRequest};
 use contests::{Definition, Edition, NumberedGate, Round, batch::BatchHeader, gate::ContestState};
 use jiff::Timestamp;
 use messaging::topology;
@@ -124,7 +125,7 @@ impl ActiveContest {
         self.edition.qualify(&self.round.to_string())
     }
 
-    /// Returns the current state by this process's clock.
+    /// Returns the current state by this process's clock. The first call after a scheduled change logs it.
     pub fn current_state(&self) -> ContestState {
         let known = self.gate.load();
         let now = Timestamp::now();
@@ -134,8 +135,19 @@ impl ActiveContest {
         let next = KnownGate::new(known.numbered.clone(), &self.definition, now);
         let state = next.state;
         // Keeps a newer gate that was set meanwhile.
-        self.gate.compare_and_swap(&known, Arc::new(next));
+        let replaced = self.gate.compare_and_swap(&known, Arc::new(next));
+        if Arc::ptr_eq(&replaced, &known) && state != known.state {
+            self.log_state(state, "schedule", None);
+        }
         state
+    }
+
+    /// Logs a new state.
+    pub(crate) fn log_state(&self, state: ContestState, cause: &str, request: Option<LoggedRequest<'_>>) {
+        let name = &self.definition.name;
+        let revision = Some(self.definition.revision().to_string());
+        let logged = LoggedContest { id: self.edition.qualify(name), name, owner: self.owner.as_ref(), revision };
+        logged.log_state("ingest", state.as_str(), cause, request);
     }
 
     /// Returns when the contest opens or closes by itself.

@@ -101,7 +101,7 @@ impl ContestFolder {
         if let Some((name, file)) = file {
             file.uses_stored = true;
             if stored.is_some() {
-                tracing::warn!(contest.file = name, "contest file invalid; using the stored definition");
+                tracing::warn!(file = name, "contest file invalid; using the stored definition");
             }
             file.valid.clone_from(&stored);
         }

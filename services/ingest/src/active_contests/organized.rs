@@ -3,9 +3,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bootstrap::{Caller, HttpError};
+use bootstrap::{
+    Caller, HttpError,
+    state_log::{LoggedContest, LoggedRequest},
+};
 use contest_records::{Catalog, CatalogChange, ContestRecords, OrganizedContest, Rest};
-use contests::{Definition, definition::is_contest_name, edition::parse_stored_name, round::parse_log_name};
+use contests::{
+    Definition, definition::is_contest_name, edition::parse_stored_name, gate::ContestState, round::parse_log_name,
+};
 use futures::{StreamExt as _, stream};
 use http::StatusCode;
 use task_model::{Problem, TenantName};
@@ -23,12 +28,20 @@ const MAX_ATTEMPTS: usize = 32;
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct ContestChange<'a> {
     pub(crate) caller: &'a Caller,
+    /// Trace of the request.
+    pub(crate) traceparent: &'a str,
     /// True to check everything and store nothing.
     pub(crate) is_dry_run: bool,
     /// True to refuse a contest that exists.
     pub(crate) must_be_new: bool,
     /// Revision that the change is based on, if it must not overwrite a later one.
     pub(crate) expected_revision: Option<&'a str>,
+}
+
+/// Entry of the catalog before and after a change.
+struct StoredChange {
+    before: Option<OrganizedContest>,
+    after: OrganizedContest,
 }
 
 /// A definition that should be in force, and the tenant that owns it unless a file does.
@@ -108,17 +121,33 @@ impl ActiveContests {
         definition: Option<&Definition>,
         change: ContestChange<'_>,
     ) -> Result<bool, HttpError> {
-        let is_new = self.store_change(name, definition, change).await?;
+        let stored = self.store_change(name, definition, change).await?;
         if !change.is_dry_run {
-            tracing::info!(
-                contest = name,
-                withdrawn = definition.is_none(),
-                actor = change.caller.actor,
-                "contest changed"
-            );
             self.refresh_contests().await;
+            self.log_change(&stored, change);
         }
-        Ok(is_new)
+        Ok(stored.before.is_none())
+    }
+
+    fn log_change(&self, StoredChange { before, after }: &StoredChange, change: ContestChange<'_>) {
+        if before.as_ref() == Some(after) {
+            return;
+        }
+
+        let name = &after.name;
+        // The refresh has not loaded the contest if the store has failed since the change.
+        let loaded = self.find_contest(name).map_or("unknown", |contest| contest.current_state().as_str());
+        let (state, cause) = match (before, after.revision) {
+            (_, None) => (ContestState::Withdrawn.as_str(), "withdrawn by request"),
+            (None, _) => (loaded, "created"),
+            _ => (loaded, "definition stored"),
+        };
+
+        let revision = after.revision.or_else(|| before.as_ref()?.revision).map(|revision| revision.to_string());
+        let id = self.catalog.last().find_edition(name).qualify(name);
+        let request = LoggedRequest { actor: &change.caller.actor, traceparent: change.traceparent };
+        let logged = LoggedContest { id, name, owner: Some(&after.tenant), revision };
+        logged.log_state("ingest", state, cause, Some(request));
     }
 
     async fn store_change(
@@ -126,12 +155,11 @@ impl ActiveContests {
         name: &str,
         definition: Option<&Definition>,
         change: ContestChange<'_>,
-    ) -> Result<bool, HttpError> {
+    ) -> Result<StoredChange, HttpError> {
         let _turn = self.organizing.lock().await;
         for _ in 0..MAX_ATTEMPTS {
             let known = self.catalog.read().await?;
             let records = self.records.in_edition(known.find_edition(name));
-            let is_new = !known.by_name.contains_key(name);
             let tenant = self.check_owner(&known, name, definition.is_some(), change).await?;
             let current = known.by_name.get(name).and_then(|contest| contest.revision);
             // A repeated request finds its own revision.
@@ -149,8 +177,8 @@ impl ActiveContests {
             let revision = definition.map(Definition::revision);
             let changed = OrganizedContest { name: name.to_owned(), tenant, revision, is_orphaned: false };
             let is_done = change.is_dry_run || known.by_name.get(name) == Some(&changed);
-            if is_done || self.catalog.try_change(&known, CatalogChange::Organized(changed)).await? {
-                return Ok(is_new);
+            if is_done || self.catalog.try_change(&known, CatalogChange::Organized(changed.clone())).await? {
+                return Ok(StoredChange { before: known.by_name.get(name).cloned(), after: changed });
             }
         }
         Err(HttpError::unavailable("others are changing contests; try again"))

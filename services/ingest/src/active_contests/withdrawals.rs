@@ -10,8 +10,9 @@ use std::{
 };
 
 use blobs::Error;
+use bootstrap::state_log::LoggedContest;
 use contest_records::{Catalog, ContestRecords};
-use contests::round::strip_round;
+use contests::{gate::ContestState, round::strip_round};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
 use parking_lot::Mutex;
@@ -87,10 +88,16 @@ impl Withdrawals {
         let withdraw = async |name: &String| {
             let edition = catalog.find_edition(name);
             records.in_edition(edition).withdraw_contest(name, Timestamp::now()).await?;
-            if catalog.by_name.contains_key(name) {
-                tracing::info!(contest = name, "contest withdrawn");
-            } else {
-                tracing::warn!(contest = name, "contest withdrawn: {WITHDRAWAL_REASON}");
+            match catalog.by_name.get(name) {
+                Some(contest) if contest.is_orphaned => {
+                    let revision = contest.revision.map(|revision| revision.to_string());
+                    let logged =
+                        LoggedContest { id: edition.qualify(name), name, owner: Some(&contest.tenant), revision };
+                    logged.log_state("ingest", ContestState::Withdrawn.as_str(), "tenant deleted", None);
+                }
+                // The organizer's request has logged it.
+                Some(_) => {}
+                None => tracing::warn!(contest = name, "contest withdrawn: {WITHDRAWAL_REASON}"),
             }
             self.set_mark(&edition.qualify(name), Mark::Withdrawn);
             Ok::<_, Error>(())

@@ -2,13 +2,19 @@
 
 use std::time::Duration;
 
-use axum::{Json, extract::State, http::StatusCode};
+use axum::{
+    Json,
+    extract::State,
+    http::{HeaderMap, StatusCode},
+};
 use bootstrap::{
     Caller, HttpError,
     http::{
         Json as Body, NoParameters, Path, Query,
         error_responses::{Absent, Denied, Invalid},
     },
+    state_log::LoggedRequest,
+    trace,
 };
 use contest_records::{ContestRecords, GateChangeError};
 use contests::{
@@ -48,6 +54,7 @@ pub(super) async fn put_gate(
     caller: Caller,
     Path(name): Path<String>,
     Query(NoParameters {}): Query<NoParameters>,
+    headers: HeaderMap,
     Body(command): Body<GateCommand>,
 ) -> Result<Json<GateChange>, HttpError> {
     let contest = ingest.find_managed_contest(&name, &caller).await?;
@@ -73,10 +80,17 @@ pub(super) async fn put_gate(
     // final for some seconds. If only the schedule closed it, the command is stored, because the schedule may be
     // extended.
     let changes_nothing = !step.open && current.gate.is_closed_by_command(&contest.definition.open, now);
-    let changed =
-        if changes_nothing { current.clone() } else { store_command(records, &name, step, &caller.actor).await? };
+    let changed = if changes_nothing { current.clone() } else { store_command(records, &name, step).await? };
     contest.set_gate(&changed);
     if !changes_nothing {
+        let [before, after] = [&current, &changed].map(|known| known.gate.state_at(&contest.definition.open, now));
+        if before == after {
+            tracing::info!(contest = name, open = step.open, at = %step.at, actor = caller.actor, "contest gate changed");
+        } else {
+            let request = LoggedRequest { actor: &caller.actor, traceparent: &trace::request_traceparent(&headers) };
+            contest.log_state(after, "gate changed", Some(request));
+        }
+
         let action = if step.open { "contest.opened" } else { "contest.closed" };
         caller.record_change(&ingest.0.context.records, action, &name, &format!("from {:.0}", step.at)).await;
     }
@@ -96,19 +110,12 @@ pub(super) async fn put_gate(
 }
 
 /// Stores a command and returns the resulting gate.
-async fn store_command(
-    records: &ContestRecords,
-    contest: &str,
-    step: GateStep,
-    actor: &str,
-) -> Result<NumberedGate, HttpError> {
+async fn store_command(records: &ContestRecords, contest: &str, step: GateStep) -> Result<NumberedGate, HttpError> {
     let changed = records.change_gate(contest, |gate| gate.add_command(step, Timestamp::now())).await;
-    let changed = changed.map_err(|error| match error {
+    changed.map_err(|error| match error {
         GateChangeError::Refused(too_many) => HttpError::conflict("too-many-changes", too_many.to_string()),
         GateChangeError::Store(error) => gate_change_unknown(contest, error),
-    })?;
-    tracing::info!(contest, open = step.open, at = %step.at, actor, "contest gate changed");
-    Ok(changed)
+    })
 }
 
 /// Returns the error for a store that failed before anything was written.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use axum::{
     Json,
     extract::{Request, State},
-    http::{StatusCode, header},
+    http::{HeaderMap, StatusCode, header},
 };
 use bootstrap::{
     Caller, HttpError,
@@ -14,6 +14,7 @@ use bootstrap::{
         error_responses::{Absent, Denied, Invalid, RefusedBody},
         has_media_type, read_body,
     },
+    trace,
 };
 use contests::{
     Definition,
@@ -85,6 +86,7 @@ pub(super) async fn put_contest(
     let expected =
         request.headers().get(header::IF_MATCH).map(|tag| String::from_utf8_lossy(tag.as_bytes()).into_owned());
     let expected_revision = expected.as_deref().map(|tag| tag.trim_matches('"')).filter(|tag| *tag != "*");
+    let traceparent = &trace::request_traceparent(request.headers());
     let existing = ingest.load_contest(&name).await?;
     let (mut definition, mut warnings) = read_definition(&existing, &name, options.create, request).await?;
     // A sender that names the revision knows its edits.
@@ -96,8 +98,13 @@ pub(super) async fn put_contest(
         let message = "typed texts stay removed and renamed; `marea contest add-choice` and `rename` take that back";
         warnings.push(Problem::warning("edits_kept", message).at("fields"));
     }
-    let change =
-        ContestChange { caller: &caller, is_dry_run: options.dry_run, must_be_new: options.create, expected_revision };
+    let change = ContestChange {
+        caller: &caller,
+        traceparent,
+        is_dry_run: options.dry_run,
+        must_be_new: options.create,
+        expected_revision,
+    };
     let created = Box::pin(ingest.0.contests.organize(&name, Some(&definition), change)).await?;
     if !options.dry_run {
         let action = if created { "contest.created" } else { "contest.changed" };
@@ -165,9 +172,12 @@ pub(super) async fn withdraw_contest(
     caller: Caller,
     Path(name): Path<String>,
     Query(NoParameters {}): Query<NoParameters>,
+    headers: HeaderMap,
 ) -> Result<StatusCode, HttpError> {
     caller.require_organizer()?;
-    let change = ContestChange { caller: &caller, is_dry_run: false, must_be_new: false, expected_revision: None };
+    let traceparent = &trace::request_traceparent(&headers);
+    let change =
+        ContestChange { caller: &caller, traceparent, is_dry_run: false, must_be_new: false, expected_revision: None };
     Box::pin(ingest.0.contests.organize(&name, None, change)).await?;
     caller.record_change(&ingest.0.context.records, "contest.withdrawn", &name, "").await;
     tokio::time::sleep(PROPAGATION_TIME).await;

@@ -1,12 +1,14 @@
 //! Clears the votes of a contest by starting its next round.
 
-use axum::{Json, extract::State};
+use axum::{Json, extract::State, http::HeaderMap};
 use bootstrap::{
     Caller, HttpError,
     http::{
         Json as Body, NoParameters, Path, Query,
         error_responses::{Absent, Denied, Invalid},
     },
+    state_log::LoggedRequest,
+    trace,
 };
 use contest_records::GateChangeError;
 use contests::{
@@ -46,6 +48,7 @@ pub(super) async fn put_round(
     caller: Caller,
     Path(name): Path<String>,
     Query(NoParameters {}): Query<NoParameters>,
+    headers: HeaderMap,
     Body(RoundCommand { round }): Body<RoundCommand>,
 ) -> Result<Json<GateChange>, HttpError> {
     let contest = ingest.find_managed_contest(&name, &caller).await?;
@@ -60,7 +63,8 @@ pub(super) async fn put_round(
     match records.change_gate(&name, start).await {
         Ok(changed) => {
             contest.set_gate(&changed);
-            tracing::info!(contest = name, %round, actor = caller.actor, "contest cleared");
+            let request = LoggedRequest { actor: &caller.actor, traceparent: &trace::request_traceparent(&headers) };
+            contest.log_state(contest.current_state(), &format!("cleared for round {round}"), Some(request));
             caller.record_change(&ingest.0.context.records, "contest.cleared", &name, &format!("round {round}")).await;
         }
         Err(GateChangeError::Refused(current)) if current == round => {}

@@ -20,6 +20,7 @@ mod large;
 mod layers;
 mod line;
 mod local_runs;
+mod logs;
 mod manual;
 mod names;
 mod open_files;

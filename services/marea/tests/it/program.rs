@@ -80,6 +80,13 @@ impl Up {
         Self::spawn(command, base, &["--ephemeral"])
     }
 
+    /// Starts it without a data folder. It writes the logs of the level `info` to a file, as JSON.
+    pub fn with_log_file(log: &Path, more: &[&str]) -> Self {
+        let mut command = command("http://127.0.0.1:1");
+        command.stderr(std::fs::File::create(log).expect("a folder of the test's"));
+        Self::spawn(command, log, &[&["--ephemeral", "--log", "info", "--log-format", "json"], more].concat())
+    }
+
     #[expect(clippy::disallowed_methods, reason = "callers block; spinning would take a core from other tests")]
     fn spawn(mut command: Command, base: &Path, more: &[&str]) -> Self {
         let ready = base.with_extension(format!("ready-{}", std::process::id()));

@@ -8,7 +8,7 @@ fn parse_wait(text: &str) -> Option<Option<Duration>> {
 fn a_wait_is_limited_to_60_seconds() {
     assert_eq!(parse_wait("20s"), Some(Some(Duration::from_secs(20))));
     assert_eq!(parse_wait("60s"), Some(Some(Duration::from_secs(60))));
-    for bad in ["61s", "2m", "-1s", "20", "", "soon"] {
+    for bad in ["61s", "2m", "-1s", "61", "", "soon"] {
         assert_eq!(parse_wait(bad), None, "{bad}");
     }
 }

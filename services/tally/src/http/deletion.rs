@@ -2,13 +2,19 @@
 
 use std::time::Duration;
 
-use axum::{Json, extract::State, http::StatusCode};
+use axum::{
+    Json,
+    extract::State,
+    http::{HeaderMap, StatusCode},
+};
 use bootstrap::{
     Caller, HttpError,
     http::{
         Json as Body, NoParameters, Path, Query,
         error_responses::{Absent, Denied, Invalid},
     },
+    state_log::LoggedRequest,
+    trace,
 };
 use contest_records::{CatalogChange, CatalogEvent, NameDigest, PendingVoter};
 use contests::{
@@ -83,6 +89,7 @@ pub async fn delete_contest(
     caller: Caller,
     Path(name): Path<String>,
     Query(NoParameters {}): Query<NoParameters>,
+    headers: HeaderMap,
     Body(command): Body<DeletionCommand>,
 ) -> Result<(StatusCode, Json<DeletionProgress>), HttpError> {
     caller.require_organizer()?;
@@ -90,7 +97,8 @@ pub async fn delete_contest(
     let current = log.read().await?.find_edition(&name);
     let edition = command.edition.unwrap_or(current);
     if edition >= current {
-        let gate = find_deletable(&tally, &caller, &name).await?.gate;
+        let contest = find_deletable(&tally, &caller, &name).await?;
+        let gate = &contest.gate;
         if gate.edition != edition {
             return Err(HttpError::not_found(format!("`{name}` has no such edition")));
         }
@@ -98,7 +106,11 @@ pub async fn delete_contest(
         let rounds = format_count(gate.round.list_up_to().count(), "round");
         tally.0.context.records.add_audit_entry(&caller.describe_change("contest.deleted", &name, &rounds)).await?;
         let event = || CatalogChange::Event(CatalogEvent::Deleted(NameDigest::of(&name)));
+        let before = log.last();
         log.change(|catalog| (catalog.find_edition(&name) == edition).then(event)).await?;
+
+        let request = LoggedRequest { actor: &caller.actor, traceparent: &trace::request_traceparent(&headers) };
+        contest.log_state(&before, "deleted", "deleted by request", Some(request));
     }
     let eraser = tally.0.eraser.clone();
     // After a failure or the time-out, the regular search continues.

@@ -13,6 +13,7 @@ mod http;
 mod invalid_ballots;
 mod key_limits;
 mod killed_processes;
+mod missing_settings;
 mod queues;
 mod rebuilds;
 mod rounds;

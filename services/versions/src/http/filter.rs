@@ -37,7 +37,7 @@ pub struct BoardQuery {
     #[param(value_type = Option<String>, nullable = false, pattern = "^(csv|json)$")]
     format: Option<String>,
     /// Time to wait until the board differs from `If-None-Match`, at most `60s`.
-    #[param(value_type = Option<String>, nullable = false, pattern = "^[0-9]+[sm]$", example = "30s")]
+    #[param(value_type = Option<String>, nullable = false, example = "30s")]
     wait: Option<String>,
 }
 

@@ -66,7 +66,7 @@ pub enum FailureReaction {
     Revert,
 }
 
-/// Returns a duration in seconds, because the server accepts neither days nor numbers without a unit.
+/// Returns a duration in seconds, because older servers accept neither days nor numbers without a unit.
 fn parse_deadline(text: &str) -> Result<String, String> {
     parse_duration(text).map(|deadline| format!("{}s", deadline.as_secs()))
 }
@@ -75,7 +75,9 @@ fn parse_deadline(text: &str) -> Result<String, String> {
 pub fn parse_lifetime(text: &str) -> Result<String, String> {
     let seconds = parse_duration(text)?.as_secs();
     // `48` must not delete a task after 48 seconds.
-    if text.ends_with(char::is_numeric) || !(1..=task_model::limits::MAX_LIFETIME_SECONDS.into()).contains(&seconds) {
+    if document::duration::require_unit(text).is_none()
+        || !(1..=task_model::limits::MAX_LIFETIME_SECONDS.into()).contains(&seconds)
+    {
         return Err("expected 1s to 366d, with its unit, for example 48h".into());
     }
     parse_deadline(text)

@@ -43,7 +43,7 @@ fn check_values(options: &ComputationOptions) -> CommandResult {
         return Err(Failure::usage(format!("--set: {}", problem.message)));
     }
     for (option, text) in [("--piece-time-limit", &run.piece_time_limit), ("--time-limit", &run.time_limit)] {
-        if let Some(text) = text.as_deref().filter(|text| document::duration::parse(text).is_none()) {
+        if let Some(text) = text.as_deref().filter(|text| document::duration::parse_positive(text).is_none()) {
             let message = format!("{option}: `{text}` is not a duration; expected for example 30s, 10m or 2h");
             return Err(Failure::usage(message));
         }

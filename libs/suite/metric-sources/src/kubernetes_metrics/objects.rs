@@ -117,7 +117,8 @@ impl PodMetrics {
 
     /// Returns true if the numbers include a moment before this time.
     pub(super) fn begins_before(&self, time: Timestamp) -> bool {
-        self.timestamp.duration_since(time) < self.window.parse::<SignedDuration>().unwrap_or_default()
+        let window = document::duration::parse(&self.window).unwrap_or_default();
+        self.timestamp.duration_since(time) < SignedDuration::try_from(window).unwrap_or_default()
     }
 
     /// Adds up the use of all containers.

@@ -105,6 +105,13 @@ fn parse_prefix(path: &str) -> Result<String, SettingsError> {
     Ok(if prefix.is_empty() { String::new() } else { format!("{prefix}/") })
 }
 
+impl StorageSettings {
+    /// Returns true if the options have both the id and the secret of a key.
+    pub fn has_credentials(&self) -> bool {
+        read_credentials(self).is_ok()
+    }
+}
+
 fn read_credentials(settings: &StorageSettings) -> Result<Credentials, SettingsError> {
     let required = |key, name| {
         let missing = || SettingsError::new(OPTIONS, format!("the option `{name}` is required"));

@@ -104,7 +104,7 @@ impl ObjectWriter {
                 }
             };
             let object = &desired.object;
-            tracing::debug!(%object, object.uid = uid, "another write interfered; reading the object again");
+            tracing::debug!(%object, uid, "another write interfered; reading the object again");
             self.cluster.api.pause_after_race(attempt, &refusal).await.map_err(|e| object_error(desired, e))?;
             let (desired_now, live_now) = self.reread_object(desired).await.map_err(|e| object_error(desired, e))?;
             if desired.is_job() && live_now.is_none() && uid.is_some() {

@@ -3,6 +3,7 @@
 
 use std::collections::BTreeSet;
 
+use document::duration;
 use jiff::SignedDuration;
 use schema::kinds::{AllowedKind, Kind};
 use task_model::TaskServer;
@@ -66,7 +67,8 @@ pub fn parse_dependencies(text: &str) -> Option<Vec<(&str, &str)>> {
 
 /// Returns the duration in the value of [`CANARY_FOR`]; `None` if it has none of at most a day.
 pub fn parse_canary_time(text: &str) -> Option<SignedDuration> {
-    text.parse().ok().filter(|time| (SignedDuration::ZERO..=SignedDuration::from_hours(24)).contains(time))
+    let time = duration::require_unit(text).and_then(duration::parse)?;
+    SignedDuration::try_from(time).ok().filter(|time| *time <= SignedDuration::from_hours(24))
 }
 
 /// Returns the duration in the value of [`OVERLAP_FOR`]; `None` if it has none of at most ten minutes.

@@ -2,6 +2,7 @@
 
 mod kwok;
 
+use document::duration;
 use jiff::SignedDuration;
 use serde_json::Value;
 
@@ -152,23 +153,11 @@ pub(super) fn stage_delay(stage: &Stage, pod: &Value, restarts: i64, seed: u64) 
             let random = hash_text(&format!("{}{}{seed}", text(pod, "metadata.uid"), stage.name)) >> 16;
             min + random % (max - min + 1)
         }
-        Delay::RunFor(default) => parse_duration(get_annotation(pod, names::RUN_FOR)).unwrap_or(default),
+        Delay::RunFor(default) => {
+            let time = duration::require_unit(get_annotation(pod, names::RUN_FOR)).and_then(duration::parse);
+            time.and_then(|time| u64::try_from(time.as_millis()).ok()).unwrap_or(default)
+        }
         Delay::BackOff => (10_000 << (restarts.clamp(1, 6) - 1).unsigned_abs()).min(300_000),
     };
     SignedDuration::from_millis(i64::try_from(milliseconds).unwrap_or(i64::MAX))
-}
-
-/// Parses `3s`, `200ms` or `5m` as milliseconds.
-fn parse_duration(text: &str) -> Option<u64> {
-    let end = text.find(|c: char| !c.is_ascii_digit() && c != '.')?;
-    let (number, unit) = text.split_at(end);
-    let factor = match unit {
-        "ms" => 1.0,
-        "s" => 1_000.0,
-        "m" => 60_000.0,
-        "h" => 3_600_000.0,
-        _ => return None,
-    };
-    let milliseconds = number.parse::<f64>().ok()? * factor;
-    SignedDuration::try_from_secs_f64(milliseconds / 1000.0).ok().and_then(|d| u64::try_from(d.as_millis()).ok())
 }

@@ -80,15 +80,18 @@ impl FactRow {
     }
 }
 
-/// Adds facts and returns the tasks that changed.
-pub(super) fn add_facts(tx: &Transaction<'_>, rows: Vec<FactRow>) -> rusqlite::Result<Vec<TaskKey>> {
+/// Adds facts. Returns for each whether it was stored, and the tasks that changed.
+pub(super) fn add_facts(tx: &Transaction<'_>, rows: Vec<FactRow>) -> rusqlite::Result<(Vec<bool>, Vec<TaskKey>)> {
+    let mut are_new = Vec::with_capacity(rows.len());
     let mut changed = Vec::with_capacity(rows.len());
     for row in rows {
-        if row.insert(tx)? {
+        let is_new = row.insert(tx)?;
+        are_new.push(is_new);
+        if is_new {
             changed.push(row.key);
         }
     }
-    Ok(changed)
+    Ok((are_new, changed))
 }
 
 /// Calls `on_damage` for each fact that is not even JSON, which no later version would have written.

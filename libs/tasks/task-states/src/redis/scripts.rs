@@ -5,12 +5,12 @@ use redis_client::Script;
 /// Adds facts to a task and increases its version by the number of changes. Arguments: alternating members and values.
 /// A value is a precedence of 20 digits, followed by the fact. The value with the higher precedence is kept; if equal,
 /// the stored value. Redis does not undo a failed script, so this script reads first and writes once at the end.
-/// Returns 1 if the task has no other facts than these, also if they are repeated, otherwise 0. Returns 2 and changes
-/// nothing if the task is purged.
+/// Returns a code, and the positions of the facts that it has taken, from 0. The code is 1 if the task has no other facts
+/// than these, also if they are repeated, otherwise 0. It is 2, and nothing changes, if the task is purged.
 pub(super) static ADD_FACTS: Script = Script::new(
     "
-if redis.call('HEXISTS', KEYS[1], 'purged') == 1 then return 2 end
-local best, changed, stored = {}, 0, {}
+if redis.call('HEXISTS', KEYS[1], 'purged') == 1 then return {2, {}} end
+local best, changed, stored, taken = {}, 0, {}, {}
 for i = 1, #ARGV, 2 do
   local member, value = ARGV[i], ARGV[i + 1]
   local there = best[member] or redis.call('HGET', KEYS[1], member)
@@ -18,6 +18,7 @@ for i = 1, #ARGV, 2 do
   if not there or string.sub(value, 1, 20) > string.sub(there, 1, 20) then
     if not best[member] then changed = changed + 1 end
     best[member] = value
+    taken[#taken + 1] = (i - 1) / 2
   end
 end
 local function has_only_these()
@@ -25,7 +26,7 @@ local function has_only_these()
   for _ in pairs(stored) do members = members + 1 end
   return redis.call('HLEN', KEYS[1]) == members + 1 and 1 or 0
 end
-if changed == 0 then return has_only_these() end
+if changed == 0 then return {has_only_these(), taken} end
 local version = tonumber(redis.call('HGET', KEYS[1], 'version') or '0') + changed
 local fields = {'version', string.format('%.0f', version)}
 for member, value in pairs(best) do
@@ -33,7 +34,7 @@ for member, value in pairs(best) do
   fields[#fields + 1] = value
 end
 redis.call('HSET', KEYS[1], unpack(fields))
-return has_only_these()
+return {has_only_these(), taken}
 ",
 );
 

@@ -32,31 +32,46 @@ pub(super) struct LoneFact<'a> {
     pub is_purged: bool,
 }
 
-/// Adds facts to all their tasks concurrently. Up to 500 facts of a task are added atomically. Returns one fact
-/// of each task that has no others.
-pub(super) async fn add_facts<'a>(client: &Client, facts: &'a [Fact]) -> Result<Vec<LoneFact<'a>>, Error> {
-    let mut by_task = BTreeMap::<TaskId, Vec<&Fact>>::new();
-    for fact in facts {
-        by_task.entry(fact.task).or_default().push(fact);
+/// Adds facts to all their tasks concurrently. Up to 500 facts of a task are added atomically. Returns for each fact
+/// whether it was stored, and one fact of each task that has no others.
+pub(super) async fn add_facts<'a>(client: &Client, facts: &'a [Fact]) -> Result<(Vec<bool>, Vec<LoneFact<'a>>), Error> {
+    let mut by_task = BTreeMap::<TaskId, Vec<usize>>::new();
+    for (index, fact) in facts.iter().enumerate() {
+        by_task.entry(fact.task).or_default().push(index);
     }
+
+    let mut chunks = Vec::new();
     let mut calls = Vec::new();
-    for (id, facts) in &by_task {
-        for chunk in facts.chunks(MAX_FACTS_PER_CALL) {
-            calls.push(add_task_facts(client, *id, chunk));
+    for (id, indexes) in &by_task {
+        for chunk in indexes.chunks(MAX_FACTS_PER_CALL) {
+            chunks.push(chunk);
+            calls.push(add_task_facts(client, *id, chunk.iter().map(|index| &facts[*index]).collect()));
         }
     }
-    Ok(try_join_all(calls).await?.into_iter().flatten().collect())
+    let answers = try_join_all(calls).await?;
+
+    let mut are_new = vec![false; facts.len()];
+    let mut lone = Vec::new();
+    for (chunk, (code, taken)) in chunks.into_iter().zip(answers) {
+        for position in taken {
+            are_new[chunk[position]] = true;
+        }
+        if code > 0 {
+            lone.push(LoneFact { fact: &facts[chunk[0]], is_purged: code == 2 });
+        }
+    }
+    Ok((are_new, lone))
 }
 
-/// Adds facts of one task. Returns the first one if the task has no others.
-async fn add_task_facts<'a>(client: &Client, id: TaskId, facts: &[&'a Fact]) -> Result<Option<LoneFact<'a>>, Error> {
+/// Adds facts of one task. Returns the answer of [`scripts::ADD_FACTS`].
+async fn add_task_facts(client: &Client, id: TaskId, facts: Vec<&Fact>) -> Result<(u8, Vec<usize>), Error> {
     let mut arguments = Vec::with_capacity(2 * facts.len());
     for fact in facts {
         arguments.push(fact.set_member().into_bytes());
         arguments.push(encode_value(fact).into_bytes());
     }
-    let answer: u8 = scripts::ADD_FACTS.run(client, &[hash_key(id)], &arguments).await?;
-    Ok(facts.first().filter(|_| answer > 0).map(|fact| LoneFact { fact, is_purged: answer == 2 }))
+    let (code, taken) = scripts::ADD_FACTS.run(client, &[hash_key(id)], &arguments).await?;
+    Ok((code, taken))
 }
 
 fn encode_value(fact: &Fact) -> String {

@@ -103,6 +103,15 @@ pub async fn the_latest_observation_of_progress_is_kept(store: Store) {
     assert_eq!(status(&store, &task).await, held);
 }
 
+pub async fn a_repeated_fact_is_not_reported_as_new(store: Store) {
+    let (one, other) = (Task::new(), Task::new());
+    assert_eq!(store.add_facts(&[one.submitted()]).await.expect("an answer"), [true]);
+    assert_eq!(store.add_facts(&[one.submitted()]).await.expect("an answer"), [false]);
+
+    let facts = [other.submitted(), one.submitted(), one.started(), other.submitted(), other.applied()];
+    assert_eq!(store.add_facts(&facts).await.expect("an answer"), [true, false, true, false, true]);
+}
+
 pub async fn facts_of_many_tasks_are_added_at_once(store: Store) {
     let tenant = tenant();
     let tasks: Vec<_> = (0..300).map(|n| Task::of(&tenant, &format!("task-{n}"))).collect();

@@ -40,6 +40,7 @@ contract! {
         adding_facts_again_changes_nothing,
         the_version_grows_with_every_change,
         the_latest_observation_of_progress_is_kept,
+        a_repeated_fact_is_not_reported_as_new,
         facts_of_many_tasks_are_added_at_once,
         many_facts_of_one_task_are_added_at_once,
         a_change_ends_a_wait,

@@ -3,7 +3,7 @@
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 namespace: marea-stores
-resources: [namespace.yaml, monitor.yaml, rabbitmq.yaml, redis.yaml, redis-cluster.yaml, mongodb.yaml, elastic.yaml, logstash.yaml, logs.yaml, network.yaml, ../../task-servers]
+resources: [namespace.yaml, monitor.yaml, rabbitmq.yaml, ../../redis-cluster, mongodb.yaml, elastic.yaml, logstash.yaml, logs.yaml, network.yaml, ../../task-servers]
 components: [../../monitoring/operator-cluster]
 patches:
   - patch: |-
@@ -11,7 +11,5 @@ patches:
       - {op: replace, path: /spec/volumeClaimTemplates/2/spec/resources/requests/storage, value: 200Gi}
     target: {kind: StatefulSet, name: task-servers}
 configMapGenerator:
-  - name: redis
-    files: [redis.conf, form.sh]
   - name: logs-setup
     files: [logs/setup.sh, logs/retention.json, logs/template.json, logs/kibana.ndjson]

@@ -50,11 +50,16 @@ spec:
             - $(PASSWORD)
             - --cluster-announce-ip
             - $(ADDRESS)
+            # form.sh reads it, to keep a master away from its replica and from other masters.
+            - --availability-zone
+            - $(HOST)
           env:
             - name: PASSWORD
               valueFrom: {secretKeyRef: {name: redis, key: password}}
             - name: ADDRESS
               valueFrom: {fieldRef: {fieldPath: status.podIP}}
+            - name: HOST
+              valueFrom: {fieldRef: {fieldPath: spec.nodeName}}
           ports:
             - {name: redis, containerPort: 6379}
             - {name: bus, containerPort: 16379}

@@ -39,8 +39,7 @@ spec:
         - name: configuration
           configMap: {name: redis}
 ---
-# Introduces the nodes to each other again if the addresses of all pods changed at once, for example after a restart of
-# all nodes.
+# Repairs the cluster, for example after a restart of all nodes has changed the addresses of all pods.
 apiVersion: batch/v1
 kind: CronJob
 metadata:

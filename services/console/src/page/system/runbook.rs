@@ -13,7 +13,8 @@ use crate::{
 mod tests;
 
 /// Names and texts of the pages.
-const RUNBOOKS: [(&str, &str); 7] = [
+const RUNBOOKS: [(&str, &str); 9] = [
+    ("ballots-lost", include_str!("../../../../../docs/runbooks/ballots-lost.md")),
     ("dead-letters", include_str!("../../../../../docs/runbooks/dead-letters.md")),
     ("error-budget-burns", include_str!("../../../../../docs/runbooks/error-budget-burns.md")),
     ("outages", include_str!("../../../../../docs/reference/outages.md")),
@@ -21,6 +22,7 @@ const RUNBOOKS: [(&str, &str); 7] = [
     ("queue-age", include_str!("../../../../../docs/runbooks/queue-age.md")),
     ("replicas-missing", include_str!("../../../../../docs/runbooks/replicas-missing.md")),
     ("scaling-is-blind", include_str!("../../../../../docs/runbooks/scaling-is-blind.md")),
+    ("store-refuses-writes", include_str!("../../../../../docs/runbooks/store-refuses-writes.md")),
 ];
 
 /// Returns the address of a file of the manual, such as `docs/runbooks/queue-age.md`, if the program contains it.

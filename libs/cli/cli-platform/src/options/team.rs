@@ -80,7 +80,7 @@ fn parse_inner_path(text: &str) -> Result<String, String> {
 
 fn parse_pause(text: &str) -> Result<Duration, String> {
     let pause = parse_duration(text)?;
-    if pause.is_zero() || pause > Duration::from_secs(MAX_FOLLOW_PAUSE_SECONDS.into()) {
+    if pause < Duration::from_secs(1) || pause > Duration::from_secs(MAX_FOLLOW_PAUSE_SECONDS.into()) {
         Err("expected 1s to 24h".to_owned())
     } else {
         Ok(pause)
@@ -141,5 +141,18 @@ impl From<FormatName> for EventFormat {
             FormatName::Cloudevents => Self::CloudEvents,
             FormatName::Slack => Self::Slack,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn follow_pauses_for_at_least_a_second() {
+        assert_eq!(
+            ["0s", "999ms", "1s", "1d", "25h"].map(|text| parse_pause(text).is_ok()),
+            [false, false, true, true, false]
+        );
     }
 }

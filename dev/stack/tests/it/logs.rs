@@ -24,7 +24,9 @@ pub fn read_lines(folder: &Path) -> Vec<LogLine> {
         }
 
         let service = SERVICES.into_iter().find(|service| name.starts_with(service)).expect("the pod of a service");
-        for line in std::fs::read_to_string(file.path()).expect("a log is text").lines() {
+        let text = std::fs::read_to_string(file.path()).expect("a log is text");
+        // The service may be writing the last line.
+        for line in text.split_inclusive('\n').filter(|line| line.ends_with('\n')) {
             lines.push((service, serde_json::from_str(line).unwrap_or_else(|e| panic!("{name}: {e}: {line}"))));
         }
     }

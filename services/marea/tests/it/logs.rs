@@ -93,10 +93,13 @@ async fn each_change_of_a_contest_is_logged_once_and_no_vote() {
     }
     for _ in 0..100 {
         let cast = post(&up, "/contests/sent/ballots", "application/json", r#"{"x":"a"}"#).send().await;
-        assert_eq!(cast.expect("sent").status(), 202);
+        let status = cast.expect("sent").status();
+        assert!(status != 503, "{}a confirm was late", testkit::TIMED_OUT);
+        assert_eq!(status, 202);
     }
     ok(up.run(&["contest", "close", "sent"]));
     await_changes(log, "contest", "sent", 3).await;
+    await_changes(log, "contest", "filed", 2).await;
     fs::remove_file(in_folder).expect("removed");
     ok(up.run(&["contest", "delete", "sent", "--yes"]));
 

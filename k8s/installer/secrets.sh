@@ -9,6 +9,8 @@ OVERLAY_SECRETS='stores marea-platform marea-tally marea-ingest rabbitmq-definit
 PUBLIC_PASSWORD=single
 # Secret that exists while k8s/change-password has not finished.
 CHANGE_SECRET=marea-password-change
+# Replica set of the overlay `ha`.
+MONGODB_MEMBERS=mongodb-0.mongodb:27017,mongodb-1.mongodb:27017,mongodb-2.mongodb:27017
 
 random() { od -An -N"$1" -tx1 /dev/urandom | tr -d ' \n'; }
 
@@ -44,7 +46,7 @@ check_passwords() {
   local volume previous
   # A released volume counts too, because minikube gives its folder to the next claim of the same name.
   volume=$(cluster get persistentvolumes --no-headers -o custom-columns=:.metadata.name,:.spec.claimRef.namespace,:.spec.claimRef.name |
-    awk '$2 == "marea" && $3 == "data-mongodb-0" { print $1 }' | xargs)
+    awk '$2 == "marea" && $3 ~ /^data-mongodb-[0-9]$/ { print $1 }' | xargs)
   previous=$(find_overlay_secret stores)
   [[ -z $volume || -n $previous ]] || has_secret stores ||
     fail "the volume $volume has data of Marea, but the Secret stores with its passwords is missing. Restore the Secret, or delete the namespace marea, its volumes and their data"
@@ -65,18 +67,26 @@ copy_overlay_secrets() {
 }
 
 ensure_store_secrets() {
-  local password s3 definitions
+  local password s3 definitions keys=(user=marea "password=$(random 24)" "s3-secret=$(random 24)")
+  local redis_scheme=redis redis=redis:6379 mongo='mongodb:27017/marea?'
+  if [[ $overlay == ha ]]; then
+    keys+=("rabbitmq-cookie=$(random 32)" "mongodb-key=$(random 32)")
+    redis_scheme='redis-cluster'
+    redis="redis-0.redis:6379?node=redis-1.redis:6379$(printf '&node=redis-%s.redis:6379' 2 3 4 5)"
+    mongo="$MONGODB_MEMBERS/marea?replicaSet=marea&"
+  fi
+
   copy_overlay_secrets
   # Only for a new installation: during an upgrade, the old pods could not read encrypted revisions.
   has_secret stores || ensure_secret marea-keys "secrets-key=$(random 32)"
   # The other Secrets take their passwords from this one, so an interrupted run can be repeated.
-  ensure_secret stores user=marea "password=$(random 24)" "s3-secret=$(random 24)"
+  ensure_secret stores "${keys[@]}"
   password=$(read_secret stores password)
   s3=$(read_secret stores s3-secret)
-  ensure_secret marea-platform "amqp=amqp://marea:$password@rabbitmq:5672/%2f" "redis=redis://:$password@redis:6379" \
+  ensure_secret marea-platform "amqp=amqp://marea:$password@rabbitmq:5672/%2f" "redis=$redis_scheme://:$password@$redis" \
     "blobs-options=aws_endpoint=http://s3:7070,aws_region=us-east-1,aws_allow_http=true,aws_access_key_id=marea,aws_secret_access_key=$s3" \
     "internal-token=$(random 32)"
-  ensure_secret marea-tally "mongo=mongodb://marea:$password@mongodb:27017/marea?authSource=admin"
+  ensure_secret marea-tally "mongo=mongodb://marea:$password@${mongo}authSource=admin"
   ensure_secret marea-ingest "draw-key=$(random 32)"
   definitions=$(tr -d '\r\n' <"$here/overlays/single/definitions.json")
   ensure_secret rabbitmq-definitions "definitions.json=${definitions/\"$PUBLIC_PASSWORD\"/\"$password\"}"

@@ -37,7 +37,16 @@ pub async fn kill_each_pod(user: &User) {
 /// Kills the pods of a workload, such as `deployment/tally`, and waits for a new one.
 pub async fn kill_pods(user: &User, workload: &str) {
     let name = workload.split_once('/').expect("a kind and a name").1;
-    let pods = user.list_pods(name).await;
+    kill_named_pods(user, &user.list_pods(name).await).await;
+    await_ok(&format!("{name} has a new pod"), async || {
+        let ready = user.kubectl(&format!("get {workload} -o jsonpath={{.status.readyReplicas}}")).await;
+        (!ready.is_empty()).then_some(()).ok_or("none is ready".to_owned())
+    })
+    .await;
+}
+
+/// Kills all processes of these pods, and deletes the pods.
+pub async fn kill_named_pods(user: &User, pods: &[String]) {
     let node = &user.cluster.node;
     let mut processes = node.find_processes("");
     // Not by their variables, which some servers overwrite to change their title.
@@ -48,9 +57,4 @@ pub async fn kill_pods(user: &User, workload: &str) {
     assert!(!processes.is_empty(), "no process of {pods:?}");
     processes.iter().for_each(|process| node.kill_process(process.pid));
     user.kubectl(&format!("delete pod {} --grace-period 1", pods.join(" "))).await;
-    await_ok(&format!("{name} has a new pod"), async || {
-        let ready = user.kubectl(&format!("get {workload} -o jsonpath={{.status.readyReplicas}}")).await;
-        (!ready.is_empty()).then_some(()).ok_or("none is ready".to_owned())
-    })
-    .await;
 }

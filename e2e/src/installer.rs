@@ -19,9 +19,9 @@ pub async fn read_secrets(user: &User) -> String {
     user.kubectl("get secrets --no-headers -o custom-columns=:.metadata.name,:.data").await
 }
 
-/// Returns the ids of the pods of Marea.
+/// Returns the ids of the pods of Marea, except those of Jobs.
 pub async fn list_pod_ids(user: &User) -> String {
-    user.kubectl("get pods --no-headers -o custom-columns=:.metadata.name,:.metadata.uid").await
+    user.kubectl("get pods --selector !job-name --no-headers -o custom-columns=:.metadata.name,:.metadata.uid").await
 }
 
 pub async fn check_refusals(user: &User) {
@@ -34,6 +34,8 @@ pub async fn check_refusals(user: &User) {
     refuse("--tag", 2, "--tag needs a value").await;
     refuse("--tag=a\"b", 2, "expected a tag such as").await;
     refuse("--registry https://registry.example", 2, "expected a prefix such as").await;
+    refuse("--ha --no-ha", 2, "expected either --ha or --no-ha").await;
+    refuse("--ha=false", 2, "--ha takes no value").await;
     refuse("--context absent", 1, "the context absent does not answer").await;
     refuse("", 2, "is not one of kind, k3d or minikube. Add --registry").await;
 
@@ -61,7 +63,12 @@ pub async fn check_refusals(user: &User) {
 
 /// Installs Marea and logs in. Returns the advice that the command printed.
 pub async fn check_first_run(user: &User) -> String {
-    let ran = install(user, &format!("--tag {TAG} --timeout 400")).await;
+    check_first_run_with(user, "--timeout 400").await
+}
+
+/// Does the same with options.
+pub async fn check_first_run_with(user: &User, options: &str) -> String {
+    let ran = install(user, &format!("--tag {TAG} {options}")).await;
     let printed = format!("{}{}", ran.err, ran.out);
     let advice = ran.expect_success();
     println!("{printed}");
@@ -87,6 +94,10 @@ pub async fn check_second_run(user: &User) {
         (read_secrets(user).await, list_pod_ids(user).await, tokens, count_ballots(user, "bands").await)
     };
     let before = read_state().await;
+    let refused = install(user, "--tag other --ha").await;
+    assert_says(&refused.err, "--ha cannot convert its data");
+    assert_eq!(refused.code, Some(1));
+
     install(user, &format!("--tag {TAG}")).await.expect_success();
     assert_eq!(read_state().await, before);
 

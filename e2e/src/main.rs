@@ -6,6 +6,7 @@
 mod alerts;
 mod contests;
 mod faults;
+mod ha;
 mod helm;
 mod installer;
 mod load;
@@ -56,6 +57,8 @@ enum Part {
     Alerts,
     /// An installation whose passwords change under load.
     Passwords,
+    /// An installation with --ha, whose stores each lose their leading member under load.
+    Ha,
 }
 
 fn main() -> ExitCode {
@@ -79,6 +82,7 @@ fn main() -> ExitCode {
                 Part::Helm => Box::pin(helm::check_helm(&user, &own)).await,
                 Part::Alerts => Box::pin(alerts::check_alerts(&user, &own)).await,
                 Part::Passwords => Box::pin(passwords::check_passwords(&user, &own)).await,
+                Part::Ha => Box::pin(ha::check_ha(&user, &own)).await,
             }
             Some(())
         });

@@ -36,7 +36,7 @@ pub async fn check_passwords(user: &User, programs: &Path) {
     step("k8s/install keeps the new passwords", check_next_installation(user)).await;
 }
 
-async fn read_passwords(user: &User) -> Vec<String> {
+pub async fn read_passwords(user: &User) -> Vec<String> {
     let mut passwords = vec![];
     for (secret, key) in PASSWORDS {
         let template = format!(r#"go-template={{{{index .data "{key}" | base64decode}}}}"#);
@@ -99,7 +99,7 @@ async fn run_during_internal_requests(user: &User, change: impl Future<Output = 
     }
 }
 
-async fn check_logins(user: &User, old: &str) {
+pub async fn check_logins(user: &User, old: &str) {
     let new = &read_passwords(user).await[0];
     for login in [
         "rabbitmq-0 -- rabbitmqctl authenticate_user marea PASSWORD",

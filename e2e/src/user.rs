@@ -38,6 +38,11 @@ impl Ran {
         assert_eq!(self.code, Some(0), "{}{}", self.out, self.err);
         self.out
     }
+
+    /// Returns the standard output, or all output of a program that has failed.
+    pub fn into_result(self) -> Result<String, String> {
+        if self.code == Some(0) { Ok(self.out) } else { Err(self.out + &self.err) }
+    }
 }
 
 /// Runs a program to its end.

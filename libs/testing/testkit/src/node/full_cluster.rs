@@ -16,8 +16,8 @@ use crate::{Folder, Kubernetes, KubernetesOptions, Process, binary, cache_folder
 const DNS_ADDRESS: &str = "10.96.0.10";
 /// Image of the DNS server.
 const DNS_IMAGE: &str = "localhost/coredns:1";
-/// Number of volumes. The overlay `single` claims eight.
-const VOLUMES: usize = 12;
+/// Number of volumes. The overlay `ha` claims 17, and a test replaces three of them.
+const VOLUMES: usize = 20;
 /// Interval of the horizontal pod autoscaler, as on other clusters.
 const AUTOSCALER_PERIOD: Duration = Duration::from_secs(15);
 

@@ -1,3 +1,5 @@
+// @ts-nocheck: mongosh provides the globals.
+
 // Waits until this member is the primary or a secondary. The first member creates the replica set. If it has only lost
 // its volume, the others refuse that, and it copies their data.
 const members = [0, 1, 2].map((number) => ({ _id: number, host: `mongodb-${number}.mongodb:27017` }));

@@ -21,7 +21,7 @@ metadata:
 spec:
   targetRefs: [{group: gateway.networking.k8s.io, kind: GRPCRoute, name: ingest}]
   # HTTP routes set this with `timeouts`, which gRPC routes do not have.
-  timeout: {http: {requestTimeout: 0s}}
+  timeout: {http: {requestTimeout: 0s, connectionIdleTimeout: 20s}}
   circuitBreaker: {maxConnections: 100000, maxPendingRequests: 100000, maxParallelRequests: 100000}
 ---
 # By default, Envoy allows 1,024 concurrent requests per route, which long streams would use up. The services have
@@ -33,4 +33,6 @@ metadata:
   namespace: marea
 spec:
   targetRefs: [{group: gateway.networking.k8s.io, kind: Gateway, name: marea}]
+  # The services close a connection after 30 s without a request. Envoy has to do so first, or a request may get 503.
+  timeout: {http: {connectionIdleTimeout: 20s}}
   circuitBreaker: {maxConnections: 100000, maxPendingRequests: 100000, maxParallelRequests: 100000}

@@ -171,14 +171,15 @@ data:
       uwsgi_temp_path /tmp/uwsgi;
       scgi_temp_path /tmp/scgi;
 
-      upstream entrypoint { server entrypoint:8080; keepalive 64; }
-      upstream status { server status-worker:8081; keepalive 64; }
-      upstream ingest { server ingest:8084; keepalive 256; }
-      upstream ingest_grpc { server ingest:9084; keepalive 64; }
-      upstream tally { server tally:8085; keepalive 64; }
-      upstream console { server console:8086; keepalive 64; }
-      upstream autoscaler { server autoscaler:8088; keepalive 16; }
-      upstream versions { server versions:8087; keepalive 16; }
+      # The services close a connection after 30 s without a request. nginx has to do so first, or a request may get 502.
+      upstream entrypoint { server entrypoint:8080; keepalive 64; keepalive_timeout 20s; }
+      upstream status { server status-worker:8081; keepalive 64; keepalive_timeout 20s; }
+      upstream ingest { server ingest:8084; keepalive 256; keepalive_timeout 20s; }
+      upstream ingest_grpc { server ingest:9084; keepalive 64; keepalive_timeout 20s; }
+      upstream tally { server tally:8085; keepalive 64; keepalive_timeout 20s; }
+      upstream console { server console:8086; keepalive 64; keepalive_timeout 20s; }
+      upstream autoscaler { server autoscaler:8088; keepalive 16; keepalive_timeout 20s; }
+      upstream versions { server versions:8087; keepalive 16; keepalive_timeout 20s; }
 
       # Under the same path, `ingest` handles writes and `tally` handles reads.
       map "$request_method $uri" $contests {
@@ -253,7 +254,7 @@ data:
     }
 kind: ConfigMap
 metadata:
-  name: front-g8tmdbfd4d
+  name: front-m5f2c2g55m
   namespace: "@namespace@"
 ---
 apiVersion: v1
@@ -1176,7 +1177,7 @@ spec:
         whenUnsatisfiable: ScheduleAnyway
       volumes:
       - configMap:
-          name: front-g8tmdbfd4d
+          name: front-m5f2c2g55m
         name: configuration
       - emptyDir:
           sizeLimit: 64Mi

@@ -14,6 +14,8 @@ import time
 
 import gevent
 from locust import FastHttpUser, User, constant_throughput, events, task
+from locust.exception import StopUser
+from locust.runners import STATE_CLEANUP
 
 import ballots
 import comparison
@@ -72,6 +74,12 @@ def _end_early_if_needed(environment, compared):
         gevent.spawn_later(FUTILE_SECONDS, lambda: compared.is_futile() and end_test())
 
 
+def stop_if_test_ends(user: User) -> None:
+    """Call before a request. Locust would kill a user who wakes just then, and so miss what Marea accepts."""
+    if user.environment.runner.state == STATE_CLEANUP:
+        raise StopUser
+
+
 class Paced:
     """Sends the requested number of requests per second, or one after the other without a pause."""
 
@@ -85,6 +93,7 @@ class HttpVoter(Paced, FastHttpUser):
 
     @task
     def vote(self):
+        stop_if_test_ends(self)
         options = self.environment.parsed_options
         lines = [next(_source) for _ in range(options.batch)]
         media = "application/json" if options.batch == 1 else "application/x-ndjson"
@@ -141,6 +150,7 @@ class GrpcVoter(Paced, User):
 
     @task
     def cast(self):
+        stop_if_test_ends(self)
         lines = [next(_source) for _ in range(self.environment.parsed_options.batch)]
         began, failure, size = time.perf_counter(), None, 0
         try:

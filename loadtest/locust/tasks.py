@@ -35,6 +35,7 @@ class Steps(SequentialTaskSet):
         return headers
 
     def _ask(self, method, path, name, wanted, **more):
+        locustfile.stop_if_test_ends(self.user)
         with self.client.request(method, path, name=name, catch_response=True, **more) as answer:
             if answer.status_code != wanted:
                 answer.failure(locustfile._reason(answer))

@@ -6,7 +6,7 @@ use std::{
 };
 
 use serde_json::Value;
-use testkit::{HANG_TIMEOUT, assert_in_time, await_within, require_linux, workspace};
+use testkit::{HANG_TIMEOUT, TIMED_OUT, assert_in_time, await_within, require_linux, workspace};
 use tokio::time::sleep;
 
 use crate::{logs, running::RunningStack};
@@ -34,7 +34,8 @@ async fn the_readme_scales_the_stack_up_and_down_and_loses_nothing() {
 
     let votes = read_commands("Count votes");
     let mut accepted = check_scaling(&stack, &votes[0], &["tally"]).await;
-    assert!(stack.run(&votes[1]).await.contains(&format!(" {accepted} votes")));
+    let standings = stack.run(&votes[1]).await;
+    assert!(standings.contains(&format!(" {accepted} votes")), "{standings}");
 
     let tasks = read_commands("Watch it scale").into_iter().find(|command| command.contains("--tasks")).unwrap();
     accepted += check_scaling(&stack, &tasks, &["yaml-manager", "cluster-applier", "status-worker"]).await;
@@ -91,7 +92,7 @@ async fn check_scaling(stack: &RunningStack, load: &str, consumers: &[&str]) -> 
         }
         (rise, tasks)
     };
-    let (output, (rise, tasks)) = tokio::join!(stack.run(load), disturb);
+    let (output, (rise, tasks)) = tokio::join!(run_load(stack, load), disturb);
     println!("{output}\n`{load}`: more replicas after {rise:.0?}");
 
     let ended = Instant::now();
@@ -109,12 +110,19 @@ async fn check_scaling(stack: &RunningStack, load: &str, consumers: &[&str]) -> 
     accepted.replace(',', "").parse().expect("a number")
 }
 
+/// Runs `make load`, which must succeed. On a busy machine, Marea refuses requests with 503 when it misses a deadline.
+async fn run_load(stack: &RunningStack, load: &str) -> String {
+    stack.try_run(load).await.unwrap_or_else(|output| {
+        let faults = ["MISSING", "LOST", "FAILED", "REJECTED", "PENDING", "APPLYING", ": 502 "];
+        let is_late = output.contains(": 503 ") && !faults.iter().any(|word| output.contains(word));
+        panic!("{}`{load}` failed:\n{output}", if is_late { TIMED_OUT } else { "" })
+    })
+}
+
 /// Deletes the oldest pod of `ingest`, and of each consumer. It spares a single `status-worker`, because the load's
 /// requests for states would fail.
 async fn delete_pods(stack: &RunningStack, consumers: &[&str]) {
-    let mut list = "kubectl get pods --sort-by .metadata.creationTimestamp --no-headers".to_owned();
-    list += " | awk '$2 == \"1/1\" { print $1 }'";
-    let ready = stack.run(&list).await;
+    let ready = stack.run("kubectl get pods --sort-by .metadata.creationTimestamp | awk '/1\\/1/ { print $1 }'").await;
 
     let mut command = "kubectl delete pod --wait=false --ignore-not-found".to_owned();
     for service in consumers.iter().chain(&["ingest"]) {

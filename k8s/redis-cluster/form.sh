@@ -103,4 +103,5 @@ for _ in $(seq 30); do
 done
 
 printf 'expected six connected nodes that serve all slots; these answer:\n%s\n' "$nodes" >&2
+echo 'if all six answer and this persists, delete their claims and pods; Marea computes the contents again' >&2
 exit 1

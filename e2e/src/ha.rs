@@ -38,7 +38,8 @@ pub async fn check_ha(user: &User, programs: &Path) {
     // Further pods would only take the CPU that an audit needs to settle.
     user.kubectl(r#"patch hpa tally --patch {"spec":{"maxReplicas":2}}"#).await;
 
-    step("killed members lose nothing", run_under_load(user, "kills", failovers::kill_each_leader(user))).await;
+    let kills = Box::pin(failovers::kill_each_leader(user));
+    step("killed members lose nothing", run_under_load(user, "kills", kills)).await;
     print_memory(user).await;
     step("two masters of Redis do not stay on one host", failovers::check_spreading(user)).await;
     step("the password changes under load", run_under_load(user, "password", change_password(user))).await;

@@ -114,6 +114,8 @@ async fn a_separate_service_names_the_server_that_does_not_answer_and_can_be_sto
         ("MAREA_REDIS", url("redis", &silent)),
         ("MAREA_MONGO", url("mongodb", &silent)),
         ("MAREA_BLOBS", format!("file://{}", folder.path().display())),
+        // cluster-applier requires one, but reads it only after the stores have answered.
+        ("KUBECONFIG", folder.path().join("kubeconfig").display().to_string()),
     ];
     for name in ["ingest", "yaml-manager", "entrypoint", "status-worker", "cluster-applier", "tally"] {
         // A service refuses variables that it does not know.

@@ -35,6 +35,12 @@ progress=''
 say() { printf '[install%s] %s\n' "$progress" "$*" >&2; }
 has() { PATH="$PATH:/usr/sbin:/usr/local/sbin:/opt/homebrew/sbin" command -v "$1" >/dev/null 2>&1; }
 
+# create_environment FOLDER PACKAGE…: replaces the folder by packages of conda-forge.
+create_environment() {
+  rm -rf "$1"
+  micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$@" >&2
+}
+
 # --- Debian packages: program=package ---------------------------------------------------------
 programs=(rabbitmq-server=rabbitmq-server epmd=erlang-base redis-server=redis-server redis-cli=redis-tools
   openssl=openssl chromium=chromium curl=curl jq=jq wrk=wrk git=git cc=gcc make=make ip=iproute2 nft=nftables
@@ -98,8 +104,7 @@ install_newer_rabbitmq() {
   if [[ ! -e $folder/whole ]]; then
     has micromamba || { missing+=("RabbitMQ $rabbitmq: needs micromamba, which installs it from conda-forge"); return; }
     say "installing RabbitMQ $rabbitmq"
-    rm -rf "$folder"
-    micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$folder" "rabbitmq-server=$rabbitmq" >&2
+    create_environment "$folder" "rabbitmq-server=$rabbitmq"
     touch "$folder/whole"
   fi
   ln -sfn "rabbitmq-$rabbitmq" "$cache/rabbitmq"
@@ -168,8 +173,7 @@ install_mongodb() {
       return
     fi
     say "installing MongoDB $mongodb"
-    rm -rf "$folder"
-    micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$folder" "mongodb=$mongodb" >&2
+    create_environment "$folder" "mongodb=$mongodb"
     touch "$folder/whole"
   fi
   for program in mongod mongos; do ln -sf "$folder/bin/$program" "$cache/bin/$program"; done
@@ -187,8 +191,7 @@ install_node() {
   fi
   say "installing kubelet $kubelet and containerd"
   rm -rf "$folder"
-  micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$folder/conda" \
-    "kubernetes-node=$kubelet" runc cni-plugins coredns >&2
+  create_environment "$folder/conda" "kubernetes-node=$kubelet" runc cni-plugins coredns
   apt_get update
   (cd "$folder" && apt_get -o APT::Sandbox::User=root download containerd busybox-static docker-registry libnss-myhostname)
   for package in "$folder"/*.deb; do dpkg -x "$package" "$folder/debian" && rm "$package"; done
@@ -219,8 +222,7 @@ needs_go() {
   if [[ ! -e $folder/whole ]]; then
     has micromamba || { missing+=("Go $go or newer, or micromamba, to build $*"); return 1; }
     say "installing Go $go"
-    rm -rf "$folder"
-    micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$folder" "go-nocgo=$go" >&2 || exit
+    create_environment "$folder" "go-nocgo=$go" || exit
     touch "$folder/whole"
   fi
   unset GOROOT
@@ -255,8 +257,7 @@ download_kubernetes() {
   has micromamba || { missing+=("Kubernetes: needs micromamba, which installs it from conda-forge"); return; }
   say "installing Kubernetes $kubernetes"
   rm -rf "$folder"
-  micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$folder/conda" \
-    "kubernetes-server=$kubernetes" "kubernetes-client=$kubernetes" >&2
+  create_environment "$folder/conda" "kubernetes-server=$kubernetes" "kubernetes-client=$kubernetes"
   for program in "${kubernetes_programs[@]}"; do ln -s "conda/bin/$program" "$folder/$program"; done
 }
 
@@ -385,8 +386,7 @@ install_nodejs() {
   [[ -e $folder/links/npm ]] && return
   has micromamba || { missing+=("Node 20 or newer with npm, or micromamba, which installs them from conda-forge"); return; }
   say "installing Node $nodejs"
-  rm -rf "$folder"
-  micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$folder" "nodejs=$nodejs" >&2
+  create_environment "$folder" "nodejs=$nodejs"
   mkdir "$folder/links"
   ln -s "$folder/bin/node" "$folder/bin/npm" "$folder/links/"
 }
@@ -399,8 +399,7 @@ install_stack_packages() {
   has micromamba || { missing+=("micromamba, which installs ${stack_packages[*]} from conda-forge"); return; }
 
   say 'installing nginx, CoreDNS, Prometheus and Valkey'
-  rm -rf "$folder"
-  micromamba create --yes --quiet --override-channels --channel conda-forge --prefix "$folder" "${stack_packages[@]}" >&2
+  create_environment "$folder" "${stack_packages[@]}"
   ln -sf "$folder/sbin/nginx" "$folder/bin/coredns" "$cache/bin/"
   echo "${stack_packages[*]}" >"$folder/whole"
 }

@@ -120,7 +120,7 @@ fn list_local_patches(kubernetes: &Kubernetes, to: &Addresses<'_>) -> Result<Vec
         set_variable("autoscaler", "OPTIONAL_MAREA_PROMETHEUS_URL", to.prometheus),
         set_variable("autoscaler", "MAREA_OWN_URL", &format!("http://$(POD_IP):{}", to.pod_port)),
         patch_variables("ingest", &json!([{"name": "OPTIONAL_MAREA_DIRECT_LISTEN", "$patch": "delete"}])),
-        // A patch moves its variables to the front, and POD_IP must stand before those that use it.
+        // A patch moves its variables to the front, and POD_IP must come before those that use it.
         patch_variables(".*", &listen),
     ];
     for service in ["cluster-applier", "autoscaler", "versions"] {

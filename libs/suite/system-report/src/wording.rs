@@ -9,7 +9,7 @@ pub const UNKNOWN: &str = "unknown";
 /// Summary of a report without findings.
 pub const NO_FINDINGS: &str = "No work piles up";
 
-/// Formats a value with as many decimals as tell it from zero: `0`, `0.02`, `3.4`, `1,250`.
+/// Formats a value with enough decimals to distinguish it from zero: `0`, `0.02`, `3.4`, `1,250`.
 pub fn format_value(value: f64) -> String {
     match value {
         ..=0.0 => "0".to_owned(),

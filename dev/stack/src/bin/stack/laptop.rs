@@ -17,11 +17,11 @@ const STEP_SECONDS: u32 = 10;
 /// Seconds of less load before a pod is removed.
 const WINDOW_SECONDS: u32 = 30;
 
-/// Requests per second and pod. The 40 users of `make load ARGS=--tasks` send only 7 votes per second.
+/// Requests per second and pod. `make load ARGS=--tasks` sends only 3 to 10 votes per second.
 const REQUEST_TARGETS: [(&str, u32); 3] = [("ingest", 3), ("entrypoint", 10), ("console", 10)];
 /// Messages per pod. A consumer that keeps up has only a few.
 const QUEUE_TARGETS: [(&str, u32); 4] =
-    [("yaml-manager", 2), ("cluster-applier", 2), ("status-worker", 5), ("tally", 2)];
+    [("yaml-manager", 1), ("cluster-applier", 1), ("status-worker", 2), ("tally", 2)];
 
 /// Roles that an installation grants in the namespaces of its tenants, and their services. The tenant `local` may use
 /// every namespace, and has no account of its own.

@@ -107,9 +107,9 @@ struct MetricGap {
 
 /// Waits until nothing uses the old metrics any more, reads the replicas, and restores the metrics.
 async fn measure_gaps(cluster: &Cluster, gaps: &[MetricGap]) -> Result<Vec<GapResult>> {
-    let last = gaps.iter().map(|gap| gap.since).fold(0.0, f64::max);
-    let wait = Duration::from_secs_f64(last + METRIC_GAP - cluster.observer.now());
-    tokio::time::sleep(wait).await;
+    let remaining = gaps.iter().map(|gap| gap.since + METRIC_GAP - cluster.observer.now()).fold(0.0, f64::max);
+    tokio::time::sleep(Duration::from_secs_f64(remaining)).await;
+
     let mut results = vec![];
     for gap in gaps {
         results.push(GapResult {

@@ -207,11 +207,11 @@ busy_packages=(std golang.org/x/{crypto,net,sys}/... google.golang.org/{grpc,pro
   github.com/{json-iterator,modern-go,valyala}/...)
 
 # All programs have the same flags, so they share compiled packages. Compiling is faster without debug information, and
-# with fewer garbage collections.
+# with fewer garbage collections. Hundreds of lines about downloads would hide the progress.
 go_static() {
   local flags="-trimpath '-gcflags=all=-dwarf=false -N -l'" package
   for package in "${busy_packages[@]}"; do flags+=" -gcflags=$package=-dwarf=false"; done
-  CGO_ENABLED=0 GOGC=400 GOFLAGS="${GOFLAGS:-} $flags" go "$@" >&2
+  CGO_ENABLED=0 GOGC=400 GOFLAGS="${GOFLAGS:-} $flags" go "$@" 2>&1 | sed '/^go: downloading /d' >&2
 }
 
 # Puts a Go from conda-forge on PATH, unless the machine's own is new enough.

@@ -17,7 +17,7 @@ const STEP_SECONDS: u32 = 10;
 /// Seconds of less load before a pod is removed.
 const WINDOW_SECONDS: u32 = 30;
 
-/// Requests per second and pod. `make load ARGS=--tasks` sends only 3 to 10 votes per second.
+/// Requests per second and pod. `make load ARGS=--tasks` sends only 3 to 8 votes per second.
 const REQUEST_TARGETS: [(&str, u32); 3] = [("ingest", 3), ("entrypoint", 10), ("console", 10)];
 /// Messages per pod. A consumer that keeps up has only a few.
 const QUEUE_TARGETS: [(&str, u32); 4] =

@@ -23,7 +23,7 @@ const MIN_ERROR_SHARE: f64 = 0.01;
 
 /// Lists the findings, causes before their effects.
 pub fn list_findings(flow: &Flow, readings: &[Reading]) -> Vec<FlowFinding> {
-    let mut findings: Vec<_> = find_outages(flow).collect();
+    let mut findings: Vec<_> = find_outages(flow, readings.last()).collect();
     findings.extend(readings.last().into_iter().flat_map(find_lost_ballots));
     findings.extend(flow.services.iter().filter_map(find_missing_service));
     findings.extend(flow.services.iter().filter_map(|service| find_backlog(service, flow, readings)));
@@ -46,18 +46,22 @@ fn alert(part: &str, text: String, runbook: &str) -> FlowFinding {
     FlowFinding { critical: true, ..warn(part, text, runbook) }
 }
 
-fn find_outages(flow: &Flow) -> impl Iterator<Item = FlowFinding> {
-    flow.stores.iter().zip(&STORES).filter(|(figures, _)| figures.is_failing()).map(|(figures, store)| {
+fn find_outages(flow: &Flow, now: Option<&Reading>) -> impl Iterator<Item = FlowFinding> {
+    flow.stores.iter().zip(&STORES).filter(|(figures, _)| figures.is_failing()).map(move |(figures, store)| {
         // All embedded stores are one database.
         let name = if figures.title == store.server { store.server } else { "The database of marea up" };
-        if figures.answers != Some(false) {
-            return alert(store.name, format!("{name} refuses writes, so {}", store.outage), "store-refuses-writes");
-        }
-        FlowFinding {
-            part: figures.name.clone(),
-            critical: true,
-            text: format!("{name} does not answer, so {}", store.outage),
-            runbook: "docs/reference/outages.md".to_owned(),
+
+        if now.and_then(|now| now.get(Measure::Reachable, store.name)) == Some(0.0) {
+            FlowFinding {
+                part: figures.name.clone(),
+                critical: true,
+                text: format!("{name} does not answer, so {}", store.outage),
+                runbook: "docs/reference/outages.md".to_owned(),
+            }
+        } else if figures.refuses_writes == Some(true) {
+            alert(store.name, format!("{name} refuses writes, so {}", store.outage), "store-refuses-writes")
+        } else {
+            warn(store.name, format!("Some replicas get no answer from {name}"), "pods-unavailable")
         }
     })
 }
@@ -92,7 +96,7 @@ fn find_backlog(service: &ServiceFlow, flow: &Flow, readings: &[Reading]) -> Opt
             let seconds = depth as f64 / rate;
             let is_late = depth >= MIN_DEPTH && seconds >= MIN_DELAY_SECONDS;
             // The rate may be that from before an outage, which would promise too much.
-            let has_outage = flow.stores.iter().any(StoreFlow::is_failing);
+            let has_outage = service.replicas == Some(0) || flow.stores.iter().any(StoreFlow::is_failing);
             let text = if has_outage { behind } else { format!("{behind}, about {}", format_delay(seconds)) };
             is_late.then(|| warn(name, text, "queue-age"))
         }

@@ -32,7 +32,7 @@ pub enum Measure {
     Growth,
     /// Rate of messages that leave a queue for good.
     Handled,
-    /// 1 if a store answers, else 0.
+    /// Share of the replicas that get an answer from a store, from 0 to 1.
     Reachable,
     /// 1 if a store answers but refuses writes, else 0.
     Refusing,

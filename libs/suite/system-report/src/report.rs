@@ -131,7 +131,7 @@ fn list_stores(now: &Reading, replaced: &[&str]) -> Vec<StoreFlow> {
     let stores = STORES.iter().map(|store| StoreFlow {
         name: store.name.to_owned(),
         title: if replaced.contains(&store.name) { store.replacement } else { store.server }.to_owned(),
-        answers: now.get(Measure::Reachable, store.name).map(|answers| answers > 0.0),
+        answers: now.get(Measure::Reachable, store.name).map(|share| share >= 1.0),
         refuses_writes: now.get(Measure::Refusing, store.name).map(|refuses| refuses > 0.0),
         calls_per_second: read_figure(now, Measure::Calls, store.name),
         p99_seconds: read_p99(now, store.name),

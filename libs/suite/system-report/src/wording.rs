@@ -2,7 +2,7 @@
 
 use document::amounts::format_number;
 
-use crate::api::{FlowOrigin, ServiceFlow, StoreFlow};
+use crate::api::{Flow, FlowOrigin, ServiceFlow, StoreFlow};
 
 /// Stands for a figure that could not be measured.
 pub const UNKNOWN: &str = "unknown";
@@ -44,8 +44,11 @@ pub fn name_work(service: &ServiceFlow) -> &'static str {
 }
 
 /// Returns the state of a store.
-pub fn describe_store(store: &StoreFlow) -> &'static str {
+pub fn describe_store(store: &StoreFlow, flow: &Flow) -> &'static str {
+    let has_warning = flow.findings.iter().any(|finding| finding.part == store.name && !finding.critical);
+
     match (store.answers, store.refuses_writes) {
+        (Some(false), _) if has_warning => "answers some replicas",
         (Some(false), _) => "does not answer",
         (_, Some(true)) => "refuses writes",
         (Some(true), _) => "answers",

@@ -109,9 +109,9 @@ fn list_ballot_queries() -> Vec<(Measure, &'static str, String)> {
 
 fn list_store_queries() -> Vec<(Measure, &'static str, String)> {
     let queries = STORES.iter().flat_map(|store| {
-        let answers = format!(r#"min(marea_dependency_up{{job="marea", dependency=~"{}"}})"#, store.checks.join("|"));
-        let refuses =
-            format!(r#"max(marea_dependency_refuses_writes{{job="marea", dependency=~"{}"}})"#, store.checks.join("|"));
+        let checks = format!(r#"{{job="marea", dependency=~"{}"}}"#, store.checks.join("|"));
+        let answers = format!("min(avg by (dependency) (marea_dependency_up{checks}))");
+        let refuses = format!("max(marea_dependency_refuses_writes{checks})");
         let timed = format!(r#"operation!="{WAITING_OPERATION}""#);
         let calls = format!("sum({} or {ZERO})", rate(&format!("{}_count", store.histogram), ""));
         [

@@ -7,7 +7,7 @@ use cli_base::{
 };
 use document::amounts::format_number;
 use system_report::{
-    api::{BallotFlow, Flow, FlowFinding, FlowOrigin, RuleFlow, ServiceFlow, ServiceScaling, StoreFlow},
+    api::{BallotFlow, Flow, FlowFinding, FlowOrigin, RuleFlow, ServiceFlow, ServiceScaling},
     parts::DEAD_LETTERS,
     wording::{
         NO_FINDINGS, UNKNOWN, describe_origin, describe_problem, describe_store, format_p99, format_rate, format_value,
@@ -30,7 +30,7 @@ pub fn build_sections(flow: &Flow) -> Vec<Table> {
     if !flow.rules.is_empty() {
         sections.push(list_rules(&flow.rules));
     }
-    sections.push(list_stores(&flow.stores));
+    sections.push(list_stores(flow));
 
     let measured = flow.measured.map(|at| format!(" Measured at {}.", format_time(at))).unwrap_or_default();
     sections.push(build_paragraph(Tone::Dim, &(describe_origin(flow.source) + &measured)));
@@ -143,13 +143,13 @@ fn list_rules(rules: &[RuleFlow]) -> Table {
     table
 }
 
-fn list_stores(stores: &[StoreFlow]) -> Table {
+fn list_stores(flow: &Flow) -> Table {
     let mut table = Table::new(&["STORE", "STATE", "CALLS", "P99"]);
-    for store in stores {
+    for store in &flow.stores {
         let tone = if store.is_failing() { Tone::Bad } else { Tone::Plain };
         table.row(vec![
             store.title.as_str().into(),
-            cell(tone, describe_store(store)),
+            cell(tone, describe_store(store, flow)),
             show_figure(store.calls_per_second.map(format_rate)),
             show_figure(format_p99(store.p99_seconds, store.calls_per_second)),
         ]);

@@ -6,6 +6,7 @@ use super::*;
 use crate::{
     Installation, build_report,
     parts::{BALLOTS, CONSUMERS, MONGODB, list_services},
+    wording::describe_store,
 };
 
 const VOTES: &str = "marea.ballots.votes";
@@ -62,6 +63,26 @@ fn an_outage_comes_before_the_queue_that_it_stops() {
     let mut slowing = fill_queue(0, 120.0, 6.0);
     slowing.set(Measure::Reachable, MONGODB, 0.0);
     assert_eq!(describe(&[slowing])[1], "tally is 12,000 ballots behind");
+}
+
+#[test]
+fn a_store_that_answers_some_replicas_has_no_outage() {
+    let mut now = measure(0, &[(Measure::Reachable, BROKER, 0.9)]);
+    let flow = build_report(std::slice::from_ref(&now), Installation::default());
+    let text = "Some replicas get no answer from RabbitMQ".to_owned();
+    assert_eq!(flow.findings, [warn(BROKER, text, "pods-unavailable")]);
+    assert_eq!(flow.stores[0].answers, Some(false));
+    assert_eq!(describe_store(&flow.stores[0], &flow), "answers some replicas");
+
+    now.set(Measure::Refusing, BROKER, 1.0);
+    assert_eq!(describe(&[now]), ["RabbitMQ refuses writes, so new tasks and ballots are refused"]);
+}
+
+#[test]
+fn a_backlog_has_no_estimate_while_its_consumer_has_no_replica() {
+    let mut now = fill_queue(0, 120.0, 15.0);
+    now.set(Measure::Replicas, "tally", 0.0);
+    assert_eq!(describe(&[now]), ["tally has no replica that answers", "tally is 12,000 ballots behind"]);
 }
 
 #[test]

@@ -66,12 +66,14 @@ fn render_target(name: &str) -> String {
             ("ingest_batch_messages_total", grow(1_000.0)),
             ("ingest_batch_size_count", grow(500.0)),
             ("ingest_batch_size_sum", 100.0 * grow(1_000.0)),
+            (r#"marea_dependency_up{dependency="bus"}"#, 0.0),
         ],
         "tally" => &[
             (r#"messaging_deliveries_total{queue="marea.ballots.votes",outcome="handled"}"#, grow(100.0)),
             (r#"messaging_handle_seconds_bucket{le="0.1"}"#, grow(100.0)),
             (r#"messaging_handle_seconds_bucket{le="+Inf"}"#, grow(100.0)),
             (r#"marea_dependency_up{dependency="log"}"#, 0.0),
+            (r#"marea_dependency_up{dependency="bus"}"#, 1.0),
         ],
         "kube-state-metrics" => &[
             (
@@ -137,6 +139,7 @@ async fn a_real_prometheus_with_the_rules_of_the_autoscalers_answers_every_query
     let depths: Vec<_> = flow.queues.iter().map(|queue| (queue.name.as_str(), queue.figures.depth)).collect();
     assert_eq!(depths, [("marea.yaml-manager", Some(0)), ("marea.ballots.votes", Some(1_200))]);
     assert_eq!(flow.findings[0].text, "MongoDB does not answer, so ballots wait in their queues");
+    assert!(flow.findings.iter().any(|finding| finding.text == "Some replicas get no answer from RabbitMQ"));
     let history = flow.history.as_ref().expect("a history");
     assert_eq!((history.times.len(), history.services["tally"].load[0]), (181, None));
 }

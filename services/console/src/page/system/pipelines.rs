@@ -98,7 +98,7 @@ pub fn render_stores(flow: &Flow) -> Markup {
                 @for store in &flow.stores {
                     div #{ "store-" (store.name) } class={ "node " (if store.is_failing() { "stopped" } else { "" }) } {
                         h3 { (store.title) }
-                        p class={ "job " (find_store_tone(store)) } { (describe_store(store)) }
+                        p class={ "job " (find_store_tone(store)) } { (describe_store(store, flow)) }
                         dl {
                             dt { "calls" } dd { (render_rate(store.calls_per_second)) }
                             dt { "p99" } dd { (render_p99(store.p99_seconds, store.calls_per_second)) }

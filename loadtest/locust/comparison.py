@@ -76,6 +76,7 @@ class Comparison:
         for count, name, compare in comparisons:
             if not count:
                 continue
+            print(f"waiting until Marea has processed the {name}", file=sys.stderr)
             try:
                 agrees, text = compare()
             except OSError as error:

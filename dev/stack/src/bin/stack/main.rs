@@ -92,7 +92,7 @@ fn check_port(mut listen: SocketAddr) -> Result<SocketAddr> {
     match TcpListener::bind(listen) {
         Ok(_) => Ok(listen),
         Err(error) => anyhow::bail!(
-            "cannot listen on {listen}: {error}. Stop `make up` if it runs, or choose another port with \
+            "cannot listen on {listen}: {error}. Stop `make up` or another stack, or choose another port with \
              ARGS=\"--listen 127.0.0.1:PORT\""
         ),
     }

@@ -56,6 +56,11 @@ impl ChangeWatch {
         Ok(is_due.then_some(now))
     }
 
+    /// Returns true if the last check found no mark.
+    pub(crate) fn is_mark_missing(&self) -> bool {
+        self.seen.lock().as_ref().is_some_and(|seen| seen.body.is_none())
+    }
+
     /// Notes that a read has succeeded. Until then, it stays due.
     pub fn complete_read(&self, started: Instant) {
         *self.last_read.lock() = Some(started);

@@ -84,18 +84,16 @@ impl Records {
         Ok(tokens)
     }
 
-    /// Deletes a token if it exists. A full store refuses the announcement: the token is then deleted nevertheless, but
-    /// the call fails, because `ingest` may notice that late.
+    /// Deletes a token if it exists, even if the store is full.
     pub async fn delete_token(&self, id: &str) -> Result<(), Error> {
         let Some(key) = token_key(id) else { return Ok(()) };
 
-        let announced = ACCESS_CHANGES.announce(&*self.blobs, self.blobs.delete(&key)).await;
-        if announced.is_err() {
-            // A missing mark differs from the last one, too.
+        if ACCESS_CHANGES.announce(&*self.blobs, self.blobs.delete(&key)).await.is_err() {
+            // Readers list the tokens for as long as the mark is missing.
             self.blobs.delete(ACCESS_CHANGES.key).await?;
             self.blobs.delete(&key).await?;
         }
-        announced
+        Ok(())
     }
 
     /// Returns the id of every token and the time of its last change, by the store's clock. Needs a single list call.

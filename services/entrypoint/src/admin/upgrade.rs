@@ -10,6 +10,7 @@ use bootstrap::{
     },
 };
 use task_model::{access::Scope, api::UpgradeState};
+use task_records::ACCESS_CHANGES;
 
 use crate::EntrypointService;
 
@@ -41,6 +42,9 @@ pub async fn finish_upgrade(
     Query(NoParameters {}): Query<NoParameters>,
 ) -> Result<Json<UpgradeState>, HttpError> {
     caller.require_scope(Scope::Admin)?;
+
+    // Without this mark, `ingest` would keep listing the tokens.
+    ACCESS_CHANGES.renew(&*service.context.records.blobs()).await?;
     store_upgrade(&service, &caller, true).await
 }
 

@@ -110,6 +110,11 @@ impl Inner {
             return Ok(());
         }
 
+        // A full store takes no mark, but tokens can still be deleted from it.
+        if watch.is_mark_missing() && !self.tokens.is_empty() {
+            return self.read_all(started).await;
+        }
+
         let last_complete = self.read_history.state.lock().last_complete;
         if let Some(last_complete) = last_complete {
             self.tokens.confirm_since(last_complete, started);

@@ -130,6 +130,11 @@ impl<K: Hash + Eq + Clone, V> RecordCache<K, V> {
         }
     }
 
+    /// Returns true if no record is known to exist.
+    pub(super) fn is_empty(&self) -> bool {
+        self.0.lock().present.is_empty()
+    }
+
     /// Forces every value to be read again.
     pub(super) fn mark_outdated(&self) {
         let mut entries = self.0.lock();

@@ -106,6 +106,7 @@ fn text_in_another_format_is_not_a_token() {
 struct SwitchableStore {
     store: EmbeddedBlobs,
     is_off: AtomicBool,
+    is_full: AtomicBool,
     /// Notified when a call fails.
     failed: Notify,
     reads: AtomicUsize,
@@ -119,6 +120,7 @@ impl SwitchableStore {
         Arc::new(Self {
             store,
             is_off: AtomicBool::new(false),
+            is_full: AtomicBool::new(false),
             failed: Notify::new(),
             reads: 0.into(),
             lists: 0.into(),
@@ -141,6 +143,9 @@ impl Blobs for SwitchableStore {
     }
 
     async fn put(&self, key: &str, body: Bytes) -> Result<(), blobs::Error> {
+        if self.is_full.load(Ordering::SeqCst) {
+            return Err(blobs::Error::Unavailable("full".to_owned()));
+        }
         self.store()?.put(key, body).await
     }
 
@@ -296,10 +301,8 @@ async fn concurrent_requests_share_the_reads_of_their_token_and_tenant() {
     assert_eq!(store.reads.load(Ordering::SeqCst), 2);
 }
 
-#[tokio::test]
-async fn an_idle_follower_lists_nothing_and_still_notices_a_revocation() {
-    let (store, token, header) = open_store_with_token().await;
-    let records = Records::new(store.clone());
+/// Starts a follower, and waits until it expects no further change.
+async fn start_idle_follower(records: &Records) -> Access {
     let access = Access::require_tokens(records.clone(), &Secret::default());
     let follower = access.clone();
     tokio::spawn(async move { follower.follow_records(&Upgrade::finished(), &CancellationToken::new()).await });
@@ -309,6 +312,14 @@ async fn an_idle_follower_lists_nothing_and_still_notices_a_revocation() {
     tokio::time::advance(blobs::ChangeMark::CHANGE_TIME).await;
     tokio::time::resume();
     wait_for_read(&access).await;
+    access
+}
+
+#[tokio::test]
+async fn an_idle_follower_lists_nothing_and_still_notices_a_revocation() {
+    let (store, token, header) = open_store_with_token().await;
+    let records = Records::new(store.clone());
+    let access = start_idle_follower(&records).await;
 
     let lists = store.lists.load(Ordering::SeqCst);
     wait_for_read(&access).await;
@@ -320,6 +331,20 @@ async fn an_idle_follower_lists_nothing_and_still_notices_a_revocation() {
     store.is_off.store(true, Ordering::SeqCst);
     assert!(access.authenticate(Some(&header)).await.is_ok());
     store.is_off.store(false, Ordering::SeqCst);
+
+    records.delete_token(&token.id).await.expect("deleted");
+    wait_for_read(&access).await;
+    assert!(matches!(access.authenticate(Some(&header)).await, Err(AccessError::Unknown)));
+}
+
+#[tokio::test]
+async fn every_revocation_takes_effect_while_the_store_is_full() {
+    let (store, token, header) = open_store_with_token().await;
+    let records = Records::new(store.clone());
+    store.is_full.store(true, Ordering::SeqCst);
+    records.delete_token("earlier").await.expect("deleted");
+    let access = start_idle_follower(&records).await;
+    assert!(access.authenticate(Some(&header)).await.is_ok());
 
     records.delete_token(&token.id).await.expect("deleted");
     wait_for_read(&access).await;

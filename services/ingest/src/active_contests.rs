@@ -97,7 +97,7 @@ pub struct ActiveContests {
     withdrawals: Withdrawals,
     gates: GateReads,
     outages: OutageLog,
-    /// True once a full refresh found the store available.
+    /// True once a full refresh found the store available. Sent again after each such refresh.
     loaded: watch::Sender<bool>,
     catalog: Arc<CatalogLog>,
     /// Starts the next regular refresh at once.
@@ -293,7 +293,7 @@ impl ActiveContests {
         self.report_problems(problems.texts);
         self.outages.record_result("contests", problems.outage.as_deref());
         if problems.outage.is_none() {
-            self.loaded.send_if_modified(|loaded| !std::mem::replace(loaded, true));
+            self.loaded.send_replace(true);
         }
     }
 

@@ -18,7 +18,7 @@ use futures::{StreamExt as _, stream};
 use http::StatusCode;
 use task_model::{Problem, TenantName};
 
-use super::{ActiveContests, CONCURRENT_CALLS, problem::RefreshProblems};
+use super::{ActiveContests, CONCURRENT_CALLS, ContestAbsence, problem::RefreshProblems};
 
 /// Maximum number of a tenant's contests that neither rest nor are withdrawn. Every process keeps them in memory.
 const MAX_TENANT_CONTESTS: usize = 200;
@@ -74,6 +74,14 @@ impl ActiveContests {
         let is_in_force =
             catalog.by_name.get(name).is_some_and(|contest| contest.revision.is_some() && !contest.is_orphaned);
         is_in_force && !self.problems.lock().contains_key(name)
+    }
+
+    /// Waits for the refresh that loads a contest, if there will be one.
+    pub(super) async fn wait_for_new_contest(&self, name: &str) {
+        let mut refreshes = self.loaded.subscribe();
+        while self.is_loaded() && self.look_up(name).err() == Some(ContestAbsence::Loading) {
+            refreshes.changed().await.expect("the sender is a field of self");
+        }
     }
 
     /// Adds the contests of organizers to those of files, and removes files whose names belong to an organizer. Leaves

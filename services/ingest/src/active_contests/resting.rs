@@ -16,7 +16,7 @@ use super::{ActiveContest, ActiveContests};
 
 /// Time for which a resting contest stays loaded after a request.
 const LOADED_TIME: Duration = Duration::from_secs(30);
-/// Time for which a request waits for a resting contest.
+/// Time for which a request waits for a contest that is not loaded.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Resting contests that are not loaded, and those that requests need.
@@ -49,11 +49,17 @@ impl RestingContests {
 }
 
 impl ActiveContests {
-    /// Loads a contest if it rests. If the store does not answer, the contest stays unloaded.
+    /// Loads a contest if it rests, or waits for it if another process has just created it. If the store does not
+    /// answer, the contest stays unloaded.
     pub async fn wake_contest(&self, name: &str) {
-        if self.contests.load().contains_key(name) || !self.resting.contains(name) {
+        if self.contests.load().contains_key(name) {
             return;
         }
+        if !self.resting.contains(name) {
+            let _elapsed = tokio::time::timeout(LOAD_TIMEOUT, Box::pin(self.wait_for_new_contest(name))).await;
+            return;
+        }
+
         let asked = Instant::now();
         self.keep_loaded(name);
         let load = async {

@@ -77,6 +77,28 @@ async fn a_contest_that_another_replica_has_just_created_is_not_missing() {
     }
 }
 
+#[tokio::test]
+async fn a_request_waits_for_a_contest_that_another_replica_has_just_created() {
+    let contests = create_with_samples().await;
+    contests.refresh_contests().await;
+
+    let file = "{name: gala, title: Gala, kind: votes, fields: {song: {type: string}}, tallies: {songs: {by: [song]}}}";
+    let (definition, _) = Definition::parse_with_warnings(file).unwrap();
+    contests.records.store_revision(&definition).await.unwrap();
+    let revision = Some(definition.revision());
+    let created =
+        OrganizedContest { name: "gala".into(), tenant: "shop".parse().unwrap(), revision, is_orphaned: false };
+    contests.catalog.change(|_| Some(CatalogChange::Organized(created.clone()))).await.unwrap();
+
+    let mut request = Box::pin(contests.wake_contest("gala"));
+    assert!(request.as_mut().now_or_never().is_none());
+    assert!(contests.wake_contest("absent").now_or_never().is_some());
+
+    contests.refresh_contests().await;
+    assert!(request.now_or_never().is_some());
+    assert!(contests.look_up("gala").is_ok());
+}
+
 /// Waits for a check of the gates that begins after this call, and returns the number of a gate.
 async fn wait_for_gate(contests: &ActiveContests) -> u32 {
     let asked = Timestamp::now();

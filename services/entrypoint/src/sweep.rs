@@ -78,7 +78,10 @@ async fn sweep_records(context: &Context, config: &Config) -> anyhow::Result<()>
         }
     }
 
-    let republished = republish_lost(&*context.bus, &context.records, &report.lost_commands).await;
+    // These errors are not returned, because a failed sweep is repeated soon, and lists all records each time.
+    if let Err(error) = republish_lost(&*context.bus, &context.records, &report.lost_commands).await {
+        tracing::warn!(%error, "lost commands not published; the next sweep tries again");
+    }
     if let Err(error) = Box::pin(remove_old_data(context, config, &report)).await {
         tracing::warn!(error = error.detail(), "old data not removed; the next sweep tries again");
     }
@@ -86,5 +89,5 @@ async fn sweep_records(context: &Context, config: &Config) -> anyhow::Result<()>
     let tasks = report.tasks.len();
     let commands = report.commands.len();
     tracing::info!(tasks, commands, keys = report.idempotency_keys, names = report.names, "sweep ended");
-    republished.map_err(|error| anyhow::anyhow!("could not publish lost commands: {error}"))
+    Ok(())
 }

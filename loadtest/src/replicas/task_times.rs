@@ -121,13 +121,23 @@ async fn measure_build(build: &Build, burst: usize) -> Result<Round> {
         busy.wait_until_done(ids.last().context("the burst has no task")?, 1).await?;
         Ok(began.elapsed().as_secs_f64())
     };
+    let sent = Instant::now();
     let (after_burst, burst_seconds) = tokio::try_join!(time_new_task(&quiet, storage), finishing)?;
     let cpu = CpuTime::now().since(&cpu).per(burst as f64);
     busy.wait_for_all(&ids).await?;
 
+    print_timeline(sent, storage);
     let round = Round { alone: find_median(alone), late_revision, after_burst, waiting, burst_seconds };
     eprintln!("replicas: {}: {round:.2?}; burst accepted in {accepted_seconds:.1} s; per task {cpu}", build.name);
     Ok(round)
+}
+
+/// Prints the timed tenant's requests to storage. The gaps between them show where its task has waited.
+fn print_timeline(sent: Instant, storage: &CloudStorage) {
+    for request in storage.list_requests_since(sent).iter().filter(|request| request.key.contains(TIMED_TENANT)) {
+        let [start, end] = [request.start, request.end].map(|time| (time - sent).as_secs_f64());
+        eprintln!("replicas: {start:6.2} to {end:.2} s: {:?} {}", request.operation, request.key);
+    }
 }
 
 async fn time_new_task(tenant: &TaskSender, storage: &CloudStorage) -> Result<Timing> {

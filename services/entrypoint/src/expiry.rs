@@ -43,9 +43,7 @@ impl EntrypointService {
         let turn = Turn::new(&self.context, ServiceLease::Expiry);
         Periodic::every("expiry", SEARCH_PAUSE)
             .first_after(SEARCH_PAUSE)
-            .run_in_turn(turn, shutdown, || async {
-                self.expire_tasks().await.map_err(|error| error.detail().to_owned())
-            })
+            .run_in_turn(turn, shutdown, || self.expire_tasks())
             .await;
     }
 

@@ -33,9 +33,7 @@ pub async fn restore_regularly(service: StatusService, interval: Duration, shutd
     let search = tokio::sync::Mutex::new(StateSearch::new(&service));
     let turn = Turn::new(&service.context, ServiceLease::LostStates);
     Periodic::every("lost_states", interval)
-        .run_in_turn(turn, &shutdown, || async {
-            search.lock().await.run_if_needed(&service).await.map_err(|error| error.detail().to_owned())
-        })
+        .run_in_turn(turn, &shutdown, || async { search.lock().await.run_if_needed(&service).await })
         .await;
 }
 

@@ -42,7 +42,7 @@ impl ChangeMark {
 
         let result = change.await;
         if started.elapsed() > SLOW_CHANGE_TIME {
-            // The change stands even if this fails. Readers then find it within `max_read_age`.
+            // The change is stored even if this fails. Readers then find it within `max_read_age`.
             let _ = Box::pin(self.renew(blobs)).await;
         }
         result

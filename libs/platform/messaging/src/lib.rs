@@ -133,7 +133,7 @@ pub trait Bus: Send + Sync + 'static {
     }
 
     /// Returns true if all ballots delivered to this process before `then` have reached their handlers. Only the
-    /// embedded bus can tell. On a broker, the markers of `tally` prove it.
+    /// embedded bus knows this. On a broker, the markers of `tally` prove it.
     fn has_read_until(&self, then: Instant) -> bool;
 
     /// Checks that the bus can accept messages now, for `/readyz`.

@@ -99,8 +99,8 @@ impl EntrypointService {
         Periodic::every("tenant_purge", SEARCH_INTERVAL)
             .run_in_turn(turn, shutdown, || async {
                 let retirement = retired.get_or_try_init(|| Box::pin(self.retire_missing_tenants())).await;
-                self.continue_purges(&watch).await.map_err(|error| error.detail().to_owned())?;
-                retirement.map(drop).map_err(|error| error.detail().to_owned())
+                self.continue_purges(&watch).await?;
+                retirement.map(drop)
             })
             .await;
     }

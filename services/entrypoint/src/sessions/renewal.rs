@@ -43,7 +43,7 @@ pub async fn renew_regularly(sessions: Option<Sessions>, shutdown: CancellationT
 
     let renewing = Periodic::every("logins", pause).retry_within(pause).run_in_turn(turn, &stop, || async {
         let _running = round.lock().await;
-        sessions.run_round(pause, &shutdown).await.map_err(|error| error.detail().to_owned())
+        sessions.run_round(pause, &shutdown).await
     });
     tokio::join!(stopping, renewing);
 }

@@ -15,7 +15,8 @@ use super::error_codes::is_listed;
 const RETRY_AFTER: HeaderValue = HeaderValue::from_static("1");
 
 /// HTTP error. Contains no internal details.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error("{}", .0.detail)]
 pub struct HttpError(Box<ErrorFields>);
 
 #[derive(Debug)]

@@ -121,7 +121,14 @@ fn separate_tone_marks(text: &str) -> String {
     for character in text.nfc() {
         let parts = iter::once(character).nfd();
         let (marks, letter): (Vec<char>, Vec<char>) = parts.partition(|part| TONE_MARKS.contains(part));
-        separated.extend(letter.into_iter().nfc().chain(marks));
+        let spelling: String = letter.into_iter().nfc().chain(marks).collect();
+
+        // Accents that are stacked in another order make another letter.
+        if spelling.nfc().eq([character]) {
+            separated.push_str(&spelling);
+        } else {
+            separated.push(character);
+        }
     }
     separated
 }

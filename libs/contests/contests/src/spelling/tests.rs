@@ -42,6 +42,16 @@ fn spellings_of_common_keyboards_are_derived_from_each_other() {
     assert_eq!(stored_spellings("Ana Paz"), ["Ana Paz", "Ana\u{a0}Paz"]);
 }
 
+#[test]
+fn stacked_accents_keep_their_order() {
+    assert_eq!(other_spellings("Ṏ"), ["O\u{303}\u{308}"]);
+    for letter in ('\u{80}'..='\u{2fff}').map(String::from) {
+        for other in other_spellings(&letter) {
+            assert!(is_same_text(&letter, &other), "{letter:?} {other:?}");
+        }
+    }
+}
+
 proptest! {
     #[test]
     fn every_spelling_is_the_same_text(text in "\\PC{0,12}") {

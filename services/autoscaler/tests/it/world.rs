@@ -239,7 +239,8 @@ impl World {
 
     /// Starts a replica that reaches the cluster through another client.
     pub async fn start_with(&self, client: Client) -> Replica {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        // Requests are still forwarded to a killed leader, so no other test may get its port.
+        let listener = TcpListener::bind(("127.0.0.1", testkit::free_port())).await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
         let config = Config { own_url: url.clone(), ..self.config() };
         let autoscaler = Autoscaler::new(&self.context, client, &self.namespace, &config, "", &Secret::default());

@@ -4,6 +4,7 @@
 use std::{collections::BTreeSet, path::Path, time::Duration};
 
 use anyhow::{Result, ensure};
+use task_model::api::UpgradeState;
 
 use super::{
     cluster::Cluster,
@@ -66,6 +67,8 @@ async fn switch_version(cluster: &Cluster, other: &Path) -> Result<Vec<&'static 
     let folder = std::fs::canonicalize(other)?;
     let switched: Vec<_> = SERVICES.into_iter().filter(|service| folder.join(service).exists()).collect();
     ensure!(switched.contains(&"entrypoint"), "{} has no programs of Marea", folder.display());
+
+    cluster.admin.set_upgrade(UpgradeState { finished: false }).await?;
     cluster.stack.pods.provide(OTHER_TAG, &folder);
     for service in &switched {
         set_tag(cluster, service, OTHER_TAG).await?;
@@ -95,6 +98,8 @@ async fn replace_services(cluster: &Cluster, switched: &[&str]) -> Result<usize>
         }
         wait_for_rollout(cluster, service).await?;
     }
+    cluster.admin.set_upgrade(UpgradeState { finished: true }).await?;
+
     let drain = ["drain", "node-0", "--ignore-daemonsets", "--delete-emptydir-data", "--force", ROLLOUT_TIMEOUT];
     cluster.kubectl(&drain).await?;
     wait_for_rollouts(cluster).await?;

@@ -97,7 +97,7 @@ pub struct ActiveContests {
     withdrawals: Withdrawals,
     gates: GateReads,
     outages: OutageLog,
-    /// True once a full refresh found the store available. Sent again after each such refresh.
+    /// True once a full refresh found the store available. Sent again after each refresh.
     loaded: watch::Sender<bool>,
     catalog: Arc<CatalogLog>,
     /// Starts the next regular refresh at once.
@@ -292,9 +292,7 @@ impl ActiveContests {
         }
         self.report_problems(problems.texts);
         self.outages.record_result("contests", problems.outage.as_deref());
-        if problems.outage.is_none() {
-            self.loaded.send_replace(true);
-        }
+        self.loaded.send_modify(|is_loaded| *is_loaded |= problems.outage.is_none());
     }
 
     /// Returns the definitions that apply to contests whose files were invalid from the start.

@@ -58,8 +58,7 @@ async fn measure_build(build: &Build, votes: &Votes, seconds: u32) -> Result<Rou
     let ingest = servers.start_ingest_of(build).await?;
     let variables = [servers.variables(), vec![("MAREA_MONGO", mongo.url("marea"))]].concat();
     let tally = start_program(build, "tally", &variables, servers.folder.path()).await?;
-    let counter =
-        Counter { urls: vec![ingest.url.clone()], standings: format!("{}/contests/bands/standings", tally.url) };
+    let counter = Counter::new(&ingest.url, format!("{}/contests/bands/standings", tally.url));
     counter.measure_rates(votes, CLIENTS[1], WARM_UP_SECONDS).await?;
     let mut round = Round { costs: vec![], rates: vec![] };
     for (rate, ..) in RATES {
@@ -85,7 +84,7 @@ async fn measure_peer(votes: &Votes, seconds: u32) -> Result<Option<Rates>> {
     let Some(peer) = start_counting_peer(&amqp, &mongo.url("peer"), &redis, servers.folder.path()).await? else {
         return Ok(None);
     };
-    let counter = Counter { urls: vec![peer.url.clone()], standings: format!("{}/standings", peer.url) };
+    let counter = Counter::new(&peer.url, format!("{}/standings", peer.url));
     let clients = CLIENTS[CLIENTS.len() - 1];
     counter.measure_rates(votes, clients, 1).await?;
     let rates = counter.measure_rates(votes, clients, seconds).await?;

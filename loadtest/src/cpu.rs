@@ -1,7 +1,7 @@
 //! Measures the CPU time of this process and its children. On a shared machine, it is more reliable than a rate.
 
 use std::{
-    collections::{BTreeMap, HashMap},
+    collections::{BTreeMap, BTreeSet, HashMap},
     fmt,
 };
 
@@ -21,10 +21,15 @@ struct ProcessStat {
 impl CpuTime {
     /// Returns the time used so far.
     pub fn now() -> Self {
+        Self::now_except(&BTreeSet::new())
+    }
+
+    /// Returns the time used so far, without that of these processes.
+    pub fn now_except(ignored: &BTreeSet<u32>) -> Self {
         let all = read_processes();
         let mut spent = BTreeMap::<String, f64>::new();
         for (pid, stat) in &all {
-            if is_descendant(*pid, &all) {
+            if is_descendant(*pid, &all) && !ignored.contains(pid) {
                 *spent.entry(stat.program.clone()).or_default() += stat.seconds;
             }
         }
@@ -69,6 +74,12 @@ impl fmt::Display for CpuTime {
         shares.retain(|(_, millis)| *millis >= 0.05);
         shares.iter().try_for_each(|(program, millis)| write!(out, " {program} {millis:.1}"))
     }
+}
+
+/// Returns the ids of this process and its descendants.
+pub fn list_descendants() -> BTreeSet<u32> {
+    let all = read_processes();
+    all.keys().copied().filter(|pid| is_descendant(*pid, &all)).collect()
 }
 
 /// Returns the highest resident memory of this process's descendants with these names, added up, in MiB.

@@ -8,6 +8,7 @@ mod plot;
 mod task_times;
 mod tenant;
 mod vote_cost;
+mod voter;
 mod work;
 
 use anyhow::Result;

@@ -1,6 +1,9 @@
 //! Sends single votes to a running system, and measures until its standings show them.
 
-use std::time::{Duration, Instant};
+use std::{
+    collections::BTreeSet,
+    time::{Duration, Instant},
+};
 
 use anyhow::{Context, Result, anyhow, ensure};
 use futures::future::try_join_all;
@@ -52,6 +55,8 @@ pub struct Rates {
 pub struct Counter {
     pub urls: Vec<String>,
     pub standings: String,
+    /// Processes of another system, whose CPU time does not count.
+    pub other_processes: BTreeSet<u32>,
 }
 
 impl Votes {
@@ -64,6 +69,11 @@ impl Votes {
 }
 
 impl Counter {
+    /// Creates the counter of the only system that runs.
+    pub fn new(url: &str, standings: String) -> Self {
+        Self { urls: vec![url.to_owned()], standings, other_processes: BTreeSet::new() }
+    }
+
     /// Sends votes at random times and to random addresses, while one client follows the standings.
     pub async fn measure_cost(&self, votes: &Votes, rate: f64, seconds: u32) -> Result<Cost> {
         let shares = self.urls.len();
@@ -72,7 +82,7 @@ impl Counter {
         let before = until("the standings", COUNT_TIMEOUT, || self.read_counted()).await.map_err(|why| anyhow!(why))?;
         let follower = Follower::start(&self.standings).await?;
 
-        let cpu = CpuTime::now();
+        let cpu = CpuTime::now_except(&self.other_processes);
         let loads = self.urls.iter().zip(&schedules);
         let loads =
             loads.map(|(url, times)| paced::run_schedule(url, &votes.bodies, CONNECTIONS / shares, times.clone()));
@@ -87,7 +97,10 @@ impl Counter {
         let mut visible = follower.measure_delays(before, &due, COUNT_TIMEOUT).await?;
 
         Ok(Cost {
-            cpu: CpuTime::now().since(&cpu).without(&OTHER_PROGRAMS).per(due.len() as f64 / 1e3),
+            cpu: CpuTime::now_except(&self.other_processes)
+                .since(&cpu)
+                .without(&OTHER_PROGRAMS)
+                .per(due.len() as f64 / 1e3),
             answered_p99: loads.iter().map(|load| load.p99).fold(0.0, f64::max),
             visible_p99: percentile(&mut visible, 99.0),
         })
@@ -96,7 +109,7 @@ impl Counter {
     /// Sends votes to the first address as fast as it answers.
     pub async fn measure_rates(&self, votes: &Votes, connections: u32, seconds: u32) -> Result<Rates> {
         let before = self.read_counted().await.unwrap_or_default();
-        let cpu = CpuTime::now();
+        let cpu = CpuTime::now_except(&self.other_processes);
         let began = Instant::now();
         let run = wrk::Run { script: "votes.lua", input: ("BALLOTS", votes.file.path()), connections, seconds };
         let load = wrk::run(&self.urls[0], &run).await?;
@@ -110,7 +123,10 @@ impl Counter {
         };
         until("the standings", COUNT_TIMEOUT, is_counted).await.map_err(|why| anyhow!(why))?;
         let counted = load.requests as f64 / began.elapsed().as_secs_f64();
-        let cpu = CpuTime::now().since(&cpu).without(&OTHER_PROGRAMS).per(load.requests as f64 / 1e3);
+        let cpu = CpuTime::now_except(&self.other_processes)
+            .since(&cpu)
+            .without(&OTHER_PROGRAMS)
+            .per(load.requests as f64 / 1e3);
 
         // wrk does not wait for the last request of each connection.
         tokio::time::sleep(Duration::from_secs(1)).await;

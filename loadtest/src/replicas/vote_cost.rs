@@ -1,6 +1,9 @@
 //! Measures the cost of independent votes with one and with four replicas of ingest and tally, and the rate of one.
+//!
+//! On a shared machine, the CPU time of the same work can double within minutes. So both builds keep running, each on
+//! its own servers, and get the load in turn.
 
-use std::time::Instant;
+use std::{collections::BTreeSet, time::Instant};
 
 use anyhow::{Context, Result};
 use mongodb::bson::doc;
@@ -12,20 +15,20 @@ use super::{
 use crate::{
     build::{BASELINE, Build, Compared},
     counted::counter::{Cost, Counter, Rates, Votes},
+    cpu::list_descendants,
     report::Row,
 };
 
 const VOTES_PER_SECOND: f64 = 1_000.0;
-const REPLICAS: [usize; 2] = [1, 4];
 const WAITING_CLIENTS: u32 = 256;
 const WARM_UP_SECONDS: u32 = 5;
 const MAX_RATIO: f64 = 0.75;
 
-/// Results of one build on its own servers.
-struct Round {
-    /// In the order of [`REPLICAS`].
-    costs: [VoteCost; 2],
-    rates: Rates,
+/// Servers and services of one build.
+struct System<'a> {
+    name: &'static str,
+    deployment: Deployment<'a>,
+    processes: BTreeSet<u32>,
 }
 
 /// Per 1,000 votes.
@@ -37,90 +40,133 @@ struct VoteCost {
 /// Measures both builds.
 pub async fn measure(seconds: u32, rounds: usize) -> Result<Vec<Row>> {
     let votes = Votes::create()?;
-    let compared =
-        Compared::measure(rounds, async |build| Box::pin(measure_build(build, &votes, seconds)).await).await?;
+    let builds = [Build::current()?, Build::baseline().await?];
+    let mut systems = [System::start(&builds[0]).await?, System::start(&builds[1]).await?];
 
-    let mut rows = vec![];
-    for (index, replicas) in REPLICAS.into_iter().enumerate() {
-        let medians = compared.find_medians(|round| round.costs[index].cost.cpu.total());
-        let [ours, baseline] = medians.map(|round| &round.costs[index].cost);
-        let ratio = ours.cpu.total() / baseline.cpu.total();
-        rows.push(Row {
-            what: format!("CPU time per 1,000 votes at {VOTES_PER_SECOND}/s, {replicas} × ingest and tally"),
-            ours: ours.describe(),
-            bare: format!("{BASELINE}: {}", baseline.describe()),
-            ratio: format!("{ratio:.2}"),
-            goal: "≤ 0.75",
-            met: ratio <= MAX_RATIO,
-        });
+    let measure_cost = async |system: &System<'_>| system.measure_cost(&votes, seconds).await;
+    let one = compare(&mut systems, 1, &votes, rounds, measure_cost).await?;
+    let four = compare(&mut systems, 4, &votes, rounds, measure_cost).await?;
+
+    // Last, because sweeping that many votes would add to the costs above.
+    let measure_rates = async |system: &System<'_>| system.measure_rates(&votes, seconds).await;
+    let rates = compare(&mut systems, 1, &votes, rounds, measure_rates).await?;
+
+    Ok(vec![describe_cpu(&one, 1), describe_cpu(&four, 4), describe_commands(&one, &four), describe_rates(&rates)])
+}
+
+/// Measures this build and the baseline in turn, with this many replicas.
+async fn compare<T>(
+    [ours, baseline]: &mut [System<'_>; 2],
+    replicas: usize,
+    votes: &Votes,
+    rounds: usize,
+    measure: impl AsyncFn(&System<'_>) -> Result<T>,
+) -> Result<Compared<T>> {
+    for system in [&mut *baseline, &mut *ours] {
+        system.scale(replicas).await?;
+        system.create_counter().measure_cost(votes, VOTES_PER_SECOND, WARM_UP_SECONDS).await?;
     }
 
-    let medians = compared.find_medians(|round| round.costs[1].mongo_commands);
-    let [ours, baseline] = medians.map(|round| round.costs.each_ref().map(|cost| cost.mongo_commands));
-    rows.push(Row {
-        what: "commands to MongoDB per 1,000 of these votes, 4 × ingest and tally".to_owned(),
-        ours: format!("{:.0}; with one replica {:.0}", ours[1], ours[0]),
-        bare: format!("{BASELINE}: {:.0}; with one replica {:.0}", baseline[1], baseline[0]),
-        ratio: format!("{:.2}", ours[1] / baseline[1]),
-        goal: "≤ 0.75",
-        met: ours[1] <= MAX_RATIO * baseline[1],
-    });
+    let mut compared = Compared { ours: vec![], baseline: vec![] };
+    for _ in 0..rounds {
+        compared.baseline.push(Box::pin(measure(baseline)).await.context(BASELINE)?);
+        compared.ours.push(Box::pin(measure(ours)).await?);
+    }
+    Ok(compared)
+}
 
-    let [ours, baseline] = compared.find_medians(|round| round.rates.counted).map(|round| &round.rates);
-    rows.push(Row {
+fn describe_cpu(costs: &Compared<VoteCost>, replicas: usize) -> Row {
+    let [ours, baseline] = costs.find_medians(|round| round.cost.cpu.total()).map(|round| &round.cost);
+    let ratio = ours.cpu.total() / baseline.cpu.total();
+    Row {
+        what: format!("CPU time per 1,000 votes at {VOTES_PER_SECOND}/s, {replicas} × ingest and tally"),
+        ours: ours.describe(),
+        bare: format!("{BASELINE}: {}", baseline.describe()),
+        ratio: format!("{ratio:.2}"),
+        goal: "≤ 0.75",
+        met: ratio <= MAX_RATIO,
+    }
+}
+
+fn describe_commands(one: &Compared<VoteCost>, four: &Compared<VoteCost>) -> Row {
+    let commands = |round: &VoteCost| round.mongo_commands;
+    let [ours_alone, baseline_alone] = one.find_medians(commands).map(commands);
+    let [ours, baseline] = four.find_medians(commands).map(commands);
+    Row {
+        what: "commands to MongoDB per 1,000 of these votes, 4 × ingest and tally".to_owned(),
+        ours: format!("{ours:.0}; with one replica {ours_alone:.0}"),
+        bare: format!("{BASELINE}: {baseline:.0}; with one replica {baseline_alone:.0}"),
+        ratio: format!("{:.2}", ours / baseline),
+        goal: "≤ 0.75",
+        met: ours <= MAX_RATIO * baseline,
+    }
+}
+
+fn describe_rates(rates: &Compared<Rates>) -> Row {
+    let [ours, baseline] = rates.find_medians(|round| round.counted);
+    Row {
         what: format!("single votes of {WAITING_CLIENTS} clients that wait for each answer, 1 × ingest and tally"),
         ours: ours.describe(),
         bare: format!("{BASELINE}: {}", baseline.describe()),
         ratio: format!("{:.2}", ours.counted / baseline.counted),
         goal: "≥ 1",
         met: ours.counted >= baseline.counted,
-    });
-    Ok(rows)
-}
-
-async fn measure_build(build: &Build, votes: &Votes, seconds: u32) -> Result<Round> {
-    let mut deployment = Deployment::start(build, &VOTE_SERVICES, REPLICAS[0]).await?;
-    let one = measure_cost(&deployment, build, votes, seconds).await?;
-
-    for service in VOTE_SERVICES {
-        deployment.scale_up(service, REPLICAS[1], None).await?;
     }
-    let four = measure_cost(&deployment, build, votes, seconds).await?;
+}
 
-    // Last, because sweeping that many votes would add to the costs above.
-    for service in VOTE_SERVICES {
-        deployment.scale_down(service, REPLICAS[0]).await?;
+impl<'a> System<'a> {
+    /// Starts the servers.
+    async fn start(build: &'a Build) -> Result<Self> {
+        let earlier = list_descendants();
+        let deployment = Box::pin(Deployment::prepare(build, &VOTE_SERVICES)).await?;
+        Ok(Self { name: build.name, deployment, processes: &list_descendants() - &earlier })
     }
-    let rates = create_counter(&deployment).measure_rates(votes, WAITING_CLIENTS, seconds).await?;
-    eprintln!("replicas: {}, {WAITING_CLIENTS} clients: {}", build.name, rates.describe());
-    Ok(Round { costs: [one, four], rates })
-}
 
-fn create_counter(deployment: &Deployment<'_>) -> Counter {
-    let standings = format!("{}/contests/bands/standings", deployment.list_urls("tally")[0]);
-    Counter { urls: deployment.list_urls("ingest"), standings }
-}
+    async fn scale(&mut self, replicas: usize) -> Result<()> {
+        let earlier = list_descendants();
+        for service in VOTE_SERVICES {
+            self.deployment.scale_up(service, replicas, None).await?;
+            self.deployment.scale_down(service, replicas).await?;
+        }
+        self.processes.extend(&list_descendants() - &earlier);
+        Ok(())
+    }
 
-async fn measure_cost(deployment: &Deployment<'_>, build: &Build, votes: &Votes, seconds: u32) -> Result<VoteCost> {
-    let mongo = mongodb::Client::with_uri_str(deployment.mongo.as_ref().context("no MongoDB")?.url("admin")).await?;
-    let counter = create_counter(deployment);
-    counter.measure_cost(votes, VOTES_PER_SECOND, WARM_UP_SECONDS).await?;
+    fn create_counter(&self) -> Counter {
+        Counter {
+            urls: self.deployment.list_urls("ingest"),
+            standings: format!("{}/contests/bands/standings", self.deployment.list_urls("tally")[0]),
+            other_processes: &list_descendants() - &self.processes,
+        }
+    }
 
-    let commands_before = count_commands(&mongo).await?;
-    let began = Instant::now();
-    let cost = counter.measure_cost(votes, VOTES_PER_SECOND, seconds).await?;
-    let thousands = VOTES_PER_SECOND * f64::from(seconds) / 1e3;
-    let mongo_commands = (count_commands(&mongo).await? - commands_before) / thousands;
+    async fn measure_rates(&self, votes: &Votes, seconds: u32) -> Result<Rates> {
+        let rates = self.create_counter().measure_rates(votes, WAITING_CLIENTS, seconds).await?;
+        eprintln!("replicas: {}, {WAITING_CLIENTS} clients: {}", self.name, rates.describe());
+        Ok(rates)
+    }
 
-    let dollars: f64 = deployment.storage.list_requests_since(began).iter().map(StorageRequest::dollars).sum();
-    eprintln!(
-        "replicas: {}, {} ×: {}; {mongo_commands:.0} commands; storage ${:.3} an hour",
-        build.name,
-        counter.urls.len(),
-        cost.describe(),
-        dollars / began.elapsed().as_secs_f64() * 3_600.0,
-    );
-    Ok(VoteCost { cost, mongo_commands })
+    async fn measure_cost(&self, votes: &Votes, seconds: u32) -> Result<VoteCost> {
+        let Deployment { mongo, storage, .. } = &self.deployment;
+        let mongo = mongodb::Client::with_uri_str(mongo.as_ref().context("no MongoDB")?.url("admin")).await?;
+        let counter = self.create_counter();
+
+        let commands_before = count_commands(&mongo).await?;
+        let began = Instant::now();
+        let cost = counter.measure_cost(votes, VOTES_PER_SECOND, seconds).await?;
+        let thousands = VOTES_PER_SECOND * f64::from(seconds) / 1e3;
+        let mongo_commands = (count_commands(&mongo).await? - commands_before) / thousands;
+
+        let dollars: f64 = storage.list_requests_since(began).iter().map(StorageRequest::dollars).sum();
+        eprintln!(
+            "replicas: {}, {} ×: {}; {mongo_commands:.0} commands; storage ${:.3} an hour",
+            self.name,
+            counter.urls.len(),
+            cost.describe(),
+            dollars / began.elapsed().as_secs_f64() * 3_600.0,
+        );
+        Ok(VoteCost { cost, mongo_commands })
+    }
 }
 
 async fn count_commands(mongo: &mongodb::Client) -> Result<f64> {

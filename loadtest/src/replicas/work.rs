@@ -16,14 +16,12 @@ use super::{
     deployment::{Deployment, TASK_SERVICES, VOTE_SERVICES, sum_metric},
     plot::{WorkRates, draw_work},
     tenant::TaskSender,
+    voter::VoteSender,
 };
 use crate::{build::Build, cpu::CpuTime, report::Row};
 
 const REPLICAS: [usize; 3] = [1, 2, 4];
-/// Cores per replica. A task costs the servers ten times as much as any service.
-const TASK_CORES: f64 = 0.025;
-const VOTE_CORES: f64 = 0.05;
-/// Part of these that a single replica must use. Otherwise, more replicas would only hide latency.
+/// Part of its share of a core that a single replica must use. Otherwise, more replicas would only hide latency.
 const MIN_USED_SHARE: f64 = 0.8;
 const CLIENTS_PER_REPLICA: usize = 32;
 /// Time after the start of replicas that is not measured.
@@ -36,16 +34,20 @@ const TASKS_PER_WAVE: usize = 200;
 const FACTS_PER_TASK: usize = 4;
 const VOTES_PER_REQUEST: usize = 16;
 /// Backlogs per second of `--seconds`.
-const BACKLOG_TASKS: usize = 400;
-const BACKLOG_FACTS: usize = 1_600;
-const BACKLOG_VOTES: usize = 24_000;
+const BACKLOG_TASKS: usize = 500;
+const BACKLOG_FACTS: usize = 2_400;
+/// Also per replica.
+const BACKLOG_VOTES: usize = 22_000;
+/// Tally is measured longer, so that several of its sweeps count.
+const TALLY_TIME_FACTOR: u32 = 3;
 
 /// Measures all six services, and draws the plot.
 pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
     ensure!(CpuLimit::is_available(), "the part `work` needs root, to limit CPU time; choose others with --part");
     let build = Build::current()?;
-    let mut services = Box::pin(measure_task_services(&build, seconds)).await?;
-    services.extend(Box::pin(measure_vote_services(&build, seconds)).await?);
+    let mut services =
+        vec![Box::pin(measure_ingest(&build, seconds)).await?, Box::pin(measure_tally(&build, seconds)).await?];
+    services.extend(Box::pin(measure_task_services(&build, seconds)).await?);
     draw_work(&services)?;
 
     let rows = services.iter().map(|WorkRates { service, unit, by_replicas }| {
@@ -62,8 +64,13 @@ pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
     Ok(rows.collect())
 }
 
+/// Returns the cores per replica. They are this few because a task costs the servers ten times as much as any service.
 fn choose_cores(service: &str) -> f64 {
-    if VOTE_SERVICES.contains(&service) { VOTE_CORES } else { TASK_CORES }
+    match service {
+        "status-worker" => 0.0125,
+        "ingest" | "tally" => 0.05,
+        _ => 0.025,
+    }
 }
 
 async fn measure_task_services(build: &Build, seconds: u32) -> Result<Vec<WorkRates>> {
@@ -86,6 +93,7 @@ async fn measure_task_services(build: &Build, seconds: u32) -> Result<Vec<WorkRa
     wait_for_work(&deployment, ids.len(), &count_applied).await?;
     let facts = ids.len() * FACTS_PER_TASK;
     let status = measure_consumer(&mut deployment, ("status-worker", "facts"), seconds, facts, &count_facts).await?;
+    deployment.settings.clear();
 
     for service in TASK_SERVICES {
         deployment.scale_down(service, 0).await?;
@@ -121,40 +129,40 @@ async fn set_burst_aside(deployment: &mut Deployment<'_>, service: &'static str)
     deployment.scale_down(service, 0).await
 }
 
-async fn measure_vote_services(build: &Build, seconds: u32) -> Result<Vec<WorkRates>> {
-    let mut deployment = Deployment::prepare(build, &VOTE_SERVICES).await?;
-    let ballots = crate::contest::ballots(10_000);
-    let sent = Cell::new(0_usize);
-    // With an id, because the client repeats a request whose outcome is unknown.
-    let write_vote = || {
-        let number = sent.replace(sent.get() + 1);
-        format!(r#"{{"id":"{number:09}",{}"#, &ballots[number % ballots.len()][1..])
-    };
+/// Starts each number of replicas on new servers, because a tally that joins later first reads the ledger so far.
+async fn measure_tally(build: &Build, seconds: u32) -> Result<WorkRates> {
     let count_votes = async |deployment: &Deployment<'_>| {
         sum_metric(&deployment.list_urls("tally"), "tally_finished_ballots_total").await
     };
 
-    deployment.scale_up("ingest", 1, None).await?;
-    let client = Client::new(&deployment.list_urls("ingest")[0], None)?;
-    let requests = stream::iter(0..BACKLOG_VOTES * seconds as usize / VOTES_PER_REQUEST).map(async |_| {
-        let votes: Vec<_> = (0..VOTES_PER_REQUEST).map(|_| write_vote()).collect();
-        client.cast("bands", format!("[{}]", votes.join(",")).into()).await.map(drop)
-    });
-    requests.buffer_unordered(8).try_collect::<()>().await?;
-    let tally = measure_consumer(&mut deployment, ("tally", "votes"), seconds, sent.get(), &count_votes).await?;
+    let mut by_replicas = vec![];
+    for replicas in REPLICAS {
+        let mut deployment = Deployment::prepare(build, &VOTE_SERVICES).await?;
+        deployment.scale_up("ingest", 1, None).await?;
+        let client = Client::new(&deployment.list_urls("ingest")[0], None)?;
+        let voter = VoteSender::new();
+        let backlog = replicas * BACKLOG_VOTES * seconds as usize;
+        let requests =
+            stream::iter(0..backlog / VOTES_PER_REQUEST).map(|_| voter.send_array(&client, VOTES_PER_REQUEST));
+        requests.buffer_unordered(8).try_collect::<()>().await?;
 
-    deployment.scale_down("ingest", 0).await?;
-    let cast = async |client: &Client| Ok(client.cast("bands", write_vote().into()).await.map(drop)?);
-    let ingest = measure_server(&mut deployment, ("ingest", "votes"), seconds, None, cast).await?;
+        let seconds = seconds * TALLY_TIME_FACTOR;
+        let rate = measure_backlog(&mut deployment, ("tally", replicas), seconds, backlog, &count_votes).await?;
+        by_replicas.push((replicas, rate));
 
-    let reader = Client::new(&deployment.list_urls("tally")[0], None)?;
-    let is_counted_once = async || {
-        let counted = reader.standings("bands", &[]).await?.totals.counted;
-        ensure!(counted == sent.get() as u64, "{counted} votes are counted, and {} were accepted", sent.get());
-        Ok(())
-    };
-    until("the standings", DRAIN_TIMEOUT, is_counted_once).await.map_err(|why| anyhow!(why))?;
-    Ok(vec![ingest, tally])
+        deployment.lift_limits("tally")?;
+        voter.wait_until_counted(&deployment).await?;
+    }
+    Ok(WorkRates { service: "tally", unit: "votes", by_replicas })
+}
+
+async fn measure_ingest(build: &Build, seconds: u32) -> Result<WorkRates> {
+    let mut deployment = Deployment::start(build, &["tally"], 1).await?;
+    let voter = VoteSender::new();
+    let cast = async |client: &Client| voter.send_one(client).await;
+    let rates = measure_server(&mut deployment, ("ingest", "votes"), seconds, None, cast).await?;
+    voter.wait_until_counted(&deployment).await?;
+    Ok(rates)
 }
 
 /// Measures a service that answers requests. Its replicas then continue without limits.
@@ -202,16 +210,29 @@ async fn measure_consumer(
 ) -> Result<WorkRates> {
     let mut by_replicas = vec![];
     for replicas in REPLICAS {
-        deployment.scale_up(service, replicas, Some(choose_cores(service))).await?;
-        let rate = measure_rate(service, replicas, seconds, async || count_work(deployment).await).await?;
-        let left = all_work as f64 - count_work(deployment).await?;
-        ensure!(left > rate, "{service} has used up its backlog; this machine needs a smaller share of a core");
+        let rate = measure_backlog(deployment, (service, replicas), seconds, all_work, count_work).await?;
         by_replicas.push((replicas, rate));
     }
 
     deployment.lift_limits(service)?;
     wait_for_work(deployment, all_work, count_work).await?;
     Ok(WorkRates { service, unit, by_replicas })
+}
+
+/// Returns the rate at which this many limited replicas work off a backlog.
+async fn measure_backlog(
+    deployment: &mut Deployment<'_>,
+    (service, replicas): (&'static str, usize),
+    seconds: u32,
+    all_work: usize,
+    count_work: &impl AsyncFn(&Deployment<'_>) -> Result<f64>,
+) -> Result<f64> {
+    deployment.scale_up(service, replicas, Some(choose_cores(service))).await?;
+    let rate = measure_rate(service, replicas, seconds, async || count_work(deployment).await).await?;
+
+    let left = all_work as f64 - count_work(deployment).await?;
+    ensure!(left > rate, "{service} has used up its backlog; this machine needs a smaller share of a core");
+    Ok(rate)
 }
 
 async fn wait_for_work(

@@ -44,14 +44,16 @@ use crate::{
 
 /// Minimum time between two audits for standings.
 const AUDIT_PAUSE: Duration = Duration::from_secs(1);
-/// Minimum time between two audits for standings while another one would show the same: the last one still matches
-/// them, or batches keep arriving. Does not apply to a contest that is about to become final. Each costs a list.
+/// Minimum time between two audits for standings while the last one still matches them. Does not apply to a contest that
+/// is about to become final. Each costs a list.
 const CALM_AUDIT_PAUSE: Duration = Duration::from_secs(7);
+/// The same while batches keep arriving. Such an audit cannot match the standings, and involves every process.
+const BUSY_AUDIT_PAUSE: Duration = Duration::from_secs(30);
 /// Pause after an audit for standings, as a multiple of the audit's duration. A process's first audit of a contest
 /// takes longest, because it reads the whole ledger. The next audits read only new entries.
 const PAUSE_FACTOR: u32 = 5;
 /// Maximum age of an audit that standings use, plus the time until the next audit ends, which `read_last_audit` adds.
-/// While somebody reads the standings, the last audit exceeds this sum only if the log does not answer.
+/// While somebody reads unchanged standings, the last audit exceeds this sum only if the log does not answer.
 /// Two pauses, because a client that polls may come just before the first one ends.
 const MAX_AUDIT_AGE: Duration = CALM_AUDIT_PAUSE.saturating_mul(2);
 /// Time that standings wait for the first audit of a contest.
@@ -168,7 +170,8 @@ impl TimedAudit {
     /// Returns true if another audit would probably have the same result.
     fn is_calm(&self, batches: u64, is_busy: bool) -> bool {
         let matches = self.audit.settled && self.audit.totals.batches == batches;
-        (matches || is_busy) && self.confirmed.elapsed() < CALM_AUDIT_PAUSE
+        let age = self.confirmed.elapsed();
+        (matches && age < CALM_AUDIT_PAUSE) || (is_busy && age < BUSY_AUDIT_PAUSE)
     }
 
     /// Returns true if it settled with these counts, and they include all of its ballots.

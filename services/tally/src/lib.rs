@@ -57,10 +57,12 @@ use contests::{
     api::{SharedAddress, VerifyResult},
 };
 use counters::CounterStore;
-use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use messaging::topology::ballot_groups;
-use tokio::sync::{Notify, watch};
+use tokio::{
+    sync::{Notify, watch},
+    task::JoinSet,
+};
 use tokio_util::sync::CancellationToken;
 use utoipa_axum::{router::OpenApiRouter, routes};
 
@@ -411,11 +413,7 @@ pub fn create_batch_handlers(tally: &TallyService) -> (Vec<BatchHandler>, impl F
 
 /// Consumes all groups of queues, sweeps and audits until `shutdown`, then finishes running work.
 pub async fn run_counting(tally: &TallyService, config: &Config, shutdown: CancellationToken) {
-    let (handlers, running_rounds) = create_batch_handlers(tally);
     let parts = &tally.0;
-    let bus = &parts.context.bus;
-    let consuming =
-        ballot_groups().zip(handlers).map(|(group, handler)| bus.consume(group, Arc::new(handler), shutdown.clone()));
     let sweeping = sweep::sweep_regularly(&parts.sweeper, Duration::from_secs(config.sweep_seconds), shutdown.clone());
     let auditing = Box::pin(parts.regular_audits.audit_regularly(shutdown.clone()));
     let recording = history::record_regularly(&parts.histories, shutdown.clone());
@@ -433,8 +431,22 @@ pub async fn run_counting(tally: &TallyService, config: &Config, shutdown: Cance
     }
     let finished = CancellationToken::new();
     let working = async {
-        tokio::join!(join_all(consuming.collect::<Vec<_>>()), running_rounds, sweeping, auditing, recording, following);
+        tokio::join!(consume_batches(tally, &shutdown), sweeping, auditing, recording, following);
         finished.cancel();
     };
     tokio::join!(working, parts.report_publisher.publish_reports(finished.clone()));
+}
+
+/// Uses tasks of its own. Otherwise, each batch would wake all other work, and pass between threads several times.
+async fn consume_batches(tally: &TallyService, shutdown: &CancellationToken) {
+    let (handlers, running_rounds) = create_batch_handlers(tally);
+    let mut tasks = JoinSet::new();
+    tasks.spawn(running_rounds);
+
+    for (group, handler) in ballot_groups().zip(handlers) {
+        let bus = tally.0.context.bus.clone();
+        let shutdown = shutdown.clone();
+        tasks.spawn(async move { bus.consume(group, Arc::new(handler), shutdown).await });
+    }
+    tasks.join_all().await;
 }

@@ -145,7 +145,7 @@ enum Scenario {
     /// Only if named: `marea up` as `--ended`, `--ballots` and `--growth-tasks` add data to it.
     Growth,
     /// Only if named: what replicas add and what they cost, with object storage as slow as a cloud's, compared with an
-    /// earlier commit; 35 minutes. Needs root.
+    /// earlier commit; 45 minutes. Needs root.
     Replicas,
     /// Only if named: scale every service up and down, on a real control plane; 20 minutes.
     Scaling,

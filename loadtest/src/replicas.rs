@@ -4,6 +4,7 @@
 mod cloud_storage;
 mod deployment;
 mod idle;
+mod limited_rates;
 mod plot;
 mod task_times;
 mod tenant;

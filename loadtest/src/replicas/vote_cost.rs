@@ -47,7 +47,9 @@ pub async fn measure(seconds: u32, rounds: usize) -> Result<Vec<Row>> {
     let one = compare(&mut systems, 1, &votes, rounds, measure_cost).await?;
     let four = compare(&mut systems, 4, &votes, rounds, measure_cost).await?;
 
-    // Last, because sweeping that many votes would add to the costs above.
+    // New servers, because the sweeps of the small batches above would compete with the next load.
+    drop(systems);
+    let mut systems = [System::start(&builds[0]).await?, System::start(&builds[1]).await?];
     let measure_rates = async |system: &System<'_>| system.measure_rates(&votes, seconds).await;
     let rates = compare(&mut systems, 1, &votes, rounds, measure_rates).await?;
 

@@ -421,7 +421,8 @@ impl Auditor {
 
     /// Returns a contest's last audit, at most some seconds old, and starts the next one if due. The next one is due
     /// sooner if the number of batches in the counters differs from that in the last audit, or if the contest is
-    /// `closing`: closed, but not known to be final. `None` if the log or the records do not answer in time.
+    /// `closing`: closed, but not known to be final. `None` if the log or the records do not answer in time, and
+    /// often while batches keep arriving.
     pub(crate) async fn read_last_audit(
         self: &Arc<Self>,
         contest: &str,

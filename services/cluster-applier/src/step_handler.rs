@@ -182,7 +182,7 @@ impl StepHandler {
             }
             let missing = || HandlerError::fail(format!("there is no command {revision} of the task {key}"));
             let command = command.ok_or_else(missing)?;
-            if !matches!(command.action, Action::Apply { .. }) {
+            if command.action == Action::Delete {
                 history.complete().await?;
             }
             let traceparent = command.traceparent.clone().or_else(|| traceparent.map(str::to_owned));

@@ -12,7 +12,7 @@ use apply_engine::{Engine, PodState, PodTime};
 use bootstrap::{ChangeWatch, Context, Periodic, Turn};
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
-use task_history::History;
+use task_history::{History, guess_last_revision};
 use task_model::{Action, Command, TaskKey, Tenant, TenantName};
 use task_records::{PodEnd, PodUsage, TENANT_CHANGES, USAGE_BACKFILL_DAYS};
 use task_states::ServiceLease;
@@ -283,24 +283,36 @@ impl<'a> UsageWriter<'a> {
 
     /// Returns the commands that may have created pods, from the newest to the first one before `time`.
     async fn read_commands(&self, key: &TaskKey, time: Timestamp) -> Result<Vec<Command>, blobs::Error> {
-        let records = &self.context.records;
-        let history = History::read(records, key).await?;
-        let mut commands = vec![];
-        for (revision, existing) in history.existing_records_below(task_model::Revision::MAX) {
-            let command = match records.read_command(key, revision).await {
-                Err(blobs::Error::Corrupt { .. }) => None,
-                read => read?,
-            };
-            let Some(command) = command else { continue };
-            // A revert is not rendered, and neither is a revision that was rejected.
-            if existing.rendered || matches!(command.action, Action::Revert { .. }) {
-                let is_early = command.created < time;
-                commands.push(command);
-                if is_early {
-                    break;
-                }
+        let last = guess_last_revision(&*self.context.states, key).await.unwrap_or_default();
+        let history = History::read_recent(&self.context.records, key, last + 1).await?;
+
+        let commands = read_commands_until(&history, time).await?;
+        if commands.last().is_some_and(|oldest| oldest.created < time) {
+            return Ok(commands);
+        }
+        match history.read_whole().await? {
+            Some(whole) => read_commands_until(&whole, time).await,
+            None => Ok(commands),
+        }
+    }
+}
+
+async fn read_commands_until(history: &History<'_>, time: Timestamp) -> Result<Vec<Command>, blobs::Error> {
+    let mut commands = vec![];
+    for (revision, existing) in history.existing_records_below(task_model::Revision::MAX) {
+        let command = match history.command(revision).await {
+            Err(blobs::Error::Corrupt { .. }) => None,
+            read => read?,
+        };
+        let Some(command) = command else { continue };
+        // A revert is not rendered, and neither is a revision that was rejected.
+        if existing.rendered || matches!(command.action, Action::Revert { .. }) {
+            let is_early = command.created < time;
+            commands.push(command);
+            if is_early {
+                break;
             }
         }
-        Ok(commands)
     }
+    Ok(commands)
 }

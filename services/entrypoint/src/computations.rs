@@ -153,7 +153,7 @@ pub async fn rerun_computation(
             secrets = sent.secrets.clone().or_else(|| sent.run.options.secret.is_empty().then(Default::default));
             // The number of Deployments changes with the sizes of workers.
             options.confirm_prune = true;
-            let (history, command) = service.read_history(&key).await?;
+            let (history, command) = Box::pin(service.read_recent_history(&key)).await?;
             let target = resolve_target(&history, &command, options.clone()).await?.target;
             let place = Place { tenant, target: &target, last: Some((&key, &last)), is_dry_run: query.dry_run };
             Box::pin(service.write_command_run(*sent, place)).await?
@@ -223,7 +223,7 @@ impl EntrypointService {
     /// # Errors
     /// Fails if the task has another name or runs no computation. Replacing any other task would delete its objects.
     async fn read_last_run(&self, key: &TaskKey, sent: &SentComputation) -> Result<Vec<SourceFile>, HttpError> {
-        let (history, last) = self.read_history(key).await?;
+        let (history, last) = Box::pin(self.read_recent_history(key)).await?;
         if last.name != *sent.name() {
             let message = format!("expected `{}`, the name of the task", last.name);
             return Err(invalid_computation(vec![Problem::error("invalid_name", message).at("name")]));
@@ -246,7 +246,7 @@ impl EntrypointService {
 
     /// Returns true if a splitter of the task has completed. The queue of its pieces exists then.
     async fn has_completed_splitter(&self, key: &TaskKey, name: &TaskName) -> Result<bool, HttpError> {
-        let history = History::read(&self.context.records, key).await?;
+        let (history, _) = Box::pin(self.read_recent_history(key)).await?;
         let mut outcomes = RecordReader::for_outcomes(&history);
         for (revision, _) in history.existing_records_below(Revision::MAX) {
             let outcome = outcomes.read(revision).await?;

@@ -76,13 +76,18 @@ pub async fn replace_images(
         return Err(mismatch(format!("expected at most {MAX_IMAGES} images of {MAX_IMAGE_BYTES} bytes")));
     }
     let key = service.task_finder(&caller.tenant.name).find_to_change(&id).await?;
-    let (history, _) = service.read_history(&key).await?;
-    let accepted = history.accepted_below(Revision::MAX);
-    let base = query.revision.or(history.live_below(Revision::MAX).await?).or(accepted.first().copied());
+
+    let (history, _) = Box::pin(service.read_recent_history(&key)).await?;
+    let newest = history.accepted_below(Revision::MAX).first().copied();
+    let base = query.revision.or(history.live_below(Revision::MAX).await?).or(newest);
     let missing =
         || HttpError::unprocessable("no-such-revision", "the task has no such accepted revision; apply its files");
-    let base = base.filter(|base| accepted.contains(base)).ok_or_else(missing)?;
+    let base = base.ok_or_else(missing)?;
+    if !history.is_accepted(base).await? {
+        return Err(missing());
+    }
     service.check_key(&key, base).await?;
+
     let (source, _) = history.follow_reverts(history.command(base).await?.ok_or_else(missing)?).await?;
     let sources = process_files(take_files(source)?, move |files| manifests::replace_images(files, &images)).await;
     let next = NextCommand::new(Action::Apply { sources: sources.map_err(mismatch)? }, options, &headers)?;

@@ -1,6 +1,6 @@
 //! Creates the next command of an existing task.
 
-use std::{ops::RangeInclusive, time::Duration};
+use std::ops::RangeInclusive;
 
 use axum::{
     http::{HeaderMap, StatusCode},
@@ -10,7 +10,7 @@ use bootstrap::{Caller, HttpError};
 use computation::SecretValues;
 use futures::TryStreamExt as _;
 use manifests::annotations::COMPUTATION;
-use task_history::{FindError, History, republish_commands};
+use task_history::{FindError, History, guess_last_revision, republish_commands};
 use task_model::{Action, Command, Options, Problem, Rendered, Revision, State, TaskKey, api::Accepted};
 
 use crate::{
@@ -28,9 +28,6 @@ const MAX_ATTEMPTS: usize = 64;
 
 /// Maximum number of revisions or Jobs in an error message.
 const MAX_LISTED: usize = 20;
-
-/// Time limit for asking the state store for the last revision. Commands must not depend on that store.
-const GUESS_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// A command for an existing task.
 pub struct NextCommand {
@@ -131,7 +128,7 @@ impl EntrypointService {
     /// Returns the changes that the task's next command would make. Fails if [`EntrypointService::add_command`] would
     /// refuse it.
     pub async fn plan_command(&self, caller: &Caller, key: &TaskKey, next: NextCommand) -> Result<Response, HttpError> {
-        let (history, last) = self.read_history(key).await?;
+        let (history, last) = Box::pin(self.read_history_for(key, &next)).await?;
         check_conditions(&history, &next, &last).await?;
         self.check_cost(caller, key, &history, &next).await?;
         let options = Options { upgrade: last.options.upgrade, ..resolve_target(&history, &last, next.options).await? };
@@ -167,23 +164,23 @@ impl EntrypointService {
         Ok((history, last))
     }
 
-    /// Like [`Self::read_history`], but reads only recent records for new files. If the task's state shows its last
-    /// revision, that takes one round trip to object storage.
+    /// Returns the history that a command depends on.
     async fn read_history_for<'a>(
         &'a self,
         key: &'a TaskKey,
         next: &NextCommand,
     ) -> Result<(History<'a>, Command), HttpError> {
-        if !matches!(next.action, Action::Apply { .. }) {
-            return self.read_history(key).await;
-        }
-        let Ok(Ok(Some(status))) = tokio::time::timeout(GUESS_TIMEOUT, self.context.states.read_status(key)).await
-        else {
+        if next.action == Action::Delete { self.read_history(key).await } else { self.read_recent_history(key).await }
+    }
+
+    /// Like [`Self::read_history`], but lists only the [recent records](History::read_recent). If the task's state shows
+    /// its last revision, that takes one round trip to object storage.
+    pub async fn read_recent_history<'a>(&'a self, key: &'a TaskKey) -> Result<(History<'a>, Command), HttpError> {
+        let Some(guess) = guess_last_revision(&*self.context.states, key).await else {
             return self.read_history(key).await;
         };
 
         let records = &self.context.records;
-        let guess = status.desired_revision;
         let (history, guessed) =
             tokio::join!(History::read_recent(records, key, guess + 1), records.read_command(key, guess));
         let history = history?;
@@ -246,7 +243,7 @@ async fn check_conditions(history: &History<'_>, next: &NextCommand, last: &Comm
             Err(HttpError::conflict("rolled-back", detail))
         }
         (Action::Revert { to }, _) => {
-            check_revert(history, *to)?;
+            check_revert(history, *to).await?;
             let Some(job) = &next.options.rerun else { return Ok(()) };
             check_rerun(&history.rendered(*to).await?.unwrap_or_default(), job)
         }
@@ -314,11 +311,14 @@ fn list_accepted(history: &History<'_>) -> String {
 }
 
 /// Checks that a revision was accepted, so that the task can return to it.
-fn check_revert(history: &History<'_>, to: Revision) -> Result<(), HttpError> {
-    let existing = history.existing_records(to);
-    if existing.rendered {
+async fn check_revert(history: &History<'_>, to: Revision) -> Result<(), HttpError> {
+    if history.is_accepted(to).await? {
         return Ok(());
     }
+
+    let whole = history.read_whole().await?;
+    let history = whole.as_ref().unwrap_or(history);
+    let existing = history.existing_records(to);
     let known = list_accepted(history);
     let message = match (existing.command, known.is_empty()) {
         (false, _) if to > 0 && history.last_revision() > Some(to) => {

@@ -1,7 +1,9 @@
 //! Finds a task by its id, its name, or the end of its id (the suffix).
 
+use std::time::Duration;
+
 use jiff::{SignedDuration, Timestamp};
-use task_model::{State, TaskId, TaskKey, TaskName, TenantName, id::is_distinct_suffix};
+use task_model::{Revision, State, TaskId, TaskKey, TaskName, TenantName, id::is_distinct_suffix};
 use task_records::Records;
 use task_states::StateStore;
 use uuid::{NoContext, Uuid};
@@ -13,6 +15,8 @@ const NEW_TASK_AGE: SignedDuration = SignedDuration::from_mins(2);
 const MAX_NEW_TASKS: usize = 1_000;
 /// Maximum length of the text that an error repeats, in characters.
 const MAX_REPEATED_TEXT: usize = 64;
+/// Time limit for asking the state store for the last revision. Commands and usage must not depend on that store.
+const GUESS_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// Reason why no task was found.
 #[derive(Debug, thiserror::Error)]
@@ -106,6 +110,14 @@ impl TaskFinder<'_> {
             [id] => Ok(Some(*id)),
             _ => Err(FindError::Ambiguous(suffix.to_owned())),
         }
+    }
+}
+
+/// Returns a task's last revision according to its state, which may be outdated. `None` without a quick answer.
+pub async fn guess_last_revision(states: &dyn StateStore, key: &TaskKey) -> Option<Revision> {
+    match tokio::time::timeout(GUESS_TIMEOUT, states.read_status(key)).await {
+        Ok(Ok(Some(status))) => Some(status.desired_revision),
+        _ => None,
     }
 }
 

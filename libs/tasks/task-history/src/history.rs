@@ -49,8 +49,8 @@ impl<'a> History<'a> {
         Self::read_from(records, key, 1).await
     }
 
-    /// Lists the records that new files in `revision` depend on, and all later ones. The list reaches back at least to a
-    /// revision that became live and pruned all objects of earlier ones. Reverts and deletions need [`Self::complete`].
+    /// Lists the records that a new `revision` depends on, and all later ones. The list reaches back at least to a
+    /// revision that became live and pruned all objects of earlier ones. A deletion needs [`Self::complete`].
     pub async fn read_recent(records: &'a Records, key: &'a TaskKey, revision: Revision) -> Result<Self, Error> {
         if revision <= 1 {
             return Self::read(records, key).await;
@@ -104,11 +104,19 @@ impl<'a> History<'a> {
 
     /// Adds the records that [`Self::read_recent`] has left out.
     pub async fn complete(&mut self) -> Result<(), Error> {
-        if self.first_listed > 1 {
-            self.existing = self.records.list_existing_records(self.key).await?;
+        if let Some(whole) = self.read_whole().await? {
+            self.existing = whole.existing;
             self.first_listed = 1;
         }
         Ok(())
+    }
+
+    /// Lists all records, for a search that the recent ones have not ended. `None` if this history has them all.
+    pub async fn read_whole(&self) -> Result<Option<Self>, Error> {
+        if self.first_listed <= 1 {
+            return Ok(None);
+        }
+        Ok(Some(Self::read(self.records, self.key).await?))
     }
 
     /// Lets [`Self::rendered`] return a revision without a request.
@@ -155,6 +163,14 @@ impl<'a> History<'a> {
             return Ok(Some(known.clone()));
         }
         self.records.read_rendered(self.key, revision).await
+    }
+
+    /// Returns true if a revision was accepted. Sends a request only if the list does not reach back to it.
+    pub async fn is_accepted(&self, revision: Revision) -> Result<bool, Error> {
+        if revision < self.first_listed {
+            return Ok(self.rendered(revision).await?.is_some());
+        }
+        Ok(self.existing_records(revision).rendered)
     }
 
     /// Returns the newest rendered revision up to `revision`.
@@ -210,10 +226,8 @@ impl<'a> History<'a> {
         if candidate <= 1 {
             return Ok(1);
         }
-        if self.first_listed > 1 {
-            return Self::read(self.records, self.key).await?.search_rotation(candidate).await;
-        }
-        self.search_rotation(candidate).await
+        let whole = self.read_whole().await?;
+        whole.as_ref().unwrap_or(self).search_rotation(candidate).await
     }
 
     /// Finds the generation without `no_rotation_since`, which commands of versions up to 0.6.0 lack.
@@ -229,9 +243,9 @@ impl<'a> History<'a> {
         Ok(1)
     }
 
-    /// Returns the outcome of a command. Sends no request if there is no outcome.
+    /// Returns the outcome of a command. Sends no request if the list shows that there is none.
     pub async fn outcome(&self, revision: Revision) -> Result<Option<Outcome>, Error> {
-        if !self.existing_records(revision).outcome {
+        if revision >= self.first_listed && !self.existing_records(revision).outcome {
             return Ok(None);
         }
         if let Some(known) = self.known_outcomes.get(&revision) {

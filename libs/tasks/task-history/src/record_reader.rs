@@ -95,6 +95,16 @@ impl History<'_> {
     /// Returns the revision to which a revert goes: the last healthy one whose objects differ from the latest one. If
     /// the latest one only restarts or reruns something and has not become healthy, going back means to give that up.
     pub async fn find_previous(&self, are_same: fn(&Rendered, &Rendered) -> bool) -> Result<Option<Revision>, Error> {
+        if let Some(previous) = self.search_previous(are_same).await? {
+            return Ok(Some(previous));
+        }
+        match self.read_whole().await? {
+            Some(whole) => whole.search_previous(are_same).await,
+            None => Ok(None),
+        }
+    }
+
+    async fn search_previous(&self, are_same: fn(&Rendered, &Rendered) -> bool) -> Result<Option<Revision>, Error> {
         let Some(latest) = self.last_command().await? else { return Ok(None) };
         let Options { restart, rotate_credentials, rerun, .. } = &latest.options;
         let is_repeat =

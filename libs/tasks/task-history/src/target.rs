@@ -45,6 +45,20 @@ impl History<'_> {
         revision: Revision,
         exists: impl Fn(&str) -> bool,
     ) -> Result<Option<String>, Error> {
+        if let Some(target) = self.search_target_below(revision, &exists).await? {
+            return Ok(Some(target));
+        }
+        match self.read_whole().await? {
+            Some(whole) => whole.search_target_below(revision, &exists).await,
+            None => Ok(None),
+        }
+    }
+
+    async fn search_target_below(
+        &self,
+        revision: Revision,
+        exists: &impl Fn(&str) -> bool,
+    ) -> Result<Option<String>, Error> {
         let mut reader = RecordReader::for_commands(self);
         for (below, _) in
             self.existing_records_below(revision).filter(|(_, existing)| existing.command && existing.rendered)
@@ -95,9 +109,11 @@ impl History<'_> {
 
 /// Returns true if the command names the cluster of its task. For an apply, an empty target means the default cluster.
 /// For a revert or a deletion, it can also mean that an earlier version stored the command without its cluster. The
-/// commands before it then show the cluster.
+/// commands before it then show the cluster. Versions that write `no_rotation_since` always store the cluster.
 fn names_target(command: &Command) -> bool {
-    matches!(command.action, Action::Apply { .. }) || !command.options.target.is_empty()
+    matches!(command.action, Action::Apply { .. })
+        || !command.options.target.is_empty()
+        || command.no_rotation_since.is_some()
 }
 
 /// Returns true if the revision ended before the first write. Notes of cluster-applier show that the revision needed

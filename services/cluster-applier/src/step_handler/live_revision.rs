@@ -194,7 +194,7 @@ impl StepHandler {
         Box::pin(async move {
             let LiveRevision { command, rendered, .. } = live;
             // Another command may have arrived before the lease was acquired.
-            let history = if prune_mode == PruneMode::Keep && matches!(command.action, Action::Apply { .. }) {
+            let history = if prune_mode == PruneMode::Keep {
                 History::read_recent(&self.context.records, key, command.revision).await?
             } else {
                 History::read(&self.context.records, key).await?

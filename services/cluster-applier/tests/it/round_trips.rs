@@ -126,11 +126,26 @@ impl Pipeline {
             1 => http::Request::post(format!("/yaml?name={name}")),
             _ => http::Request::put(format!("/yaml/{name}")).header("idempotency-key", revision),
         };
-        let request = request.header("host", "localhost").header("content-type", "application/yaml");
+        let request = request.header("content-type", "application/yaml");
+        self.run_command(request, maps.join("---\n"), name, revision).await
+    }
 
+    /// Returns to the objects of an earlier revision of the newest task.
+    async fn revert(&self, name: &str, to: Revision, revision: Revision) -> StorageCost {
+        let request = http::Request::put(format!("/yaml/{name}?revision={to}"));
+        self.run_command(request, String::new(), name, revision).await
+    }
+
+    async fn run_command(
+        &self,
+        request: http::request::Builder,
+        body: String,
+        name: &str,
+        revision: Revision,
+    ) -> StorageCost {
+        let request = request.header("host", "localhost").body(Body::from(body)).unwrap();
         *self.blobs.cost.lock() = StorageCost::default();
-        let response = self.entrypoint.clone().oneshot(request.body(Body::from(maps.join("---\n"))).unwrap()).await;
-        assert_eq!(response.unwrap().status(), 202);
+        assert_eq!(self.entrypoint.clone().oneshot(request).await.unwrap().status(), 202);
 
         let done = testkit::until("DONE", Duration::from_secs(60), || async {
             let page = self.context.states.list_tasks(&Tenant::local().name, None, None, 1).await.unwrap();
@@ -164,4 +179,10 @@ async fn a_new_task_waits_for_five_requests_to_storage_and_its_50th_revision_for
     }
     assert_eq!(late.iter().map(|cost| cost.chain).min(), Some(8), "{late:?}");
     assert!(late.iter().all(|cost| cost.longest_list < 100), "the task has 200 records: {late:?}");
+
+    // To a revision that the recent records cover, and to one that they do not.
+    for (to, revision) in [(54, 56), (2, 57)] {
+        let cost = pipeline.revert("c", to, revision).await;
+        assert!(cost.longest_list < 100, "the revert to {to} has listed all records: {cost:?}");
+    }
 }

@@ -3,3 +3,4 @@
 mod concurrency;
 mod credentials;
 mod publish;
+mod recent;

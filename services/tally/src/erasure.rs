@@ -2,7 +2,7 @@
 //!
 //! One change of the catalog deletes a contest. Everything here only removes the data of earlier
 //! [editions](contests::edition), so any process may repeat any step, and none can harm a later contest of that name.
-//! One replica at a time does it, apart from counting and sweeps.
+//! One replica at a time does it, apart from counting and sweeps. Contests take turns, so a large one holds up no other.
 
 use std::{
     sync::Arc,
@@ -25,6 +25,8 @@ use crate::{StoreError, Stores, catalog::ContestCatalog, lease::WorkLease};
 
 /// Time after which every running process knows of a deletion, and has ended its writes for the contest.
 const PROPAGATION_TIME: Duration = Duration::from_millis(2_400);
+/// Time for which a large contest is erased before the other deleted ones have their turn.
+const TURN_TIME: Duration = Duration::from_secs(2);
 /// Interval of checks for unfinished deletions. Also the longest pause after a failure.
 const CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// Pause between two looks at the catalog in memory while a request waits.
@@ -50,7 +52,7 @@ impl RoundEraser {
     /// written to, which the ledger may have lost already. Does not wait while the round may still have its whole log.
     pub(crate) async fn erase_if_deleted(&self, known: &LedgerContest) -> Result<(), StoreError> {
         let catalog = self.catalog.log.last();
-        if catalog.is_deleted(&known.name) && !catalog.is_being_erased(strip_round(&known.name)) {
+        if catalog.is_deleted(&known.name) && !catalog.awaits_erasure(&known.name) {
             return self.erase_round(known).await;
         }
         if self.postpone_if_deleted(known) {
@@ -70,8 +72,11 @@ impl RoundEraser {
         is_deleted
     }
 
-    async fn erase_postponed(&self) -> Result<(), StoreError> {
-        let rounds = self.postponed.lock().clone();
+    /// Erases the postponed rounds whose names are selected.
+    async fn erase_postponed(&self, is_selected: impl Fn(&str) -> bool) -> Result<(), StoreError> {
+        let mut rounds = self.postponed.lock().clone();
+        rounds.retain(|round| is_selected(&round.name));
+
         for round in &rounds {
             self.erase_round(round).await?;
         }
@@ -91,13 +96,18 @@ impl RoundEraser {
     }
 
     async fn erase_round(&self, known: &LedgerContest) -> Result<(), StoreError> {
+        while !self.erase_for_a_turn(known).await? {}
+        Ok(())
+    }
+
+    /// Returns true if nothing of the round is left.
+    async fn erase_for_a_turn(&self, known: &LedgerContest) -> Result<bool, StoreError> {
         let listed = self.stores.ballots.list_contests().await?;
         // The counters first, because only the ledger knows their slots.
         for round in listed.iter().filter(|listed| listed.name == known.name).chain([known]) {
             self.erase_counters(round).await?;
         }
-        self.stores.ballots.delete_round(&known.name).await?;
-        Ok(())
+        Ok(self.stores.ballots.delete_round(&known.name, TURN_TIME).await?)
     }
 }
 
@@ -145,39 +155,61 @@ impl ContestEraser {
 
         log.write_snapshot_if_due().await?;
         if catalog.has_deletions() && self.searched_at.lock().is_none_or(|at| at.elapsed() >= SEARCH_INTERVAL) {
-            self.lease.hold(Box::pin(self.erase_records(&catalog))).await?;
+            self.lease.hold(Box::pin(self.erase_records(|name| catalog.is_deleted(name)))).await?;
             *self.searched_at.lock() = Some(Instant::now());
         }
         Ok(())
     }
 
-    /// Erases all contests that are deleted by now.
+    /// Erases deleted contests until none is left.
     async fn finish_deletions(&self) -> anyhow::Result<()> {
         let log = &self.rounds.catalog.log;
-        let catalog = log.read().await?;
-        if !catalog.has_erasures() {
-            return Ok(self.rounds.erase_postponed().await?);
-        }
+        let mut propagated = Arc::<Catalog>::default();
 
-        tokio::time::sleep(PROPAGATION_TIME).await;
-        let mut rounds = self.rounds.stores.ballots.list_contests().await?;
-        rounds.retain(|round| catalog.is_deleted(&round.name));
-        for round in &rounds {
-            self.rounds.erase_round(round).await?;
-        }
-        self.rounds.erase_postponed().await?;
+        loop {
+            let catalog = log.read().await?;
+            if !catalog.has_erasures() {
+                return Ok(self.rounds.erase_postponed(|name| !log.last().awaits_erasure(name)).await?);
+            }
+            if !catalog.has_same_editions(&propagated) {
+                tokio::time::sleep(PROPAGATION_TIME).await;
+                propagated = catalog.clone();
+            }
 
-        self.erase_records(&catalog).await?;
-        self.context.bus.delete_dead_letters(&|letter| is_about_deleted(letter, &catalog)).await?;
-        self.context.records.edit_audit_log(&|entry| erase_detail(entry, &catalog)).await?;
-        log.finish_erasures(&catalog).await?;
-        tracing::info!(rounds = rounds.len(), "deleted contests erased");
+            let emptied = self.erase_logs_in_turn(&catalog).await?;
+            if emptied.has_erasures() {
+                self.erase_remains(&emptied).await?;
+            }
+        }
+    }
+
+    /// Gives each deleted contest one turn. Returns the catalog with only those erasures whose log and ledger are gone.
+    async fn erase_logs_in_turn(&self, catalog: &Catalog) -> Result<Catalog, StoreError> {
+        let mut emptied = catalog.clone();
+        for round in self.rounds.stores.ballots.list_contests().await? {
+            if emptied.awaits_erasure(&round.name) && !self.rounds.erase_for_a_turn(&round).await? {
+                emptied.leave_out_erasure(strip_round(&round.name));
+            }
+        }
+        Ok(emptied)
+    }
+
+    /// Erases everything else of the contests that await erasure in this catalog, and records that they are erased.
+    async fn erase_remains(&self, catalog: &Catalog) -> anyhow::Result<()> {
+        self.rounds.erase_postponed(|name| catalog.awaits_erasure(name)).await?;
+        self.erase_records(|name| catalog.awaits_erasure(name)).await?;
+        self.context.bus.delete_dead_letters(&|letter| is_about_deleted(letter, catalog)).await?;
+        self.context.records.edit_audit_log(&|entry| erase_detail(entry, catalog)).await?;
+
+        self.rounds.catalog.log.finish_erasures(catalog).await?;
+        tracing::info!("deleted contests erased");
         Ok(())
     }
 
-    async fn erase_records(&self, catalog: &Catalog) -> anyhow::Result<()> {
+    /// Erases the deleted contests whose stored names are selected.
+    async fn erase_records(&self, is_selected: impl Fn(&str) -> bool) -> anyhow::Result<()> {
         let all = self.context.contest_records();
-        for stored_name in all.list_stored_names().await?.iter().filter(|name| catalog.is_deleted(name)) {
+        for stored_name in all.list_stored_names().await?.iter().filter(|name| is_selected(name)) {
             let Some((name, edition)) = parse_stored_name(stored_name) else { continue };
             let records = all.in_edition(edition);
             let last = match records.read_gate(name).await {

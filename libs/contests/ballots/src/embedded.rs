@@ -10,7 +10,7 @@ mod ledger;
 mod log;
 mod tally_keys;
 
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ::embedded::Database;
 use async_trait::async_trait;
@@ -271,8 +271,8 @@ impl BallotLog for EmbeddedBallots {
         claims::delete_expired_places(self, contest).await
     }
 
-    async fn delete_round(&self, contest: &str) -> Result<(), Error> {
-        erasure::delete_round(self, contest).await
+    async fn delete_round(&self, contest: &str, time: Duration) -> Result<bool, Error> {
+        erasure::delete_round(self, contest, time).await
     }
 
     async fn forget_voter(&self, contest: &str, voter: &Forgetting) -> Result<u64, Error> {

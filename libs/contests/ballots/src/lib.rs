@@ -170,9 +170,9 @@ pub trait BallotLog: Send + Sync + 'static {
         Ok(())
     }
 
-    /// Deletes everything of a round: log, ledger, places and registered keys. Works in chunks, so a later call
-    /// continues an interrupted one.
-    async fn delete_round(&self, contest: &str) -> Result<(), Error>;
+    /// Deletes everything of a round: log, ledger, places and registered keys. Works in chunks, and begins no further
+    /// one after `time`. Returns true if nothing is left. A later call continues, also after an interruption.
+    async fn delete_round(&self, contest: &str, time: Duration) -> Result<bool, Error>;
 
     /// Removes a voter from the log of a round, and deletes the voter's places. Returns the number of changed rows. Reads
     /// the whole log.

@@ -241,8 +241,8 @@ impl BallotLog for MongoBallots {
         self.run_operation("expire", log::delete_expired(&self.0, contest, before)).await
     }
 
-    async fn delete_round(&self, contest: &str) -> Result<(), Error> {
-        self.run_within(ERASURE_TIMEOUT, "erase", erasure::delete_round(&self.0, contest)).await
+    async fn delete_round(&self, contest: &str, time: Duration) -> Result<bool, Error> {
+        self.run_within(ERASURE_TIMEOUT, "erase", erasure::delete_round(&self.0, contest, time)).await
     }
 
     async fn forget_voter(&self, contest: &str, voter: &Forgetting) -> Result<u64, Error> {

@@ -3,7 +3,11 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use contests::{ContestRevision, Edition, edition::parse_stored_name, round::parse_log_name};
+use contests::{
+    ContestRevision, Edition,
+    edition::parse_stored_name,
+    round::{parse_log_name, strip_round},
+};
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest as _, Sha256};
@@ -168,7 +172,8 @@ impl Catalog {
         self.editions.get(contest) == other.editions.get(contest)
     }
 
-    pub(crate) fn has_same_editions(&self, other: &Self) -> bool {
+    /// Returns true if the same contests are deleted in both catalogs.
+    pub fn has_same_editions(&self, other: &Self) -> bool {
         self.editions == other.editions
     }
 
@@ -183,7 +188,17 @@ impl Catalog {
         self.erasures.contains_key(&NameDigest::of(name))
     }
 
-    /// Returns true if that holds for any name.
+    /// Returns true if a log name or a stored name belongs to a deleted contest whose data may still be stored.
+    pub fn awaits_erasure(&self, log_name: &str) -> bool {
+        self.is_deleted(log_name) && self.is_being_erased(strip_round(log_name))
+    }
+
+    /// Leaves a name out of the erasures that this copy of the catalog finishes.
+    pub fn leave_out_erasure(&mut self, name: &str) {
+        self.erasures.remove(&NameDigest::of(name));
+    }
+
+    /// Returns true if the data of any deleted contest may still be stored.
     pub fn has_erasures(&self) -> bool {
         !self.erasures.is_empty()
     }

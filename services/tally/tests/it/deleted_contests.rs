@@ -14,12 +14,17 @@ use crate::{
 on_both! {
     "voters: {max_ballots: 2}\n":
     a_queued_batch_of_a_deleted_contest_is_dropped_with_all_that_the_contest_has_left,
+    a_small_contest_is_erased_while_the_erasure_of_a_large_one_goes_on,
 }
 
 async fn vote_and_delete(harness: &Harness) {
     expect_counted(&harness.new_replica().count_batches(&[harness.batch(&[("1", "x", Some("ana"))])]).await);
     assert_eq!(harness.count_votes("x").await, 1);
-    let deletion = CatalogChange::Event(CatalogEvent::Deleted(NameDigest::of(&harness.contest.name)));
+    delete_contest(harness, &harness.contest.name).await;
+}
+
+async fn delete_contest(harness: &Harness, name: &str) {
+    let deletion = CatalogChange::Event(CatalogEvent::Deleted(NameDigest::of(name)));
     CatalogLog::new(&harness.context.contest_records()).change(|_| Some(deletion.clone())).await.expect("stored");
 }
 
@@ -53,6 +58,29 @@ async fn a_queued_batch_of_a_deleted_contest_is_dropped_with_all_that_the_contes
 
     let stop = CancellationToken::new();
     let counting = start_counting(&harness, &stop);
+    expect_erased(&harness).await;
+    stop.cancel();
+    counting.await.expect("no panic");
+}
+
+async fn a_small_contest_is_erased_while_the_erasure_of_a_large_one_goes_on(harness: Harness) {
+    vote_and_delete(&harness).await;
+    let log = FlakyLog::new(harness.stores.ballots.clone());
+    log.prolong_deletion(&harness.contest.name);
+    let harness = harness.with_log(log.clone());
+    let stop = CancellationToken::new();
+    let counting = start_counting(&harness, &stop);
+    wait_for_calls(&log, "delete_round", 1).await;
+
+    delete_contest(&harness, "small").await;
+    let catalog = CatalogLog::new(&harness.context.contest_records());
+    let is_erased = async || {
+        if catalog.read().await.expect("a catalog").is_being_erased("small") { Err("not yet") } else { Ok(()) }
+    };
+    testkit::until("the small one is erased", LONG, is_erased).await.expect("it is erased");
+    assert!(catalog.last().is_being_erased(&harness.contest.name));
+
+    log.answer_again();
     expect_erased(&harness).await;
     stop.cancel();
     counting.await.expect("no panic");

@@ -3,6 +3,7 @@
 use std::{
     collections::{BTreeMap, HashMap},
     sync::Arc,
+    time::Duration,
 };
 
 use async_trait::async_trait;
@@ -28,6 +29,8 @@ pub struct FlakyLog {
 struct State {
     refused: Vec<(&'static str, String)>,
     panicking: Option<&'static str>,
+    /// Round whose deletion does not end.
+    endless_round: Option<String>,
     calls: HashMap<&'static str, usize>,
 }
 
@@ -51,10 +54,17 @@ impl FlakyLog {
         self.state.lock().panicking = Some(call);
     }
 
-    /// Refuses and blocks nothing any more.
+    /// Lets a round seem too large to be deleted from now on.
+    pub fn prolong_deletion(&self, contest: &str) {
+        self.state.lock().endless_round = Some(contest.to_owned());
+    }
+
+    /// Refuses, blocks and prolongs nothing any more.
     pub fn answer_again(&self) {
         self.blocked.send_replace(None);
-        self.state.lock().refused.clear();
+        let mut state = self.state.lock();
+        state.refused.clear();
+        state.endless_round = None;
     }
 
     /// Returns how often a call was made.
@@ -90,10 +100,15 @@ impl BallotLog for FlakyLog {
         self.inner.register_keys(contest, tally, from, keys).await
     }
 
-    async fn delete_round(&self, contest: &str) -> Result<(), Error> {
+    async fn delete_round(&self, contest: &str, time: Duration) -> Result<bool, Error> {
         self.check_call("delete_round", contest)?;
         self.blocked.subscribe().wait_for(|blocked| *blocked != Some("delete_round")).await.expect("the sender lives");
-        self.inner.delete_round(contest).await
+
+        if self.state.lock().endless_round.as_deref() == Some(contest) {
+            tokio::time::sleep(time).await;
+            return Ok(false);
+        }
+        self.inner.delete_round(contest, time).await
     }
 
     async fn forget_voter(&self, contest: &str, voter: &contests::forgetting::Forgetting) -> Result<u64, Error> {

@@ -1,5 +1,7 @@
 //! Deletes a round, or removes a voter from its log.
 
+use std::time::{Duration, Instant};
+
 use contests::{Batch, LedgerEntry, forgetting::Forgetting};
 use rusqlite::{Connection, OptionalExtension as _, Transaction, params};
 
@@ -16,11 +18,13 @@ const DELETE_PARTS: [&str; 4] = [
     "DELETE FROM entry WHERE number IN (SELECT number FROM entry WHERE contest = ?1 LIMIT 500)",
 ];
 
-pub(super) async fn delete_round(store: &EmbeddedBallots, contest: &str) -> Result<(), Error> {
+pub(super) async fn delete_round(store: &EmbeddedBallots, contest: &str, time: Duration) -> Result<bool, Error> {
+    let began = Instant::now();
     loop {
         let contest = contest.to_owned();
-        if store.write(OPERATION, move |tx| delete_part(tx, &contest)).await? {
-            return Ok(());
+        let is_deleted = store.write(OPERATION, move |tx| delete_part(tx, &contest)).await?;
+        if is_deleted || began.elapsed() >= time {
+            return Ok(is_deleted);
         }
     }
 }

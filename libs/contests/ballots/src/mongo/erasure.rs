@@ -1,5 +1,7 @@
 //! Deletes a round, or removes a voter from its log.
 
+use std::time::{Duration, Instant};
+
 use contests::{LedgerEntry, definition::JUDGE_FIELD, forgetting::Forgetting};
 use futures::{TryStreamExt as _, future::BoxFuture};
 use mongodb::{
@@ -32,25 +34,36 @@ fn match_prefix(contest: &str) -> Document {
     doc! { "$gte": format!("{contest}/"), "$lt": format!("{contest}0") }
 }
 
-pub(super) fn delete_round<'a>(store: &'a Store, contest: &'a str) -> BoxFuture<'a, Result<(), Error>> {
+pub(super) fn delete_round<'a>(
+    store: &'a Store,
+    contest: &'a str,
+    time: Duration,
+) -> BoxFuture<'a, Result<bool, Error>> {
     Box::pin(async move {
+        let began = Instant::now();
         marker_collection(store).replace_one(marker(contest), marker(contest)).upsert(true).await?;
+
         let all = store.collections();
-        for collection in [&all.ballots, &all.ledger, &all.producers] {
-            delete_in_chunks(collection, doc! { "contest": contest }).await?;
+        let by_field = doc! { "contest": contest };
+        let by_id = doc! { "_id": match_prefix(contest) };
+        for (collection, filter) in [
+            (&all.ballots, &by_field),
+            (&all.ledger, &by_field),
+            (&all.producers, &by_field),
+            (&all.claims, &by_id),
+            (&all.keys, &by_id),
+        ] {
+            while apply_timeout(LONG_TIMEOUT, delete_chunk(collection, filter.clone())).await? {
+                if began.elapsed() >= time {
+                    return Ok(false);
+                }
+            }
         }
-        for collection in [&all.claims, &all.keys] {
-            delete_in_chunks(collection, doc! { "_id": match_prefix(contest) }).await?;
-        }
+
         // Last, so that sweeps find a round whose deletion was interrupted.
         all.contests.delete_one(doc! { "_id": contest }).await?;
-        Ok(())
+        Ok(true)
     })
-}
-
-async fn delete_in_chunks(collection: &Collection<Document>, filter: Document) -> Result<(), Error> {
-    while apply_timeout(LONG_TIMEOUT, delete_chunk(collection, filter.clone())).await? {}
-    Ok(())
 }
 
 /// Returns false if nothing was left.

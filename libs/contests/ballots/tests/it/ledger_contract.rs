@@ -1,6 +1,6 @@
 //! Contract of every store for the ledger.
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use ballots::{BallotLog, InFlightReport, StoredEntry};
 use contests::{
@@ -54,6 +54,18 @@ pub async fn entries_are_sorted_by_batch(log: Store) {
     let one = log.find_entry("c", entries[1].batch).await.expect("an answer");
     assert_eq!(one.map(|stored| stored.entry).as_ref(), Some(&entries[1]));
     assert!(log.find_entry("other", entries[1].batch).await.expect("an answer").is_none());
+}
+
+pub async fn a_deletion_that_runs_out_of_time_is_continued(log: Store) {
+    TestBatch::new(&contest("")).ballot("a", "x", None).insert(&*log).await;
+    write_entries(&log, &[entry(1)]).await;
+
+    assert!(!log.delete_round("c", Duration::ZERO).await.expect("an answer"));
+    assert_eq!(log.list_contests().await.expect("an answer").len(), 1, "the rest can be found");
+
+    assert!(log.delete_round("c", Duration::MAX).await.expect("an answer"));
+    assert!(log.list_contests().await.expect("an answer").is_empty());
+    assert!(log.stream_entries("c", None).next().await.is_none());
 }
 
 async fn list_entries_by_durable_generation(log: &Store, generation: u32, before: Timestamp) -> Vec<LedgerEntry> {

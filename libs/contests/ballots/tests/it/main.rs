@@ -56,6 +56,7 @@ contract! {
     ledger_contract:
         the_first_entry_of_a_batch_is_final,
         entries_are_sorted_by_batch,
+        a_deletion_that_runs_out_of_time_is_continued,
         many_entries_are_read_completely,
         durable_generations_only_increase,
         contests_and_slots_are_listed,

@@ -144,8 +144,8 @@ enum Scenario {
     Computation,
     /// Only if named: `marea up` as `--ended`, `--ballots` and `--growth-tasks` add data to it.
     Growth,
-    /// Only if named: what replicas add and what they cost, with object storage as slow as a cloud's, compared with an
-    /// earlier commit; 45 minutes. Needs root.
+    /// Only if named: throughput and cost by the number of replicas, with object storage as slow as a cloud's, compared with
+    /// an earlier commit; 45 minutes. Needs root.
     Replicas,
     /// Only if named: scale every service up and down, on a real control plane; 20 minutes.
     Scaling,

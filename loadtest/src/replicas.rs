@@ -1,5 +1,5 @@
-//! Measures what replicas add and what they cost: separate services on real servers, with object storage that is as slow
-//! as a cloud's.
+//! Measures throughput and cost by the number of replicas: separate services on real servers, with object storage that is
+//! as slow as a cloud's.
 
 mod cloud_storage;
 mod deployment;

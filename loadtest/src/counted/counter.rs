@@ -97,10 +97,7 @@ impl Counter {
         let mut visible = follower.measure_delays(before, &due, COUNT_TIMEOUT).await?;
 
         Ok(Cost {
-            cpu: CpuTime::now_except(&self.other_processes)
-                .since(&cpu)
-                .without(&OTHER_PROGRAMS)
-                .per(due.len() as f64 / 1e3),
+            cpu: self.measure_cpu_per_thousand(&cpu, due.len() as f64),
             answered_p99: loads.iter().map(|load| load.p99).fold(0.0, f64::max),
             visible_p99: percentile(&mut visible, 99.0),
         })
@@ -123,16 +120,18 @@ impl Counter {
         };
         until("the standings", COUNT_TIMEOUT, is_counted).await.map_err(|why| anyhow!(why))?;
         let counted = load.requests as f64 / began.elapsed().as_secs_f64();
-        let cpu = CpuTime::now_except(&self.other_processes)
-            .since(&cpu)
-            .without(&OTHER_PROGRAMS)
-            .per(load.requests as f64 / 1e3);
+        let cpu = self.measure_cpu_per_thousand(&cpu, load.requests as f64);
 
         // wrk does not wait for the last request of each connection.
         tokio::time::sleep(Duration::from_secs(1)).await;
         let all = self.read_counted().await?;
         ensure!(all <= wanted + u64::from(connections), "{all} are counted, but only {wanted} were accepted");
         Ok(Rates { accepted: load.rate(), counted, cpu })
+    }
+
+    /// Returns the CPU time that services and servers have used since `earlier`, per 1,000 votes.
+    fn measure_cpu_per_thousand(&self, earlier: &CpuTime, votes: f64) -> CpuTime {
+        CpuTime::now_except(&self.other_processes).since(earlier).without(&OTHER_PROGRAMS).per(votes / 1e3)
     }
 
     async fn read_counted(&self) -> Result<u64> {

@@ -3,7 +3,10 @@
 //! On a shared machine, the CPU time of the same work can double within minutes. So both builds keep running, each on
 //! its own servers, and get the load in turn.
 
-use std::{collections::BTreeSet, time::Instant};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    time::Instant,
+};
 
 use anyhow::{Context, Result};
 use mongodb::bson::doc;
@@ -40,41 +43,32 @@ struct VoteCost {
 /// Measures both builds.
 pub async fn measure(seconds: u32, rounds: usize) -> Result<Vec<Row>> {
     let votes = Votes::create()?;
-    let builds = [Build::current()?, Build::baseline().await?];
-    let mut systems = [System::start(&builds[0]).await?, System::start(&builds[1]).await?];
-
     let measure_cost = async |system: &System<'_>| system.measure_cost(&votes, seconds).await;
-    let one = compare(&mut systems, 1, &votes, rounds, measure_cost).await?;
-    let four = compare(&mut systems, 4, &votes, rounds, measure_cost).await?;
-
-    // New servers, because the sweeps of the small batches above would compete with the next load.
-    drop(systems);
-    let mut systems = [System::start(&builds[0]).await?, System::start(&builds[1]).await?];
     let measure_rates = async |system: &System<'_>| system.measure_rates(&votes, seconds).await;
-    let rates = compare(&mut systems, 1, &votes, rounds, measure_rates).await?;
+
+    let one = compare(1, &votes, rounds, measure_cost).await?;
+    let four = compare(4, &votes, rounds, measure_cost).await?;
+    let rates = compare(1, &votes, rounds, measure_rates).await?;
 
     Ok(vec![describe_cpu(&one, 1), describe_cpu(&four, 4), describe_commands(&one, &four), describe_rates(&rates)])
 }
 
-/// Measures this build and the baseline in turn, with this many replicas.
+/// Measures both builds in turn, with this many replicas. Starts new servers, which have no earlier batches to sweep.
 async fn compare<T>(
-    [ours, baseline]: &mut [System<'_>; 2],
     replicas: usize,
     votes: &Votes,
     rounds: usize,
     measure: impl AsyncFn(&System<'_>) -> Result<T>,
 ) -> Result<Compared<T>> {
-    for system in [&mut *baseline, &mut *ours] {
-        system.scale(replicas).await?;
+    let builds = [Build::baseline().await?, Build::current()?];
+    let mut systems = BTreeMap::new();
+    for build in &builds {
+        let system = System::start(build, replicas).await?;
         system.create_counter().measure_cost(votes, VOTES_PER_SECOND, WARM_UP_SECONDS).await?;
+        systems.insert(build.name, system);
     }
 
-    let mut compared = Compared { ours: vec![], baseline: vec![] };
-    for _ in 0..rounds {
-        compared.baseline.push(Box::pin(measure(baseline)).await.context(BASELINE)?);
-        compared.ours.push(Box::pin(measure(ours)).await?);
-    }
-    Ok(compared)
+    Compared::measure(rounds, async |build| Box::pin(measure(&systems[build.name])).await).await
 }
 
 fn describe_cpu(costs: &Compared<VoteCost>, replicas: usize) -> Row {
@@ -117,21 +111,10 @@ fn describe_rates(rates: &Compared<Rates>) -> Row {
 }
 
 impl<'a> System<'a> {
-    /// Starts the servers.
-    async fn start(build: &'a Build) -> Result<Self> {
+    async fn start(build: &'a Build, replicas: usize) -> Result<Self> {
         let earlier = list_descendants();
-        let deployment = Box::pin(Deployment::prepare(build, &VOTE_SERVICES)).await?;
+        let deployment = Box::pin(Deployment::start(build, &VOTE_SERVICES, replicas)).await?;
         Ok(Self { name: build.name, deployment, processes: &list_descendants() - &earlier })
-    }
-
-    async fn scale(&mut self, replicas: usize) -> Result<()> {
-        let earlier = list_descendants();
-        for service in VOTE_SERVICES {
-            self.deployment.scale_up(service, replicas, None).await?;
-            self.deployment.scale_down(service, replicas).await?;
-        }
-        self.processes.extend(&list_descendants() - &earlier);
-        Ok(())
     }
 
     fn create_counter(&self) -> Counter {

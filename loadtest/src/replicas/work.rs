@@ -57,9 +57,6 @@ pub async fn measure(seconds: u32) -> Result<Vec<Row>> {
 async fn measure_task_services(build: &Build, seconds: u32) -> Result<Vec<WorkRates>> {
     let mut deployment = Deployment::start(build, &TASK_SERVICES, 1).await?;
     let tenant = TaskSender::create(&deployment, "shop").await?;
-
-    // Keeps the backlog in the main queue. Otherwise, the first replica would spend its time on moving it aside.
-    deployment.connect()?.set_upgrade(UpgradeState { finished: false }).await?;
     for service in TASK_SERVICES {
         deployment.scale_down(service, 0).await?;
     }
@@ -74,6 +71,9 @@ async fn measure_task_services(build: &Build, seconds: u32) -> Result<Vec<WorkRa
         measure_server(&mut deployment, ("entrypoint", "tasks"), seconds, Some(&tenant.token), submit).await?;
     let mut ids = ids.into_inner();
     ids.extend(tenant.send_burst((BACKLOG_TASKS * seconds as usize).saturating_sub(ids.len())).await?);
+
+    // Keeps the backlog in the main queue. Otherwise, the first replica would spend its time on moving it aside.
+    deployment.connect()?.set_upgrade(UpgradeState { finished: false }).await?;
 
     let mut services = vec![entrypoint];
     for (service, record) in [("yaml-manager", "/rendered"), ("cluster-applier", "/outcome")] {

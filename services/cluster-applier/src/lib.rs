@@ -60,6 +60,7 @@ use anyhow::Context as _;
 use bootstrap::Context;
 pub use clusters::Clusters;
 pub use config::Config;
+use futures::{FutureExt as _, StreamExt as _, stream::FuturesUnordered};
 pub use internal::routes;
 use jiff::SignedDuration;
 use messaging::topology::CLUSTER_APPLIER;
@@ -95,12 +96,16 @@ pub async fn run_on(
     let blocked = SignedDuration::from_secs(config.rollback_seconds.into());
     let deletion = DeletionLimits { blocked, give_up: DELETION_TIMEOUT };
     let bus = context.bus.clone();
-    let measuring = Box::pin(usage_writer::record_usage(context.clone(), &clusters, shutdown.clone()));
-    let maintaining = Box::pin(maintain_servers(context.clone(), servers.clone(), shutdown.clone()));
+    let measuring = usage_writer::record_usage(context.clone(), &clusters, shutdown.clone()).boxed();
+    let maintaining = maintain_servers(context.clone(), servers.clone(), shutdown.clone()).boxed();
+
     let handler = Arc::new(StepHandler::new(context, clusters.clone(), servers, deletion));
     let watcher = Watcher::new(handler.clone(), &clusters, config.watch_namespaces);
     let consuming = bus.consume(&CLUSTER_APPLIER, handler, shutdown.clone());
-    tokio::join!(consuming, measuring, watcher.run(shutdown), maintaining);
+    let watching = watcher.run(shutdown).boxed();
+
+    // Unlike `join!`, polls only the part that was woken. Otherwise, the work of other replicas would wake all parts.
+    FuturesUnordered::from_iter([consuming, measuring, watching, maintaining]).count().await;
 }
 
 /// Binds the internal interface and returns its server.

@@ -9,7 +9,7 @@ mod tests;
 use std::time::Duration;
 
 use back_off::Backoff;
-use futures::future::join_all;
+use futures::{StreamExt as _, future::join_all, stream::FuturesUnordered};
 use index::HealthIndex;
 use jiff::Timestamp;
 use schema::kinds::{self, ALLOWED_KINDS, AllowedKind, Kind};
@@ -39,7 +39,8 @@ impl Engine {
     /// changed. While the channel is full the watches wait, so that no change is lost.
     pub async fn watch(&self, namespaces: &[String], changed: Sender<TaskKey>, shutdown: CancellationToken) {
         let running = ALLOWED_KINDS.iter().map(|kind| self.watch_kind(kind, WATCHED_OBJECTS, namespaces, &changed));
-        shutdown.run_until_cancelled(join_all(running)).await;
+        // Every replica gets every event, and `join_all` would poll the watches of all kinds for each.
+        shutdown.run_until_cancelled(running.collect::<FuturesUnordered<_>>().count()).await;
     }
 
     /// Watches a kind that only some tenants may use, in its preferred version. Ends only if the version is unknown.

@@ -319,6 +319,11 @@ async fn check_revert(history: &History<'_>, to: Revision) -> Result<(), HttpErr
     let whole = history.read_whole().await?;
     let history = whole.as_ref().unwrap_or(history);
     let existing = history.existing_records(to);
+    if existing.rendered {
+        // Accepted since the first list.
+        return Ok(());
+    }
+
     let known = list_accepted(history);
     let message = match (existing.command, known.is_empty()) {
         (false, _) if to > 0 && history.last_revision() > Some(to) => {

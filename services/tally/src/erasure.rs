@@ -5,6 +5,7 @@
 //! One replica at a time does it, apart from counting and sweeps. Contests take turns, so a large one holds up no other.
 
 use std::{
+    collections::HashMap,
     sync::Arc,
     time::{Duration, Instant},
 };
@@ -96,18 +97,18 @@ impl RoundEraser {
     }
 
     async fn erase_round(&self, known: &LedgerContest) -> Result<(), StoreError> {
-        while !self.erase_for_a_turn(known).await? {}
+        while !self.erase_part(known, TURN_TIME).await? {}
         Ok(())
     }
 
-    /// Returns true if nothing of the round is left.
-    async fn erase_for_a_turn(&self, known: &LedgerContest) -> Result<bool, StoreError> {
+    /// Erases a round for about this time. Returns true if nothing of it is left.
+    async fn erase_part(&self, known: &LedgerContest, time: Duration) -> Result<bool, StoreError> {
         let listed = self.stores.ballots.list_contests().await?;
         // The counters first, because only the ledger knows their slots.
-        for round in listed.iter().filter(|listed| listed.name == known.name).chain([known]) {
+        for round in listed.iter().filter(|listed| listed.name == known.name && *listed != known).chain([known]) {
             self.erase_counters(round).await?;
         }
-        Ok(self.stores.ballots.delete_round(&known.name, TURN_TIME).await?)
+        Ok(self.stores.ballots.delete_round(&known.name, time).await?)
     }
 }
 
@@ -168,9 +169,11 @@ impl ContestEraser {
 
         loop {
             let catalog = log.read().await?;
+            self.rounds.erase_postponed(|name| !log.last().awaits_erasure(name)).await?;
             if !catalog.has_erasures() {
-                return Ok(self.rounds.erase_postponed(|name| !log.last().awaits_erasure(name)).await?);
+                return Ok(());
             }
+
             if !catalog.has_same_editions(&propagated) {
                 tokio::time::sleep(PROPAGATION_TIME).await;
                 propagated = catalog.clone();
@@ -186,9 +189,18 @@ impl ContestEraser {
     /// Gives each deleted contest one turn. Returns the catalog with only those erasures whose log and ledger are gone.
     async fn erase_logs_in_turn(&self, catalog: &Catalog) -> Result<Catalog, StoreError> {
         let mut emptied = catalog.clone();
-        for round in self.rounds.stores.ballots.list_contests().await? {
-            if emptied.awaits_erasure(&round.name) && !self.rounds.erase_for_a_turn(&round).await? {
-                emptied.leave_out_erasure(strip_round(&round.name));
+        let rounds = self.rounds.stores.ballots.list_contests().await?;
+        let mut turns = HashMap::new();
+
+        for round in &rounds {
+            if !emptied.awaits_erasure(&round.name) {
+                continue;
+            }
+            let contest = strip_round(&round.name);
+            let began = turns.entry(contest).or_insert_with(Instant::now);
+            let time_left = TURN_TIME.saturating_sub(began.elapsed());
+            if time_left.is_zero() || !self.rounds.erase_part(round, time_left).await? {
+                emptied.leave_out_erasure(contest);
             }
         }
         Ok(emptied)

@@ -29,7 +29,8 @@ impl History<'_> {
     pub async fn read_target(&self, last: &Command) -> Result<String, Error> {
         let mut reader = RecordReader::for_commands(self);
         let mut newest = last.clone();
-        while !names_target(&newest) {
+        // A command with `no_rotation_since` has stored the result of this search.
+        while !names_target(&newest) && newest.no_rotation_since.is_none() {
             match reader.read(newest.revision - 1).await? {
                 Some(below) => newest = below,
                 None => break,
@@ -109,11 +110,9 @@ impl History<'_> {
 
 /// Returns true if the command names the cluster of its task. For an apply, an empty target means the default cluster.
 /// For a revert or a deletion, it can also mean that an earlier version stored the command without its cluster. The
-/// commands before it then show the cluster. Versions that write `no_rotation_since` always store the cluster.
+/// commands before it then show the cluster.
 fn names_target(command: &Command) -> bool {
-    matches!(command.action, Action::Apply { .. })
-        || !command.options.target.is_empty()
-        || command.no_rotation_since.is_some()
+    matches!(command.action, Action::Apply { .. }) || !command.options.target.is_empty()
 }
 
 /// Returns true if the revision ended before the first write. Notes of cluster-applier show that the revision needed

@@ -1,6 +1,7 @@
-//! Pages of the manual that are generated from the code, and the names in them that users rely on.
+//! Links of the manual, its pages that are generated from the code, and the names in them that users rely on.
 
 pub mod http_api;
+mod links;
 mod metrics;
 mod settings;
 

@@ -1,6 +1,8 @@
 //! Effects of idle ballot consumers on a broker, and how consumers find queues.
 
+use std::future::poll_fn;
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::{Duration, Instant};
 
 use futures::future::join_all;
@@ -12,6 +14,7 @@ use messaging::topology::{
     BALLOTS_EXCHANGE, DISCOVERY_PAUSE, REGISTER_EXCHANGE, REGISTERED_EXCHANGE, VOTES, ballot_groups,
 };
 use messaging::{Bus, Handler};
+use serde_json::Value;
 
 use crate::ballots::{ballot_route, batch};
 use crate::support::{Consumer, ScriptedHandler, connect_bus, connect_without_tasks, expect_confirms, wait_until};
@@ -188,4 +191,36 @@ async fn an_audit_sees_exactly_the_existing_queues_whatever_was_added_or_deleted
             assert_eq!(list_group_sizes(&auditors[1]).await, sizes, "step {step}, with an older memory");
         }
     }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "servers"]
+async fn an_audit_that_is_cut_short_leaves_no_queue_in_which_answers_pile_up() {
+    let Some(broker) = testkit::RabbitMq::shared().await else { return };
+    let vhost = "messaging-cut-short";
+    let url = broker.create_vhost(vhost).await;
+    let bus = connect_without_tasks(Config::new(&url)).await;
+    bus.declare_queues(&VOTES, 1).await.unwrap();
+
+    // Each answer of the broker wakes the audit. So these attempts end one step later each, until one is complete.
+    for wakes in 1.. {
+        let mut audit = bus.group_depths(&VOTES);
+        let mut polls = 0;
+        let attempt = poll_fn(|context| {
+            polls += 1;
+            if polls > wakes { Poll::Ready(None) } else { audit.as_mut().poll(context).map(Some) }
+        });
+        if attempt.await.is_some() {
+            break;
+        }
+    }
+
+    let prefix = format!("{REGISTER_EXCHANGE}.");
+    let has_one_reader = async || {
+        let url = format!("{}/api/exchanges/{vhost}/{REGISTERED_EXCHANGE}/bindings/source", broker.management(0));
+        let bindings: Vec<Value> = testkit::http().get(url).send().await.unwrap().json().await.unwrap();
+        let readers: Vec<_> = bindings.iter().filter_map(|binding| binding["destination"].as_str()).collect();
+        if matches!(readers[..], [only] if only.starts_with(&prefix)) { Ok(()) } else { Err(format!("{readers:?}")) }
+    };
+    testkit::until("only the last reader gets answers", Duration::from_secs(60), has_one_reader).await.unwrap();
 }

@@ -20,6 +20,8 @@ const ANY_NEW: &str = "any-new";
 const KNOWN: &str = "known";
 /// Name of the message that follows the questions.
 const END: &str = "end";
+/// Time after which the broker deletes a queue for answers that has got no consumer.
+const UNREAD_QUEUE_LIFETIME_MS: i32 = 60_000;
 
 /// One message, which comes back if at least one of its keys is registered.
 struct Question {
@@ -43,14 +45,18 @@ impl RegisterReader {
         let register = names.add_prefix(REGISTER_EXCHANGE);
         let queue = ShortString::from(format!("{register}.{}", Uuid::now_v7()));
         let options = QueueDeclareOptions { exclusive: true, auto_delete: true, ..QueueDeclareOptions::default() };
-        channel.queue_declare(queue.clone(), options, declare::classic_queue_arguments()).await?;
+        let mut arguments = declare::classic_queue_arguments();
+        arguments.insert("x-expires".into(), AMQPValue::LongInt(UNREAD_QUEUE_LIFETIME_MS));
+        channel.queue_declare(queue.clone(), options, arguments).await?;
+
+        // Before the binding, because the caller may stop waiting at any step. Only a queue that has had a consumer is
+        // deleted with the channel, so another one would go on collecting the answers for all processes.
+        let consume = BasicConsumeOptions { no_ack: true, ..BasicConsumeOptions::default() };
+        let responses = channel.basic_consume(queue.clone(), "".into(), consume, FieldTable::default()).await?;
 
         let from = names.add_prefix(REGISTERED_EXCHANGE);
         let bind = QueueBindOptions::default();
         channel.queue_bind(queue.clone(), from.into(), "".into(), bind, FieldTable::default()).await?;
-
-        let consume = BasicConsumeOptions { no_ack: true, ..BasicConsumeOptions::default() };
-        let responses = channel.basic_consume(queue.clone(), "".into(), consume, FieldTable::default()).await?;
         Ok(Self { channel, register: register.into(), queue, responses, counts: HashMap::new() })
     }
 

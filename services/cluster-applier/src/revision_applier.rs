@@ -103,7 +103,7 @@ impl RevisionApplier<'_> {
     async fn find_earlier_run(&self, rendered: &Rendered) -> Result<Option<TaskId>, StepError> {
         let Some(id) = list_annotations(rendered, FROM).find_map(|id| id.parse().ok()) else { return Ok(None) };
         let key = TaskKey { tenant: self.key.tenant.clone(), id };
-        match self.context.states.read_status(&key).await.map_err(records_unavailable)? {
+        match self.context.states.read_recent_status(&key).await.map_err(records_unavailable)? {
             Some(_) => Ok(Some(id)),
             None => {
                 let message = format!("{FROM} names the task {id}, which this tenant does not have");

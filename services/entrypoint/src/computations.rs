@@ -19,8 +19,8 @@ use computation::{
 };
 use task_history::{History, RecordReader};
 use task_model::{
-    Action, Problem, Revision, SourceFile, TaskId, TaskKey, TaskName, TaskServer, Tenant, access::Scope, api::Accepted,
-    record::Ending,
+    Action, Command, Problem, Revision, SourceFile, TaskId, TaskKey, TaskName, TaskServer, Tenant, access::Scope,
+    api::Accepted, record::Ending,
 };
 
 use self::{
@@ -146,21 +146,21 @@ pub async fn rerun_computation(
     let sent = read_computation(request).await?;
     let computation_hash = Some(hash_sent_computation(&sent));
     let tenant = &origin.caller.tenant;
-    let last = service.read_last_run(&key, &sent).await?;
+    let (history, command) = service.read_recent_history(&key).await?;
+    let last = read_last_run(&history, command.clone(), &sent).await?;
     let mut secrets = None;
     let sources = match sent {
         SentComputation::Command(sent) => {
             secrets = sent.secrets.clone().or_else(|| sent.run.options.secret.is_empty().then(Default::default));
             // The number of Deployments changes with the sizes of workers.
             options.confirm_prune = true;
-            let (history, command) = Box::pin(service.read_recent_history(&key)).await?;
             let target = resolve_target(&history, &command, options.clone()).await?.target;
             let place = Place { tenant, target: &target, last: Some((&key, &last)), is_dry_run: query.dry_run };
             Box::pin(service.write_command_run(*sent, place)).await?
         }
         SentComputation::Programs(computation) => {
             let computation = service.choose_servers(*computation, &last);
-            let after_workers = service.has_completed_splitter(&key, &computation.name).await?;
+            let after_workers = service.has_completed_splitter(&key, &history, &computation.name).await?;
             // Used only if something has changed since the last run. Must then differ from the texts of all earlier
             // runs, because Marea never repeats a Job.
             let start = JobStart { text: Some(TaskId::new().suffix()), after_workers };
@@ -217,37 +217,14 @@ impl EntrypointService {
         HttpError::conflict("name-taken", detail).with_problems(vec![problem]).with_task(id)
     }
 
-    /// Returns the manifests of the last run; none if the stored result of a joiner may belong to others, so that the
-    /// Jobs have to run again.
-    ///
-    /// # Errors
-    /// Fails if the task has another name or runs no computation. Replacing any other task would delete its objects.
-    async fn read_last_run(&self, key: &TaskKey, sent: &SentComputation) -> Result<Vec<SourceFile>, HttpError> {
-        let (history, last) = Box::pin(self.read_recent_history(key)).await?;
-        if last.name != *sent.name() {
-            let message = format!("expected `{}`, the name of the task", last.name);
-            return Err(invalid_computation(vec![Problem::error("invalid_name", message).at("name")]));
-        }
-        let (source, revisions) = history.follow_reverts(last).await?;
-        let name = sent.name();
-        let is_deleted = source.action == Action::Delete;
-        let files = take_files(source)?;
-        // If the task is being deleted, `add_command` refuses the request and explains that.
-        let is_command = matches!(sent, SentComputation::Command(..));
-        let runs_command = read_run_spec(&files).is_some();
-        let runs_programs = is_computation(name, &files);
-        if !is_deleted && !(if is_command { runs_command } else { runs_programs }) {
-            let what = if runs_command || runs_programs { "a computation of the other form" } else { "no computation" };
-            let detail = format!("the task `{name}` runs {what}; choose another name, or delete the task first");
-            return Err(HttpError::conflict("name-taken", detail).with_task(key.id));
-        }
-        Ok(if is_command || has_matching_result(&history, revisions).await? { files } else { vec![] })
-    }
-
     /// Returns true if a splitter of the task has completed. The queue of its pieces exists then.
-    async fn has_completed_splitter(&self, key: &TaskKey, name: &TaskName) -> Result<bool, HttpError> {
-        let (history, _) = Box::pin(self.read_recent_history(key)).await?;
-        let mut outcomes = RecordReader::for_outcomes(&history);
+    async fn has_completed_splitter(
+        &self,
+        key: &TaskKey,
+        history: &History<'_>,
+        name: &TaskName,
+    ) -> Result<bool, HttpError> {
+        let mut outcomes = RecordReader::for_outcomes(history);
         for (revision, _) in history.existing_records_below(Revision::MAX) {
             let outcome = outcomes.read(revision).await?;
             if outcome.is_some_and(|outcome| outcome.live.is_some() || has_split(name, &outcome.objects)) {
@@ -255,9 +232,40 @@ impl EntrypointService {
             }
         }
         // A run in progress has no outcome yet.
-        let status = self.context.states.read_status(key).await?;
+        let status = self.context.states.read_recent_status(key).await?;
         Ok(status.is_some_and(|status| has_split(name, &status.objects)))
     }
+}
+
+/// Returns the manifests of the last run; none if the stored result of a joiner may belong to others, so that the
+/// Jobs have to run again.
+///
+/// # Errors
+/// Fails if the task has another name or runs no computation. Replacing any other task would delete its objects.
+async fn read_last_run(
+    history: &History<'_>,
+    last: Command,
+    sent: &SentComputation,
+) -> Result<Vec<SourceFile>, HttpError> {
+    let id = last.task;
+    if last.name != *sent.name() {
+        let message = format!("expected `{}`, the name of the task", last.name);
+        return Err(invalid_computation(vec![Problem::error("invalid_name", message).at("name")]));
+    }
+    let (source, revisions) = history.follow_reverts(last).await?;
+    let name = sent.name();
+    let is_deleted = source.action == Action::Delete;
+    let files = take_files(source)?;
+    // If the task is being deleted, `add_command` refuses the request and explains that.
+    let is_command = matches!(sent, SentComputation::Command(..));
+    let runs_command = read_run_spec(&files).is_some();
+    let runs_programs = is_computation(name, &files);
+    if !is_deleted && !(if is_command { runs_command } else { runs_programs }) {
+        let what = if runs_command || runs_programs { "a computation of the other form" } else { "no computation" };
+        let detail = format!("the task `{name}` runs {what}; choose another name, or delete the task first");
+        return Err(HttpError::conflict("name-taken", detail).with_task(id));
+    }
+    Ok(if is_command || has_matching_result(history, revisions).await? { files } else { vec![] })
 }
 
 /// Returns true if the stored result belongs to the manifests of the last command, or will belong to them when the

@@ -75,7 +75,7 @@ pub async fn report_follow(
     check_report(&report)?;
     let context = &service.context;
     let key = service.task_finder(&caller.tenant.name).find_to_change(&id).await?;
-    let (_, last) = Box::pin(service.read_recent_history(&key)).await?;
+    let (_, last) = service.read_recent_history(&key).await?;
     if last.action == Action::Delete {
         return Err(HttpError::conflict("rolled-back", "the task is deleted or being deleted"));
     }

@@ -77,7 +77,7 @@ pub async fn replace_images(
     }
     let key = service.task_finder(&caller.tenant.name).find_to_change(&id).await?;
 
-    let (history, _) = Box::pin(service.read_recent_history(&key)).await?;
+    let (history, _) = service.read_recent_history(&key).await?;
     let newest = history.accepted_below(Revision::MAX).first().copied();
     let base = query.revision.or(history.live_below(Revision::MAX).await?).or(newest);
     let missing =

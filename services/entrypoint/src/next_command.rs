@@ -8,7 +8,7 @@ use axum::{
 };
 use bootstrap::{Caller, HttpError};
 use computation::SecretValues;
-use futures::TryStreamExt as _;
+use futures::{TryStreamExt as _, future::BoxFuture};
 use manifests::annotations::COMPUTATION;
 use task_history::{FindError, History, guess_last_revision, republish_commands};
 use task_model::{Action, Command, Options, Problem, Rendered, Revision, State, TaskKey, api::Accepted};
@@ -175,21 +175,26 @@ impl EntrypointService {
 
     /// Like [`Self::read_history`], but lists only the [recent records](History::read_recent). If the task's state shows
     /// its last revision, that takes one round trip to object storage.
-    pub async fn read_recent_history<'a>(&'a self, key: &'a TaskKey) -> Result<(History<'a>, Command), HttpError> {
-        let Some(guess) = guess_last_revision(&*self.context.states, key).await else {
-            return self.read_history(key).await;
-        };
+    pub fn read_recent_history<'a>(
+        &'a self,
+        key: &'a TaskKey,
+    ) -> BoxFuture<'a, Result<(History<'a>, Command), HttpError>> {
+        Box::pin(async move {
+            let Some(guess) = guess_last_revision(&*self.context.states, key).await else {
+                return self.read_history(key).await;
+            };
 
-        let records = &self.context.records;
-        let (history, guessed) =
-            tokio::join!(History::read_recent(records, key, guess + 1), records.read_command(key, guess));
-        let history = history?;
+            let records = &self.context.records;
+            let (history, guessed) =
+                tokio::join!(History::read_recent(records, key, guess + 1), records.read_command(key, guess));
+            let history = history?;
 
-        let last = match guessed {
-            Ok(Some(command)) if history.last_revision() == Some(guess) => command,
-            _ => history.last_command().await?.ok_or_else(|| FindError::missing(&key.id.to_string()))?,
-        };
-        Ok((history, last))
+            let last = match guessed {
+                Ok(Some(command)) if history.last_revision() == Some(guess) => command,
+                _ => history.last_command().await?.ok_or_else(|| FindError::missing(&key.id.to_string()))?,
+            };
+            Ok((history, last))
+        })
     }
 
     /// Returns the command that was stored earlier with the same idempotency key. Fails if it may be among the removed

@@ -35,6 +35,6 @@ pub async fn find_previous(
 ) -> Result<Json<PreviousRevision>, HttpError> {
     caller.require_scope(Scope::Read)?;
     let key = service.task_finder(&caller.tenant.name).find(&id).await?;
-    let (history, _) = Box::pin(service.read_recent_history(&key)).await?;
+    let (history, _) = service.read_recent_history(&key).await?;
     Ok(Json(PreviousRevision { revision: history.find_previous(manifests::have_same_objects).await? }))
 }

@@ -128,7 +128,7 @@ impl EntrypointService {
     pub(crate) async fn read_run_status(&self, found: &FoundRun) -> Result<RunStatus, HttpError> {
         let FoundRun { key, spec, .. } = found;
         // Read first: a coordinator stores its last status before the task ends.
-        let task = self.context.states.read_status(key).await?;
+        let task = self.context.states.read_recent_status(key).await?;
         // For a moment after a new revision, the state is still that of the last one.
         let task = task.filter(|task| task.desired_revision >= found.revision);
         let stored: Option<RunStatus> = bootstrap::read_answer(self.read_run(key, "progress", &[]).await?).await?;

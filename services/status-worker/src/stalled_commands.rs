@@ -145,7 +145,7 @@ async fn has_backlog(context: &Context) -> anyhow::Result<bool> {
 
 /// Returns true if no replica has stored a fact about the command's progress.
 async fn is_untouched(context: &Context, key: &TaskKey, command: &NewCommand) -> anyhow::Result<bool> {
-    let Some(status) = context.states.read_status(key).await? else { return Ok(false) };
+    let Some(status) = context.states.read_recent_status(key).await? else { return Ok(false) };
     let is_waiting = match status.state {
         State::Pending => true,
         State::RollingBack => status.updated <= command.time,

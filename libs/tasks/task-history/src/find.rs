@@ -89,7 +89,7 @@ impl TaskFinder<'_> {
     async fn find_by_name(&self, name: &TaskName) -> Result<Option<TaskId>, FindError> {
         let with_state = self.states.find_by_name(self.tenant, name).await?;
         if let Some(id) = with_state {
-            let status = self.states.read_status(&self.key(id)).await?;
+            let status = self.states.read_recent_status(&self.key(id)).await?;
             if status.is_some_and(|s| s.state != State::RolledBack) {
                 return Ok(Some(id));
             }
@@ -115,7 +115,7 @@ impl TaskFinder<'_> {
 
 /// Returns a task's last revision according to its state, which may be outdated. `None` without a quick answer.
 pub async fn guess_last_revision(states: &dyn StateStore, key: &TaskKey) -> Option<Revision> {
-    match tokio::time::timeout(GUESS_TIMEOUT, states.read_status(key)).await {
+    match tokio::time::timeout(GUESS_TIMEOUT, states.read_recent_status(key)).await {
         Ok(Ok(Some(status))) => Some(status.desired_revision),
         _ => None,
     }

@@ -213,6 +213,21 @@ pub enum FactBody {
 }
 
 impl FactBody {
+    /// All results of [`Self::type_name`].
+    pub const TYPE_NAMES: [&str; 11] = [
+        "task.submitted",
+        "task.validated",
+        "task.rejected",
+        "task.apply_started",
+        "task.progress",
+        "task.applied",
+        "task.failed",
+        "task.reverted",
+        "task.rollback_requested",
+        "task.rollback_blocked",
+        "task.rolled_back",
+    ];
+
     /// Returns the type of the fact, which is also its routing key.
     pub fn type_name(&self) -> &'static str {
         match self {

@@ -28,6 +28,7 @@ use self::{
 use crate::{
     Error, Lease, StateStore, StatusJson, TaskStatusPage, id_suffix,
     list::{self, TaskIndex},
+    recent::{RECENT_REVISIONS, is_conclusive},
 };
 
 /// Default size of the cache for statuses. 256 MiB hold some 200,000 small tasks.
@@ -121,6 +122,26 @@ impl CachedStatuses {
         self.read_through(&self.status_cache, key, Arc::new)
     }
 
+    fn read_recent_status(&self, key: &TaskKey) -> Result<Option<Arc<TaskStatus>>, Error> {
+        if let Some(whole) = self.status_cache.get(key) {
+            return Ok(Some(whole));
+        }
+
+        let last = self.database.read(|db| table::find_last_revision(db, key.id))?;
+        if last > RECENT_REVISIONS
+            && let Some(recent) = self.compute_status(key, last - RECENT_REVISIONS + 1)?
+            && is_conclusive(&recent)
+        {
+            return Ok(Some(Arc::new(recent)));
+        }
+        self.read_status(key)
+    }
+
+    fn compute_status(&self, key: &TaskKey, first: Revision) -> Result<Option<TaskStatus>, Error> {
+        let on_damage = || self.database.note_unreadable_record("the state of a task, which lists omit".to_owned());
+        Ok(self.database.read(|db| table::read_status(db, key, first, on_damage))?)
+    }
+
     fn read_json(&self, key: &TaskKey) -> Result<Option<StatusJson>, Error> {
         self.read_through(&self.json_cache, key, |status| StatusJson::encode(&status))
     }
@@ -136,8 +157,7 @@ impl CachedStatuses {
             return Ok(Some(value));
         }
         let ticket = cache.start_read(key);
-        let on_damage = || self.database.note_unreadable_record("the state of a task, which lists omit".to_owned());
-        let Some(status) = self.database.read(|db| table::read_status(db, key, on_damage))? else { return Ok(None) };
+        let Some(status) = self.compute_status(key, 0)? else { return Ok(None) };
         let value = make(status);
         cache.insert_if_unchanged(key, &value, ticket);
         Ok(Some(value))
@@ -153,6 +173,10 @@ impl StateStore for EmbeddedStateStore {
 
     async fn read_status(&self, key: &TaskKey) -> Result<Option<Arc<TaskStatus>>, Error> {
         measure("get", async { self.shared.read_status(key) }).await
+    }
+
+    async fn read_recent_status(&self, key: &TaskKey) -> Result<Option<Arc<TaskStatus>>, Error> {
+        measure("get", async { self.shared.read_recent_status(key) }).await
     }
 
     async fn read_status_json(&self, key: &TaskKey) -> Result<Option<StatusJson>, Error> {

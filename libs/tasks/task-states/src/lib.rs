@@ -6,6 +6,7 @@ pub mod embedded;
 mod fact_json;
 mod id_suffix;
 mod list;
+mod recent;
 pub mod redis;
 mod service_lease;
 mod status_json;
@@ -54,6 +55,10 @@ pub trait StateStore: Send + Sync + 'static {
 
     /// Returns a task's status. Its `version` grows with every new fact, including progress.
     async fn read_status(&self, key: &TaskKey) -> Result<Option<Arc<TaskStatus>>, Error>;
+
+    /// Like [`StateStore::read_status`], at a cost that does not grow with the task's age: if one of the last 16
+    /// revisions is done or has deleted the task, earlier ones may be left out of `revisions`, `created` and `updated`.
+    async fn read_recent_status(&self, key: &TaskKey) -> Result<Option<Arc<TaskStatus>>, Error>;
 
     /// Returns the same status as [`StateStore::read_status`], in JSON.
     async fn read_status_json(&self, key: &TaskKey) -> Result<Option<StatusJson>, Error> {

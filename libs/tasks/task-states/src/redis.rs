@@ -139,6 +139,10 @@ impl StateStore for RedisStateStore {
         self.run_operation("get", task::read_status(&self.client, key)).await
     }
 
+    async fn read_recent_status(&self, key: &TaskKey) -> Result<Option<Arc<TaskStatus>>, Error> {
+        self.run_operation("get", task::read_recent_status(&self.client, key)).await
+    }
+
     /// Checks when this process adds a fact to the task, and also after 10 ms, then less often, down to twice per
     /// second.
     async fn wait_for_change(

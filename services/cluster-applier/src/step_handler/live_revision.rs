@@ -65,7 +65,7 @@ impl StepHandler {
     /// Publishes the health of a task whose last command has ended, if the health changed.
     pub(crate) async fn report_health(&self, key: &TaskKey) -> Result<NextCheck, HandlerError> {
         // Every replica sees the writes of a command in progress, and need not read its records.
-        let status = self.context.states.read_status(key).await?;
+        let status = self.context.states.read_recent_status(key).await?;
         if status.as_ref().is_some_and(|status| {
             !status.state.is_final() && self.now().duration_since(status.updated).abs() < STATUS_LIFETIME
         }) {
@@ -151,7 +151,7 @@ impl StepHandler {
         command: &Command,
         observation: &Observation,
     ) -> Result<bool, HandlerError> {
-        let status = self.context.states.read_status(key).await?;
+        let status = self.context.states.read_recent_status(key).await?;
         let shown = status.as_ref().filter(|status| status.state.is_final()).map_or(&[][..], |status| &status.objects);
         // The status contains the objects in this form, so the hashes are comparable.
         let objects = limit_objects(observation.objects.iter().map(|now| convert_status(now, shown)).collect());

@@ -129,7 +129,7 @@ impl EntrypointService {
 
     /// Returns true if the latest start of a task has succeeded, and its revision has not failed afterwards.
     async fn has_completed(&self, key: &TaskKey) -> Result<bool, HttpError> {
-        let task = self.context.states.read_status(key).await?;
+        let task = self.context.states.read_recent_status(key).await?;
         let status = self.read_run_status(&self.read_found_run(key.clone()).await?).await?;
         Ok(status.phase == Phase::Done
             && task.is_some_and(|task| !matches!(task.state, State::Failed | State::Rejected)))

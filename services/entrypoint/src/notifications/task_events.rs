@@ -3,6 +3,8 @@
 //! One fact ends a revision, and gives one event. Health and a waiting canary are lasting states that many facts repeat.
 //! A record has those that were announced, so only a change gives an event.
 
+use std::sync::Arc;
+
 use jiff::{SignedDuration, Timestamp};
 use manifests::annotations::COMPUTATION;
 use messaging::HandlerError;
@@ -35,13 +37,7 @@ impl Notifier {
         fact: &str,
     ) -> Result<(), HandlerError> {
         if fact != "task.progress" {
-            let has_fact = |status: &TaskStatus| {
-                // A status that is being rebuilt may lack the command.
-                status.find_revision(revision).is_some_and(|own| {
-                    own.find_fact_time(fact).is_some() && own.find_fact_time("task.submitted").is_some()
-                })
-            };
-            let Some(status) = read_status(&self.context, key, has_fact).await? else { return Ok(()) };
+            let Some(status) = self.read_status_with(key, revision, fact).await? else { return Ok(()) };
             let rendered = self.context.records.read_rendered(key, revision).await?.unwrap_or_default();
             let mut manifests = rendered.objects.iter().map(|object| &object.manifest);
             let is_computation = manifests.any(|manifest| manifest["metadata"]["annotations"][COMPUTATION].is_string());
@@ -55,6 +51,22 @@ impl Notifier {
         Ok(())
     }
 
+    /// Returns a status with a fact, and with all revisions that its event names.
+    async fn read_status_with(
+        &self,
+        key: &TaskKey,
+        revision: Revision,
+        fact: &str,
+    ) -> Result<Option<Arc<TaskStatus>>, blobs::Error> {
+        if let Ok(Some(recent)) = self.context.states.read_recent_status(key).await
+            && has_fact(&recent, revision, fact)
+            && has_related_revisions(&recent, revision)
+        {
+            return Ok(Some(recent));
+        }
+        read_status(&self.context, key, |status| has_fact(status, revision, fact)).await
+    }
+
     /// Distributes the last change of a lasting state, and records the next one. Returns false if there is none.
     async fn announce_change(&self, key: &TaskKey) -> Result<bool, HandlerError> {
         let records = &self.context.records;
@@ -64,7 +76,7 @@ impl Notifier {
             self.distribute_event(&event).await?;
             records.put_announced_states(key, &announced).await?;
         }
-        let Some(status) = self.context.states.read_status(key).await? else { return Ok(false) };
+        let Some(status) = self.context.states.read_recent_status(key).await? else { return Ok(false) };
         let mut change = describe_health_change(&status, &announced);
         if let Some(canary) = find_canary(&status).filter(|canary| canary.revision > announced.canary) {
             let trial = records.read_note(key, canary.revision, TRIAL_NOTE).await?;
@@ -88,6 +100,19 @@ impl Notifier {
         }
         Ok(event)
     }
+}
+
+fn has_fact(status: &TaskStatus, number: Revision, fact: &str) -> bool {
+    let Some(revision) = status.find_revision(number) else { return false };
+    // A status that is being rebuilt may lack the command.
+    revision.find_fact_time(fact).is_some() && revision.find_fact_time("task.submitted").is_some()
+}
+
+/// Returns true if a status has the revision with the files of this one, and the one to which it was reverted.
+pub(super) fn has_related_revisions(status: &TaskStatus, number: Revision) -> bool {
+    let Some(revision) = status.find_revision(number) else { return false };
+    let has_files = status.find_files_revision(revision).to.is_none();
+    has_files && (!revision.is_reverted() || status.find_automatic_revert(revision).is_some())
 }
 
 /// Returns the event of a fact that ends a revision.

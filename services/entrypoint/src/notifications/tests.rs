@@ -3,12 +3,16 @@ use task_model::{
     Fact, FactBody, Health, ObjectRef, ObjectStatus, Provenance, TaskId, TaskStatus,
     api::{EventFormat, Receiver},
     event::{EventData, EventType},
-    fact::CommandKind,
+    fact::{CommandKind, RevertDetails},
     status::compute_status,
 };
 use task_records::AnnouncedStates;
 
-use super::{formats::write_body, task_events::describe_health_change, *};
+use super::{
+    formats::write_body,
+    task_events::{describe_health_change, has_related_revisions},
+    *,
+};
 
 fn allows(pattern: &str, url: &str) -> bool {
     HostPattern::try_from(pattern.to_owned()).unwrap().allows(&Url::parse(url).unwrap())
@@ -154,5 +158,19 @@ fn an_automatic_revert_is_no_change_of_health_in_any_order_of_its_facts() {
             facts.push(fact);
             assert_eq!(describe_health_change(&compute(TaskId::new(), &facts), &AnnouncedStates::default()), None);
         }
+    }
+}
+
+#[test]
+fn an_event_about_a_revert_needs_the_revision_to_which_it_returns() {
+    let to = Some(RevertDetails { revision: 1, rotate_credentials: false, restart: false, rerun: false });
+    let command = CommandKind::Revert;
+    let revert = FactBody::Submitted { command, files: 0, to, actor: None, take_over: false, context: Box::default() };
+    let failure = FactBody::Failed { problems: vec![], objects: vec![] };
+    let automatic = vec![(20, failure), (20, FactBody::Reverted { to: 1, observed_version: 5 })];
+
+    for recent in [vec![(20, revert)], automatic] {
+        assert!(!has_related_revisions(&compute(TaskId::new(), &recent), 20));
+        assert!(has_related_revisions(&compute(TaskId::new(), &[release(), recent].concat()), 20));
     }
 }

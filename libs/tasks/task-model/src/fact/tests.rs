@@ -1,3 +1,5 @@
+use std::collections::BTreeSet;
+
 use super::*;
 
 fn object_statuses() -> Vec<ObjectStatus> {
@@ -106,6 +108,12 @@ fn every_type_survives_serialization() {
         let value = serde_json::to_value(&fact).unwrap();
         assert_eq!(serde_json::from_value::<Fact>(value).unwrap(), fact, "fields in alphabetical order");
     }
+}
+
+#[test]
+fn the_list_of_type_names_is_complete() {
+    let names: BTreeSet<_> = every_body().iter().map(FactBody::type_name).collect();
+    assert_eq!(names, FactBody::TYPE_NAMES.into());
 }
 
 #[test]

@@ -35,7 +35,8 @@ const INCREASE_VERSION: &str =
     "INSERT INTO state_tasks (tenant, task, name, backwards, version) VALUES (?1, ?2, ?3, ?4, 1)
     ON CONFLICT DO UPDATE SET version = version + 1";
 const SELECT_FACTS: &str = "SELECT version, body FROM state_tasks JOIN state_facts USING (task)
-    WHERE tenant = ?1 AND state_tasks.task = ?2";
+    WHERE tenant = ?1 AND state_tasks.task = ?2 AND member >= printf('%06d', ?3)";
+const SELECT_LAST_REVISION: &str = "SELECT CAST(max(member) AS INTEGER) FROM state_facts WHERE task = ?1";
 const SELECT_BY_NAME: &str = "SELECT task FROM state_tasks WHERE tenant = ?1 AND name = ?2 ORDER BY task DESC LIMIT 1";
 const SELECT_BY_SUFFIX: &str = "SELECT task FROM state_tasks
     WHERE tenant = ?1 AND backwards >= ?2 AND backwards < ?2 || 'g' LIMIT 2";
@@ -94,14 +95,23 @@ pub(super) fn add_facts(tx: &Transaction<'_>, rows: Vec<FactRow>) -> rusqlite::R
     Ok((are_new, changed))
 }
 
-/// Calls `on_damage` for each fact that is not even JSON, which no later version would have written.
+/// Returns the highest revision that has a fact, or 0.
+pub(super) fn find_last_revision(db: &Connection, id: TaskId) -> rusqlite::Result<Revision> {
+    let mut statement = db.prepare_cached(SELECT_LAST_REVISION)?;
+    let last: Option<Revision> = statement.query_row([id.uuid().as_bytes()], |row| row.get(0))?;
+    Ok(last.unwrap_or_default())
+}
+
+/// Computes a status from the facts about revision `first` and later ones. Calls `on_damage` for each fact that is not
+/// even JSON, which no later version would have written.
 pub(super) fn read_status(
     db: &Connection,
     key: &TaskKey,
+    first: Revision,
     on_damage: impl Fn(),
 ) -> rusqlite::Result<Option<TaskStatus>> {
     let mut statement = db.prepare_cached(SELECT_FACTS)?;
-    let mut rows = statement.query(params![key.tenant.as_str(), key.id.uuid().as_bytes()])?;
+    let mut rows = statement.query(params![key.tenant.as_str(), key.id.uuid().as_bytes(), first])?;
     let mut facts = Vec::<Fact>::new();
     let mut version = 0;
     while let Some(row) = rows.next()? {

@@ -7,6 +7,9 @@ use redis_client::Script;
 /// the stored value. Redis does not undo a failed script, so this script reads first and writes once at the end.
 /// Returns a code, and the positions of the facts that it has taken, from 0. The code is 1 if the task has no other facts
 /// than these, also if they are repeated, otherwise 0. It is 2, and nothing changes, if the task is purged.
+///
+/// A hash with 100 fields or more gets the field `last`: its highest revision, a slash, and the version at which that was
+/// true. Scripts that don't know the field, such as those of 0.6.0, outdate it by increasing the version.
 pub(super) static ADD_FACTS: Script = Script::new(
     "
 if redis.call('HEXISTS', KEYS[1], 'purged') == 1 then return {2, {}} end
@@ -24,17 +27,49 @@ end
 local function has_only_these()
   local members = 0
   for _ in pairs(stored) do members = members + 1 end
-  return redis.call('HLEN', KEYS[1]) == members + 1 and 1 or 0
+  return redis.call('HLEN', KEYS[1]) == members + 1 + redis.call('HEXISTS', KEYS[1], 'last') and 1 or 0
 end
 if changed == 0 then return {has_only_these(), taken} end
-local version = tonumber(redis.call('HGET', KEYS[1], 'version') or '0') + changed
-local fields = {'version', string.format('%.0f', version)}
+local old_version = redis.call('HGET', KEYS[1], 'version') or '0'
+local version = string.format('%.0f', tonumber(old_version) + changed)
+local fields = {'version', version}
 for member, value in pairs(best) do
   fields[#fields + 1] = member
   fields[#fields + 1] = value
 end
+if redis.call('HLEN', KEYS[1]) >= 100 then
+  local last, noted_version = string.match(redis.call('HGET', KEYS[1], 'last') or '', '(%d+)/(%d+)')
+  local members = noted_version == old_version and {last} or redis.call('HKEYS', KEYS[1])
+  for member in pairs(best) do members[#members + 1] = member end
+  local highest = 0
+  for _, member in ipairs(members) do highest = math.max(highest, tonumber(string.match(member, '^%d+') or '0')) end
+  fields[#fields + 1] = 'last'
+  fields[#fields + 1] = string.format('%d/%s', highest, version)
+end
 redis.call('HSET', KEYS[1], unpack(fields))
 return {has_only_these(), taken}
+",
+);
+
+/// Reads the version and the facts about the last revisions. Arguments: the number of revisions, and all types of facts.
+/// Returns 0 and alternating fields and values; or 1 and the whole hash, if its field `last` is missing or outdated.
+pub(super) static READ_RECENT: Script = Script::new(
+    "
+local version = redis.call('HGET', KEYS[1], 'version')
+local last, noted_version = string.match(redis.call('HGET', KEYS[1], 'last') or '', '(%d+)/(%d+)')
+if not last or noted_version ~= version then return {1, redis.call('HGETALL', KEYS[1])} end
+local members = {'version'}
+for revision = math.max(last - ARGV[1] + 1, 1), tonumber(last) do
+  for i = 2, #ARGV do members[#members + 1] = string.format('%06d/%s', revision, ARGV[i]) end
+end
+local fields = {}
+for i, value in ipairs(redis.call('HMGET', KEYS[1], unpack(members))) do
+  if value then
+    fields[#fields + 1] = members[i]
+    fields[#fields + 1] = value
+  end
+end
+return {0, fields}
 ",
 );
 

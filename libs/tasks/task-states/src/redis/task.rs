@@ -1,4 +1,4 @@
-//! Hash of a task: its facts by member, and its version.
+//! Hash of a task: its facts by member, its version, and in a large hash its last revision.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -8,14 +8,17 @@ use std::{
 use futures::future::try_join_all;
 use redis::cmd;
 use redis_client::Client;
-use task_model::{Fact, Revision, TaskId, TaskKey, TaskStatus, status};
+use task_model::{Fact, FactBody, Revision, TaskId, TaskKey, TaskStatus, status};
 
 use super::scripts;
-use crate::{Error, PURGE_MEMORY, fact_json};
+use crate::{
+    Error, PURGE_MEMORY, fact_json,
+    recent::{RECENT_REVISIONS, is_conclusive},
+};
 
 /// Length of the precedence in a value: digits of the largest `u64`.
 const PRECEDENCE_DIGITS: usize = 20;
-/// Field of the version; all others are members.
+/// Field of the version.
 const VERSION_FIELD: &str = "version";
 /// Limit of facts per script call. Lua accepts some 8,000 arguments, and a fact needs two.
 const MAX_FACTS_PER_CALL: usize = 500;
@@ -80,19 +83,28 @@ fn encode_value(fact: &Fact) -> String {
 
 pub(super) async fn read_status(client: &Client, key: &TaskKey) -> Result<Option<Arc<TaskStatus>>, Error> {
     let hash = hash_key(key.id);
-    let fields: HashMap<String, String> = client.run(&hash, cmd("HGETALL").arg(&hash)).await?;
+    let fields = client.run(&hash, cmd("HGETALL").arg(&hash)).await?;
+    Ok(decode_status(key, &fields))
+}
+
+pub(super) async fn read_recent_status(client: &Client, key: &TaskKey) -> Result<Option<Arc<TaskStatus>>, Error> {
+    let mut arguments = vec![RECENT_REVISIONS.to_string().into_bytes()];
+    arguments.extend(FactBody::TYPE_NAMES.map(Vec::from));
+    let (is_whole, fields): (bool, _) = scripts::READ_RECENT.run(client, &[hash_key(key.id)], &arguments).await?;
+
+    let status = decode_status(key, &fields);
+    if is_whole || status.as_deref().is_some_and(is_conclusive) { Ok(status) } else { read_status(client, key).await }
+}
+
+fn decode_status(key: &TaskKey, fields: &HashMap<String, String>) -> Option<Arc<TaskStatus>> {
     let version = fields.get(VERSION_FIELD).and_then(|v| v.parse().ok()).unwrap_or_default();
-    let mut facts: Vec<Fact> = Vec::new();
-    for (member, value) in &fields {
-        if member != VERSION_FIELD
-            && let Some(body) = value.get(PRECEDENCE_DIGITS..)
-        {
-            facts.extend(fact_json::decode(key, body));
-        }
-    }
+    // Only the values of facts are longer than a precedence.
+    let bodies = fields.values().filter_map(|value| value.get(PRECEDENCE_DIGITS..));
+    let facts: Vec<Fact> = bodies.filter_map(|body| fact_json::decode(key, body)).collect();
+
     // Hides tasks of other tenants.
     let own = status::compute_status(&facts).filter(|status| status.tenant == key.tenant);
-    Ok(own.map(|status| Arc::new(TaskStatus { version, ..status })))
+    own.map(|status| Arc::new(TaskStatus { version, ..status }))
 }
 
 /// Returns a task's version, or 0 if there is no such task.

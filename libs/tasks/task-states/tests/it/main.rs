@@ -56,7 +56,8 @@ contract! {
         removed_revisions_leave_the_status,
         a_removed_task_can_be_added_again;
     random:
-        facts_in_any_order_from_concurrent_writers_give_the_same_status;
+        facts_in_any_order_from_concurrent_writers_give_the_same_status,
+        a_recent_status_agrees_with_the_whole_one;
     leases:
         a_lease_has_one_holder,
         a_lease_expires_and_the_next_has_a_higher_epoch,

@@ -1,6 +1,6 @@
 //! Random facts about many tasks, in random order and batches, with repetitions, from concurrent writers.
 
-use std::sync::Arc;
+use std::{ops::Range, sync::Arc};
 
 use futures::future::join_all;
 use rand::{
@@ -8,7 +8,7 @@ use rand::{
     rngs::StdRng,
     seq::{IndexedRandom, SliceRandom},
 };
-use task_model::{Fact, FactBody, Health, Problem, status};
+use task_model::{Fact, FactBody, Health, Problem, Revision, State, TaskKey, TaskStatus, status};
 use task_states::StateStore;
 
 use crate::facts::{Task, tenant};
@@ -33,8 +33,8 @@ fn bodies() -> Vec<FactBody> {
     ]
 }
 
-fn random_fact(random: &mut StdRng, task: &Task) -> Fact {
-    let revision = random.random_range(1..4);
+fn random_fact(random: &mut StdRng, task: &Task, revisions: Range<Revision>) -> Fact {
+    let revision = random.random_range(revisions);
     let health = *[Health::Healthy, Health::Progressing, Health::Degraded].choose(random).expect("some");
     // Chooses a version that belongs to this health only, because two observations of one version are always equal.
     let observed_version = random.random_range(0..60) * 3 + health as u64;
@@ -54,8 +54,10 @@ pub async fn facts_in_any_order_from_concurrent_writers_give_the_same_status(sto
     let random = &mut StdRng::seed_from_u64(seed());
     let tenant = tenant();
     let tasks: Vec<_> = (0..TASKS).map(|n| Task::of(&tenant, &format!("task-{n}"))).collect();
-    let facts: Vec<Vec<Fact>> =
-        tasks.iter().map(|task| (0..random.random_range(1..30)).map(|_| random_fact(random, task)).collect()).collect();
+    let facts: Vec<Vec<Fact>> = tasks
+        .iter()
+        .map(|task| (0..random.random_range(1..30)).map(|_| random_fact(random, task, 1..4)).collect())
+        .collect();
 
     let writers = (0..WRITERS).map(|_| {
         // Every writer adds all facts in a different order, as with redelivered messages.
@@ -76,6 +78,44 @@ pub async fn facts_in_any_order_from_concurrent_writers_give_the_same_status(sto
         let found = store.read_status(&task.key).await.expect("an answer").expect("the task");
         let version = found.version;
         assert!(version >= expected.version, "{version} < {}", expected.version);
-        assert_eq!(*found, task_model::TaskStatus { version, ..expected });
+        assert_eq!(*found, TaskStatus { version, ..expected });
     }
+}
+
+pub async fn a_recent_status_agrees_with_the_whole_one(store: Store) {
+    let random = &mut StdRng::seed_from_u64(seed());
+    let task = Task::new();
+    let mut shortened = 0;
+
+    for step in 0..150 {
+        // Facts arrive late, and revisions have gaps. For a while, none succeeds.
+        let mut facts: Vec<_> = (0..4).map(|_| random_fact(random, &task, step / 2 + 1..step + 4)).collect();
+        if (60..100).contains(&step) {
+            facts.retain(|fact| !matches!(fact.body, FactBody::Applied { .. } | FactBody::RolledBack { .. }));
+        }
+        facts.push(Fact { revision: step + 1, ..task.submitted() });
+        if step >= 130 {
+            facts.push(Fact { revision: step + 5, ..task.applied() });
+        }
+        store.add_facts(&facts).await.expect("an answer");
+        if step % 25 == 24 {
+            store.remove_revisions(&task.key, &[step / 5]).await.expect("an answer");
+        }
+
+        let recent = store.read_recent_status(&task.key).await.expect("an answer").expect("the task");
+        let whole = store.read_status(&task.key).await.expect("an answer").expect("the task");
+        let mut revisions = whole.revisions.clone();
+        if recent.revisions.len() < revisions.len() {
+            revisions.retain(|revision| revision.revision + 16 > whole.desired_revision);
+            assert!(revisions.iter().any(|revision| matches!(revision.state, State::Done | State::RolledBack)));
+            shortened += 1;
+        }
+        let (created, updated) = (recent.created, recent.updated);
+        assert_eq!(*recent, TaskStatus { revisions, created, updated, ..(*whole).clone() }, "step {step}");
+    }
+
+    assert!(shortened >= 19, "only {shortened} statuses have left revisions out");
+    let foreign = TaskKey { tenant: tenant(), id: task.key.id };
+    assert_eq!(store.read_recent_status(&foreign).await.expect("an answer"), None);
+    assert_eq!(store.read_recent_status(&Task::new().key).await.expect("an answer"), None);
 }

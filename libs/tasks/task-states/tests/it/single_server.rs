@@ -2,6 +2,7 @@
 
 use std::fs;
 
+use task_model::Fact;
 use task_states::{
     StateStore,
     redis::{ConnectError, RedisStateStore},
@@ -76,4 +77,32 @@ async fn a_wrong_certificate_is_explained_at_the_start() {
         let error = find_error(&format!("{url}?{query}")).await;
         assert!(matches!(&error, ConnectError::Url(reason) if reason.contains(expected)), "{query}: {error}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "servers"]
+async fn a_recent_status_has_the_revisions_that_an_earlier_version_has_added() {
+    let Some(server) = RedisServer::start().await else { return };
+    let states =
+        RedisStateStore::connect(&format!("redis://127.0.0.1:{}", server.port())).await.expect("the server answers");
+    let task = Task::new();
+    let add_release = async |revision| states.add_facts(&[Fact { revision, ..task.applied() }]).await.unwrap();
+    let read_recent = async || {
+        let status = states.read_recent_status(&task.key).await.unwrap().unwrap();
+        (status.desired_revision, status.revisions.len())
+    };
+    for revision in 1..=120 {
+        add_release(revision).await;
+    }
+    assert_eq!(read_recent().await, (120, 16));
+
+    // Version 0.6.0 writes only the fact and the version.
+    let fact = Fact { revision: 122, ..task.applied() };
+    let hash = format!("marea:{{{}}}", task.key.id);
+    let value = format!("{:020}{}", 0, serde_json::to_string(&fact).unwrap());
+    server.ask(&["HSET", &hash, &fact.set_member(), &value, "version", "121"]).await.unwrap();
+    assert_eq!(read_recent().await, (122, 121));
+
+    add_release(121).await;
+    assert_eq!(read_recent().await, (122, 16));
 }

@@ -166,6 +166,7 @@ impl ContestEraser {
     async fn finish_deletions(&self) -> anyhow::Result<()> {
         let log = &self.rounds.catalog.log;
         let mut propagated = Arc::<Catalog>::default();
+        let mut erased_rounds = Vec::new();
 
         loop {
             let catalog = log.read().await?;
@@ -179,15 +180,18 @@ impl ContestEraser {
                 propagated = catalog.clone();
             }
 
-            let emptied = self.erase_logs_in_turn(&catalog).await?;
+            let emptied = self.erase_logs_in_turn(&catalog, &mut erased_rounds).await?;
             if emptied.has_erasures() {
                 self.erase_remains(&emptied).await?;
+                let rounds = erased_rounds.extract_if(.., |name| emptied.awaits_erasure(name)).count();
+                tracing::info!(rounds, "deleted contests erased");
             }
         }
     }
 
     /// Gives each deleted contest one turn. Returns the catalog with only those erasures whose log and ledger are gone.
-    async fn erase_logs_in_turn(&self, catalog: &Catalog) -> Result<Catalog, StoreError> {
+    /// Adds the names of the rounds that it has erased to `erased`.
+    async fn erase_logs_in_turn(&self, catalog: &Catalog, erased: &mut Vec<String>) -> Result<Catalog, StoreError> {
         let mut emptied = catalog.clone();
         let rounds = self.rounds.stores.ballots.list_contests().await?;
         let mut turns = HashMap::new();
@@ -201,6 +205,8 @@ impl ContestEraser {
             let time_left = TURN_TIME.saturating_sub(began.elapsed());
             if time_left.is_zero() || !self.rounds.erase_part(round, time_left).await? {
                 emptied.leave_out_erasure(contest);
+            } else {
+                erased.push(round.name.clone());
             }
         }
         Ok(emptied)
@@ -214,7 +220,6 @@ impl ContestEraser {
         self.context.records.edit_audit_log(&|entry| erase_detail(entry, catalog)).await?;
 
         self.rounds.catalog.log.finish_erasures(catalog).await?;
-        tracing::info!("deleted contests erased");
         Ok(())
     }
 

@@ -13,7 +13,7 @@ use bootstrap::{ChangeWatch, Context, Periodic, Turn};
 use futures::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use task_history::{History, guess_last_revision};
-use task_model::{Action, Command, TaskKey, Tenant, TenantName};
+use task_model::{Command, TaskKey, Tenant, TenantName};
 use task_records::{PodEnd, PodUsage, TENANT_CHANGES, USAGE_BACKFILL_DAYS};
 use task_states::ServiceLease;
 use tokio_util::sync::CancellationToken;
@@ -305,8 +305,7 @@ async fn read_commands_until(history: &History<'_>, time: Timestamp) -> Result<V
             read => read?,
         };
         let Some(command) = command else { continue };
-        // A revert is not rendered, and neither is a revision that was rejected.
-        if existing.rendered || matches!(command.action, Action::Revert { .. }) {
+        if existing.rendered {
             let is_early = command.created < time;
             commands.push(command);
             if is_early {

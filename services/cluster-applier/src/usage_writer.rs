@@ -2,6 +2,8 @@
 //! once. The others store only starts and ends, a minute later, in case that one has missed any. Reading merges them.
 
 mod pages;
+#[cfg(test)]
+mod tests;
 
 use std::{
     collections::HashMap,

@@ -61,7 +61,7 @@ pub async fn compare_files(
     caller.require_scope(Scope::Write)?;
     let key = service.task_finder(&caller.tenant.name).find(&id).await?;
     let sent = read_files(request).await?;
-    let (history, last) = service.read_history(&key).await?;
+    let (history, last) = service.read_recent_history(&key).await?;
     let command = history.command(revision).await?;
     let missing = || HttpError::not_found(format!("revision {revision} not found; the latest is {}", last.revision));
     let stored = take_files(history.follow_reverts(command.ok_or_else(missing)?).await?.0)?;

@@ -119,8 +119,16 @@ pub async fn read_status(
 ) -> Result<Option<Arc<TaskStatus>>, blobs::Error> {
     match context.states.read_status(key).await {
         Ok(Some(status)) if is_recent(&status) => Ok(Some(status)),
-        _ => Ok(compute_status(&read_facts(&context.records, key).await?).map(Arc::new)),
+        _ => compute_status_from_records(context, key).await,
     }
+}
+
+/// Returns the status of a task without the state store.
+pub async fn compute_status_from_records(
+    context: &Context,
+    key: &TaskKey,
+) -> Result<Option<Arc<TaskStatus>>, blobs::Error> {
+    Ok(compute_status(&read_facts(&context.records, key).await?).map(Arc::new))
 }
 
 /// Returns the images of the listed revisions and of their predecessors.

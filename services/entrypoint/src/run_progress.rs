@@ -116,7 +116,7 @@ impl EntrypointService {
     }
 
     pub(crate) async fn read_found_run(&self, key: TaskKey) -> Result<FoundRun, HttpError> {
-        let (history, last) = self.read_history(&key).await?;
+        let (history, last) = self.read_recent_history(&key).await?;
         let revision = last.revision;
         let files = take_files(history.follow_reverts(last).await?.0)?;
         let detail = "the task is deleted, or runs no command over pieces";

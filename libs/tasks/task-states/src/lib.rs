@@ -56,8 +56,8 @@ pub trait StateStore: Send + Sync + 'static {
     /// Returns a task's status. Its `version` grows with every new fact, including progress.
     async fn read_status(&self, key: &TaskKey) -> Result<Option<Arc<TaskStatus>>, Error>;
 
-    /// Like [`StateStore::read_status`], at a cost that does not grow with the task's age: if one of the last 16
-    /// revisions is done or has deleted the task, earlier ones may be left out of `revisions`, `created` and `updated`.
+    /// Like [`StateStore::read_status`], but may read only the last 16 revisions, if one of them is done or has deleted
+    /// the task. `revisions`, `created` and `updated` then ignore earlier ones.
     async fn read_recent_status(&self, key: &TaskKey) -> Result<Option<Arc<TaskStatus>>, Error>;
 
     /// Returns the same status as [`StateStore::read_status`], in JSON.

@@ -19,7 +19,7 @@ use task_model::{
 use task_records::AnnouncedStates;
 
 use super::Notifier;
-use crate::history::read_status;
+use crate::history::{compute_status_from_records, read_status};
 
 /// Part of the note about a trial.
 #[derive(Deserialize)]
@@ -51,20 +51,20 @@ impl Notifier {
         Ok(())
     }
 
-    /// Returns a status with a fact, and with all revisions that its event names.
+    /// Returns a status that contains this fact, and all revisions that its event names.
     async fn read_status_with(
         &self,
         key: &TaskKey,
         revision: Revision,
         fact: &str,
     ) -> Result<Option<Arc<TaskStatus>>, blobs::Error> {
-        if let Ok(Some(recent)) = self.context.states.read_recent_status(key).await
-            && has_fact(&recent, revision, fact)
-            && has_related_revisions(&recent, revision)
-        {
-            return Ok(Some(recent));
+        match self.context.states.read_recent_status(key).await {
+            Ok(Some(recent)) if has_fact(&recent, revision, fact) && has_related_revisions(&recent, revision) => {
+                Ok(Some(recent))
+            }
+            Ok(_) => read_status(&self.context, key, |status| has_fact(status, revision, fact)).await,
+            Err(_) => compute_status_from_records(&self.context, key).await,
         }
-        read_status(&self.context, key, |status| has_fact(status, revision, fact)).await
     }
 
     /// Distributes the last change of a lasting state, and records the next one. Returns false if there is none.

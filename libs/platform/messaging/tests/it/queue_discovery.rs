@@ -210,7 +210,8 @@ async fn an_audit_that_is_cut_short_leaves_no_queue_in_which_answers_pile_up() {
             polls += 1;
             if polls > wakes { Poll::Ready(None) } else { audit.as_mut().poll(context).map(Some) }
         });
-        if attempt.await.is_some() {
+        if let Some(depths) = attempt.await {
+            assert_eq!(depths.unwrap().unwrap().len(), 1);
             break;
         }
     }

@@ -20,7 +20,7 @@ const ANY_NEW: &str = "any-new";
 const KNOWN: &str = "known";
 /// Name of the message that follows the questions.
 const END: &str = "end";
-/// Time after which the broker deletes a queue for answers that has got no consumer.
+/// Time after which the broker deletes a queue for answers that has no consumer.
 const UNREAD_QUEUE_LIFETIME_MS: i32 = 60_000;
 
 /// One message, which comes back if at least one of its keys is registered.
@@ -49,8 +49,8 @@ impl RegisterReader {
         arguments.insert("x-expires".into(), AMQPValue::LongInt(UNREAD_QUEUE_LIFETIME_MS));
         channel.queue_declare(queue.clone(), options, arguments).await?;
 
-        // Before the binding, because the caller may stop waiting at any step. Only a queue that has had a consumer is
-        // deleted with the channel, so another one would go on collecting the answers for all processes.
+        // Consume before binding, because the caller may stop at any step. The broker deletes the queue with its
+        // channel only if it has had a consumer; otherwise it would keep collecting the answers for all processes.
         let consume = BasicConsumeOptions { no_ack: true, ..BasicConsumeOptions::default() };
         let responses = channel.basic_consume(queue.clone(), "".into(), consume, FieldTable::default()).await?;
 

@@ -319,6 +319,9 @@ impl Sweeper {
         swept: &mut SweepResult,
         applied: &mut AppliedEntries,
     ) -> Result<usize, StoreError> {
+        // Otherwise the counters could have a batch that no audit sees, and the standings would never become final.
+        self.stores.ballots.register_entries(page).await?;
+
         let outcomes = self.stores.counters.apply_entries(contest.generation, page, until).await?;
         let mut durable: Vec<Uuid> = Vec::new();
         for (entry, outcome) in page.iter().zip(outcomes) {

@@ -124,6 +124,12 @@ pub trait BallotLog: Send + Sync + 'static {
     /// Records that a generation of counters includes entries permanently. Has no effect on entries with a newer one.
     async fn mark_durable(&self, contest: &str, generation: u32, batches: &[Uuid]) -> Result<(), Error>;
 
+    /// Makes sure that sums and lists include these stored entries. They may not if the database was replaced while
+    /// the entries were written. A store that writes in transactions has nothing to do.
+    async fn register_entries(&self, _entries: &[LedgerEntry]) -> Result<(), Error> {
+        Ok(())
+    }
+
     /// Claims the next sweep of a contest for this process. Returns `false` while an earlier claim lasts, which is
     /// somewhat shorter than `every`. Claims only save work: processes whose clocks differ may still sweep at the same
     /// time. A store of a single process needs no claims.

@@ -191,6 +191,10 @@ impl BallotLog for MongoBallots {
         self.run_operation("mark", ledger::mark_durable(&self.0, contest, generation, batches)).await
     }
 
+    async fn register_entries(&self, entries: &[LedgerEntry]) -> Result<(), Error> {
+        self.run_operation("mark", ledger::register_sources(&self.0, &self.0.memory(), entries)).await
+    }
+
     async fn claim_sweep(&self, contest: &str, every: Duration) -> Result<bool, Error> {
         self.run_operation("take_sweep", ledger::claim_sweep(&self.0, contest, every)).await
     }

@@ -151,6 +151,10 @@ impl BallotLog for FlakyLog {
         self.inner.mark_durable(contest, generation, batches).await
     }
 
+    async fn register_entries(&self, entries: &[LedgerEntry]) -> Result<(), Error> {
+        self.inner.register_entries(entries).await
+    }
+
     async fn count_durable_entries(&self, contest: &str, generation: u32) -> Result<BTreeMap<u16, u64>, Error> {
         self.check_call("count_durable_entries", contest)?;
         self.inner.count_durable_entries(contest, generation).await

@@ -17,6 +17,7 @@ mod missing_settings;
 mod queues;
 mod quiet_contests;
 mod rebuilds;
+mod replaced_ledger;
 mod rounds;
 mod settled;
 mod several_processes;

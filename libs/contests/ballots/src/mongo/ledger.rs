@@ -108,7 +108,9 @@ pub(super) fn write_entries<'a>(
             store.note_missing_witness(&memory).await?;
         }
         if has_written_witness || !store.check_batch(&memory, witness.as_ref()).await? {
-            // Their ballots may be gone, too, and their slots and producers are not registered.
+            // The batches may never be delivered again, and then only a sweep would register them.
+            register_sources(store, &store.memory(), entries).await?;
+            // Their ballots may be gone, too.
             return Err(Error("the database was replaced during a write".into()));
         }
         *memory.written_at.lock() = Some(Instant::now());
@@ -134,7 +136,11 @@ pub(super) fn write_entries<'a>(
 
 /// Registers contests, slots and producers before their first entry is written, because sums over a contest include
 /// only registered ones.
-async fn register_sources(store: &Store, memory: &DatabaseMemory, entries: &[LedgerEntry]) -> Result<(), Error> {
+pub(super) async fn register_sources(
+    store: &Store,
+    memory: &DatabaseMemory,
+    entries: &[LedgerEntry],
+) -> Result<(), Error> {
     register_producers(store, memory, entries).await?;
     let mut unknown: BTreeMap<&str, Vec<u16>> = BTreeMap::new();
     {

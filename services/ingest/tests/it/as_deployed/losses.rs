@@ -151,7 +151,7 @@ impl Clients {
                     .put_json(&platform.tally_processes[0], &format!("{name}/loss"), &json!({"lost": audit["lost"]}))
                     .await?;
             }
-            Err(audit.to_string())
+            Err(format!("the standings have {}: {audit}", standings["totals"]))
         };
         until("the standings are final", 2 * SETTLE_TIMEOUT, read_final).await?
     }

@@ -301,18 +301,17 @@ impl<'a> UsageWriter<'a> {
 
 async fn read_commands_until(history: &History<'_>, time: Timestamp) -> Result<Vec<Command>, blobs::Error> {
     let mut commands = vec![];
-    for (revision, existing) in history.existing_records_below(task_model::Revision::MAX) {
+    for revision in history.accepted_below(task_model::Revision::MAX) {
         let command = match history.command(revision).await {
             Err(blobs::Error::Corrupt { .. }) => None,
             read => read?,
         };
         let Some(command) = command else { continue };
-        if existing.rendered {
-            let is_early = command.created < time;
-            commands.push(command);
-            if is_early {
-                break;
-            }
+
+        let is_early = command.created < time;
+        commands.push(command);
+        if is_early {
+            break;
         }
     }
     Ok(commands)
